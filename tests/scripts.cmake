@@ -89,6 +89,13 @@ set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
 cloakroom_script(e2e_differential_few e2e e2e/commands/differential_test.py --rounds 2 --times 1)
 cloakroom_label(e2e_differential_few NEEDS cloakroom-server)
 
+# The soak test runs each event once. Its patience only keeps it from hanging. This seed adds the second
+# shard last, because two shards take twice as long to fill.
+cloakroom_script(soak_checks "soak;slow" soak/checks_test.py)
+cloakroom_script(soak_events "soak;slow" soak/run.py --seed 22 --patience 600)
+cloakroom_label(soak_events NEEDS ${programs})
+set_tests_properties(soak_events PROPERTIES TIMEOUT 3600)
+
 # The session stores. `./dev stores-test` picks the tests for a platform by their language.
 # cloakroom_store_test(NAME LANGUAGE SCRIPT [ARGUMENT...])
 function(cloakroom_store_test name language)
@@ -140,7 +147,7 @@ set_tests_properties(chart_kubernetes PROPERTIES TIMEOUT 1800)
 # The longest begin first. Those that compute run beside those that wait, and keep the cores busy.
 set(cost 100)
 foreach(test stores_express stores_php stores_django stores_laravel stores_rack stores_rails
-        stores_spring package_java
+        stores_spring package_java soak_events
         e2e_bench e2e_cluster_nodes_slow e2e_differential e2e_demo e2e_dump_file_slow e2e_follow
         e2e_table_tool_slow e2e_cluster_cables e2e_cluster_shards_slow e2e_copy_in_slow e2e_install
         e2e_cluster_cli e2e_cluster_nodes e2e_released e2e_cluster_shards e2e_table_tool

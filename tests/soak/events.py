@@ -1,0 +1,173 @@
+"""What happens to the site. An event removes the causes of its alerts before it returns, and must
+work after any other, with one shard or two."""
+
+import base64
+import copy
+import math
+import threading
+import time
+import typing
+
+import servers
+from deployment import BACKUPS, MAXMEMORY, Fault
+from ledger import Session, Span
+from load import BATCH, DEVICE, Client, error_of
+from soak import Soak
+
+Event = typing.Callable[[Soak], None]
+EVENTS: dict[str, Event] = {}
+REMEMBERED_S = 6 * 3600  # an idle timeout that outlasts any event
+PAUSE_S = 0.02  # between batches
+
+
+def event(function: Event) -> Event:
+    EVENTS[function.__name__] = function
+    return function
+
+
+def fill(soak: Soak, share: float, meta: str = DEVICE) -> list[Session]:
+    """Logs users in until the data of a node takes that share of maxmemory."""
+    crowd: list[Session] = []
+    while (free := share * MAXMEMORY - max(each.data for each in soak.usage().values())) > 0:
+        for _ in range(math.ceil(free / 500 / BATCH)):
+            crowd += soak.wait("outage: nobody can log in",
+                               lambda: soak.shop.log_in(BATCH // 2, REMEMBERED_S, meta))
+            time.sleep(PAUSE_S)
+    return crowd
+
+
+def dismiss(soak: Soak, crowd: list[Session]) -> None:
+    """Checks each session, and logs it out."""
+    for at in range(0, len(crowd), BATCH):
+        soak.check()
+        soak.shop.read(crowd[at:at + BATCH])
+        soak.shop.log_out(crowd[at:at + BATCH])
+        time.sleep(PAUSE_S)
+    soak.ended += crowd[::50]
+
+
+@event
+def day_and_night(soak: Soak) -> None:
+    """A busy day fills most of the memory. At night nobody comes, and all sessions expire."""
+    crowd: list[Session] = []
+    while len(crowd) < MAXMEMORY / 400:
+        soak.shop.read(crowd[-10 * BATCH::20])
+        crowd += soak.wait("outage: nobody can log in", lambda: soak.shop.log_in(BATCH // 2))
+        time.sleep(PAUSE_S)
+    soak.is_night = True
+    morning = max(each.expired_at for each in crowd)
+    while time.monotonic() < morning:
+        soak.check()
+        time.sleep(0.5)
+    soak.is_night = False
+    soak.ended += crowd[::50]
+
+
+@event
+def flood(soak: Soak) -> None:
+    """Bots create anonymous sessions far beyond maxmemory, while users keep logging in."""
+    tokens: list[str] = []
+
+    def send() -> None:
+        carts = (base64.b64encode(soak.chance.randbytes(1500)).decode() for _ in range(200))
+        _, replies = soak.shop.send(
+            [f"SESSION.ANON shop IDLE {REMEMBERED_S} FIELDS 1 cart {cart}" for cart in carts])
+        tokens.extend(reply[1] for reply in replies if not error_of(reply))
+
+    for _ in range(MAXMEMORY // (200 * 1500)):
+        soak.check()
+        send()
+    soak.wait("missing alert: Evicts", lambda: send() or soak.has_fired("Evicts"))
+    full = time.monotonic()
+    soak.wait("site: nobody can log in during a flood",
+              lambda: send() or soak.shopper.last_login > full)
+    for at in range(0, len(tokens), BATCH):
+        soak.shop.insist([f"SESSION.DESTROY {' '.join(tokens[at:at + BATCH])}"])
+
+
+@event
+def revoke_all(soak: Soak) -> None:
+    """Everybody is logged out at 80 % of maxmemory. The records of that do not fit."""
+    crowd = fill(soak, 0.8, 'META 2 ip 192.0.2.7 agent "Shop/4.2 (iPhone; iOS 17.5; Scale/3.00)"')
+    revocations = soak.ledger.revocations
+    revocations.append(Span(time.monotonic(), math.inf))
+    revocations[-1], _ = soak.admin.insist(["SESSION.REVOKEALL shop"])
+    soak.shop.read(crowd)
+    soak.ended += crowd[::50]
+    soak.await_alerts("HistoryDropped")
+    soak.await_login()
+    soak.set_policy("history 0")  # the alert's remedy
+    soak.wait("memory: the history stays after it was turned off",
+              lambda: all(each.used < MAXMEMORY / 2 for each in soak.usage().values()))
+    soak.set_policy()
+
+
+@event
+def restarts(soak: Soak) -> None:
+    """Each node restarts at 85 % of maxmemory, and must then need at most 2 % more."""
+    crowd = fill(soak, 0.85, meta="")  # small sessions show a growth of the overhead best
+    for node in soak.chance.sample(soak.deployment.nodes, len(soak.deployment.nodes)):
+        def share() -> float:
+            return soak.usage()[node.host].data / MAXMEMORY
+
+        soak.await_cluster()
+        before = share()
+        node.stop()
+        node.start()
+        soak.await_cluster()
+        soak.wait(lambda: f"growth: the data of {node.host} took {before:.1%} of maxmemory before "
+                          f"a restart, and takes {share():.1%}", lambda: share() <= before + 0.02)
+    soak.await_alerts("Restarted")
+    dismiss(soak, crowd)
+
+
+@event
+def killed_primary(soak: Soak) -> None:
+    """A primary dies amid logins and logouts, and returns when the alerts have reported it."""
+    crowd = fill(soak, 0.25)
+    node = soak.chance.choice(soak.wait("cluster: it does not settle", lambda: (
+        soak.deployment.is_settled() and soak.deployment.primaries())))
+    killer = threading.Timer(soak.chance.uniform(0.05, 0.2), node.kill)
+    killer.start()
+    while killer.is_alive():
+        if arrived := soak.shop.log_in(10, REMEMBERED_S):
+            soak.shop.log_out(arrived[::2])
+            crowd += arrived
+    soak.shop.read(crowd)
+    soak.await_alerts("Down", "NodeSilent")
+    soak.await_login()
+    node.start()
+    soak.await_cluster()
+    dismiss(soak, crowd)
+
+
+@event
+def second_shard(soak: Soak) -> None:
+    """A fourth node joins, which makes two shards. The next time, it leaves."""
+    crowd = fill(soak, 0.3)
+    if len(soak.deployment.nodes) == 3:
+        soak.deployment.add_node()
+    else:
+        soak.deployment.remove_node()
+    soak.prometheus.update_targets()
+    soak.await_cluster()
+    dismiss(soak, crowd)
+
+
+@event
+def backup_and_restore(soak: Soak) -> None:
+    """The timer's backup of a full cluster is restored into a server with as much memory."""
+    deployment = soak.deployment
+    crowd = fill(soak, 0.85)
+    dismiss(soak, crowd[:BATCH])
+    deployment.shell("retry systemctl start cloakroom-backup.service")
+    with servers.cloakroom("--maxmemory", MAXMEMORY * deployment.shards,
+                           "--requirepass", deployment.password("default")) as drill:
+        deployment.shell(f"cloakroom-cli backup verify {BACKUPS}\n"
+                         f"cloakroom-cli -p {drill.port} backup restore {BACKUPS}")
+        client = Client(lambda: deployment.authenticate(drill.connect(), "shop"), soak.ledger,
+                        soak.errors, soak.patience_s)
+        client.read([*map(copy.copy, crowd + soak.ended)])
+        if not client.log_in(BATCH // 2):
+            raise Fault("restore: nobody can log in")
+    dismiss(soak, crowd)
