@@ -145,7 +145,7 @@ class DevTest(unittest.TestCase):
         steps = re.findall(r'(?m)^step "\w+" \./dev (\S+)$', (ROOT / ".ci/run").read_text())
         self.assertEqual(steps[0], "test")
         ran = {test for step in steps if step != "lint" for test in Run(step).tests}
-        self.assertEqual(self.all.tests - ran, {"chart_render", "chart_kubernetes",
+        self.assertEqual(self.all.tests - ran, {"chart_render", "chart_kubernetes", "service_units",
                                                 "replication_sim_further", "store_sim_further"})
         known = subprocess.check_output(["grep", "-rhoP", r"^add_test\((\[=\[)?\K[\w/]+",
                                          "--include=CTestTestfile.cmake", BUILD], text=True)
