@@ -79,7 +79,8 @@ def connect_all(port: int, clients: int) -> float:
         while waiting.get_map():
             for key, _ in waiting.select():
                 advance(waiting.unregister(key.fd).data)
-        return time.monotonic() - began
+        ended = time.monotonic()
+    return ended - began
 
 
 def measure(suite: str, ca: Authority, clients: int) -> tuple[str, float, float]:
