@@ -17,8 +17,9 @@ namespace {
 constexpr size_t kQuickWriteBytesMax = size_t{64} << 10;
 constexpr uint64_t kQuickWriteNsMax = 200'000;
 
-Result<void> Allocate(int fd, uint64_t end, const std::string& path) {
-  while (fallocate(fd, 0, 0, static_cast<off_t>(end)) != 0) {
+Result<void> Allocate(int fd, uint64_t begin, uint64_t end, const std::string& path) {
+  while (begin < end &&
+         fallocate(fd, 0, static_cast<off_t>(begin), static_cast<off_t>(end - begin)) != 0) {
     if (errno == EINTR) continue;
     if (errno == EOPNOTSUPP || errno == ENOSYS)
       return Fail(Code::kUnavailable, "cannot reserve space for {}: {}", path,
@@ -108,7 +109,9 @@ void UvFile::Allocate(uint64_t end, Fill fill, Done done) {
       loop_, *this,
       [this, end, fill]() -> Result<void> {
         TRY(const uint64_t size_bytes, SizeNow());
-        TRY_VOID(cloakroom::Allocate(fd_, end, path_));
+        // The file system would walk all extents of the part that is already reserved.
+        TRY_VOID(cloakroom::Allocate(fd_, reserved_end_, end, path_));
+        reserved_end_ = end;
         return fill == Fill::kZeros ? WriteZeros(size_bytes, end) : Result<void>();
       },
       std::move(done));
@@ -184,6 +187,7 @@ Result<void> UvFile::SyncNow() {
 }
 
 Result<void> UvFile::TruncateNow(uint64_t size_bytes) {
+  reserved_end_ = 0;
   while (ftruncate(fd_, static_cast<off_t>(size_bytes)) != 0)
     if (errno != EINTR) return FileFailure("truncate", path_, errno);
   return {};

@@ -59,6 +59,7 @@ class UvFile final : public DiskFile, public JobOwner {
   const bool is_bulk_;
   std::atomic<int> lost_ = 0;                // errno of a lost write, or 0
   std::atomic<uint32_t> write_outs_ = 0;     // counts WriteOut starts and ends; odd while one runs
+  std::atomic<uint64_t> reserved_end_ = 0;   // the file has no hole before this offset
   std::atomic<bool> wrote_quickly_ = false;  // whether the last Write took only microseconds
 };
 
