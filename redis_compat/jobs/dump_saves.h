@@ -45,7 +45,7 @@ class DumpSaves {
   /// Called when Persistence may have saved a snapshot outside a job.
   void RecordSnapshots();
   /// Whether no save is running or scheduled.
-  [[nodiscard]] bool idle() const { return stage_ == Stage::kNone && !scheduled_; }
+  [[nodiscard]] bool idle() const { return stage_ == Stage::kNone && !scheduled_ && !IsRetryDue(); }
   /// Starts a waiting save, or writes a slice of the dump file. Returns whether more work is ready.
   bool Step();
 
