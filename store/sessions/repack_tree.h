@@ -5,10 +5,10 @@ namespace cloakroom {
 /// Rebuilds a B-tree with full nodes, without needing memory for a second copy. O(n).
 template <typename Tree>
 void RepackTree(Tree& tree) {
-  Tree packed(tree.key_comp(), tree.get_allocator());
+  Tree dense(tree.key_comp(), tree.get_allocator());
   for (auto at = tree.begin(); at != tree.end(); at = tree.erase(at))
-    packed.insert(packed.end(), *at);
-  tree.swap(packed);
+    dense.insert(dense.end(), *at);
+  tree.swap(dense);
 }
 
 }  // namespace cloakroom
