@@ -41,7 +41,7 @@ void PrintDiagnosis(const Diagnosis& diagnosis) {
                PrintableText(each.remedy));
   for (const DoctorFinding& each : diagnosis.remarks)
     fmt::print(
-        "note on {}: {}\n  nodes:  {}\n  advice: {}\n\n", each.check, PrintableText(each.problem),
+        "note ({}): {}\n  nodes:  {}\n  advice: {}\n\n", each.check, PrintableText(each.problem),
         PrintableText(fmt::to_string(fmt::join(each.nodes, ", "))), PrintableText(each.remedy));
   const size_t findings = diagnosis.findings.size();
   const size_t nodes = diagnosis.nodes.size();
