@@ -299,12 +299,12 @@ class Chart(ReleaseCase):
             clear.call("PING")
 
         with self.one_pod_at_a_time(4):
-            self.helm("upgrade", "--wait", "--set=config.maxclients=1000,config.save=3600 1")
+            self.helm("upgrade", "--wait", "--set=config.maxclients=1000,config.save=7200 1")
         self.assert_cluster(2, 4)
 
         # A client of Redis Cluster is sent to names that its certificate check accepts.
         with contextlib.closing(self.connect(port=7379)) as client:
-            self.assertEqual(client.call("CONFIG", "GET", "save"), [b"save", b"3600 1"])
+            self.assertEqual(client.call("CONFIG", "GET", "save"), [b"save", b"7200 1"])
             places = {(span[2][0].decode(), span[2][1]) for span in client.call("CLUSTER", "SLOTS")}
         self.assertEqual(len(places), 2)
         for name, port in places:
