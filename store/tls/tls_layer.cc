@@ -33,7 +33,15 @@ void TlsLayer::Later(TlsStream& stream) {
   later_.push_back(&stream);
 }
 
+bool TlsLayer::AdmitHandshake(TlsStream& stream) {
+  if (handshakes_ == 0) timer_->Start(0);
+  if (++handshakes_ <= kHandshakesMax) return true;
+  queued_.push_back(&stream);
+  return false;
+}
+
 void TlsLayer::Forget(const TlsStream& stream) {
+  if (stream.is_queued_) std::erase(queued_, &stream);
   if (!stream.resumes_) return;
   std::erase(later_, &stream);
   for (TlsStream*& each : resuming_)
@@ -42,6 +50,12 @@ void TlsLayer::Forget(const TlsStream& stream) {
 
 void TlsLayer::ResumeAll() {
   scheduler_.RequestIteration();
+  for (handshakes_ = 0; handshakes_ < kHandshakesMax && !queued_.empty(); ++handshakes_) {
+    queued_.front()->is_queued_ = false;
+    Later(*queued_.front());
+    queued_.pop_front();
+  }
+  if (handshakes_ > 0) timer_->Start(0);
   resuming_ = std::exchange(later_, {});
   for (size_t i = 0; i < resuming_.size(); ++i) {
     TlsStream* const stream = std::exchange(resuming_[i], nullptr);

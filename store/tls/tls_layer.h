@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <span>
@@ -36,6 +37,10 @@ class TlsLayer {
   /// Called once with the result of the handshake.
   using Done = std::function<void(const Result<TlsPeer>& peer)>;
 
+  /// How many handshakes with certificates begin in one iteration. Each takes up to milliseconds,
+  /// so thousands at once would stall the loop until the node is taken for dead.
+  static constexpr size_t kHandshakesMax = 8;
+
   /// AES-GCM is safe for 2^24.5 records per key (RFC 8446, section 5.5), so each end updates its
   /// key after `records_max` records. A handshake fails after `handshake_max_ms`, so that a stalled
   /// peer cannot hold memory forever.
@@ -67,6 +72,8 @@ class TlsLayer {
 
   /// Schedules a call to `stream`'s Resume from the loop.
   void Later(TlsStream& stream);
+  /// Whether `stream` may begin its handshake now. If not, it is resumed when it may.
+  [[nodiscard]] bool AdmitHandshake(TlsStream& stream);
   void Forget(const TlsStream& stream);
   void ResumeAll();
 
@@ -76,6 +83,8 @@ class TlsLayer {
   std::unique_ptr<Timer> timer_;
   std::vector<TlsStream*> later_;
   std::vector<TlsStream*> resuming_;     // used by ResumeAll; closed streams become nullptr
+  std::deque<TlsStream*> queued_;        // wait to begin their handshakes
+  size_t handshakes_ = 0;                // begun since the last ResumeAll
   std::array<char, 64 << 10> received_;  // shared read buffer for encrypted input
 };
 

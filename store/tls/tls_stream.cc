@@ -67,6 +67,7 @@ void TlsStream::Resume() {
   const FromLoop from_loop(*this);
   wire_.SendHeld();
   if (state_ == State::kFailed) return Break(failure_);
+  if (state_ == State::kHandshake) Handshake();
   WriteOn();
   Deliver();
 }
@@ -75,10 +76,12 @@ void TlsStream::Resume() {
 
 void TlsStream::Received(size_t size_bytes) {
   const FromLoop from_loop(*this);
-  has_input_ = true;
+  const bool is_first = !std::exchange(has_input_, true);
   wire_.Offer({layer_.received_.data(), size_bytes});
   if (state_ == State::kUndecided) Decide(layer_.received_[0]);
-  if (state_ == State::kHandshake) Handshake();
+  if (state_ == State::kHandshake && is_first && !between_nodes_)
+    is_queued_ = !layer_.AdmitHandshake(*this);
+  if (state_ == State::kHandshake && !is_queued_) Handshake();
   Deliver();
 }
 
@@ -180,7 +183,7 @@ void TlsStream::SetPlainReading() {
   const bool waiting = wanted && has_input();
   if (waiting) layer_.Later(*this);
   const bool taken = wire_.output_bytes() <= kUnsentMax;
-  const bool reading = opening() || (wanted && !waiting && taken);
+  const bool reading = (opening() && !is_queued_) || (wanted && !waiting && taken);
   if (reading == std::exchange(plain_reading_, reading)) return;
   if (reading)
     wire_.plain().StartReading();

@@ -94,6 +94,7 @@ class TlsStream final : public Stream, private StreamEvents {
   State state_ = State::kHandshake;
   const bool between_nodes_;
   bool resumes_ = false;    // the layer will call Resume
+  bool is_queued_ = false;  // the layer has not admitted the handshake yet
   bool from_loop_ = false;  // in an event of the plain stream, or in Resume
   bool plain_reading_ = false;
   bool reading_ = false;

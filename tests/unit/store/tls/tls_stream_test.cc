@@ -11,6 +11,7 @@
 #include "store/base/random_bits.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/seeds.h"
+#include "tests/unit/store/tls/test_certificate.h"
 #include "tests/unit/store/tls/tls_pair.h"
 
 namespace cloakroom {
@@ -57,6 +58,32 @@ TEST_F(TlsStreamTest, AHandshakeThatIsNotFinishedBreaks) {
   EXPECT_EQ(server.events, "DB");
   EXPECT_EQ(server.failure, "the TLS handshake took too long");
   EXPECT_EQ(server.stream->Unwritten(), 0U);
+}
+
+// Clients that reconnect at once may all be accepted before the first one says hello.
+TEST_F(TlsStreamTest, OnlyAFewHandshakesBeginInEachIteration) {
+  const TestCertificate root("root", nullptr);
+  const TlsContext servers = TlsContext::OfServer(root.Trusting(root)).value();
+  const TlsContext clients = TlsContext::OfClient(root.Trusting(root)).value();
+  const std::string hello = TlsPair(clients, servers).client.wire->from_server;
+  std::vector<StreamPtr> streams;
+  ListenAddress address;
+  address.port = 7001;
+  const auto listener = pair.network.Listen(address, [&](StreamPtr plain) {
+    streams.push_back(pair.layer.Secure(std::move(plain), TlsSide::kServer, servers, nullptr));
+  });
+  std::vector<SimPeerPtr> peers(3 * TlsLayer::kHandshakesMax + 1);
+  for (SimPeerPtr& peer : peers) {
+    peer = pair.network.Connect(address.port, "10.0.0.1");
+    peer->Send(hello);
+  }
+  const auto has_answer = [](const SimPeerPtr& peer) { return !peer->from_server.empty(); };
+  for (const size_t batches : {1, 2, 3, 3}) {
+    pair.network.Poll();
+    streams.back().reset();  // closed while it waits
+    EXPECT_EQ(static_cast<size_t>(std::ranges::count_if(peers, has_answer)),
+              batches * TlsLayer::kHandshakesMax);
+  }
 }
 
 TEST_F(TlsStreamTest, WithoutReadingTheHandshakeEndsAndBytesWait) {
