@@ -17,7 +17,7 @@ from soak import Soak
 Event = typing.Callable[[Soak], None]
 EVENTS: dict[str, Event] = {}
 REMEMBERED_S = 6 * 3600  # an idle timeout that outlasts any event
-PAUSE_S = 0.02  # between batches
+PAUSE_S = 0.08  # between batches, which leaves most of a core to other tests
 
 
 def event(function: Event) -> Event:
