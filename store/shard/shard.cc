@@ -36,6 +36,11 @@ constexpr uint64_t kFreeOfHistoryPart = 64;
 // The part of the limit by which history may exceed it: see EvictHistoryLocally.
 constexpr uint64_t kHistoryExcessPart = 8;
 constexpr size_t kHistoryBytesPerUnit = 256;
+// How much a full replica sweeps for each record.
+constexpr size_t kFollowUnitsMin = 8;
+constexpr size_t kFollowBytesPerUnit = 16;
+// From this size on, a write that cannot fit is refused before it evicts anything.
+constexpr size_t kLargeWriteBytes = 64 << 10;
 
 uint64_t RandomSecret(Random& random) {
   uint64_t secret = 0;
@@ -210,6 +215,9 @@ void Shard::Follow(const RecordHeader& header, std::string_view ops) {
   changes_ += ops.empty() ? 0 : 1;
   Write(header, ops);
   keys_.Apply(header, ops);
+  // A replica that catches up receives entries faster than its sweep frees those that have ended.
+  if (budget_.limited() && budget_.IsOver()) [[unlikely]]
+    (void)keys_.Sweep(header.time_ms, kFollowUnitsMin + ops.size() / kFollowBytesPerUnit);
 }
 
 void Shard::EndFollowing() {
@@ -331,16 +339,20 @@ bool Shard::EvictOrdinaryHistory(size_t budget) {
   return false;
 }
 
-/// Returns false if more than `bytes_max` must go. History may exceed the limit for two reasons.
-/// Loaded values arrive uncompressed, and will shrink. And anonymous sessions must go before
-/// revocation records, but only a serving primary can evict them.
+/// Returns false if more than `bytes_max` must go. History may exceed the limit while memory is
+/// about to become free: loaded values will be compressed, expired entries freed, and anonymous
+/// sessions evicted by the primary.
 bool Shard::EvictHistoryLocally(size_t bytes_max) {
   if (!evictor_.history().HasRecords() || !Measure().IsOver()) return true;
   const size_t excess_max = budget_.limit() / kHistoryExcessPart;
   const bool will_shrink = loading_ || keys_.compressor().hurries() || HasRestoreMark(keys_);
+  const TimeMs due = keys_.NextDue();
+  const bool has_expired =
+      due != kNoDeadline && due <= log_.last_time() && !keys_.sessions().IsFreeingRevoked();
   return evictor_.history().EvictLocally(
       {.excess_bytes = will_shrink ? excess_max : 0,
-       .revocation_bytes = std::min(evictor_.EvictableSessionBytes(), excess_max)},
+       .revocation_bytes =
+           has_expired ? SIZE_MAX : std::min(evictor_.EvictableSessionBytes(), excess_max)},
       bytes_max);
 }
 
@@ -361,6 +373,12 @@ Shard::Reservation Shard::Reserve(size_t bytes, std::span<const Position> positi
     return Reservation::kYes;
   // A command that would not even fit an empty shard is refused before it empties this one.
   if (available + budget_.outside() > budget_.limit()) return Reservation::kNo;
+  const EvictionPolicy policy = evictor_.options().policy;
+  if (available >= kLargeWriteBytes &&
+      (policy == EvictionPolicy::kNone || policy == EvictionPolicy::kSessionsAnonymousFirst) &&
+      available + budget_.Counted() >
+          budget_.limit() + keys_.sessions().history().bytes() + evictor_.EvictableSessionBytes())
+    return Reservation::kNo;
   const uint64_t before = log_.last() + open_ops_.size();
   evictor_.Protect(positions);
   const Evictor::Outcome outcome = EvictFor(available);

@@ -164,6 +164,33 @@ TEST_F(HistoryEvictorTest, AFloodTakesNoRevocationFromAReplica) {
   EXPECT_EQ(LostRevocations(), 0U);
 }
 
+TEST_F(HistoryEvictorTest, AReplicaThatCatchesUpFreesExpiredEntriesInsteadOfRevocations) {
+  AddRecords(5000, SessionEnd::kRevoked);
+  options.limit_bytes = shard.Measure().Counted() * 2;
+  SetPolicy(EvictionPolicy::kNone);
+  shard.BeginFollowing();
+  RecordHeader header = shard.newest();
+  for (int i = 0; i < 10'000; ++i, batch.Clear()) {
+    ++header.sequence;
+    ++header.time_ms;
+    batch.PutString(0, shard.keys().Ref(std::to_string(i)), std::string(1000, 'v'),
+                    header.time_ms + 10);
+    shard.Follow(header, batch.bytes());
+    if (i % 100 == 0) shard.BeginIteration();
+    ASSERT_LT(shard.budget().Counted(), options.limit_bytes * 11 / 10);
+  }
+  EXPECT_EQ(LostRevocations(), 0U);
+}
+
+TEST_F(HistoryEvictorTest, AWriteThatCannotFitDropsNothing) {
+  AddRecords(100, SessionEnd::kRevoked);
+  AddLogins(5000);
+  Lack(0, EvictionPolicy::kSessionsAnonymousFirst);
+  size_t reserved = 0;
+  EXPECT_EQ(shard.Reserve(options.limit_bytes / 2, {}, 0, reserved), Shard::Reservation::kNo);
+  EXPECT_FALSE(HasLoss());
+}
+
 TEST_F(HistoryEvictorTest, HistoryIsBoundedWhileLoading) {
   AddRecords(2000, SessionEnd::kDestroyed);
   Lack(0);
