@@ -52,13 +52,20 @@ StandbyThread::~StandbyThread() {
 void StandbyThread::Cover(FunctionRef<void()> call) {
   // Invariant: the alarm rings after the mutex was released.
   // Why: the thread tries the mutex once for each alarm.
-  // Frequent calls put the alarm off before it rings, so that the thread sleeps on.
+  // Frequent calls put the alarm off before it rings, and rare calls cancel it, so that the thread
+  // sleeps on.
   uv_mutex_unlock(&running_);
-  if (const uint64_t now_ns = uv_hrtime(); now_ns - alarm_set_ns_ > kTakeoverNs / 2) {
+  const uint64_t now_ns = uv_hrtime();
+  const bool is_rare = now_ns - std::exchange(called_ns_, now_ns) > kTakeoverNs;
+  if (now_ns - alarm_set_ns_ > kTakeoverNs / 2) {
     alarm_set_ns_ = now_ns;
     SetAlarm(kTakeoverNs);
   }
   call();
+  if (is_rare) {
+    alarm_set_ns_ = 0;
+    SetAlarm(0);
+  }
   if (uv_mutex_trylock(&running_) == 0) return;
   main_waits_ = true;
   CHECK(uv_async_send(wake_) == 0);

@@ -37,6 +37,7 @@ class StandbyThread {
   void Cover(FunctionRef<void()> call);
 
  private:
+  /// 0 cancels the alarm.
   void SetAlarm(uint64_t in_ns) const;
   void Watch();
 
@@ -46,7 +47,8 @@ class StandbyThread {
   uv_mutex_t running_{};
   uv_thread_t thread_{};
   bool started_ = false;
-  uint64_t alarm_set_ns_ = 0;
+  uint64_t alarm_set_ns_ = 0;  // 0: the alarm was cancelled
+  uint64_t called_ns_ = 0;     // when Cover was last called
   std::atomic<bool> main_waits_ = false;
   std::atomic<bool> ends_ = false;
 };
