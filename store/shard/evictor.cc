@@ -296,11 +296,13 @@ void Evictor::EndSession(const SessionKey& key, const SessionView& session, Time
 
 // How long the token of an evicted session stays a tombstone. A flood of sessions must not fill
 // memory with tombstones. So there is a limit, above which none is left. It is higher for tokens
-// that were made elsewhere, because these are more likely to be put again.
+// that were made elsewhere, because these are more likely to be put again. Tombstones cannot be
+// evicted, so they also take no more than the anonymous sessions, which logins can still displace.
 TimeMs Evictor::TombstoneMs(const SessionView& session) const {
   const SessionSpace& sessions = keys_.sessions();
   const bool foreign = (session.flags & SessionView::kByPut) != 0;
-  const size_t bound = budget_.limit() / (foreign ? 8 : 16);
+  const size_t bound =
+      std::min<size_t>(budget_.limit() / (foreign ? 8 : 16), sessions.AnonymousBytes());
   if (sessions.TombstoneBytes() >= bound) return 0;
   return sessions.PolicyOf(&sessions.NamespaceOf(session)).tombstone_ms;
 }

@@ -78,6 +78,18 @@ TEST_F(SessionEvictorTest, SessionsThatAreReadStay) {
   EXPECT_GE(left, 48U);
 }
 
+TEST_F(SessionEvictorTest, TheTombstonesOfAFloodLeaveRoomForLogins) {
+  SetTombstone(kMinuteMs);
+  for (int i = 0; i < 20'000; ++i) (void)Create(std::to_string(i));
+  options.limit_bytes = shard.Measure().Counted() * 105 / 100;
+  SetPolicy(EvictionPolicy::kSessionsAnonymousFirst);
+  for (int i = 0; i < 2000; ++i) {
+    (void)Create(i % 100 == 0 ? "ana" : "");
+    ASSERT_TRUE(shard.FreeMemory()) << i;
+  }
+  EXPECT_GT(space().StoredAnonymous(), 100U);
+}
+
 // A command that uses the oldest session needs memory. That session must not be evicted for it.
 TEST_F(SessionEvictorTest, TheSessionOfTheRunningCommandStays) {
   SetTombstone(0);
