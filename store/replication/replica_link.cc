@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kWaitingMax = size_t{4} << 20;  // with more waiting bytes, nothing is read
+constexpr size_t kWaitingMax = size_t{1} << 20;  // with more waiting bytes, nothing is read
 constexpr size_t kStepBytes = size_t{64} << 10;  // between two readings of the clock
 constexpr int64_t kAckEachUs = 1'000'000;        // the longest time between two acknowledgements
 constexpr TimeMs kRetrySoonMs = 20;  // before the next connection, if the last one has lasted

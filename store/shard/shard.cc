@@ -36,7 +36,7 @@ constexpr uint64_t kFreeOfHistoryPart = 64;
 // The part of the limit by which history may exceed it: see EvictHistoryLocally.
 constexpr uint64_t kHistoryExcessPart = 8;
 constexpr size_t kHistoryBytesPerUnit = 256;
-// How much a full replica sweeps for each record.
+// How much a replica sweeps for each record.
 constexpr size_t kFollowUnitsMin = 8;
 constexpr size_t kFollowBytesPerUnit = 16;
 // From this size on, a write that cannot fit is refused before it evicts anything.
@@ -64,6 +64,12 @@ bool ChangesSessions(const SessionSpace& sessions, std::string_view ops, TimeMs 
     if ((op.ForSessions() && !extends && !sets_device) || op.kind == OpKind::kFlushAll) return true;
   }
   return false;
+}
+
+/// Whether entries that have expired by `time` may still be in memory.
+bool HasExpired(const Keyspace& keys, TimeMs time) {
+  const TimeMs due = keys.NextDue();
+  return due != kNoDeadline && due <= time;
 }
 
 }  // namespace
@@ -216,7 +222,8 @@ void Shard::Follow(const RecordHeader& header, std::string_view ops) {
   Write(header, ops);
   keys_.Apply(header, ops);
   // A replica that catches up receives entries faster than its sweep frees those that have ended.
-  if (budget_.limited() && budget_.IsOver()) [[unlikely]]
+  if (budget_.limited() &&
+      (HasExpired(keys_, header.time_ms) || keys_.sessions().IsFreeingRevoked()))
     (void)keys_.Sweep(header.time_ms, kFollowUnitsMin + ops.size() / kFollowBytesPerUnit);
 }
 
@@ -346,9 +353,8 @@ bool Shard::EvictHistoryLocally(size_t bytes_max) {
   if (!evictor_.history().HasRecords() || !Measure().IsOver()) return true;
   const size_t excess_max = budget_.limit() / kHistoryExcessPart;
   const bool will_shrink = loading_ || keys_.compressor().hurries() || HasRestoreMark(keys_);
-  const TimeMs due = keys_.NextDue();
   const bool has_expired =
-      due != kNoDeadline && due <= log_.last_time() && !keys_.sessions().IsFreeingRevoked();
+      HasExpired(keys_, log_.last_time()) && !keys_.sessions().IsFreeingRevoked();
   return evictor_.history().EvictLocally(
       {.excess_bytes = will_shrink ? excess_max : 0,
        .revocation_bytes =
