@@ -71,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
-          remedy: "Raise maxmemory, add a shard, or shorten the sessions' lifetime"
+          remedy: "Raise maxmemory, add a shard, or shorten the sessions' lifetime or history"
       - alert: CloakroomHistoryDropped
         expr: max_over_time(cloakroom_warning{kind="memory_history"}[5m]) == 1
         labels: {severity: warning}

@@ -263,7 +263,8 @@ class NodeExam {
       Add("memory", limit == 0 ? "maxmemory is not set" : "maxmemory leaves too little headroom",
           "Set maxmemory to at most 75 % of the memory of the machine or container");
     else if (used - Number("used_memory_evictable") > limit / 10 * 9)
-      Add("memory", "Over 90 % of maxmemory is in use", "Raise maxmemory, or add a shard");
+      Add("memory", "Over 90 % of maxmemory is in use",
+          "Raise maxmemory, add a shard, or shorten the sessions' lifetime or history");
     else if (used > limit / 10 * 9)
       Remark("memory", "Anonymous sessions fill the memory, and will be evicted for new sessions",
              "Unless this is a flood, raise maxmemory or shorten their lifetime");
