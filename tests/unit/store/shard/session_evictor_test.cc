@@ -208,7 +208,9 @@ TEST_F(SessionEvictorTest, ForeignTokensAreRememberedLonger) {
     ASSERT_TRUE(put);
     shard.Commit(batch);
   }
-  Evict(4100);
+  Advance(10'000);
+  for (int i = 0; i < 8000; ++i) (void)Create("");  // tombstones may take as much as these
+  Evict(7000);
   size_t remembered = 0;
   for (const std::string& token : foreign)
     remembered += State(token) == SessionSpace::TokenState::kEnded ? 1 : 0;
