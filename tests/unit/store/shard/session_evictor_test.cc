@@ -211,6 +211,8 @@ TEST_F(SessionEvictorTest, ForeignTokensAreRememberedLonger) {
   Advance(10'000);
   for (int i = 0; i < 8000; ++i) (void)Create("");  // tombstones may take as much as these
   Evict(7000);
+  std::erase_if(foreign, [this](const std::string& token) { return Lives(token); });
+  EXPECT_GT(foreign.size(), 90U) << "sampling misses a few";
   size_t remembered = 0;
   for (const std::string& token : foreign)
     remembered += State(token) == SessionSpace::TokenState::kEnded ? 1 : 0;
