@@ -76,7 +76,8 @@ async function ended({ ns, id }) {
       ...deviceCells(each), moment(each.ended),
       h('span.badge', REASONS[each.reason] ?? each.reason, each.by && ` by ${each.by}`)])),
   cut === 1 && h('p.notice.warn', sessions.length === max
-    ? `This list is cut: older sessions were dropped. The policy’s “history-max” keeps ${max} per user.`
+    ? 'This list is cut: older sessions were dropped. '
+      + `The policy’s “history-max” keeps ${max} per user.`
     : 'This list may be cut: records were dropped for “maxmemory” or “history-max”.'));
 }
 
