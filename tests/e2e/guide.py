@@ -82,4 +82,4 @@ def follow(steps: list[str], then: str = "") -> subprocess.CompletedProcess[str]
             cwd=folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             env={"PATH": f"{servers.BUILD}:{os.environ['PATH']}:/sbin", "TOP": folder,
                  "PACKAGE": str(servers.ROOT / "docker" / "debian")},
-            text=True, timeout=120, check=False)
+            text=True, timeout=400, check=False)

@@ -101,7 +101,10 @@ class Proxy(TlsCase, ClusterCase):
         hidden.start("--admin-port", "0")
         wait_for(lambda: are_whole(nodes))
         nodes[0].keep_primaries()
-        nodes[0].manage("failover", f"{hidden.host}:{hidden.port}")
+        # The topology may list the restarted node as in sync before it has caught up.
+        failover = nodes[0].cli("failover", f"{hidden.host}:{hidden.port}")
+        wait_for(lambda: subprocess.run(failover, timeout=120).returncode == 0
+                 or primary_of(nodes) is hidden)
         self.await_targets(*nodes[:2])
 
     @slow
