@@ -324,6 +324,15 @@ class FromOneRedisTest(unittest.TestCase):
         self.assertEqual(self.client.call("STRLEN", "large"), 3_000_000)
 
     @slow
+    def test_only_a_policy_that_evicts_keys_gets_a_warning(self):
+        for policy in ("noeviction", "sessions-anonymous-first", "allkeys-lru"):
+            self.client.call("FLUSHALL")
+            self.client.call("CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", "1gb")
+            copy = self.copy().says("In step")
+            copy.finish()
+            self.assertEqual("evicts keys" in copy.text(), policy == "allkeys-lru", copy.text())
+
+    @slow
     def test_a_terminal_shows_a_bar(self):
         ours, its = pty.openpty()
         for end in ours, its:
