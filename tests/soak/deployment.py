@@ -42,7 +42,8 @@ SHRINK = 32  # divides all sizes
 MAXMEMORY = int(stated(r"maxmemory (\d+)gb")) * 1024 * MB // SHRINK
 MACHINE = MAXMEMORY * 100 // int(stated(r"`maxmemory` to at most (\d+)%"))
 RESIDENT_MAX = MACHINE + 20 * MB  # code, stacks and I/O buffers do not shrink with the data
-DISK = MAXMEMORY * int(stated(r"(\d+) times `maxmemory`"))
+DISK = (MAXMEMORY * int(stated(r"(\d+) times `maxmemory`"))
+        + MB * int(stated(r"`maxmemory` plus (\d+) MB")))
 # In the lifetimes of sessions, a second stands for a minute.
 IDLE_S, ABSOLUTE_S = 30, 12 * 3600
 LIFETIMES = f"idle {IDLE_S} abs {ABSOLUTE_S} anon-idle 10 anon-abs 24min tombstone 1"
