@@ -52,7 +52,8 @@ void LineWriter::Flush(std::chrono::milliseconds limit) {
 void LineWriter::Run() {
   for (;;) {
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return !queued_.empty(); });
+    // A wait without a timeout would need the libstdc++ of GCC 12, which RHEL 9 lacks.
+    while (queued_.empty()) changed_.wait_for(lock, std::chrono::hours{1});
     writing_.swap(queued_);
     lock.unlock();
     write_(writing_);
