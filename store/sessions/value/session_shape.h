@@ -48,8 +48,9 @@ class SessionShapes {
  public:
   static constexpr size_t kShapesMax = 4096;  // of one namespace
   static constexpr size_t kDescriptionBytesMax = 512;
-  /// A shape is shared if at most about this many new shapes appear before its second use.
-  static constexpr size_t kRecentMax = 1024;
+  /// A shape is shared if at most about this many new shapes appear before its second use. It
+  /// exceeds kShapesMax, so a restore shares as much although it adds the sessions in random order.
+  static constexpr size_t kRecentMax = 4 * kShapesMax;
 
   /// `seed` keys the hash of the descriptions.
   explicit SessionShapes(uint64_t seed) : seed_(seed), ids_(0, KeyedHash{seed}) {}
