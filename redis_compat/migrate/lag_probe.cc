@@ -11,15 +11,6 @@ namespace {
 
 constexpr size_t kSamplesMax = 36'000;  // an hour of polls; a longer lag is overestimated
 
-/// The value of a field in the reply to INFO. Empty if there is none.
-std::string_view InfoValue(std::string_view info, std::string_view name) {
-  const std::string start = fmt::format("\n{}:", name);
-  const size_t at = info.find(start);
-  if (at == std::string_view::npos) return {};
-  info.remove_prefix(at + start.size());
-  return info.substr(0, info.find('\r'));
-}
-
 }  // namespace
 
 LagProbe::LagProbe(Clock& clock, Scheduler& scheduler, Network& network, PeerAddress primary)
@@ -92,13 +83,13 @@ bool LagProbe::TakeReply(const ReplyToken& reply, const FollowerLink::Status& li
   const bool is_valid =
       is_info_denied_
           ? reply.text == "PONG"
-          : InfoValue(reply.text, "master_replid") == link.replication_id &&
-                ParseInteger(InfoValue(reply.text, "master_repl_offset"), offset) && offset >= 0;
+          : InfoField(reply.text, "master_replid") == link.replication_id &&
+                ParseInteger(InfoField(reply.text, "master_repl_offset"), offset) && offset >= 0;
   if (!is_valid) return false;
   gets_offsets_ = !is_info_denied_;
   // Neither PONG nor the offset of a replica shows that the primary's writes still get through.
-  const bool is_credible = InfoValue(reply.text, "role") == "master" ||
-                           (InfoValue(reply.text, "master_link_status") != "down" &&
+  const bool is_credible = InfoField(reply.text, "role") == "master" ||
+                           (InfoField(reply.text, "master_link_status") != "down" &&
                             NowMs() - advanced_ms_ <= kPingGapMaxMs);
   if (is_credible && samples_.size() < kSamplesMax)
     samples_.push_back({asked_ms_, static_cast<uint64_t>(offset)});

@@ -94,4 +94,11 @@ Result<ReplyTree> ParseReplyTree(std::string_view bytes) {
   return Fail(Code::kUnavailable, "the reply is malformed, or nested more than {} deep", kDepthMax);
 }
 
+std::string_view InfoField(std::string_view info, std::string_view name) {
+  const size_t at = info.find(fmt::format("\n{}:", name));
+  if (at == info.npos) return {};
+  info.remove_prefix(at + name.size() + 2);
+  return info.substr(0, info.find_first_of("\r\n"));
+}
+
 }  // namespace cloakroom

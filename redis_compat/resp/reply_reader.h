@@ -53,6 +53,8 @@ struct ReplyToken {
 [[nodiscard]] std::string_view ScalarAfter(std::string_view reply, std::string_view name);
 /// Returns an aggregate's elements, still encoded. Empty for a scalar.
 [[nodiscard]] std::vector<std::string_view> EncodedElements(std::string_view reply);
+/// Returns the value of an INFO field, or an empty string if the field is missing.
+[[nodiscard]] std::string_view InfoField(std::string_view info, std::string_view name);
 
 /// A fully parsed reply that owns its text.
 struct ReplyTree {

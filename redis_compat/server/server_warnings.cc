@@ -171,15 +171,18 @@ void ServerWarnings::WarnOfRefusals(std::vector<ServerWarning>& warnings) {
   }
 }
 
+bool ServerWarnings::Losses::Sample(uint64_t counter, TimeMs now, std::string_view problem) {
+  const bool was_recent = count > 0 && std::abs(now - last_ms) < kRefusalWarnsMs;
+  if (std::exchange(count, counter) >= counter) return was_recent && counter > 0;
+  if (!was_recent) Log(LogLevel::kWarning, "{}", problem);
+  last_ms = now;
+  return true;
+}
+
 void ServerWarnings::WarnOfAuditLosses(std::vector<ServerWarning>& warnings) {
-  const TimeMs now = env_.clock.WallMs();
   const LineSink::Losses losses = parts_.dispatcher.executor().audit().losses();
-  const auto is_recent = [&] { return std::abs(now - audit_lost_ms_) < kRefusalWarnsMs; };
-  if (std::exchange(audit_losses_, losses.lines) < losses.lines) {
-    if (!is_recent()) Log(LogLevel::kWarning, "The audit log drops lines: {}", losses.cause);
-    audit_lost_ms_ = now;
-  }
-  if (losses.lines > 0 && is_recent())
+  if (audit_losses_.Sample(losses.lines, env_.clock.WallMs(),
+                           "The audit log drops lines: " + losses.cause))
     warnings.push_back({"audit_log",
                         "The audit log has dropped lines in the last minute: " + losses.cause,
                         "Free space for audit-log, or move it to a faster disk"});
@@ -189,14 +192,8 @@ void ServerWarnings::WarnOfHistoryLosses(std::vector<ServerWarning>& warnings) {
   constexpr const char* kProblem =
       "History records of revoked sessions were dropped to free memory, so remembered devices may "
       "log in again";
-  const TimeMs now = env_.clock.WallMs();
   const uint64_t losses = parts_.dispatcher.shard().evictor().history().counters().revocations;
-  const auto is_recent = [&] { return std::abs(now - history_lost_ms_) < kRefusalWarnsMs; };
-  if (std::exchange(history_losses_, losses) < losses) {
-    if (!is_recent()) Log(LogLevel::kWarning, "{}", kProblem);
-    history_lost_ms_ = now;
-  }
-  if (losses > 0 && is_recent())
+  if (history_losses_.Sample(losses, env_.clock.WallMs(), kProblem))
     warnings.push_back({"memory_history", kProblem,
                         "Replace the application's remember tokens. Then raise maxmemory, add a "
                         "shard, or shorten the policy's history"});

@@ -51,6 +51,15 @@ class ServerWarnings final : public WarningControl {
     TimeMs last_ms = 0;          // by the wall clock
   };
 
+  /// Watches a counter of things that were dropped.
+  struct Losses {
+    uint64_t count = 0;  // at the last sample
+    TimeMs last_ms = 0;  // when it last rose, by the wall clock
+
+    /// Returns whether the counter rose in the last minute. Logs `problem` when that becomes true.
+    [[nodiscard]] bool Sample(uint64_t counter, TimeMs now, std::string_view problem);
+  };
+
   /// Returns the warnings to share with other nodes.
   [[nodiscard]] std::vector<ServerWarning> Shared();
   void WarnOfRefusals(std::vector<ServerWarning>& warnings);
@@ -63,11 +72,9 @@ class ServerWarnings final : public WarningControl {
   ServerEnv env_;
   const Parts parts_;
   std::map<std::string_view, Refusals> refusals_;
-  uint64_t audit_losses_ = 0;    // at the last sample
-  TimeMs audit_lost_ms_ = 0;     // when they last rose, by the wall clock
-  uint64_t history_losses_ = 0;  // dropped revocation records, at the last sample
-  TimeMs history_lost_ms_ = 0;   // when they last rose, by the wall clock
-  uint64_t calls_ = 0;           // the number of Housekeep calls
+  Losses audit_losses_;
+  Losses history_losses_;  // of revocation records
+  uint64_t calls_ = 0;     // the number of Housekeep calls
 };
 
 }  // namespace cloakroom

@@ -168,7 +168,7 @@ bool Shard::Sweep(size_t budget) {
   bool swept = CompressIdle(budget) && freed;
   if (!budget_.limited()) return swept;
   if (!LogsEvictions()) return EvictHistoryLocally(budget * kHistoryBytesPerUnit) && swept;
-  swept = EvictOrdinaryHistory(budget) && swept;
+  swept = EvictOrdinaryHistory(budget_.limit() / kFreeOfHistoryPart, budget) && swept;
   if (!budget_.IsOver() || evictor_.IsStuck()) return swept;
   evictor_.ProtectNone();
   return !FreeMemory() || (swept && !budget_.IsOver());
@@ -335,11 +335,10 @@ void Shard::OffsetGrowth() {
   counted_before_ = budget_.Counted();
 }
 
-/// Returns false if more than `budget` records must go.
-bool Shard::EvictOrdinaryHistory(size_t budget) {
+bool Shard::EvictOrdinaryHistory(size_t bytes, size_t records_max) {
   HistoryEvictor& history = evictor_.history();
-  for (; budget > 0; --budget)
-    if (!history.HasRecords() || Measure().HasCapacityFor(budget_.limit() / kFreeOfHistoryPart) ||
+  for (; records_max > 0; --records_max)
+    if (!history.HasRecords() || Measure().HasCapacityFor(bytes) ||
         !durability_.CanAccept(kEndBytes) ||
         !history.Evict(HistoryRank::kOrdinary, [this](WriteBatch& batch) { Commit(batch); }))
       return true;

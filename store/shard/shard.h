@@ -167,6 +167,9 @@ class Shard {
   /// Evicts until memory is within its limit or the iteration's time budget is used up. Call before
   /// a command that may need memory. If it returns false, the command must be refused.
   [[nodiscard]] bool FreeMemory();
+  /// Drops records of expiries and logouts until `bytes` are free. Returns false if that takes more
+  /// than `records_max`.
+  bool EvictOrdinaryHistory(size_t bytes, size_t records_max);
 
   enum class Reservation {
     kYes,    // commit the batch
@@ -208,7 +211,6 @@ class Shard {
   [[nodiscard]] Evictor::Outcome RunEvictor(size_t bytes);
   [[nodiscard]] bool LogsEvictions() const;
   void OffsetGrowth();
-  [[nodiscard]] bool EvictOrdinaryHistory(size_t budget);
   bool EvictHistoryLocally(size_t bytes_max);
   [[nodiscard]] bool SweepDead(size_t budget);
   [[nodiscard]] bool CompressIdle(size_t budget);

@@ -30,7 +30,8 @@ Result<bool> SnapshotLoader::Step(Keyspace& keys, size_t bytes) {
     decoder_.emplace(header().time_ms, loader_.get(), now_);
   }
   const uint64_t until = read_bytes() + bytes;
-  size_t blocks = bytes >> 16;  // a block has about 64 KiB of items, however well they compress
+  constexpr size_t kItemBytesPerBlock = 64 << 10;  // roughly, however well they compress
+  size_t blocks = bytes / kItemBytesPerBlock;
   do {
     TRY(const bool more, ReadBlock(reader_, *decoder_));
     if (more) continue;

@@ -131,13 +131,6 @@ Result<TimeMs> Peer::Time() {
                              LeadingNumber(TextIn(*parts[1])) / 1000);
 }
 
-std::string_view InfoField(std::string_view info, std::string_view name) {
-  const size_t at = info.find(fmt::format("\n{}:", name));
-  if (at == info.npos) return {};
-  info.remove_prefix(at + name.size() + 2);
-  return info.substr(0, info.find_first_of("\r\n"));
-}
-
 uint64_t InfoNumber(std::string_view info, std::string_view name) {
   return LeadingNumber(InfoField(info, name));
 }

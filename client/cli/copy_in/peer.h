@@ -9,6 +9,7 @@
 
 #include "client/cli/table/requests.h"
 #include "client/link.h"
+#include "redis_compat/resp/reply_reader.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 
@@ -70,8 +71,6 @@ class Peer {
   bool broken_ = false;
 };
 
-/// Returns the value of an INFO field, or an empty string if the field is missing.
-[[nodiscard]] std::string_view InfoField(std::string_view info, std::string_view name);
 /// Like InfoField, but parses the value's leading digits as a number.
 [[nodiscard]] uint64_t InfoNumber(std::string_view info, std::string_view name);
 

@@ -25,18 +25,6 @@ AckLevel ImportLevel() {
   return InjectBug(Bug::kMovesBeforeSync) ? AckLevel::kReplicas : AckLevel::kSafe;
 }
 
-/// Drops ordinary history to make room for `bytes` of ops, because the sweep would not keep pace.
-void DropHistoryFor(Shard& shard, size_t bytes) {
-  constexpr size_t kRecordBytesMin = 64;  // bounds the work if the shard is far above its limit
-  constexpr size_t kLogBytes = 1024;
-  if (!shard.budget().limited()) return;
-  const auto commit = [&shard](WriteBatch& batch) { shard.Commit(batch); };
-  for (size_t left = bytes / kRecordBytesMin; left > 0; --left)
-    if (shard.Measure().HasCapacityFor(2 * bytes) || !shard.durability().CanAccept(kLogBytes) ||
-        !shard.evictor().history().Evict(HistoryRank::kOrdinary, commit))
-      return;
-}
-
 }  // namespace
 
 SlotImports::SlotImports(const RpcContext& context, SlotSweeper& sweeper, Answer answer,
@@ -198,7 +186,9 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
     return true;
   }
   const size_t bytes = import.begun.size() + message.ops.size();
-  DropHistoryFor(shard_, bytes);
+  // The sweep would not drop history as fast as the slots arrive.
+  constexpr size_t kRecordBytesMin = 64;
+  if (shard_.budget().limited()) shard_.EvictOrdinaryHistory(2 * bytes, bytes / kRecordBytesMin);
   if (!HasMemoryFor(bytes) || !context_.MayLog(bytes)) {
     import.answers = import.answers || import.state != SlotsAnswer::State::kFull;
     import.state = SlotsAnswer::State::kFull;
