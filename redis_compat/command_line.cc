@@ -44,6 +44,7 @@ constexpr const char* kHelp =
     "Examples:\n"
     "       cloakroom-server\n"
     "       cloakroom-server /etc/cloakroom.conf --port 7000\n"
+    "       cloakroom-server --test-mode yes --port 0\n"
     "       cloakroom-server --port 0 --unixsocket /run/cloakroom.sock --unixsocketperm 770\n"
     "       cloakroom-server --tls-port 6380 --tls-cert-file a.crt --tls-key-file a.key "
     "--tls-auth-clients no\n"
@@ -138,7 +139,9 @@ std::vector<std::string> TakeConfigPaths(std::vector<std::string>& arguments) {
 Result<std::unique_ptr<Invocation>> ReadCommandLine(std::vector<std::string> arguments) {
   auto made = std::make_unique<Invocation>();
   Invocation& invocation = *made;
+  const size_t argument_count = arguments.size();
   TRY_VOID(TakeDataRequest(arguments, invocation.data));
+  const bool has_data_request = arguments.size() < argument_count;
   RegisterAllModules(invocation.registry);
   ConfigReader reader(invocation.server.config, invocation.registry, ReadIncludedFiles);
   for (const std::string& path : TakeConfigPaths(arguments)) {
@@ -149,6 +152,9 @@ Result<std::unique_ptr<Invocation>> ReadCommandLine(std::vector<std::string> arg
   TRY(std::string options, ArgumentsToConfigText(arguments));
   TRY_VOID(reader.Read({"", std::move(options)}));
   TRY(invocation.remarks, reader.Finish());
+  TRY_VOID(invocation.server.config.CheckTestMode());
+  if (invocation.server.config.settings().test_mode && has_data_request)
+    return Fail(Code::kInvalid, "test-mode uses no data files, so it cannot load or inspect any");
   TRY_VOID(CheckTlsSettings(invocation.server.config.settings()));
   TRY_VOID(CheckClusterSettings(invocation.server.config.settings()));
   return made;

@@ -33,6 +33,7 @@
 #include "redis_compat/http/admin_pages.h"
 #include "redis_compat/http/http_server.h"
 #include "redis_compat/log_file.h"
+#include "redis_compat/parent_watch.h"
 #include "redis_compat/server/assembly.h"
 #include "redis_compat/supervisor.h"
 #include "store/base/format.h"
@@ -197,7 +198,7 @@ Result<void> PrepareProcess(const Settings& settings, const DataRequest& request
   if (settings.cluster.enabled && !request.is_tool())
     TRY_VOID(ReadClusterSecrets(settings.cluster.secret_file));
   if (settings.daemonize && !supervisor.present()) TRY_VOID(Daemonize());
-  TRY_VOID(lock.Take(settings, request));
+  if (!settings.test_mode) TRY_VOID(lock.Take(settings, request));
   TRY_VOID(OpenLog(settings));
   SetLogLevel(settings.log_level);
   ReportFailedAllocations(FlushLog);
@@ -274,15 +275,18 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   Assembly::Directory directory{.until = invocation.data.until,
                                 .stamp = lock.Stamp(),
                                 .claim = [&lock] { return lock.Claim(); }};
-  TRY(directory.first, FindFirstState(disk, settings, invocation.data));
+  Disk* const data_disk = settings.test_mode ? nullptr : &disk;
+  if (data_disk != nullptr) {
+    TRY(directory.first, FindFirstState(disk, settings, invocation.data));
+  }
   invocation.server.supervisor = supervisor.name();
   invocation.server.executable = AbsolutePath("/proc/self/exe");
   invocation.server.directory = AbsolutePath(".");
   TRY(const std::unique_ptr<LineFile> audit_file, OpenAuditLog(settings));
   TRY(const std::unique_ptr<Assembly> assembly,
-      Assembly::Make(
-          {clock, *random, loop, network, process, &disk, tls.get(), &side_loop, audit_file.get()},
-          std::move(invocation.server), invocation.registry, std::move(directory)));
+      Assembly::Make({clock, *random, loop, network, process, data_disk, tls.get(), &side_loop,
+                      audit_file.get()},
+                     std::move(invocation.server), invocation.registry, std::move(directory)));
   Server* const server = &assembly->server();
   AdminPages pages(clock, server->control(), server->dispatcher());
   HttpServer admin({clock, loop, tls->for_admin()}, kAdminConnectionsMax,
@@ -313,6 +317,10 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   };
   loop.OnSignal(SIGTERM, on_signal("SIGTERM"));
   loop.OnSignal(SIGINT, on_signal("SIGINT"));
+  const ParentWatch parent(loop, server->settings().parent_pid, [server] {
+    Log(LogLevel::kWarning, "The process of parent-pid has ended");
+    server->Stop();
+  });
   server->OnStopped([&loop] { loop.Stop(); });
   loop.Run();
   supervisor.Stopping();
@@ -349,6 +357,10 @@ int Main(std::vector<std::string> arguments) {
   }
   if (!invocation.data.is_tool()) {
     Log(LogLevel::kNotice, "Cloakroom {} starting, pid {}", kCloakroomVersion, getpid());
+    if (settings.test_mode)
+      Log(LogLevel::kWarning,
+          "TEST MODE: nothing is saved, and clients can erase all data and advance time. Never use "
+          "test-mode in production");
     if (settings.syslog)
       Log(LogLevel::kNotice, "syslog-enabled: these lines also go to syslog, as {}",
           settings.syslog_ident);

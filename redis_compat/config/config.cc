@@ -56,14 +56,29 @@ void Config::AssignDefault(const Option& option, std::string_view text) {
 }
 
 /// Without a log, only snapshots protect the data, so they are as frequent as in Redis.
-void Config::UpdateDefaultSaveRules() {
-  if (save_given_) return;
+void Config::UpdatePersistenceDefaults() {
+  const Option& log = *FindOption("appendonly");
+  if (!given_.contains(&log)) AssignDefault(log, settings_.test_mode ? "no" : log.default_text);
   const Option& save = *FindOption("save");
-  AssignDefault(save, settings_.persistence.log ? save.default_text : "3600 1 300 100 60 10000");
+  const std::string_view without_log = settings_.test_mode ? "" : "3600 1 300 100 60 10000";
+  if (!given_.contains(&save))
+    AssignDefault(save, settings_.persistence.log ? save.default_text : without_log);
+}
+
+Result<void> Config::CheckTestMode() const {
+  if (!settings_.test_mode && settings_.parent_pid != 0)
+    return Fail(Code::kInvalid, "parent-pid needs test-mode yes");
+  if (!settings_.test_mode) return {};
+  for (const std::string_view name :
+       {"appendonly", "save", "cluster-enabled", "replicaof", "copy-out"})
+    if (const std::string& text = value(*FindOption(name)).text; !text.empty() && text != "no")
+      return Fail(Code::kInvalid,
+                  "test-mode is for a standalone server without persistence, but {} is set", name);
+  return {};
 }
 
 bool Config::IsDefault(const Option& option) const {
-  if (option.kind == OptionKind::kSaveRules) return !save_given_;
+  if (option.kind == OptionKind::kSaveRules) return !given_.contains(&option);
   return value(option).text == option.default_text;
 }
 
@@ -74,7 +89,7 @@ void Config::Assign(const Option& option, OptionValue value) {
 
 void Config::Change(const Option& option, OptionValue value) {
   if (value.text != this->value(option).text) changed_.insert(&option);
-  if (option.kind == OptionKind::kSaveRules) save_given_ = true;
+  given_.insert(&option);
   Assign(option, std::move(value));
 }
 
@@ -98,13 +113,14 @@ Result<void> Config::Direct(std::span<const std::string> args) {
   // all.
   if (option->kind == OptionKind::kSaveRules) {
     TRY(const OptionValue line, ReadOptionValue(*option, given, value(*option)));
-    if (std::exchange(save_given_, true) && !line.numbers.empty())
+    if (given_.contains(option) && !line.numbers.empty())
       for (size_t i = value(*option).numbers.size(); i-- > 0;)
         given.insert(given.begin(), std::to_string(value(*option).numbers[i]));
   }
   TRY(OptionValue read, ReadOptionValue(*option, given, value(*option)));
   Assign(*option, std::move(read));
-  UpdateDefaultSaveRules();
+  given_.insert(option);
+  UpdatePersistenceDefaults();
   return {};
 }
 
@@ -136,7 +152,7 @@ Result<void> Config::Set(const std::vector<std::pair<std::string, std::string>>&
     read[i] = *std::move(value);
   }
   for (size_t i = 0; i < options.size(); ++i) Change(*options[i], std::move(read[i]));
-  UpdateDefaultSaveRules();
+  UpdatePersistenceDefaults();
   return {};
 }
 

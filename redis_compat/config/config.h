@@ -29,6 +29,9 @@ class Config {
   /// because the server has not started yet.
   [[nodiscard]] Result<void> Direct(std::span<const std::string> args);
 
+  /// Fails if test-mode is on together with persistence or replication, or off with parent-pid.
+  [[nodiscard]] Result<void> CheckTestMode() const;
+
   /// Stores the accounts declared by `user` lines.
   void DirectUsers(AclUsers users) { users_ = std::move(users); }
   [[nodiscard]] const AclUsers& users() const { return users_; }
@@ -67,14 +70,14 @@ class Config {
   void Assign(const Option& option, OptionValue value);
   void Change(const Option& option, OptionValue value);
   void AssignDefault(const Option& option, std::string_view text);
-  void UpdateDefaultSaveRules();
+  void UpdatePersistenceDefaults();
 
   std::vector<OptionValue> values_;  // parallel to AllOptions()
   Settings settings_;
   std::set<const Option*> changed_;
   std::set<const Option*> included_;
   AclUsers users_;
-  bool save_given_ = false;  // whether `save` was set explicitly
+  std::set<const Option*> given_;  // by a file, the command line or a command
 };
 
 }  // namespace cloakroom

@@ -112,6 +112,8 @@ struct Settings {
   Supervision supervision = Supervision::kNone;
   std::string pid_file;
   int shutdown_timeout_s = 0;
+  bool test_mode = false;  // no disk and no replication, but the TEST.* commands
+  int parent_pid = 0;      // the server ends with this process; 0: none
 
   Persistence::Options persistence;
   std::string dump_file;  // dbfilename: written by BGSAVE, and imported if `dir` is empty

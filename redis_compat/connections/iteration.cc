@@ -468,7 +468,7 @@ void Iteration::Finish(Connection& connection, const Dispatcher::Outcome& outcom
     StreamPtr stream = connection.Release(received);
     const uint64_t id = connection.client.id;
     queues_.Close(connection);
-    adopt_(std::move(stream), received, id);
+    if (adopt_) adopt_(std::move(stream), received, id);
     return;
   }
   if (connection.client.options.close_after_reply) [[unlikely]] {

@@ -303,6 +303,8 @@ void Executor::ResetStats() {
     command->stats = {};
     for (const auto& sub : command->subcommands) sub->stats = {};
   }
+  server_.process.ResetStats();
+  if (server_.warnings != nullptr) server_.warnings->Reset();
 }
 
 uint64_t Executor::UndoLogin(const UndeliveredToken& undelivered) {

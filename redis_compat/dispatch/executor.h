@@ -59,8 +59,15 @@ class Executor {
   void Leave(ClientState& client);
   /// Releases what a suspended command holds in other shards, when its handler will not rerun.
   void Abandon(const ClientState& client);
-  /// CONFIG RESETSTAT: resets the meter, the lookup counters and the per-command counters.
+  /// CONFIG RESETSTAT: resets the counters of the commands and of the process.
   void ResetStats();
+  /// For test mode: see Shard::Reset. The calling handler must not read the keyspace afterwards.
+  void ResetState() { shard_.Reset(); }
+  /// For test mode: see StoreClock::Advance.
+  void AdvanceTime(TimeMs span_ms) {
+    shard_.clock().Advance(span_ms);
+    proofs_ = {};
+  }
   /// Asks for a sync of the log up to `record`.
   void RequestSync(uint64_t record) { shard_.durability().NeedDisk(record); }
 

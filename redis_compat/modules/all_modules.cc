@@ -44,6 +44,7 @@ void RegisterAllModules(Registry& registry) {
   RegisterUsers(registry);
   RegisterFriends(registry);
   RegisterScripting(registry);
+  RegisterTestMode(registry);
 }
 
 }  // namespace cloakroom

@@ -16,6 +16,7 @@ void RegisterExpiry(Registry& registry);
 void RegisterObject(Registry& registry);
 void RegisterDump(Registry& registry);
 void RegisterDebug(Registry& registry);
+void RegisterTestMode(Registry& registry);
 void RegisterMemory(Registry& registry);
 void RegisterLatency(Registry& registry);
 void RegisterModule(Registry& registry);

@@ -19,11 +19,17 @@ Assembly::~Assembly() = default;
 Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, ServerSetup&& setup,
                                                  const Registry& registry, Directory directory) {
   const Settings& settings = setup.config.settings();  // valid until the server is constructed
-  Disk& disk = *env.disk;
   std::unique_ptr<Assembly> self(new Assembly);
   self->shard_ = std::make_unique<Shard>(
       env.clock, env.random,
       Shard::Options{.databases = settings.databases, .backlog_bytes_max = 0});  // see Replication
+  if (env.disk == nullptr) {
+    self->shard_->BeginState();
+    self->server_ =
+        Server::Make(env, std::move(setup), registry, *self->shard_, nullptr, nullptr, nullptr);
+    return self;
+  }
+  Disk& disk = *env.disk;
   Persistence::Options kept = settings.persistence;
   kept.until = directory.until;
   kept.first = std::move(directory.first);

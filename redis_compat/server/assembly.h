@@ -24,7 +24,7 @@ class Assembly {
   };
 
   /// Builds all components. A cluster node starts voting at once, but the caller starts server().
-  ///   env     must have a disk
+  ///   env     without a disk, the server has neither persistence nor replication
   ///   errors  see ClusterNode::Start; kInvalid if the directory belongs to a cluster node but
   ///           cluster-enabled is off
   [[nodiscard]] static Result<std::unique_ptr<Assembly>> Make(const ServerEnv& env,

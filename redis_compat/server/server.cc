@@ -13,7 +13,6 @@
 #include "redis_compat/command/latency.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/slow_log.h"
-#include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/connections/client_greeting.h"
 #include "redis_compat/connections/clients.h"
 #include "redis_compat/connections/iteration.h"
@@ -335,7 +334,7 @@ Result<void> ServerImpl::Start() {
     Log(LogLevel::kNotice, "The control group limits memory to {} bytes; maxmemory is {}", limit,
         now.memory_bytes_max == 0 ? "not set" : fmt::format("{} bytes", now.memory_bytes_max));
   CHECK(now.tls.port == 0 || env_.tls != nullptr);
-  TRY_VOID(listeners_.Open(now, cluster_ == nullptr ? uint16_t{0} : ClusterClientPortOf(now)));
+  TRY_VOID(options_.Listen());
   if (persistence_ != nullptr && !persistence_->started()) {
     TRY_VOID(persistence_->Open());
     const int64_t began_us = env_.clock.MonotonicUs();

@@ -68,6 +68,8 @@ std::string_view FirstOfTls(const std::vector<std::pair<std::string, std::string
 Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::string>>& values) {
   Config changed = config_;
   TRY_VOID(changed.Set(values));
+  if (const Result<void> fits = changed.CheckTestMode(); !fits)
+    return Fail(Code::kInvalid, "CONFIG SET failed - {}", fits.error().message);
   // A tool that sets the empty requirepass which it has read must not remove a user's password.
   const std::string password = changed.settings().required_password;
   const bool sets_password = Names(values, "requirepass") &&
@@ -197,6 +199,15 @@ Result<void> ServerOptions::Rewrite() {
   TRY_VOID(ReplaceFile(file_, text));
   StandaloneRole* const role = parts_.replication.standalone();
   return role == nullptr ? Result<void>() : role->RecordConfigured(settings().replica_of);
+}
+
+Result<void> ServerOptions::Listen() {
+  const Settings& now = settings();
+  if (!now.test_mode || MainPortOf(now) != 0 || !now.unix_socket.empty())
+    return parts_.listeners.Open(
+        now, parts_.cluster == nullptr ? uint16_t{0} : ClusterClientPortOf(now));
+  TRY(const uint16_t port, parts_.listeners.OpenFreePort(now));
+  return config_.Direct(std::vector<std::string>{"port", std::to_string(port)});
 }
 
 Result<void> ServerOptions::LowerClientsMax() {

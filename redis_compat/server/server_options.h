@@ -51,6 +51,8 @@ class ServerOptions final : public OptionControl {
   /// Lowers maxclients to fit the limit on open files, as Redis does.
   ///   errors  see ReserveFiles
   [[nodiscard]] Result<void> LowerClientsMax();
+  /// Opens the listeners. A server in test mode that has none chooses a free `port`.
+  [[nodiscard]] Result<void> Listen();
   /// Applies the topology's notify-keyspace-events, and reverts a local change that the cluster
   /// did not accept. Returns whether the option changed. Does not call `changed`.
   [[nodiscard]] bool FollowCluster();

@@ -268,7 +268,7 @@ Result<void> ServerReplication::CheckStandsAlone(std::string_view command) const
 Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) {
   TRY_VOID(CheckStandsAlone("REPLICAOF"));
   if (standalone_ == nullptr)
-    return Fail(Code::kUnavailable, "this server cannot open outgoing connections");
+    return Fail(Code::kUnavailable, "a server in test mode has no replication");
   // A promotion begins a history, which must follow the whole state.
   if (host.empty() && !is_loaded_) return Fail(Code::kLoading, "");
   redis_.reset();
@@ -284,7 +284,7 @@ Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) 
 Result<bool> ServerReplication::Promote(const PromotionPoint& point) {
   TRY_VOID(CheckStandsAlone("PROMOTE"));
   if (standalone_ == nullptr)
-    return Fail(Code::kUnavailable, "this server cannot open outgoing connections");
+    return Fail(Code::kUnavailable, "a server in test mode has no replication");
   // What a Redis sends is never held back. So the promotion is refused, and the link must stay.
   if (!point.before_flush) redis_.reset();
   TRY(const bool done, standalone_->PromoteAt(point));

@@ -258,6 +258,20 @@ void Shard::Restart(const RecordHeader& newest) {
   last_change_ = newest.sequence;
 }
 
+void Shard::Reset() {
+  WriteBatch batch;
+  batch.FlushAll();  // tells watches, client-side caches and subscribers
+  Commit(batch);
+  InterruptCapture();
+  keys_.Reset();
+  Restart({.sequence = log_.last(), .epoch = epoch_, .time_ms = 0});
+  clock_.Resume({}, 0);
+  clock_.Lead();
+  Add(batch, SessionPolicyOp{kDefaultNamespace, NewDefaultPolicy()});
+  Commit(batch);
+  Measure();
+}
+
 void Shard::SetInterruptibleCapture(std::function<void()> interrupt) {
   interrupt_capture_ = std::move(interrupt);
 }

@@ -98,6 +98,9 @@ class Shard {
   /// Initializes an empty state with NewDefaultPolicy(), which the first record will log.
   ///   precondition  there is no record
   void BeginState();
+  /// Returns to the state and the time of a new server. The log does not record all of that.
+  ///   precondition  no record is open, and there is neither a journal nor a replica
+  void Reset();
   /// Whether the shard has never had a record or loaded a snapshot.
   [[nodiscard]] bool blank() const { return log_.last() == 0 && !has_snapshot_; }
   /// Starts `epoch` by logging an empty record. `epoch` must exceed the current one.

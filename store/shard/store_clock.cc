@@ -59,6 +59,13 @@ void StoreClock::Read(TimeMs newest) {
   ++version_;
 }
 
+void StoreClock::Advance(TimeMs span_ms) {
+  boot_offset_us_ += span_ms * 1000;
+  now_ += span_ms;
+  wall_offset_ms_ -= span_ms;
+  offsets_ = WallOffsets(offsets_.newest() - span_ms);
+}
+
 /// Whether `kept` is from the same start of the machine. A clock that is far behind the log is not
 /// the same one.
 bool StoreClock::IsSameBoot(const State& kept, TimeMs newest) {

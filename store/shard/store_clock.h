@@ -51,6 +51,10 @@ class StoreClock {
   /// This machine's wall clock minus the one that clients see, which is the primary's on a replica.
   [[nodiscard]] TimeMs clock_skew_ms() const { return wall_offset_ms_ - offsets_.newest(); }
 
+  /// Lets `span_ms` of store time pass while the wall clock stands. To clients, every stored time
+  /// moves into the past by that much.
+  void Advance(TimeMs span_ms);
+
   // Startup.
 
   /// Whether the wall clock may still be wrong, because the machine has just booted.

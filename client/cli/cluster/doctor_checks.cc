@@ -286,6 +286,10 @@ class NodeExam {
   }
 
   void CheckPersistence() {
+    if (Number("test_mode") != 0)
+      return Add("persistence",
+                 "The server is in test mode: it saves nothing, and clients can erase all data",
+                 "Restart it without test-mode, unless only tests use it");
     if (fields_["appendonly"] != "yes")
       return Add("persistence", "The log is off, so a crash loses recent writes",
                  "Set appendonly yes");

@@ -102,6 +102,15 @@ Result<void> Listeners::Open(const Settings& settings, uint16_t cluster_client_p
   return ListenAt(settings, cluster_client_port, TlsMode::kAsOthers, others_);
 }
 
+Result<uint16_t> Listeners::OpenFreePort(const Settings& settings) {
+  ListenAddress address;
+  address.backlog = settings.tcp_backlog;
+  address.host = "127.0.0.1";
+  Result<ListenerPtr> listener = network_.Listen(address, Acceptor(TlsMode::kClear));
+  if (!listener) return tl::unexpected(Describe(address, std::move(listener).error()));
+  return others_.emplace_back(*std::move(listener))->port();
+}
+
 Result<std::vector<ListenerPtr>> Listeners::OpenTls(const Settings& settings) {
   std::vector<ListenerPtr> listeners;
   TRY_VOID(ListenAt(settings, settings.tls.port, TlsMode::kTls, listeners));

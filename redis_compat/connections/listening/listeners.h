@@ -24,6 +24,8 @@ class Listeners {
   /// Listens on unixsocket, and on port, tls-port and `cluster_client_port` at each `bind` address.
   /// Ports set to 0 are skipped. Fails if an address cannot be bound, or none is configured.
   [[nodiscard]] Result<void> Open(const Settings& settings, uint16_t cluster_client_port);
+  /// Listens on a port of 127.0.0.1 that the system chooses, and returns it.
+  [[nodiscard]] Result<uint16_t> OpenFreePort(const Settings& settings);
   /// Opens listeners on tls-port, to be passed to ReplaceTls. Fails if an address cannot be bound.
   [[nodiscard]] Result<std::vector<ListenerPtr>> OpenTls(const Settings& settings);
   void ReplaceTls(std::vector<ListenerPtr> listeners) { of_tls_port_ = std::move(listeners); }

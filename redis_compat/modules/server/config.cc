@@ -86,8 +86,6 @@ Result<void> ConfigRewrite(CommandContext& ctx, Args /*args*/, Reply& reply) {
 /// CONFIG RESETSTAT -> OK.
 Result<void> ConfigResetStat(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ctx.executor.ResetStats();
-  ctx.server.process.ResetStats();
-  if (ctx.server.warnings != nullptr) ctx.server.warnings->Reset();
   return reply.Ok();
 }
 

@@ -55,6 +55,7 @@ void InfoServer(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   CopyField(fields, "executable", info);
   CopyField(fields, "config_file", info);
   info.Field("io_threads_active", 0);
+  info.Field("test_mode", ctx.server.options.Get("test-mode") == "yes" ? 1 : 0);
   for (const auto& [name, value] : fields)
     if (name.starts_with("tls_")) info.Field(name, value);
 }

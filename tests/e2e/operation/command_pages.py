@@ -46,6 +46,7 @@ SECTIONS = {
     "Backups": {"BACKUP|SNAPSHOT .*": "backups.md"},
     "Replication": {"CLIENT MAX-LAG|PROMOTE": "replication.md"},
     "Migration": {"COPYOUT .*": "migration.md"},
+    "Test mode": {r"TEST\..*": "testing.md"},
     "Internal commands": {
         r"BACKUP\.RESTORE": "../store/restore/README.md",
         "CLUSTER EPOCHS": "../redis_compat/migrate/copy_out/README.md",
