@@ -2,6 +2,7 @@
 'use strict';
 const { driverOf, isErrorReply } = require('./clients');
 const { Connection } = require('./connection');
+const { redact } = require('./redact');
 
 /** @import { Recognize } from './connection' */
 /** @typedef {string | number} Word */
@@ -24,9 +25,17 @@ function hasCode(error, ...codes) {
   return error instanceof CloakroomError && codes.includes(error.code);
 }
 
-/** @param {any} error @returns {never} */
-function rethrow(error) {
-  throw isErrorReply(error) ? new CloakroomError(error.message, { cause: error }) : error;
+/** @param {any} error */
+const isUnknownCommand = (error) => /^ERR unknown command/i.test(error?.message);
+
+/** Tells Redis from an older Cloakroom, which knows SESSION.GET and only misses its arguments.
+ * @param {Connection} connection @param {string} name of the command that the server lacks */
+async function explainUnknown(connection, name) {
+  const isOther = name === 'SESSION.GET'
+    || await connection.send(undefined, ['SESSION.GET']).then(() => false, isUnknownCommand);
+  if (!isOther) return `ERR unknown command '${name}': it needs a newer version of Cloakroom`;
+  return `ERR this is not a Cloakroom server: like Redis and Valkey it lacks ${name}. `
+    + "Start cloakroom-server and give the store's client its address";
 }
 
 /** @type {WeakMap<object, Connection>} */
@@ -36,8 +45,16 @@ const connections = new WeakMap();
 function sender(client) {
   const connection = connections.get(client) ?? new Connection(driverOf(client));
   connections.set(client, connection);
-  return (key, words, recognize) => connection.send(key?.toString(), words.map(text), recognize)
-    .catch(rethrow);
+  return (key, words, recognize) => {
+    const command = words.map(text);
+    return connection.send(key?.toString(), command, recognize).catch(async (cause) => {
+      redact(cause, key?.toString(), command);
+      if (!isErrorReply(cause)) throw cause;
+      const isMissing = isUnknownCommand(cause) && command[0].includes('.');
+      const message = isMissing ? await explainUnknown(connection, command[0]) : cause.message;
+      throw new CloakroomError(message, { cause });
+    });
+  };
 }
 
 /** A missing id must not become the user "undefined". @param {unknown} word */

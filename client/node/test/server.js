@@ -9,6 +9,7 @@ const path = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const BUILD = process.env.CLOAKROOM_BUILD ?? path.join(__dirname, '../../../build/release');
+const PROGRAM = path.resolve(BUILD, 'cloakroom-server');
 const host = '127.0.0.1';
 
 /** The probe closes a connection first. Its TIME_WAIT keeps the kernel from giving the port to
@@ -47,17 +48,16 @@ const CLIENTS = {
     && { 'node-redis 6': nodeRedis('redis'), 'ioredis 6': ioredis('ioredis') }),
 };
 
-/** Returns a client of a new server, through `proxy` if given. All end with the test `t`. */
-async function connect(t, kind = 'node-redis 5', { proxy, timeout, args = [] } = {}) {
-  const port = await freePort();
+/** Starts a server. When the test `t` ends, it calls `close` and ends too. */
+async function serve(t, { program = PROGRAM, port, args = [], close } = {}) {
+  port ??= await freePort();
   const folder = mkdtempSync(path.join(tmpdir(), 'cloakroom-node-'));
-  const server = spawn(path.resolve(BUILD, 'cloakroom-server'),
-    ['--port', port, '--dir', folder, '--appendonly', 'no', '--save', '', ...args],
+  const server = spawn(program,
+    ['--bind', host, '--port', port, '--dir', folder, '--appendonly', 'no', '--save', '', ...args],
     { stdio: 'ignore' });
   const exited = once(server, 'exit');
-  let close = () => {};
   t.after(async () => {
-    await close();
+    await close?.();
     server.kill('SIGKILL');
     await exited;
     rmSync(folder, { recursive: true });
@@ -67,9 +67,16 @@ async function connect(t, kind = 'node-redis 5', { proxy, timeout, args = [] } =
     const probe = net.connect(port, host);
     isUp = await once(probe, 'connect').then(() => probe.destroy(), () => false);
   }
+  return { server, port, url: `redis://${host}:${port}` };
+}
+
+/** Returns a client of a new server, through `proxy` if given. All end with the test `t`. */
+async function connect(t, kind = 'node-redis 5', { proxy, timeout, ...options } = {}) {
+  let close = () => {};
+  const { port } = await serve(t, { ...options, close: () => close() });
   const [client, disconnect] = await CLIENTS[kind](await proxy?.listen(t, port) ?? port, timeout);
   close = disconnect;
   return client;
 }
 
-module.exports = { CLIENTS, connect, freePort };
+module.exports = { CLIENTS, PROGRAM, connect, freePort, serve };

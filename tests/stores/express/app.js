@@ -93,6 +93,7 @@ connect().then((client) => {
   app.get('/calls', makeCalls);
   app.use((error, req, res, next) => {
     const isRefused = ['SESSLIMIT', 'BLOCKED'].includes(error.code);
+    if (!isRefused) console.error(error);
     if (res.headersSent) next(error);
     else res.status(isRefused ? 409 : 503).json({ error: error.message });
   });

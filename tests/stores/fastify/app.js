@@ -3,13 +3,13 @@
 const cloakroom = require('cloakroom-session/fastify');
 const fastify = require('fastify');
 const { connect } = require('../express/clients');
-const { OPTIONS, answer, statusOf } = require('./pages');
+const { OPTIONS, answer, report } = require('./pages');
 
 connect().then((client) => {
   const app = fastify();
   app.register(cloakroom, { client, ...OPTIONS });
   app.setErrorHandler((error, request, reply) => {
-    reply.code(statusOf(error)).send({ error: error.message });
+    reply.code(report(error)).send({ error: error.message });
   });
   app.get('/:page', ({ params, session, query }) => answer(params.page, session, query));
   return app.listen({ host: '127.0.0.1', port: Number(process.env.PORT) });

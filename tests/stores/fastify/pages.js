@@ -35,6 +35,11 @@ async function answer(page, session, query) {
   return await PAGES[page](session, query) ?? {};
 }
 
-const statusOf = (error) => (['SESSLIMIT', 'BLOCKED'].includes(error.code) ? 409 : 503);
+/** Logs an error, unless it is a refused login, and returns the response's status. */
+function report(error) {
+  if (['SESSLIMIT', 'BLOCKED'].includes(error.code)) return 409;
+  console.error(error);
+  return 503;
+}
 
-module.exports = { OPTIONS, answer, statusOf };
+module.exports = { OPTIONS, answer, report };

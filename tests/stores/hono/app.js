@@ -4,12 +4,12 @@ const { serve } = require('@hono/node-server');
 const { cloakroom } = require('cloakroom-session/hono');
 const { Hono } = require('hono');
 const { connect } = require('../express/clients');
-const { OPTIONS, answer, statusOf } = require('../fastify/pages');
+const { OPTIONS, answer, report } = require('../fastify/pages');
 
 connect().then((client) => {
   const app = new Hono();
   app.use(cloakroom({ client, ...OPTIONS }));
-  app.onError((error, c) => c.json({ error: error.message }, statusOf(error)));
+  app.onError((error, c) => c.json({ error: error.message }, report(error)));
   app.get('/:page', async (c) => (
     c.json(await answer(c.req.param('page'), c.var.session, c.req.query()))));
   serve({ fetch: app.fetch, hostname: '127.0.0.1', port: Number(process.env.PORT) });
