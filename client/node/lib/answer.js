@@ -1,4 +1,5 @@
 'use strict';
+const { nextTick } = require('./clock');
 
 /** @typedef {(error?: any, value?: any) => void} Callback */
 
@@ -7,9 +8,9 @@
 function answer(promise, callback) {
   // On a tick of its own, so that what the callback throws does not reject a promise.
   const called = promise.then((value) => {
-    if (callback) process.nextTick(callback, null, value);
+    if (callback) nextTick(callback, null, value);
     return value;
-  }, (error) => callback && process.nextTick(callback, error));
+  }, (error) => callback && nextTick(callback, error));
   return callback ? called : promise;
 }
 

@@ -1,5 +1,6 @@
 // What differs between node-redis and ioredis, and between their kinds of clients.
 'use strict';
+const { withRealImmediate } = require('./clock');
 const { close, withSpare } = require('./spare');
 
 /**
@@ -63,7 +64,7 @@ function ioredisSend(client, words) {
 /** Sends with a client that has one server. @param {any} client @param {string[]} words
  * @returns {Promise<any>} */
 const sendToNode = (client, words) => (isIoredis(client) ? ioredisSend(client, words)
-  : promising(client).sendCommand(words, plain));
+  : withRealImmediate(() => promising(client).sendCommand(words, plain)));
 
 /** False once the client neither has nor seeks a connection. @param {any} client */
 const isOpen = (client) => (isIoredis(client) ? client.status !== 'end' : client.isOpen !== false);
@@ -101,7 +102,7 @@ async function duplicate(client) {
 /** @param {any} copy from `duplicate` @param {string} channel
  * @param {(message: string) => void} listener @returns {Promise<unknown>} */
 function subscribe(copy, channel, listener) {
-  if (!isIoredis(copy)) return copy.subscribe(channel, listener);
+  if (!isIoredis(copy)) return withRealImmediate(() => copy.subscribe(channel, listener));
   return copy.removeAllListeners('message')
     .on('message', (/** @type {string[]} */ ...args) => listener(args[1])).subscribe(channel);
 }
@@ -114,6 +115,7 @@ function ioredisDriver(client) {
     isOpen,
     duplicate: () => duplicateNode(client),
     reconnect: () => client.disconnect(true),
+    isConnecting: ['connecting', 'connect'].includes(client.status),
     hasOfflineQueue: client.options.enableOfflineQueue,
     timeoutMs: client.options.commandTimeout,
   });
@@ -145,6 +147,7 @@ function nodeRedisDriver(client) {
     isOpen,
     duplicate: () => duplicateNode(client),
     reconnect: () => close(client).then(() => client.connect()),
+    isConnecting: client.isReady === false,
     hasOfflineQueue: !client.options?.disableOfflineQueue,
     timeoutMs: client.options?.commandOptions?.timeout,
   });

@@ -7,6 +7,7 @@
 'use strict';
 const { randomUUID } = require('node:crypto');
 const { isErrorReply } = require('./clients');
+const { clearTimeout, setTimeout } = require('./clock');
 
 /** @import { Driver } from './clients' */
 /** @typedef {(reply: any) => boolean | undefined} Recognize undefined if the reply does not tell */

@@ -1,7 +1,7 @@
 // A connection that has timed out is not used again. Closing the application's would fail or repeat
 // its own commands, so the package goes on with a duplicate of the client.
 'use strict';
-const { setTimeout: sleep } = require('node:timers/promises');
+const { setImmediate, sleep } = require('./clock');
 
 /** @import { Driver } from './clients' */
 /**
@@ -10,6 +10,7 @@ const { setTimeout: sleep } = require('node:timers/promises');
  * @property {(client: any) => boolean} isOpen false once it neither has nor seeks a connection
  * @property {() => any} duplicate a client that neither reconnects nor keeps the process alive
  * @property {() => unknown} reconnect the application's client
+ * @property {boolean} isConnecting
  * @property {boolean} hasOfflineQueue
  * @property {number} [timeoutMs]
  */
@@ -26,9 +27,18 @@ async function close(client) {
 
 /** @param {any} client @param {Library} library
  * @returns {Driver & {leave: (only: unknown) => void}} */
-function withSpare(client, { send, isOpen, duplicate, reconnect, hasOfflineQueue, timeoutMs }) {
+function withSpare(client, library) {
+  const { send, isOpen, duplicate, reconnect, isConnecting, hasOfflineQueue, timeoutMs } = library;
   /** @type {Slot} */
   let current = { client };
+  // An application that can start during an outage does not wait for its client. So its first
+  // requests wait for the outcome of one attempt to connect, at most until their timeout.
+  if (isConnecting && !hasOfflineQueue && timeoutMs) {
+    const first = current;
+    first.connecting = new Promise((resolve) => {
+      for (const event of ['ready', 'reconnecting', 'end']) client.once(event, resolve);
+    }).then(() => { first.connecting = undefined; });
+  }
 
   /** Stops using the connection of this client, if it is the one in use. */
   function leave(only = current.client) {

@@ -5,6 +5,7 @@ import { type Cookie, Sessions } from 'cloakroom-session/core';
 import plugin, { cloakroom as namedPlugin } from 'cloakroom-session/fastify';
 import wrapper from 'cloakroom-session/fetch';
 import middleware, { cloakroom as namedMiddleware } from 'cloakroom-session/hono';
+import { advance, login, reset, start } from 'cloakroom-session/testing';
 import Fastify from 'fastify';
 import { Hono } from 'hono';
 import { createClient } from 'redis';
@@ -41,3 +42,9 @@ hono.use(middleware({ ...options, meta: (c) => ({ ip: c.req.header('x-real-ip') 
 hono.get('/', (c) => c.json([c.get('session').user, c.var.session.data.cart?.length]));
 // @ts-expect-error: no such value
 namedMiddleware({ ...options, cookie: { sameSite: 'loose' } });
+
+process.env.CLOAKROOM_URL = start();
+await reset();
+await hono.request('/', { headers: { cookie: await login(hono, 7, { data: { cart: [] } }) } });
+// @ts-expect-error: it takes milliseconds
+await advance('30m');

@@ -4,6 +4,7 @@
 // The server keeps no tokens. So a row's id is a reference, which names its user and handle, and a
 // row in a list has that reference as its token.
 'use strict';
+const { realNow } = require('../clock');
 const { newId } = require('../ids');
 const { counted, hasCode, pages, record, text } = require('../link');
 
@@ -73,7 +74,8 @@ class Rows {
     if (!found) return undefined;
     const values = await this.#encode(changes, (value, { onUpdate }) => (
       value === undefined ? valueOf(onUpdate) : value));
-    const end = changes.expiresAt ? ['ABS', secondsUntil(changes.expiresAt, found.created)] : [];
+    const created = Date.now() - (realNow() - found.created); // by the clock that made `expiresAt`
+    const end = changes.expiresAt ? ['ABS', secondsUntil(changes.expiresAt, created)] : [];
     try {
       await this.#sessions.onToken('SET', token, ...values, ...end);
     } catch (error) {

@@ -1,5 +1,6 @@
 // A session as the server has it: one field of JSON for each top-level key, and two hidden fields.
 'use strict';
+const { realNow } = require('../clock');
 const { isOwnId } = require('../ids');
 const { counted } = require('../link');
 
@@ -52,7 +53,7 @@ function hasTag(reply, id) {
 
 /** @param {string} [undo] @returns {Undo[]} */
 const liveUndo = (undo = '[]') => JSON.parse(undo)
-  .filter((/** @type {Undo} */ { until }) => until > Date.now());
+  .filter((/** @type {Undo} */ { until }) => until > realNow());
 
 /** Parses a reply to `GET ... BRIEF`. @param {any} reply @param {string} id */
 function parseBrief(reply, id) {

@@ -1,6 +1,7 @@
 // One request's session, without a framework. Each call has had its effect when it resolves, and
 // calls must not overlap. Afterwards, also after an error, the browser needs `cookie`.
 'use strict';
+const { realNow } = require('../clock');
 const { eitherId, isOwnId, newId, tokenOf } = require('../ids');
 const { CloakroomError, counted, hasCode, option, record } = require('../link');
 const {
@@ -213,7 +214,7 @@ class Session {
   async renew(id = newId(this.user || this.id)) {
     if (!this.id) return this.commit(id);
     const grace = this.user ? this.#sessions.graceMs : 0;
-    if (grace) this.graceUntil = Date.now() + grace + CLOCK_SKEW_MS;
+    if (grace) this.graceUntil = realNow() + grace + CLOCK_SKEW_MS;
     try {
       await this.#update(this.user, id, ['GRACE', grace]);
     } catch (error) {
@@ -318,7 +319,7 @@ class Session {
   async #put(user, id, options) {
     const fields = encode(this.data);
     const tag = isOwnId(id) ? [[NEWEST, tagOf(id)]] : [];
-    const began = Date.now();
+    const began = realNow();
     const reply = await this.#sessions.inNamespace('PUT', tokenOf(id), user, 'NX', ...options,
       ...this.#lifetimeOptions(user, true), ...changeOptions([...fields, ...tag]))
       .catch((error) => this.#recover(id, error));
@@ -350,7 +351,7 @@ class Session {
       ...this.#lifetimeOptions(user, isLoginOrLogout || gained !== 0),
       ...(isRotation || this.lacksMeta ? this.#metaOption() : [])];
     if (isRotation || isLoginOrLogout) await this.#sessions.retire?.(old.id);
-    const began = Date.now();
+    const began = realNow();
     const { version, deadline = began } = isRotation
       ? record(await this.#write('ROTATE', 'TO', id, ...words).catch((e) => this.#recover(id, e)))
       : { version: await this.#write('SET', ...words) };

@@ -1,6 +1,6 @@
 // The sessions of one namespace, without a framework. Nothing about a request is kept here.
 'use strict';
-const { setTimeout: sleep } = require('node:timers/promises');
+const { realNow, sleep } = require('../clock');
 const { idsOf, tokenOf } = require('../ids');
 const { CloakroomError, hasCode, option, pages, record, sender, text } = require('../link');
 const { hasTag, parseBrief } = require('./fields');
@@ -218,10 +218,10 @@ class Sessions {
   /** @template T @param {() => Promise<T>} call with an option for sockets
    * @param {() => Promise<T>} fallback */
   #orOnOlderServer(call, fallback) {
-    if (Date.now() < this.#lacksSocketOptionsUntil) return fallback();
+    if (realNow() < this.#lacksSocketOptionsUntil) return fallback();
     return call().catch((error) => {
       if (!REFUSED_OPTION.test(error?.message)) throw error;
-      this.#lacksSocketOptionsUntil = Date.now() + ASK_AGAIN_MS;
+      this.#lacksSocketOptionsUntil = realNow() + ASK_AGAIN_MS;
       return fallback();
     });
   }
@@ -236,8 +236,8 @@ class Sessions {
       } catch (error) {
         const isLost = !(error instanceof CloakroomError) || error.code === 'UNCERTAIN';
         const mayRetry = isLost ? IDEMPOTENT.includes(name) : hasCode(error, 'TRYAGAIN');
-        giveUp ??= Date.now() + RETRY_FOR_MS;
-        if (!mayRetry || Date.now() > giveUp) throw error;
+        giveUp ??= realNow() + RETRY_FOR_MS;
+        if (!mayRetry || realNow() > giveUp) throw error;
       }
     }
   }

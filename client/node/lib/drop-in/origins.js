@@ -1,6 +1,7 @@
 // Finds the read and the request behind a call of the store, which names neither.
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
+const { realNow } = require('../clock');
 const { Request } = require('./request');
 
 /** @import { Read, Records } from './records' */
@@ -55,7 +56,7 @@ class Origins {
   }
 
   /** Begins or continues a request of express-session. @param {any} req */
-  enter(req, began = Date.now() + 1) {
+  enter(req, began = realNow() + 1) {
     const request = this.#requests.get(req) ?? new Request(this.#records, began, req);
     this.#requests.set(req, request);
     this.#running.enterWith(request);

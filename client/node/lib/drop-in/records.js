@@ -1,6 +1,7 @@
 // The sessions of one namespace by id, in the fields of the managed store. Nothing about a request
 // is kept here.
 'use strict';
+const { realNow } = require('../clock');
 const { NEWEST, UNDO, changeOptions, changedNames, encode } = require('../core/fields');
 const { Sessions } = require('../core/sessions');
 const { callUser } = require('../core/users');
@@ -51,7 +52,7 @@ let serial = 0;
 
 /** @param {string} id @returns {Read} */
 const nothing = (id) => (
-  { id, user: '', fields: new Map(), time: Date.now() + 1, serial: ++serial });
+  { id, user: '', fields: new Map(), time: realNow() + 1, serial: ++serial });
 
 /** The options that give these fields to the session of `read`, and to no later one.
  * @param {Read} read @param {Fields} fields @param {boolean} [replaces] @returns {Word[]} */

@@ -3,6 +3,7 @@
 'use strict';
 const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
+const { realNow } = require('../clock');
 const { refuseDeviceOptions } = require('../device');
 const { defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
@@ -104,7 +105,7 @@ class DropInStore extends Store {
       await this.#writing.get(id);
       const read = request.baseOf(id, this.#origins.sourceOf(session).read)
         ?? await this.#records.load(id);
-      if (!read.handle || (idle === read.idle && Date.now() < Number(read.quietUntil))) return null;
+      if (!read.handle || (idle === read.idle && realNow() < Number(read.quietUntil))) return null;
       read.idle = undefined;
       await this.#records.save(id, idle, ['IFHANDLE', read.handle]);
       return null;

@@ -21,6 +21,7 @@ function exchangesFor(options) {
   const sessions = new Sessions(options, true);
   const { warn = console.warn } = options;
   const format = new CookieFormat(options.cookie);
+  sessions.cookieName = format.name;
   const binding = options.bindToDevice ? new Binding(options, options.cookie) : undefined;
   if (options.skip !== undefined && typeof options.skip !== 'function') {
     throw new TypeError('the option skip must be a function of the request');

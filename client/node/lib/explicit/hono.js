@@ -19,7 +19,8 @@ function discard(c) {
 function cloakroom(options) {
   const { sessions, binding, open } = exchangesFor(options);
 
-  return async (c, next) => {
+  /** @type {MiddlewareHandler} */
+  const middleware = async (c, next) => {
     /** @type {import('./exchange').Http} */
     const http = {
       method: c.req.method,
@@ -49,6 +50,7 @@ function cloakroom(options) {
       if (added.length) makePrivate(c.res.headers);
     }
   };
+  return Object.assign(middleware, { sessions });
 }
 
 module.exports = { cloakroom };

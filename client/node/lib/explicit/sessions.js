@@ -21,6 +21,8 @@ class Sessions {
   #maxAge;
   #userOf;
   #sockets;
+  /** @type {string | undefined} an adapter's, for the logins of tests */
+  cookieName;
 
   /** @param {api.SessionsOptions & api.DeviceOptions} options
    * @param {boolean} [hasAdapter] only an adapter answers the browser's proofs */

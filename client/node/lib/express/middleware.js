@@ -30,7 +30,9 @@ function bindingFinder(options, { name, key, cookie = {} }) {
 function showingRequests(site, options, sessionOptions, middleware) {
   const check = deviceCheck(options);
   const bindingOf = bindingFinder(options, sessionOptions);
-  return (/** @type {any} */ req, /** @type {any} */ res, /** @type {Callback} */ next) => {
+  /** It has the name of express-session's, by which a test's `login` finds it.
+   * @param {any} req @param {any} res @param {Callback} next */
+  return function session(req, res, next) {
     const binding = bindingOf(req);
     const http = {
       method: req.method,

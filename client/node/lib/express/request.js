@@ -3,6 +3,7 @@
 'use strict';
 const { Session } = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
+const { nextTick } = require('../clock');
 
 /** @import * as core from '../core/session' */
 /** @import { Visit } from './visit' */
@@ -38,7 +39,7 @@ class RequestSession extends Session {
   /** @param {Callback} callback */
   reload(callback) {
     const { req } = this;
-    if (visitOf(req).core.isRefused) process.nextTick(callback); // it has stored nothing
+    if (visitOf(req).core.isRefused) nextTick(callback); // it has stored nothing
     else visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
     return this;
   }

@@ -2,6 +2,7 @@
 // failed save would look like a success, and a refused login would cost the cookie. So a response
 // with unsaved changes waits here, sealed as if it had been sent.
 'use strict';
+const { setTimeout } = require('../clock');
 const { headersOf, isPageHeader, isShared, makePrivate } = require('../headers');
 
 /** @import { Visit } from './visit' */

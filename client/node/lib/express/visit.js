@@ -2,6 +2,7 @@
 'use strict';
 const { promisify } = require('node:util');
 const { Cookie } = /** @type {any} */ (require('express-session'));
+const { setImmediate } = require('../clock');
 const { isEventStream, noCookie } = require('../headers');
 const { idsOf, newId } = require('../ids');
 const { hasCode } = require('../link');

@@ -2,6 +2,7 @@
 // command at a time, and is replaced after any failure but an error reply.
 'use strict';
 const { duplicate, isErrorReply, isOpen } = require('../clients');
+const { clearTimeout, setTimeout } = require('../clock');
 const { close } = require('../spare');
 
 class SideConnection {

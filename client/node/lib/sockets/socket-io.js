@@ -1,5 +1,6 @@
 // What Socket.IO adds to a WebSocket: namespaces, long polling and connection state recovery.
 'use strict';
+const { nextTick } = require('../clock');
 const { stopOnClose } = require('./watcher');
 
 /** @import { CloseReason, Watch } from '../../sockets' */
@@ -77,7 +78,7 @@ class SocketIo {
     socket.once('disconnect', () => sockets.delete(socket));
     // A client can join long after its handshake, so events wait until the session is confirmed.
     socket.use((/** @type {unknown} */ _, /** @type {() => void} */ next) => {
-      watching.then((watch) => watch.reason || process.nextTick(next));
+      watching.then((watch) => watch.reason || nextTick(next));
     });
     return watching;
   }

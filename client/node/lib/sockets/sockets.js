@@ -1,6 +1,7 @@
 // Closes sockets when their watches say so. A client may ignore the close, so the application gets
 // none of its later messages.
 'use strict';
+const { clearInterval, setInterval, setTimeout } = require('../clock');
 const { SocketIo } = require('./socket-io');
 const { Watcher, stopOnClose } = require('./watcher');
 

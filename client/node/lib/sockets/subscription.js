@@ -1,6 +1,7 @@
 // A subscription to one channel that outlasts its connections.
 'use strict';
 const { isErrorReply, sendToNode, subscribe } = require('../clients');
+const { performance } = require('../clock');
 
 /** @import { SideConnection } from './side-connection' */
 /**

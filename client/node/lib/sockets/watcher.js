@@ -4,8 +4,9 @@
 // A prompted check uses the application's connection. Periodic checks and retries can wait for a
 // shard that is down, so they have their own.
 'use strict';
-const { setTimeout: sleep } = require('node:timers/promises');
 const { sendToNode } = require('../clients');
+const { clearInterval, performance, setImmediate, setInterval, setTimeout, sleep } =
+  require('../clock');
 const { hasCode, sender } = require('../link');
 const { SideConnection } = require('./side-connection');
 const { Subscription } = require('./subscription');

@@ -1,0 +1,32 @@
+// The real clock and timers. An application's tests may fake the global ones, but the server and
+// the network stay in real time. Only a time that the application has made, such as a cookie's
+// `expires`, is compared with the global `Date`.
+'use strict';
+const { performance } = require('node:perf_hooks');
+const { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } =
+  require('node:timers');
+const { setTimeout: sleep } = require('node:timers/promises');
+
+const { nextTick } = process;
+const isDateReal = /^function now\(\) {\s*\[native/.test(Function.toString.call(Date.now));
+
+/** @type {() => number} unix milliseconds */
+const realNow = isDateReal ? Date.now : require('node:vm').runInNewContext('Date.now');
+
+/** node-redis writes a command in the global `setImmediate`, and a fake one may never run.
+ * @template T @param {() => T} send */
+function withRealImmediate(send) {
+  const installed = globalThis.setImmediate;
+  if (installed === setImmediate) return send();
+  Reflect.set(globalThis, 'setImmediate', setImmediate);
+  try {
+    return send();
+  } finally {
+    Reflect.set(globalThis, 'setImmediate', installed);
+  }
+}
+
+module.exports = {
+  clearInterval, clearTimeout, nextTick, performance, realNow, setImmediate, setInterval,
+  setTimeout, sleep, withRealImmediate,
+};

@@ -1,0 +1,70 @@
+// Reserves a server in test mode for one worker. The claim is a connection with a certain name, so
+// it ends with its worker, and the testing module for Python sees it too.
+'use strict';
+const { sleep } = require('../clock');
+const { Control } = require('./control');
+
+const NAME = 'cloakroom-test-worker';
+// Workers that claim a server at the same moment both withdraw, and try again.
+const COLLISION_MS = 300;
+// A pool can start a worker while the last one with that number is still ending.
+const HANDOVER_MS = 3000;
+
+/** @param {string[]} urls */
+async function connectToAll(urls) {
+  /** @type {Map<string | undefined, Control>} */
+  const byRunId = new Map();
+  for (const url of urls) {
+    const control = await Control.open(url);
+    const info = await control.send('INFO', 'server');
+    if (!/^test_mode:1/m.test(info)) {
+      const fault = /^cloakroom_version:/m.test(info) ? 'in test mode' : 'a Cloakroom server';
+      throw new Error(`${control.address} is not ${fault}, so tests will not empty it. `
+        + 'Start cloakroom-server with --test-mode yes');
+    }
+    const runId = /^run_id:(\w+)/m.exec(info)?.[1];
+    const twin = byRunId.get(runId);
+    if (twin) {
+      throw new Error(`CLOAKROOM_TEST_URLS names the same server twice, as ${twin.address} and `
+        + `${control.address}. Workers cannot share a server`);
+    }
+    byRunId.set(runId, control);
+  }
+  return [...byRunId.values()];
+}
+
+/** @param {Control} control */
+async function tryClaim(control) {
+  const claims = async () => (
+    (await control.send('CLIENT', 'LIST')).split(` name=${NAME} `).length - 1);
+  if (await claims()) return false;
+  await control.send('CLIENT', 'SETNAME', NAME);
+  if (await claims() === 1) return true;
+  await control.send('CLIENT', 'SETNAME', '');
+  return false;
+}
+
+/** @param {string[]} urls
+ * @param {number} [worker] from 1. Without a number, as in node:test, any free server will do. */
+async function claim(urls, worker = 0) {
+  const advice = 'Workers cannot share a server: give CLOAKROOM_TEST_URLS one URL for each';
+  if (worker > urls.length) {
+    throw new Error(`too few URLs (${urls.length}) for worker ${worker}. ${advice}`);
+  }
+  const all = await connectToAll(urls);
+  const candidates = worker ? [all[worker - 1]] : all;
+  for (let waitedMs = 0; waitedMs < (worker ? HANDOVER_MS : COLLISION_MS);) {
+    for (const control of candidates) {
+      if (!await tryClaim(control)) continue;
+      for (const other of all) if (other !== control) other.close();
+      return control;
+    }
+    const pauseMs = Math.random() * 50;
+    await sleep(pauseMs);
+    waitedMs += pauseMs;
+  }
+  const addresses = candidates.map(({ address }) => address).join(', ');
+  throw new Error(`in use by another worker or test run: ${addresses}. ${advice}`);
+}
+
+module.exports = { claim };
