@@ -4,6 +4,7 @@ at the applications of its language. The frameworks are those that the other tes
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -12,6 +13,7 @@ import zipfile
 
 import servers
 from apps import HERE, NAMESPACE, App, Browser
+from released import checkout
 
 GIT_URL = servers.ROOT.as_uri()
 
@@ -64,16 +66,33 @@ class Install(unittest.TestCase):
                                       NODE_PATH=others), "CloakroomStore")
         self.log_in("express", "fastify", "hono", NODE_PATH=others)
 
-    def with_pip(self, requirement: object) -> None:
+    def pip_install(self, requirement: object) -> None:
         self.execute("/usr/bin/python3", "-m", "venv", "--system-site-packages", "--without-pip",
                      "v")
         self.execute("v/bin/python", "-m", "pip", "install", "--no-index", "--no-build-isolation",
                      "--no-cache-dir", requirement)
+
+    def with_pip(self, requirement: object) -> None:
+        self.pip_install(requirement)
         marker, = self.project.glob("v/lib/*/site-packages/cloakroom/py.typed")
         self.log_in("django", "flask", "fastapi", PYTHONPATH=str(marker.parents[1]))
 
     def test_the_wheel(self) -> None:
-        self.with_pip(self.archive("cloakroom-*.whl"))
+        self.with_pip(self.archive("cloakroom_session-*.whl"))
+
+    def test_wheel_upgrade_from_the_old_name(self) -> None:
+        readme = (servers.ROOT / "client/python/README.md").read_text("utf-8")
+        commands = re.search(r"### Upgrading.*?\n\n(    pip .*?)\n\n", readme, re.S)[1].replace(
+            "pip ", "v/bin/python -m pip ").replace("build/package", str(self.archives))
+        with checkout("client/python", release="1eed5be8") as old:
+            self.execute("/usr/bin/python3", "-m", "pip", "wheel", "--no-deps", "--no-index",
+                         "--no-build-isolation", old / "client/python")
+        for installed in ("the old wheel", "both wheels"):
+            self.pip_install(*self.project.glob("cloakroom-0.4.0-*.whl"))
+            self.execute("sh", "-ec", commands, PIP_NO_INDEX="1")
+            found = [each.name.split("-")[0] for each in self.project.glob("v/**/*.dist-info")]
+            self.assertEqual(found, ["cloakroom_session"], installed)
+            self.execute("v/bin/python", "-I", "-c", "from cloakroom import Sessions, testing")
 
     def test_pip_with_a_git_url(self) -> None:
         shallow = self.execute("git", "-C", servers.ROOT, "rev-parse", "--is-shallow-repository")

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from ._cookies import BROWSER_AGE_MAX_S, needs_secure
 from ._core import RequestSession
-from ._errors import Error, log
+from ._errors import Error, warn
 from ._redis_py import CLIENT_ERRORS
 from ._replies import named, text, texts
 from ._store import send
@@ -128,7 +128,7 @@ class DeviceCheck:
         except _STORE_ERRORS as error:
             if status := _STATUS_OF_ERROR.get(str(error).partition(" ")[0]):
                 return _answer(status)
-            log().warning("A device's proof cannot be checked: %r", error)
+            warn("A device's proof cannot be checked", error)
             return _answer(503)  # after a 4xx, the browser would discard its key
         if reply is None:
             return _answer(401)
@@ -161,7 +161,7 @@ class DeviceCheck:
                                     f'(ES256 RS256);path="{self._url()}?id={offer["id"]}";'
                                     f'challenge="{offer["challenge"]}"'))
             except _STORE_ERRORS as error:
-                log().warning("A login is not bound to its device: %r", error)
+                warn("A login is not bound to its device", error)
         return headers
 
     def _mounted(self, path: str) -> str:

@@ -10,7 +10,8 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from ._errors import log
+from . import _clock
+from ._errors import warn
 from ._own_clients import copy_client
 from ._redis_py import NO_PERMISSION
 from ._replies import VALID_UNTIL, named
@@ -109,11 +110,11 @@ class Checker:
         self._tasks.add(task := self.loop.create_task(work))
         task.add_done_callback(self._tasks.discard)
 
-    def _warn_once(self, command: str, error: object) -> None:
+    def _warn_once(self, command: str, error: Exception) -> None:
         # While Python exits, the threads of a blocking client refuse work.
         if command not in self._warned and threading.main_thread().is_alive():
             self._warned.add(command)
-            log().warning("%s for watched sessions has failed, and is retried: %r", command, error)
+            warn(f"{command} for watched sessions has failed, and is retried", error)
 
     async def _poll(self) -> None:
         try:
@@ -140,7 +141,7 @@ class Checker:
     async def _expire(self) -> None:
         while self.running:
             await asyncio.sleep(self._check_every)
-            now = time.time()
+            now = _clock.now()
             for each in [each for each in self._all() if (each.valid_until or now) < now]:
                 try:
                     await asyncio.wait_for(self._end_unless_prolonged(each, now), _REPLY_S)

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
+from . import _clock
 from ._codec import Data, Fields, Fingerprints, fingerprints
 from ._errors import (Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
                       VersionConflict, WrongDevice, log)
@@ -36,15 +37,18 @@ def _digest(token: str) -> bytes:
     return hashlib.sha256(token.encode("utf-8", "surrogateescape")).hexdigest()[:12].encode()
 
 
+def _left(lifetime: Lifetime) -> float:
+    if isinstance(lifetime, datetime):  # by the clock that has made it, which a test may replace
+        return lifetime.timestamp() - datetime.now(lifetime.tzinfo).timestamp()
+    return math.inf if lifetime is None else lifetime
+
+
 def _end(lifetime: Lifetime) -> float:
-    if lifetime is None:
-        return math.inf
-    return lifetime.timestamp() if isinstance(lifetime, datetime) else time.time() + lifetime
+    return _clock.now() + _left(lifetime)
 
 
 def _seconds(lifetime: Lifetime) -> int:
-    left = lifetime.timestamp() - time.time() if isinstance(lifetime, datetime) else lifetime
-    return LONGEST_S if left is None else min(max(math.ceil(left), 1), LONGEST_S)
+    return max(math.ceil(min(_left(lifetime), LONGEST_S)), 1)
 
 
 def _limits(lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
@@ -310,15 +314,20 @@ class RequestSession:
     def _fit(self) -> Plan[None]:
         """Moves the absolute end to that of a fixed lifetime, or far enough for the cookie."""
         lifetime = self._saved.lifetime
-        end = min(_end(lifetime), time.time() + LONGEST_S - SLACK_S)
-        if lifetime is None or end <= time.time():
+        now, left = time.time(), min(_left(lifetime), LONGEST_S - SLACK_S)
+        if lifetime is None or left <= 0:
             return
         known = yield from self._read("NODATA")
-        if isinstance(lifetime, datetime) or known["abs"] / 1000 < end:
+        if not known["seen"] / 1000 - 1 < now < known["deadline"] / 1000:  # the clocks disagree
+            if isinstance(lifetime, datetime):  # a new timeout sets `seen` to the server's time
+                yield from self._write("SET", "IDLE", math.ceil(left) + 2)
+                known = yield from self._read("NODATA")
+            now = known["seen"] / 1000
+        if isinstance(lifetime, datetime) or known["abs"] / 1000 < now + left:
             begin = max(known["created"], known["auth_at"]) / 1000
-            yield from self._write("SET", "ABS", _seconds(math.ceil(end - begin)))
+            yield from self._write("SET", "ABS", _seconds(math.ceil(now + left - begin)))
             known = yield from self._read("NODATA")
-        if known["deadline"] / 1000 < end - SLACK_S and not self.store.warned:
+        if (known["deadline"] - known["seen"]) / 1000 < left - SLACK_S and not self.store.warned:
             self.store.warned = True
             log().warning("The preset of the namespace %r ends sessions before their cookie "
                           "of %d s", self.store.namespace, _seconds(lifetime))
@@ -335,7 +344,7 @@ class RequestSession:
         lifetime = self._lifetime_of(data)
         if self._reads_prolong or noted_at != version:
             end = _end(lifetime)
-        if end <= time.time():
+        if end <= _clock.now():
             with contextlib.suppress(NoSession, VersionConflict):
                 yield from (self.hold or self.store).on("SET", token, "IFVER", version, "ABS", 1)
             return None
@@ -406,7 +415,8 @@ class RequestSession:
         yield from self._wrote(token, user, new, 1)
         if old:
             yield from self.destroy(old)
-        if reply is None or named(reply)["deadline"] / 1000 < _end(new.lifetime) - 1:
+        end = time.time() + _left(new.lifetime)
+        if reply is None or not end - 1 <= named(reply)["deadline"] / 1000 <= end + SLACK_S:
             yield from self._fit()
 
     def _issue(self, token: str | None, command: Plan[Any]) -> Plan[Any]:
@@ -481,7 +491,7 @@ class RequestSession:
         store, old = self.store, switch.old
         marked = old.is_marked(token)
         data = None if marked else old.read(token)
-        if data is not None and _end(lifetime := self._lifetime_of(data)) > time.time():
+        if data is not None and _left(lifetime := self._lifetime_of(data)) > 0:
             user = store.user_of(data)
             fields = self._valid_until(lifetime, 1) | store.codec.portable(data)
             with contextlib.suppress(Blocked, NoSession, Revoked, SessionLimit):

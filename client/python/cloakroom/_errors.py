@@ -1,11 +1,47 @@
 """The errors of Cloakroom and its session stores. All others stay the Redis client's."""
 
 import logging
+import re
+from collections.abc import Iterable
+
+_TOKEN_LENGTH_MIN = 16
+# All supported versions of the server have these. The second form comes from a RedisCluster.
+_BASIC = (r"(?:SESSION\.(?:ANON|CREATE|DESTROY|ENDED|GET|INCR|LIST|POLICY|PUT|REVOKE|ROTATE|SET"
+          r"|WHY)|ID\.(?:BLOCK|NEXT|UUID)|(?:USER|FRIEND)\.(?:ADD|CHECK|CLEAR|CREATE|DELETE|FIND"
+          r"|GET|LIST|REMOVE|REPAIR|SCAN|SET)|FRIEND\.COUNT)")
+_NOT_CLOAKROOM = re.compile(rf"(?i)unknown command .({_BASIC})\b|({_BASIC}) command doesn't exist")
 
 
 def log() -> logging.Logger:
     """A logger made at import would be disabled by the application's `dictConfig`."""
     return logging.getLogger("cloakroom")
+
+
+def warn(message: str, error: Exception) -> None:
+    """Logs an error with its text, which redis-py 8 leaves out of the `repr`."""
+    log().warning("%s: %s: %s", message, type(error).__name__, error)
+
+
+def reword(error: BaseException | None, arguments: Iterable[object]) -> None:
+    """Explains the error of a plain Redis. Servers and clients quote a command's arguments, so this
+    also removes those that may be tokens from the error and its causes."""
+    secrets = [each if isinstance(each, str) else each.decode("latin-1") for each in arguments
+               if isinstance(each, str | bytes) and len(each) >= _TOKEN_LENGTH_MIN]
+
+    def reworded(text: str) -> str:
+        if found := _NOT_CLOAKROOM.search(text):
+            return (f"This is not a Cloakroom server: it does not know {found[1] or found[2]}. "
+                    "Point the client at cloakroom-server, not at Redis or Valkey.")
+        text = text.partition(", with args beginning with")[0]  # it may quote a part of a token
+        for secret in secrets:
+            text = text.replace(secret, "(redacted)")
+        return text
+
+    seen = set()
+    while error and id(error) not in seen:
+        seen.add(id(error))
+        error.args = tuple(reworded(each) if type(each) is str else each for each in error.args)
+        error = error.__cause__ or error.__context__
 
 
 class Error(Exception):

@@ -24,6 +24,7 @@ CLIENT_ERRORS = _errors("RedisError", "ValkeyError")
 ERROR_REPLIES = _errors("ResponseError")
 TRY_AGAIN = _errors("TryAgainError")
 NO_PERMISSION = _errors("NoPermissionError")
+_POOL_FULL = _errors("MaxConnectionsError")
 READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
          "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK",
          "USER.COUNT"}
@@ -33,6 +34,11 @@ def library_of(client: object) -> Any:
     """The package of a client, or of the class from which it derives."""
     names = (each.__module__.partition(".")[0] for each in type(client).__mro__)
     return next((_LIBRARIES[name] for name in names if name in _LIBRARIES), redis)
+
+
+def is_pool_full(error: Exception) -> bool:
+    """Whether the command was not sent because all of the client's connections are in use."""
+    return isinstance(error, _POOL_FULL) or str(error) == "Too many connections"
 
 
 class Resent(Exception):

@@ -7,12 +7,12 @@ import inspect
 import math
 import os
 import threading
-import time
 from collections.abc import Callable
 
+from . import _clock
 from ._checker import Checker, Reason, Watched, check_command
 from ._devices import DeviceCalls, Devices
-from ._errors import Replaced, log
+from ._errors import Replaced, log, warn
 from ._hold import Hold
 from ._replies import text
 from ._store import send
@@ -34,7 +34,7 @@ class _Watch(Sender):
         if active := self._active:
             yield from send(*check_command(self.namespace, [active[1]], "TOUCH"))
             if active[1].valid_until:
-                active[1].valid_until = time.time() + self._lifetime_s
+                active[1].valid_until = _clock.now() + self._lifetime_s
 
     def stop(self) -> None:
         """Ends the watch without the callback. Any thread can call it, any number of times."""
@@ -88,7 +88,7 @@ class _Watcher:
         except Replaced:
             return watch._end(on_end, "reauth")
         except Exception as error:
-            log().warning("A session cannot be watched: %r", error)
+            warn("A session cannot be watched", error)
             return watch._end(on_end, "unavailable")
         if text(found.get("user", b"")) != user:
             return watch._end(on_end, "ended")

@@ -7,15 +7,17 @@ import functools
 import inspect
 import itertools
 import os
+import random
 import time
 from collections.abc import Callable, Collection, Coroutine, Generator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Concatenate, Generic, NoReturn, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from . import _direct
-from ._errors import BY_CODE
+from ._errors import BY_CODE, reword
 from ._own_clients import client_for_loop
-from ._redis_py import ERROR_REPLIES, Resent, fix_asyncio_hiredis, library_of, without_retries
+from ._redis_py import (ERROR_REPLIES, Resent, fix_asyncio_hiredis, is_pool_full, library_of,
+                        without_retries)
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -23,7 +25,8 @@ Word = str | bytes | int
 Plan = Generator[Sequence[Word], Any, T]
 PAUSE = ()  # a plan yields this in place of a command to wait a moment
 _PAUSE_S = 0.02
-_REFUSALS: tuple[type[Exception], ...] = (Resent, *ERROR_REPLIES)
+_POOL_WAIT_S = 10  # a node holds a command for up to 5 s while a shard has no primary
+_POOL_PAUSE_MAX_S = 0.5
 _FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON", "SESSION.CHECK")  # a RedisCluster must be told a node
 
 
@@ -32,6 +35,11 @@ class Client(Protocol):
 
     @property
     def execute_command(self) -> Callable[..., Any]: ...
+
+
+# While a test runs, this gives the test server's client in place of the application's. For None,
+# it gives a blocking one.
+redirect: Callable[[Client | None], Client] | None = None
 
 
 def option(name: str, value: Word | None) -> list[Word]:
@@ -46,14 +54,6 @@ def listed(name: str, words: Collection[str] | None) -> list[Word]:
 
 def paired(name: str, pairs: Mapping[str, Word] | None) -> list[Word]:
     return [name, len(pairs), *itertools.chain(*pairs.items())] if pairs else []
-
-
-def _raise_typed(error: Exception, client: Client) -> NoReturn:
-    if isinstance(error, Resent):
-        raise library_of(client).ConnectionError(str(error)) from None
-    if kind := BY_CODE.get(str(error).partition(" ")[0]):
-        raise kind(str(error)) from None
-    raise error
 
 
 @functools.cache
@@ -74,7 +74,7 @@ async def without_blocking(client: Client, function: Callable[..., Any], *args: 
     return await result if inspect.isawaitable(result) else result
 
 
-def _execute(client: Any, name: Word, *words: Word) -> Any:
+def _prepare(client: Any, name: Word, *words: Word) -> Callable[[], Any]:
     # Bytes go out and come back, whatever the client's encoding and decode_responses are.
     encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str) else word
                for word in words]
@@ -85,7 +85,7 @@ def _execute(client: Any, name: Word, *words: Word) -> Any:
         options["target_nodes"] = client.get_random_node()
     if isinstance(name, str):
         name = without_retries(name, client)
-    return client.execute_command(name, *encoded, **options)
+    return functools.partial(client.execute_command, name, *encoded, **options)
 
 
 class Blocks:
@@ -98,8 +98,27 @@ class Awaits:
 
 class Sender:
     def __init__(self, client: Client, namespace: str) -> None:
-        self.client = client
+        self._client = client
         self.namespace = namespace
+
+    @property
+    def client(self) -> Client:
+        return redirect(self._client) if redirect else self._client
+
+    @client.setter
+    def client(self, client: Client) -> None:
+        self._client = client
+
+    def _pause_or_raise(self, error: Exception, command: Sequence[Word], waited_s: float) -> float:
+        """Returns how long to wait for a free connection, since the usual pool has no queue."""
+        if is_pool_full(error) and waited_s < _POOL_WAIT_S:
+            return random.uniform(0, min(_PAUSE_S + waited_s, _POOL_PAUSE_MAX_S))
+        if isinstance(error, Resent):
+            raise library_of(self.client).ConnectionError(str(error)) from None
+        if isinstance(error, ERROR_REPLIES) and (kind := BY_CODE.get(str(error).partition(" ")[0])):
+            raise kind(str(error)) from None
+        reword(error, (word for word in command[1:] if word != self.namespace))
+        raise error
 
 
 class Planning(Sender):
@@ -112,19 +131,18 @@ class Planning(Sender):
 class Blocking(Sender, Blocks):
     def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
-        try:
-            return _execute(self.client, *command)
-        except _REFUSALS as error:
-            _raise_typed(error, self.client)
+        return self._send(command, may_bypass=False)
 
-    def _send_step(self, command: Sequence[Word]) -> Any:
+    def _send(self, command: Sequence[Word], may_bypass: bool = True) -> Any:
         client: Any = self.client
-        if not _direct.is_plain(client):
-            return self.send(*command)
-        try:
-            return _direct.execute(client.connection_pool, command)
-        except ERROR_REPLIES as error:
-            _raise_typed(error, self.client)
+        execute = None if may_bypass and _direct.is_plain(client) else _prepare(client, *command)
+        waited_s = 0.0
+        while True:
+            try:
+                return execute() if execute else _direct.execute(client.connection_pool, command)
+            except Exception as error:
+                waited_s += (pause := self._pause_or_raise(error, command, waited_s))
+            time.sleep(pause)
 
     def _run(self, plan: Plan[T]) -> T:
         try:
@@ -133,7 +151,7 @@ class Blocking(Sender, Blocks):
                 if step is PAUSE:
                     time.sleep(_PAUSE_S)
                 try:
-                    reply = step and self._send_step(step)
+                    reply = step and self._send(step)
                 except Exception as error:
                     step = plan.throw(error)
                 else:
@@ -147,13 +165,18 @@ class Awaiting(Sender, Awaits):
     async def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
         fix_asyncio_hiredis()
-        client = client_for_loop(self.client) if is_asyncio(self.client) else self.client
+        client: Any = redirect(None) if redirect else self._client
+        if is_asyncio(client):
+            client = client_for_loop(client)
         if hasattr(client, "get_random_node") and hasattr(client, "initialize"):
             await client.initialize()  # a RedisCluster knows no nodes before
-        try:
-            return await without_blocking(client, _execute, client, *command)
-        except _REFUSALS as error:
-            _raise_typed(error, self.client)
+        execute, waited_s = _prepare(client, *command), 0.0
+        while True:
+            try:
+                return await without_blocking(client, execute)
+            except Exception as error:
+                waited_s += (pause := self._pause_or_raise(error, command, waited_s))
+            await asyncio.sleep(pause)
 
     async def _run(self, plan: Plan[T]) -> T:
         try:

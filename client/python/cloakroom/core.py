@@ -6,7 +6,7 @@ import contextlib
 import json
 import time
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import EllipsisType
 from typing import Any
 
@@ -32,7 +32,7 @@ _USER = "\0user"  # names the user to RequestSession, and is never stored
 class Cookie:
     """To delete the cookie, `value` is empty and `max_age` is 0."""
 
-    value: str
+    value: str = field(repr=False)
     max_age: int | None  # seconds; None: until the browser closes
 
 

@@ -13,7 +13,7 @@ from django.db import close_old_connections, transaction
 from django.db.models.signals import post_save
 
 from .._checker import Reason
-from .._errors import Error, log
+from .._errors import Error, warn
 from .._redis_py import CLIENT_ERRORS
 from ._settings import cloakroom, is_engine, option
 
@@ -38,7 +38,7 @@ def _end_other_devices(user: str) -> None:
     try:
         cloakroom().end_all_devices(user, keep=None if own is None else own._core.token)
     except _STORE_ERRORS as error:  # Django still refuses their cookies
-        log().warning("The devices of a user with a new password stay in the list: %r", error)
+        warn("The devices of a user with a new password stay in the list", error)
 
 
 def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **_: Any) -> None:

@@ -7,8 +7,10 @@ from importlib import import_module
 from typing import Any
 
 import redis
+from django.apps import apps
 from django.conf import settings
 from django.contrib import auth
+from django.core import checks
 from django.core.cache import caches
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
@@ -18,6 +20,7 @@ from django.utils.module_loading import import_string
 from .._binding import DeviceOptions, device_options
 from .._calls import Cloakroom
 from .._codec import Codec, plain_json
+from .._errors import log
 from .._store import Store, Switch, switch_options
 from ._old import OldEngines
 
@@ -49,6 +52,24 @@ def _client() -> Any:
     return redis.from_url(client, socket_timeout=10) if isinstance(client, str) else client
 
 
+def _check_namespace(**_: Any) -> list[Any]:
+    """Finds settings that keep two sites apart in Redis, and have no effect on sessions here."""
+    if "NAMESPACE" in getattr(settings, "CLOAKROOM", {}) or not is_engine():
+        return []
+    pool = getattr(_client(), "connection_pool", None)
+    if database := int(getattr(pool, "connection_kwargs", {}).get("db") or 0):
+        setting = f"The database number {database}"
+    elif settings.CACHES.get(settings.SESSION_CACHE_ALIAS, {}).get("KEY_PREFIX"):
+        setting = "The cache's KEY_PREFIX"
+    else:
+        return []
+    return [checks.Warning(
+        f"{setting} does not apply to sessions. All sites without a namespace of their own share "
+        "their sessions and users.", id="cloakroom.W001",
+        hint='Set CLOAKROOM["NAMESPACE"]. A new name logs everybody out; one site can keep its '
+             'sessions with "django".')]
+
+
 @functools.cache
 def configured() -> tuple[Cloakroom, Store, Switch | None]:
     if unknown := getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys():
@@ -65,6 +86,10 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
     dumps = (json.JSONEncoder(separators=(",", ":")).encode if type(serializer) is JSONSerializer
              else serializer.dumps)
     codec = Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
+    if apps.ready and not apps.is_installed("cloakroom.django"):  # so `check` has not warned
+        for warning in _check_namespace():
+            if not warning.is_silenced():
+                log().warning("%s %s", warning.msg, warning.hint)
     room = Cloakroom(_client(), option("NAMESPACE"))
     return (room, Store(room.namespace, option("USER"), codec),
             Switch(OldEngines(cloakroom), at, keep) if at else None)
@@ -92,6 +117,7 @@ def _reconfigure(setting: str, **_: Any) -> None:
     device_settings.cache_clear()
 
 
+checks.register(_check_namespace)
 setting_changed.connect(_reconfigure)
 if settings.configured:  # the session middleware imports the engine when the server starts
     device_settings()

@@ -42,7 +42,7 @@ class FastApiTest(StoreCase, unittest.TestCase):
     def setUp(self):
         setup = re.search(r"## FastAPI.*?```python\n(.*?)```", README, re.S)[1]
         self.app = app = fastapi.FastAPI()
-        exec(setup.replace("Redis()", f"Redis(host='127.0.0.1', port={self.port})"), {
+        exec(setup.replace("6379", str(self.port)), {
             "app": app, "cloakroom": cloakroom, "redis": redis, "Request": fastapi.Request,
             "user_id": "ana"})
         app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware)

@@ -1,0 +1,53 @@
+"""Keeps two workers from sharing a server. A worker claims its server with a named connection, as
+those of the Node package do."""
+
+import contextlib
+import os
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import redis
+
+_NAME = "cloakroom-test-worker"
+TIMEOUT_S = 30
+
+
+class InUse(RuntimeError):
+    """The server has been claimed already."""
+
+
+def configured_urls(workers: int) -> list[str]:
+    """Empty if each worker starts its own server."""
+    urls = os.environ.get("CLOAKROOM_TEST_URLS", "").replace(",", " ").split()
+    if 0 < len(urls) < workers:
+        raise RuntimeError(f"Workers cannot share a server: {workers} workers need {workers} URLs "
+                           f"in CLOAKROOM_TEST_URLS, which has {len(urls)}.")
+    return urls
+
+
+@contextlib.contextmanager
+def claim(url: str) -> Iterator[Any]:
+    """Gives the client that holds the claim. Raises RuntimeError unless the server is in test
+    mode and free."""
+    address = re.sub(r"^.*@|\?.*", "", url)  # without a password
+    with contextlib.ExitStack() as cleanup:
+        try:
+            client = redis.from_url(url, client_name=_NAME, socket_timeout=TIMEOUT_S)
+            cleanup.callback(client.connection_pool.disconnect)
+            if not client.info("server").get("test_mode"):
+                raise RuntimeError(f"{address} is not a Cloakroom server in test mode, so tests do "
+                                   "not empty it. Start one with --test-mode yes.")
+            cleanup.callback(_release, client)
+            if sum(each["name"] == _NAME for each in client.client_list()) > 1:
+                raise InUse(f"Workers cannot share a server: {address} is in use by another test "
+                            "run, or is in CLOAKROOM_TEST_URLS twice.")
+        except (redis.RedisError, ValueError) as error:
+            raise RuntimeError(f"Cannot use the test server {address}: {error}") from None
+        yield client
+
+
+def _release(client: Any) -> None:
+    """The server may notice a closed connection only after the next worker's claim."""
+    with contextlib.suppress(redis.RedisError):
+        client.client_setname("")

@@ -1,0 +1,190 @@
+"""The server of one test worker."""
+
+import contextlib
+import math
+import os
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from datetime import timedelta
+from typing import Any
+
+import redis
+import redis.asyncio
+
+from .. import _clock, _wire
+from . import _claims, _process
+
+Command = Sequence[Any]
+
+_active: list["Server"] = []  # the stores use the last one
+
+
+class _Client(redis.Redis):  # type: ignore[misc]
+    on_reply: Callable[[Command, Any], None]
+
+    def execute_command(self, name: Any, *words: Any, **options: Any) -> Any:
+        reply = super().execute_command(name, *words, **options)
+        self.on_reply([name.upper(), *words], reply)
+        return reply
+
+
+def _repeatable(command: Command, reply: Any) -> Command:
+    """A form of the command that stores the same token each time."""
+    if command[0] not in ("SESSION.ANON", "SESSION.CREATE"):
+        return command
+    created = reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
+    return ["SESSION.PUT", command[1], created.get("token") or created[b"token"],
+            *([""] if command[0] == "SESSION.ANON" else []), *command[2:]]
+
+
+class Server:
+    """A server in test mode, which starts at its first use. Within `with`, all stores and typed
+    calls of the process use it, whatever client they were given.
+
+    worker  counts from 0, and chooses one of CLOAKROOM_TEST_URLS
+    """
+
+    def __init__(self, worker: int = 0) -> None:
+        self._worker = worker
+        self._url = ""
+        self._lock = threading.RLock()  # a live server's threads share this object
+        self._cleanup = contextlib.ExitStack()
+        self._clients: dict[tuple[bool, bool], Any] = {}
+        self._setups: dict[object, list[Command]] = {}  # what several tests share
+        self._recording: list[Command] | None = None
+
+    def __enter__(self) -> "Server":
+        return self._activate()
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def url(self) -> str:
+        return self._connect()
+
+    @property
+    def client(self) -> Any:
+        """A `redis.Redis` for any command."""
+        return self._client_like(None)
+
+    def reset(self) -> None:
+        """Removes everything, and repeats the commands of set-ups that several tests share."""
+        self._connect()
+        self._claim.execute_command("TEST.RESET")
+        _clock.advanced_s = 0
+        for commands in self._setups.values():
+            for command in commands:
+                self._claim.execute_command(*command)
+                self._follow_time(command)
+
+    def advance(self, duration: timedelta | float) -> None:
+        """Makes all that is stored older, by a timedelta or a number of seconds."""
+        seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+        if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
+            raise ValueError(f"The duration is {duration!r}, must be 0 or more seconds")
+        self.client.execute_command("TEST.ADVANCE", round(seconds * 1000))
+
+    def close(self) -> None:
+        self._deactivate()
+        self._disconnect()
+
+    @property
+    def _is_active(self) -> bool:
+        return self in _active
+
+    def _activate(self) -> "Server":
+        if not self._is_active:
+            _active.append(self)
+            _wire.redirect = self._client_like
+        return self
+
+    def _deactivate(self) -> None:
+        if self._is_active:
+            _active.remove(self)
+            _wire.redirect = _active[-1]._client_like if _active else None
+            _clock.advanced_s = 0
+
+    def _connect(self) -> str:
+        with self._lock, contextlib.ExitStack() as cleanup:
+            if self._url:
+                return self._url
+            urls = _claims.configured_urls(int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 1)))
+            if not urls:
+                process, url = _process.start()
+                cleanup.callback(process.wait)
+                cleanup.callback(process.kill)
+                urls = [url]
+            # The replacement of a crashed worker has a higher number, and takes a free server.
+            candidates = urls[self._worker:self._worker + 1] or urls
+            for url in candidates:
+                with contextlib.suppress(*[] if url == candidates[-1] else [_claims.InUse]):
+                    self._claim = cleanup.enter_context(_claims.claim(url))
+                    break
+            self._claim.execute_command("TEST.RESET")  # a container has the data of its last run
+            self._url, self._cleanup = url, cleanup.pop_all()
+        return self._url
+
+    def _disconnect(self) -> None:
+        self._url, self._clients = "", {}
+        self._cleanup.close()
+
+    def _hand_over(self, workers: int) -> None:
+        """In the main process, before its workers start: frees its own server, and checks that
+        each worker can have one."""
+        self._disconnect()
+        if not (urls := _claims.configured_urls(workers)):
+            _process.find_program()
+        with contextlib.ExitStack() as claims:
+            for url in urls[:workers]:
+                claims.enter_context(_claims.claim(url))
+
+    def _client_like(self, model: Any) -> Any:
+        """Applications also send commands of their own with a store's client."""
+        options = getattr(getattr(model, "connection_pool", None), "connection_kwargs", {})
+        is_asyncio = model is not None and _wire.is_asyncio(model)
+        kind = is_asyncio, bool(options.get("decode_responses"))
+        with self._lock:
+            if kind not in self._clients:
+                client = self._clients[kind] = (
+                    redis.asyncio.Redis if is_asyncio else _Client).from_url(
+                        self.url, decode_responses=kind[1], socket_timeout=_claims.TIMEOUT_S)
+                if not is_asyncio:
+                    client.on_reply = self._on_reply
+                    self._cleanup.callback(client.connection_pool.disconnect)
+            return self._clients[kind]
+
+    @contextlib.contextmanager
+    def _shared_setup(self, at_end: Callable[[Callable[[], object]], object]) -> Iterator[None]:
+        """Records a set-up for `reset`. `at_end` registers a cleanup for when its tests end."""
+        outer, key = self._recording, object()
+        self._recording = commands = list[Command]()
+        at_end(lambda: self._setups.pop(key, None))
+        try:
+            yield
+            self._setups[key] = commands
+        finally:
+            self._recording = outer
+
+    def _on_reply(self, command: Command, reply: Any) -> None:
+        self._follow_time(command)
+        if self._recording is not None:
+            self._recording.append(_repeatable(command, reply))
+
+    @staticmethod
+    def _follow_time(command: Command) -> None:
+        if command[0] == "TEST.ADVANCE":
+            _clock.advanced_s += int(command[1]) / 1000
+
+
+def server() -> Server:
+    """The server of the running test."""
+    if not _active:
+        raise RuntimeError("This test has no Cloakroom server. Run pytest with --cloakroom, or set "
+                           'TEST_RUNNER = "cloakroom.testing.django.Runner".')
+    return _active[-1]
+
+
+def advance(duration: timedelta | float) -> None:
+    """Makes all that is stored older, by a timedelta or a number of seconds."""
+    server().advance(duration)

@@ -1,0 +1,77 @@
+"""The errors and warnings for a wrong set-up."""
+
+import traceback
+import unittest
+
+import clients
+import redis
+import servers
+from django.core import checks
+from django.test import override_settings
+from django_site import SessionStore
+
+from cloakroom import AsyncCloakroom, AsyncSessions, Cloakroom
+from cloakroom.core import Cookie
+
+TOKEN = "secret" * 6
+
+
+class ErrorsTest(unittest.IsolatedAsyncioTestCase):
+    async def failure(self, call):
+        with self.assertRaises(Exception) as raised:
+            await clients.result(call())
+        error = raised.exception
+        while error:
+            self.assertNotIn("secret", f"{error!r} {traceback.format_exception_only(error)}")
+            error = error.__cause__ or error.__context__
+        return str(raised.exception)
+
+    async def test_plain_redis_is_named_without_the_token(self):
+        port = self.enterContext(servers.redis()).port
+        for kind in (each for each in clients.KINDS if not each.hiredis):
+            client = kind.connect(port)
+            room = (AsyncCloakroom if kind.asynchronous else Cloakroom)(client, "shop")
+            for call in (lambda: room.get_session(TOKEN), room.next_id, lambda: room.get_user(1),
+                         lambda: AsyncSessions(client, "shop").open(TOKEN)):
+                self.assertIn("is not a Cloakroom server", await self.failure(call))
+            await self.failure(lambda: room.send("SESSION.BIND", "x" * 110, TOKEN))  # cut short
+            await self.failure(lambda: room.send("CLIENT", TOKEN.encode()))
+            await clients.result(client.connection_pool.disconnect())
+
+    async def test_plain_redis_cluster_is_named_without_the_token(self):
+        port = self.enterContext(servers.redis(
+            "--cluster-enabled", "yes", "--cluster-port", servers.free_port())).port
+        with redis.Redis("127.0.0.1", port) as node:
+            node.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        room = Cloakroom(self.enterContext(redis.RedisCluster("127.0.0.1", port)), "shop")
+        self.assertIn("is not a Cloakroom server", await self.failure(lambda: room.logout(TOKEN)))
+
+    async def test_cloakroom_without_a_newer_command_is_not_taken_for_redis(self):
+        server = self.enterContext(servers.cloakroom("--rename-command", "USER.COUNT", "other"))
+        room = Cloakroom(self.enterContext(redis.Redis("127.0.0.1", server.port)), "shop")
+        self.assertIn("unknown command", await self.failure(room.count_users))
+
+    def test_cookie_repr_has_no_token(self):
+        self.assertNotIn(TOKEN, repr(Cookie(TOKEN, 60)))
+
+
+class NamespaceCheckTest(unittest.TestCase):
+    URL = f"redis://127.0.0.1:{servers.free_port()}"
+
+    def test_check_warns_of_a_database_or_prefix_without_a_namespace(self):
+        cache = {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": self.URL}
+        for options, cache_options, warns in (
+                ({}, {}, False), ({"CLIENT": f"{self.URL}/0"}, {}, False),
+                ({"CLIENT": f"{self.URL}/1"}, {}, True), ({}, {"KEY_PREFIX": "shop"}, True),
+                ({"CLIENT": redis.from_url(self.URL, db=2)}, {}, True),
+                ({}, {"LOCATION": f"{self.URL}/2"}, True),
+                ({"NAMESPACE": "django", "CLIENT": f"{self.URL}/1"}, {"KEY_PREFIX": "a"}, False)):
+            with override_settings(CLOAKROOM=options, CACHES={"default": cache | cache_options}):
+                self.assertEqual([each.id for each in checks.run_checks()],
+                                 ["cloakroom.W001"] * warns, (options, cache_options))
+
+    @override_settings(CLOAKROOM={"CLIENT": f"{URL}/1"})
+    def test_check_is_logged_without_the_installed_app(self):
+        with self.assertLogs("cloakroom") as logs:
+            SessionStore()
+        self.assertIn("The database number 1 does not apply", logs.output[0])
