@@ -54,7 +54,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return true;
     }
 
-    public function validateId(string $id): bool
+    public function validateId(#[\SensitiveParameter] string $id): bool
     {
         try {
             return $this->records->load($id)->handle !== null;
@@ -65,7 +65,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         }
     }
 
-    public function read(string $id): string
+    public function read(#[\SensitiveParameter] string $id): string
     {
         [$failure, $this->failure] = [$this->failure[$id] ?? null, []];
         $text = $failure ? throw $failure : $this->request()->read($id);
@@ -75,20 +75,20 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return $text;
     }
 
-    public function write(string $id, string $data): bool
+    public function write(#[\SensitiveParameter] string $id, string $data): bool
     {
         $this->request()->write($id, $data, $this->isCalledByPhp($id, $data) ? $_SESSION : null);
         return true;
     }
 
-    public function updateTimestamp(string $id, string $data): bool
+    public function updateTimestamp(#[\SensitiveParameter] string $id, string $data): bool
     {
         $this->isCalledByPhp($id, $data);
         $this->request()->touch($id);
         return true;
     }
 
-    public function destroy(string $id): bool
+    public function destroy(#[\SensitiveParameter] string $id): bool
     {
         $this->request()->destroy($id);
         return true;

@@ -185,7 +185,7 @@ final class SessionHandler extends HandlerBase implements
         };
     }
 
-    public function validateId(mixed $id): bool
+    public function validateId(#[\SensitiveParameter] mixed $id): bool
     {
         if ($id !== $this->request->givenId) {
             $caller = Caller::find();
@@ -197,7 +197,7 @@ final class SessionHandler extends HandlerBase implements
         return $visit->failure !== null || $visit->id() === $id || $visit->hasOldKey;
     }
 
-    public function read(mixed $id): string
+    public function read(#[\SensitiveParameter] mixed $id): string
     {
         $request = $this->request;
         if ($request->givenId === null || $id !== session_id()) {
@@ -229,7 +229,7 @@ final class SessionHandler extends HandlerBase implements
         return ini_get('session.serialize_handler') === 'php_serialize' ? serialize($_SESSION) : '';
     }
 
-    public function write(mixed $id, mixed $data): bool
+    public function write(#[\SensitiveParameter] mixed $id, mixed $data): bool
     {
         [$visit, $caller] = [$this->request->visit, $this->callerFor($id)];
         if ($caller === Caller::Application) {
@@ -242,7 +242,7 @@ final class SessionHandler extends HandlerBase implements
         return true;
     }
 
-    public function updateTimestamp(mixed $id, mixed $data): bool
+    public function updateTimestamp(#[\SensitiveParameter] mixed $id, mixed $data): bool
     {
         if (($caller = $this->callerFor($id)) === Caller::Application) {
             return $this->site->call('GET', $id, ['NODATA']) !== null;
@@ -251,7 +251,7 @@ final class SessionHandler extends HandlerBase implements
         return true;
     }
 
-    public function destroy(mixed $id): bool
+    public function destroy(#[\SensitiveParameter] mixed $id): bool
     {
         $visit = $id === session_id() ? $this->request->visits[$id] ?? null : null;
         if ($visit === null && $id === $this->request->firstLogin?->id) {
@@ -286,7 +286,7 @@ final class SessionHandler extends HandlerBase implements
     }
 
     /** Reads the session of an id that came from the client or from the application. */
-    private function find(string $id): Visit
+    private function find(#[\SensitiveParameter] string $id): Visit
     {
         $request = $this->request;
         $known = $request->visits[$id] ?? null;
@@ -320,7 +320,7 @@ final class SessionHandler extends HandlerBase implements
     }
 
     /** Whether the application has made this id, as in `session_id(session_create_id())`. */
-    private function isOwnId(string $id): bool
+    private function isOwnId(#[\SensitiveParameter] string $id): bool
     {
         $wantsStrict = self::isStrict() && (!self::$forcedStrict || $this->request->bySymfony);
         // PHP adds the prefix of session_create_id() after it has asked the handler.

@@ -17,6 +17,12 @@ final class StoreException extends \RuntimeException
     {
         parent::__construct($message, 0, $previous);
         $this->reason = preg_match('/^(?!SSL )[A-Z]{2,}(?= |$)/', $message, $word) ? $word[0] : '';
+        // The arguments in a stack trace include session ids, also in the frames of the Redis client.
+        for ($error = $this; $error !== null; $error = $error->getPrevious()) {
+            $frames = array_map(static fn (array $frame) => array_diff_key($frame, ['args' => 0]), $error->getTrace());
+            $base = $error instanceof \Exception ? \Exception::class : \Error::class;
+            (new \ReflectionProperty($base, 'trace'))->setValue($error, $frames);
+        }
     }
 
     /** Whether the reason is one of these. */

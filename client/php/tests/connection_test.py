@@ -1,4 +1,4 @@
-"""A reply never reaches another command than its own."""
+"""A reply never reaches another command than its own, and an error never holds a session id."""
 
 from pages import Browser, Pages
 from tap import Fault
@@ -94,3 +94,35 @@ class Connections(Pages):
             $other->rawCommand('CLIENT', 'KILL', 'ID', $connection->call(['CLIENT', 'ID']));
             return [$connection->callWithRetry(['ACL', 'WHOAMI']), $redis->get('key')];"""),
                          ["web", "mine"])
+
+
+class Errors(Pages):
+    def thrown(self, code: str) -> str:
+        """All that an error reporter can find in the exception."""
+        return self.page(f"""ini_set('zend.exception_ignore_args', '0');
+            try {{ {code} }} catch (Throwable $e) {{ $_SESSION = []; return print_r($e, true); }}
+            """)
+
+    def test_an_error_reply_holds_no_id(self) -> None:
+        self.page(self.LOGIN)
+        unknown = "ERR unknown command 'SESSION.GET', with args beginning with:"
+        for reply, expected in ((f"NOPERM no access to '{self.id()}'", "NOPERM no access"),
+                                (f"{unknown} '{self.id()[:20]}'", "is not a Cloakroom server"),
+                                (f"{unknown} (redacted)", "needs a newer Cloakroom")):
+            with self.app.tap.calling(lambda _: f"-{reply}\r\n".encode()):
+                shown = self.thrown("start();")
+            self.assertIn(expected, shown)
+            self.assertNotIn(self.id()[:20], shown)
+
+    def test_an_error_in_the_application_s_data_holds_no_id(self) -> None:
+        drop_in = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});
+            session_set_save_handler(new Cloakroom\\DropInHandler($redis, 'shop', 'user'));
+            session_start();"""
+        bad_user = "$_SESSION['user'] = [1]; session_write_close();"
+        for code in (f"start(); {bad_user}", f"{drop_in} {bad_user}",
+                     "start(user: fn () => throw new Exception());",
+                     "start(meta: fn () => throw new Exception())->reauth(); session_commit();",
+                     "start()->write(session_id(), 'not serialized');"):
+            with self.subTest(code):
+                self.page(self.LOGIN)
+                self.assertNotRegex(self.thrown(code), rf"=> [\w,-]{{{len(self.id())}}}\n")

@@ -59,6 +59,15 @@ class Laravel(Pages):
         self.check_reauth("Auth::loginUsingId('ana');", "session()->reauth();",
                           "return Auth::id();")
 
+    def test_a_clock_in_the_past_ends_no_session(self) -> None:
+        past = "Illuminate\\Support\\Carbon::setTestNow('2001-01-01');"
+        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        for code, days in ((self.LOGIN, 14), (f"session()->rememberFor({90 * DAY});", 90)):
+            self.page(past + code)
+            self.assertEqual(self.page(past + "return Auth::id();"), "ana")
+            for end in (self.browser.cookie_end, self.listed()["deadline"] / 1000):
+                self.assertAlmostEqual(end, time.time() + days * DAY, delta=600)
+
     def test_a_flash_lasts_for_one_request(self) -> None:
         self.page("Auth::loginUsingId('ana'); session()->flash('note', 'hi');")
         self.assertEqual([self.page("return session('note');") for _ in range(2)], ["hi", None])

@@ -35,7 +35,7 @@ final class Records
     }
 
     /** Reads a session, after moving it from its plain key if it is still there. */
-    public function load(string $id): Read
+    public function load(#[\SensitiveParameter] string $id): Read
     {
         $read = $this->find($id);
         if ($read->handle !== null || $this->oldKeys === null) {
@@ -56,13 +56,13 @@ final class Records
      * @param list<string|int> $options
      * @return string|null the session's handle, or null if a condition does not hold
      */
-    public function save(string $id, array $options, ?int $idle = null): ?string
+    public function save(#[\SensitiveParameter] string $id, array $options, ?int $idle = null): ?string
     {
         $words = ['IDLE', $idle ?? self::lifetime(), ...$options];
         return $this->call('SESSION.SAVE', $this->storedId($id), $words)[1] ?? null;
     }
 
-    public function destroy(string $id): void
+    public function destroy(#[\SensitiveParameter] string $id): void
     {
         $this->oldKeys?->delete($id);
         $this->connection->callWithRetry(['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace]);
@@ -109,7 +109,7 @@ final class Records
         return new Users($this->connection, $this->namespace);
     }
 
-    private function find(string $id): Read
+    private function find(#[\SensitiveParameter] string $id): Read
     {
         $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED']);
         if ($reply === null) {
@@ -124,7 +124,7 @@ final class Records
      *
      * @param array<string> $fields
      */
-    private function move(OldKeys $old, string $id, array $fields): void
+    private function move(OldKeys $old, #[\SensitiveParameter] string $id, array $fields): void
     {
         $left = $old->secondsLeft($id);
         $idle = $left < 0 ? self::lifetime() : max(1, min($left, self::MAX_SECONDS));

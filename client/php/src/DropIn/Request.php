@@ -24,7 +24,7 @@ final class Request
     {
     }
 
-    public function read(string $id): string
+    public function read(#[\SensitiveParameter] string $id): string
     {
         [$read, $earlier] = [$this->records->load($id), $this->reads[$id] ?? null];
         if ($earlier?->handle === null || $earlier->handle === $read->handle || $earlier->isRevoked) {
@@ -33,7 +33,7 @@ final class Request
         return $read->handle === null ? '' : $read->text = Fields::text($read->fields);
     }
 
-    public function touch(string $id): void
+    public function touch(#[\SensitiveParameter] string $id): void
     {
         $read = $this->reads[$id] ?? $this->records->load($id);
         if ($read->needsTouch(Records::lifetime())) {
@@ -42,7 +42,7 @@ final class Request
     }
 
     /** @param array<mixed>|null $data what the text holds, if that is at hand */
-    public function write(string $id, string $text, ?array $data): void
+    public function write(#[\SensitiveParameter] string $id, string $text, ?array $data): void
     {
         [$records, $read] = [$this->records, $this->reads[$id] ?? null];
         if ($read?->handle !== null && $read->text === $text) {
@@ -85,7 +85,7 @@ final class Request
         }
     }
 
-    public function destroy(string $id): void
+    public function destroy(#[\SensitiveParameter] string $id): void
     {
         if (($read = $this->reads[$id] ?? null)?->fields && $this->isLost($read)) {
             $this->lost[] = $read;

@@ -9,6 +9,8 @@ use Cloakroom\StoreException;
 /** @internal One way to send commands with phpredis and Predis. Their prefixes and serializers do not apply. */
 final class Connection
 {
+    private const TOKEN_BYTES_MIN = 22;
+
     /** @var \WeakMap<object, bool> by client: whether its last reply was a nil that nothing has confirmed */
     private static \WeakMap $afterNil;
 
@@ -48,7 +50,7 @@ final class Connection
             $this->discard?->__invoke();
             throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
-        return $reply instanceof StoreException ? throw $reply : $reply;
+        return $reply instanceof StoreException ? throw self::withoutIds($reply, $words) : $reply;
     }
 
     /**
@@ -91,6 +93,25 @@ final class Connection
             array_push($words, $name, $value);
         }
         return $words;
+    }
+
+    /**
+     * An error reply may quote its command. For an unknown session command, only Cloakroom redacts the arguments.
+     *
+     * @param list<string|int> $words
+     */
+    private static function withoutIds(StoreException $error, array $words): StoreException
+    {
+        $reply = $error->getMessage();
+        $secrets = array_filter($words, static fn ($word): bool => strlen("$word") >= self::TOKEN_BYTES_MIN);
+        $message = str_replace($secrets, '(redacted)', explode(', with args', $reply)[0]);
+        if (preg_match('/^ERR unknown command .SESSION\./i', $reply)) {
+            $message = str_contains($reply, 'with: (redacted)')
+                ? "$message: this store needs a newer Cloakroom server"
+                : "ERR this is not a Cloakroom server: it has no $words[0]. "
+                    . 'Connect the session store to cloakroom-server instead of Redis or Valkey';
+        }
+        return $message === $reply ? $error : new StoreException($message);
     }
 
     /** An account that may not send ECHO gets an error that names the command. */

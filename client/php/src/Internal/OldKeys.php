@@ -26,7 +26,7 @@ final class OldKeys
     }
 
     /** @return array<mixed> the data, if the session has not been moved yet */
-    public function read(string $id): array
+    public function read(#[\SensitiveParameter] string $id): array
     {
         $text = $this->connection->call(['GET', $this->takeover->prefix . $id]);
         return !$text || $this->connection->call(['EXISTS', $this->mark($id)]) ? [] : ($this->decode)($text);

@@ -66,7 +66,7 @@ final class Session
      *
      * @param list<string> $options of SESSION.GET
      */
-    public function open(string $id, array $options = []): bool
+    public function open(#[\SensitiveParameter] string $id, array $options = []): bool
     {
         $expected = function (mixed $reply) use ($id, &$row, &$record): ?bool {
             $row = is_array($reply) && ($reply[0] ?? null) === 'ns' ? Connection::map($reply) : [];
@@ -100,7 +100,7 @@ final class Session
     }
 
     /** After open() has found nothing: moves the session from its plain key, if there is one. */
-    public function takeOver(string $id): void
+    public function takeOver(#[\SensitiveParameter] string $id): void
     {
         $old = $this->site->oldKeys;
         if ($old === null) {
@@ -227,7 +227,7 @@ final class Session
      *
      * @param array<mixed> $data
      */
-    public function login(string $user, array $data, string $id): void
+    public function login(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
         ($this->lost || $this->loginHasEnded()) && throw self::ended();
         // Only ROTATE can lift the cap, so such a login starts anonymously.
@@ -274,7 +274,7 @@ final class Session
      *
      * @param array<mixed> $data
      */
-    public function reauth(array $data, string $id): void
+    public function reauth(array $data, #[\SensitiveParameter] string $id): void
     {
         if (!$this->stored) {
             $this->id = $id;
@@ -289,7 +289,7 @@ final class Session
      *
      * @param array<mixed> $data
      */
-    public function renew(array $data, string $id): void
+    public function renew(array $data, #[\SensitiveParameter] string $id): void
     {
         if ($this->lost) {
             return;
@@ -310,7 +310,7 @@ final class Session
     }
 
     /** Replaces the id, and stores nothing else. */
-    public function move(string $id): void
+    public function move(#[\SensitiveParameter] string $id): void
     {
         [$lifetime, $this->newLifetime] = [$this->newLifetime, null];
         try {
@@ -326,7 +326,7 @@ final class Session
      *
      * @param array<mixed> $data
      */
-    public function fork(array $data, string $id): bool
+    public function fork(array $data, #[\SensitiveParameter] string $id): bool
     {
         $unchanged = $this->user === '' && $this->id === $this->origin && !$this->lost
             && !$this->differsFrom($this->site->codec->encode($data))
@@ -434,7 +434,7 @@ final class Session
         return $fields != $this->record->fields || $this->chosenLifetime() !== $this->record->lifetime;
     }
 
-    private function adopt(string $id, string $user, int $version, Record $record): void
+    private function adopt(#[\SensitiveParameter] string $id, string $user, int $version, Record $record): void
     {
         $this->id = $id;
         $this->user = $user;
@@ -448,7 +448,7 @@ final class Session
     }
 
     /** @param array<mixed> $data */
-    private function draft(string $id, string $user, array $data, ?Grace $grace = null): Record
+    private function draft(#[\SensitiveParameter] string $id, string $user, array $data, ?Grace $grace = null): Record
     {
         return $this->recordOf($id, $user, $this->site->codec->encode($data), $grace);
     }
@@ -458,7 +458,7 @@ final class Session
      *
      * @param array<string> $fields
      */
-    private function recordOf(string $id, string $user, array $fields, ?Grace $grace): Record
+    private function recordOf(#[\SensitiveParameter] string $id, string $user, array $fields, ?Grace $grace): Record
     {
         if ($grace !== null) {
             $own = fn (array $fields): array => array_diff_key($fields, array_flip($this->site->housekeeping));
@@ -469,7 +469,7 @@ final class Session
     }
 
     /** @param array<mixed> $data */
-    private function create(string $id, string $user, array $data): void
+    private function create(#[\SensitiveParameter] string $id, string $user, array $data): void
     {
         if ($this->put($id, $user, $data, 'NX', $this->began)) {
             return;
@@ -489,8 +489,13 @@ final class Session
      *
      * @param array<mixed> $data
      */
-    private function put(string $id, string $user, array $data, string $condition, ?int $authAt): bool
-    {
+    private function put(
+        #[\SensitiveParameter] string $id,
+        string $user,
+        array $data,
+        string $condition,
+        ?int $authAt,
+    ): bool {
         $record = $this->draft($id, $user, $data);
         $reply = $this->site->connection->callWithRetry([
             'SESSION.PUT', $this->site->namespace, $id, $user, $condition, ...$this->site->lifetimes($record, $user),
@@ -510,7 +515,7 @@ final class Session
      *
      * @param list<string|int> $options
      */
-    private function rotate(string $id, string $user, Record $record, array $options): bool
+    private function rotate(#[\SensitiveParameter] string $id, string $user, Record $record, array $options): bool
     {
         $retimed = $options[0] !== 'GRACE' || $record->lifetime !== $this->record->lifetime;
         $lifetimes = $retimed ? $this->site->lifetimes($record, $user) : [];

@@ -60,7 +60,7 @@ final class Site
      *
      * @return array<mixed>|null
      */
-    public function read(string $id): ?array
+    public function read(#[\SensitiveParameter] string $id): ?array
     {
         $session = new Session($this, $id);
         return $session->open($id, ['NOTOUCH']) ? $session->data() : ($this->oldKeys?->read($id) ?: null);
@@ -71,7 +71,7 @@ final class Site
      *
      * @param array<mixed> $data
      */
-    public function write(string $id, array $data): void
+    public function write(#[\SensitiveParameter] string $id, array $data): void
     {
         $session = new Session($this, $id);
         $session->open($id) || $session->takeOver($id);
@@ -84,7 +84,7 @@ final class Site
         $session->lost && throw new StoreException('NOSESSION the session has ended');
     }
 
-    public function destroy(string $id): void
+    public function destroy(#[\SensitiveParameter] string $id): void
     {
         $this->oldKeys?->delete($id);
         $this->call('DESTROY', $id);
@@ -160,7 +160,7 @@ final class Site
     }
 
     /** Moves the session's absolute end if it is less than `$seconds` away. */
-    public function prolong(string $id, int $seconds, \Closure $setAbsolute): void
+    public function prolong(#[\SensitiveParameter] string $id, int $seconds, \Closure $setAbsolute): void
     {
         [$age, $left] = $this->times($id);
         if ($left < $seconds) {

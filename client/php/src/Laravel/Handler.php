@@ -14,7 +14,7 @@ final class Handler extends NullSessionHandler
     {
     }
 
-    public function read($sessionId): string
+    public function read(#[\SensitiveParameter] $sessionId): string
     {
         if (($data = $this->site->read((string) $sessionId)) === null) {
             return '';
@@ -23,14 +23,14 @@ final class Handler extends NullSessionHandler
         return $this->site->codec->encrypt ? encrypt($text) : $text;
     }
 
-    public function write($sessionId, $data): bool
+    public function write(#[\SensitiveParameter] $sessionId, $data): bool
     {
         $text = $this->site->codec->encrypt && $data ? decrypt($data) : $data;
         $this->site->write((string) $sessionId, ($this->json ? json_decode($text, true) : unserialize($text)) ?: []);
         return true;
     }
 
-    public function destroy($sessionId): bool
+    public function destroy(#[\SensitiveParameter] $sessionId): bool
     {
         $this->site->destroy((string) $sessionId);
         return true;

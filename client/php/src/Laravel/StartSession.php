@@ -7,7 +7,6 @@ namespace Cloakroom\Laravel;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Contracts\Session\Session;
 use Illuminate\Http\Request;
-use Illuminate\Support\Facades\Date;
 use Symfony\Component\HttpFoundation\Response;
 
 /** @internal Laravel sets the cookie and then saves. Here the save decides whether there is a cookie. */
@@ -59,11 +58,16 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
         }
     }
 
+    /** Max-Age is computed from the real time, so a Carbon clock in the past would delete the cookie. */
     protected function getCookieExpirationDate(): \DateTimeInterface|int
     {
         $session = $this->manager->driver();
-        $seconds = $session instanceof Store ? $session->rememberedFor() : null;
-        return $seconds === null ? parent::getCookieExpirationDate() : Date::now()->addSeconds($seconds);
+        if (!$session instanceof Store) {
+            return parent::getCookieExpirationDate();
+        }
+        $config = $this->manager->getSessionConfig();
+        $seconds = $session->rememberedFor() ?? ($config['expire_on_close'] ? null : (int) ($config['lifetime'] * 60));
+        return $seconds === null ? 0 : time() + $seconds;
     }
 
     private static function isPublic(Response $response): bool

@@ -135,7 +135,7 @@ final class Store extends \Illuminate\Session\Store
         }
     }
 
-    public function setId($id): void
+    public function setId(#[\SensitiveParameter] $id): void
     {
         $this->visit();
         parent::setId($id);
@@ -272,7 +272,7 @@ final class Store extends \Illuminate\Session\Store
     }
 
     /** Stores a login or a renewal. A login that fails is taken out of the attributes. */
-    private function changeId(Visit $visit, ?string $id = null, bool $reauth = false): bool
+    private function changeId(Visit $visit, #[\SensitiveParameter] ?string $id = null, bool $reauth = false): bool
     {
         [$session, $logins, $visit->logins, $visit->nextId] = [$visit->session, $visit->logins, [], null];
         $user = $this->site->userOf($this->attributes);

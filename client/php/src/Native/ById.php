@@ -19,7 +19,7 @@ final class ById
         return $this->site->call('GET', $id, ['NODATA', 'NOTOUCH']) !== null || $this->site->oldKeys?->exists($id);
     }
 
-    public function read(string $id): string
+    public function read(#[\SensitiveParameter] string $id): string
     {
         $fields = $this->site->read($id);
         if ($fields === null || Bags::isDormant($fields, $this->site)) {
@@ -31,7 +31,7 @@ final class ById
         return Format::serialize(array_diff_key($data, array_flip($unfit)), $format);
     }
 
-    public function write(string $id, string $text): void
+    public function write(#[\SensitiveParameter] string $id, string $text): void
     {
         $data = $text === '' ? [] : Format::unserialize($text, ini_get('session.serialize_handler'));
         $data ?? throw new \InvalidArgumentException('The data does not have the format of session.serialize_handler');

@@ -50,7 +50,7 @@ final class Cookie
     }
 
     /** If the response sets the cookie already, its other attributes stay, and without `$lifetime` its expiry too. */
-    public function send(string $id, ?int $lifetime): void
+    public function send(#[\SensitiveParameter] string $id, ?int $lifetime): void
     {
         if (!$lines = $this->lines()) {
             $lifetime ??= $this->settings['lifetime'];

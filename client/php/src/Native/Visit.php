@@ -72,7 +72,7 @@ final class Visit
     }
 
     /** @param list<string> $headers those of the response before session_start() */
-    public function start(string $phpId, array $headers): void
+    public function start(#[\SensitiveParameter] string $phpId, array $headers): void
     {
         $previous = $this->cookie;
         $this->cookie = $this->phpId === '' ? $previous : new Cookie();
@@ -114,7 +114,7 @@ final class Visit
     }
 
     /** The second half of session_regenerate_id(). */
-    public function takeId(string $id): void
+    public function takeId(#[\SensitiveParameter] string $id): void
     {
         $this->phpId = $this->nextId = $id;
         $this->open = true;

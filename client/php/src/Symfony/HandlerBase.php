@@ -48,7 +48,7 @@ if (class_exists(SessionHandlerProxy::class)) {
             return $id;
         }
 
-        public function setId(mixed $id): void
+        public function setId(#[\SensitiveParameter] mixed $id): void
         {
             parent::setId($id);
             $this->request()->visit = null;
