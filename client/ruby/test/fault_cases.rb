@@ -54,6 +54,28 @@ module FaultCases
     assert_equal(1, visit { |_, cloakroom| cloakroom.end_all })
   end
 
+  def test_an_error_reply_has_no_token_and_no_cause
+    log_in
+    error = assert_raises(Redis::CommandError) { @client.call("EVAL", "return {err='ERR '..ARGV[1]}", 0, @cookie) }
+    assert_match(/\AERR \(redacted\)/, error.message)
+    assert_nil error.cause
+  end
+
+  def test_a_cloakroom_that_lacks_a_command_is_called_old
+    error = assert_raises(Redis::CommandError) { @client.call("SESSION.FUTURE", fill_cart) }
+    assert_includes error.message, "needs a newer Cloakroom"
+  end
+
+  # Error reporters show this text, and so may a NoMethodError.
+  def test_inspect_shows_no_token
+    log_in
+    visit do |session, cloakroom|
+      core = session.exchange.core
+      shown = [session[USER], session, session.options, cloakroom, cloakroom.client, core, core.record]
+      shown.each { |each| refute_includes each.inspect, @cookie }
+    end
+  end
+
   def test_threads_share_a_client
     counts = Array.new(4) { |at| Thread.new { Array.new(50) { @client.call("INCR", "#{@client.namespace}#{at}") } } }
     assert_equal [[*1..50]] * 4, counts.map(&:value)

@@ -4,6 +4,14 @@
 module LifetimeCases
   include Browsing
 
+  def test_a_clock_in_the_past_ends_no_session
+    @options[:expire_after] = seconds = 90 * 86_400
+    revoke
+    later(-365 * 86_400) { log_in }
+    assert_in_delta Time.now + seconds, @client.devices(7).first.deadline, 60
+    assert_in_delta Time.now + seconds, Time.parse(@sent[/expires=([^;]*)/, 1]), 60
+  end
+
   def choose(seconds) = visit { |session| session[:chosen] = [session.options[:expire_after] = seconds] }
 
   def assert_lasts(seconds)

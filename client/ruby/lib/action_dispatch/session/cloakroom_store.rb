@@ -13,6 +13,9 @@ module ActionDispatch
       # The object of request.session.
       class SessionHash < Request::Session
         include Cloakroom::Session::SessionHooks
+
+        # Rails would show the id, also in the message of a NoMethodError.
+        def inspect = loaded? ? to_hash.inspect : super
       end
 
       # The object of request.session_options, where Rails also shows the id.
@@ -27,6 +30,8 @@ module ActionDispatch
         end
 
         def id(_request) = @exchange.id
+
+        def inspect = to_hash.except(:id).inspect
       end
 
       def initialize(app, options = {})

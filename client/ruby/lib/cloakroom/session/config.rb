@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "pool"
+
 module Cloakroom
   module Session
     # What all requests of one store share.
@@ -9,7 +11,7 @@ module Cloakroom
       attr_reader :client, :users, :codec, :grace, :lifetime, :watcher
 
       def initialize(options)
-        @client = Client.new(options[:redis] || Redis.new(options.slice(:url)), options.fetch(:namespace, "web"))
+        @client = Client.new(options[:redis] || Pool.new(options.slice(:url)), options.fetch(:namespace, "web"))
         @users = Users.new(options[:user])
         @codec = Codec.new(options.fetch(:serializer, Marshal))
         @takeover = takeover(options[:take_over])

@@ -31,7 +31,8 @@ module Cloakroom
       PAUSES = [0.01, 0.05, 0.25].freeze
       # Seconds for which #insist goes on after the first lost reply.
       PATIENCE = 3
-      private_constant :ERRORS, :PAUSES, :PATIENCE
+      TOKEN_BYTES_MIN = 22
+      private_constant :ERRORS, :PAUSES, :PATIENCE, :TOKEN_BYTES_MIN
 
       def initialize(redis)
         @redis = redis
@@ -68,13 +69,30 @@ module Cloakroom
       private
 
       # The words go as bytes, because redis-rb 4 cannot join text with binary strings.
+      def binary(words) = words.map { |word| (text = word.to_s).ascii_only? ? text : text.b }
+
       def deliver(words)
-        bytes = words.map { |word| (text = word.to_s).ascii_only? ? text : text.b }
+        bytes = binary(words)
         borrow { |redis| closing_on_failure(redis) { yield redis, bytes } }
-      rescue Redis::CommandError => e
-        code = e.message[/\A\w+/]
+      rescue Redis::BaseError => e
+        # For an error reply, the cause is redis-client's error, which holds the whole command.
+        raise unless e.is_a?(Redis::CommandError) || e.cause.respond_to?(:command)
+
+        code = (reply = e.message.b)[/\A\w+/]
         retry if code == "TRYAGAIN" && (pauses ||= PAUSES.dup).any? && sleep(pauses.shift)
-        raise ERRORS.key?(code) ? ERRORS[code].new(e.message) : e
+        raise ERRORS.fetch(code, e.class), without_tokens(reply, bytes), cause: nil
+      end
+
+      # An error reply may quote its command. For an unknown session command, only Cloakroom redacts the arguments.
+      def without_tokens(reply, words)
+        message = reply.partition(", with args").first
+        words.each { |word| message.gsub!(word, "(redacted)") if word.bytesize >= TOKEN_BYTES_MIN }
+        message.force_encoding(Encoding::UTF_8).scrub!
+        return message unless reply.match?(/\AERR unknown command .SESSION\./i)
+        return "#{message}: this store needs a newer Cloakroom server" if reply.include?("with: (redacted)")
+
+        "ERR this is not a Cloakroom server: it has no #{words.first}. " \
+          "Connect the session store to cloakroom-server instead of Redis or Valkey"
       end
 
       def borrow(&block)

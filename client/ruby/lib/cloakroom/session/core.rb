@@ -42,6 +42,8 @@ module Cloakroom
       # Another core that begins with what this one knows, or nil if the record may end with this one.
       def copy(config, browser) = (Core.new(config, record.dup, browser) unless @storage.undelivered?)
 
+      def inspect = "#<#{self.class}>"
+
       def record = @storage.record
 
       def lifetime = terms.lifetime

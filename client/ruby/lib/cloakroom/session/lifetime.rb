@@ -16,6 +16,12 @@ module Cloakroom
       FIELD = "cloakroom.cookie"
       LONGEST = 315_360_000
 
+      # Unix seconds that agree with the server's clock, even where a test has replaced Time.now.
+      def self.real_time = Process.clock_gettime(Process::CLOCK_REALTIME)
+
+      # A test's browser may follow either clock.
+      def self.cookie_end(seconds) = [Time.now, Time.at(real_time)].max + seconds
+
       def self.of(options)
         (options[:max_age] || options[:expire_after])&.to_i&.clamp(1, LONGEST) || 0
       end

@@ -122,7 +122,7 @@ module Cloakroom
 
         exchange.response.personal!
         seconds = exchange.core.lifetime.seconds
-        expires = exchange.contents.options[:expires] || (seconds && (Time.now + seconds))
+        expires = exchange.contents.options[:expires] || (seconds && Lifetime.cookie_end(seconds))
         super(request, response, cookie.merge(expires: expires, max_age: cookie[:max_age] && seconds))
       end
     end

@@ -47,6 +47,8 @@ module Cloakroom
 
       def held? = false
 
+      def inspect = "#<#{self.class} #{handle}>"
+
       # The id is random, so a reply of nil means that an earlier attempt has stored the session.
       def create(id, user, fields, *options)
         reply = @connection.insist("SESSION.PUT", @client.namespace, id, user, "NX", *options, *difference(fields))
@@ -112,7 +114,7 @@ module Cloakroom
       # long. Only the decision to ask the server depends on the clock of this machine.
       def last_for(seconds)
         enough = (seconds - [seconds / 20.0, 60].min) * 1000
-        return true if @deadline && @deadline >= (Time.now.to_f * 1000) + enough
+        return true if @deadline && @deadline >= (Lifetime.real_time * 1000) + enough
 
         times = head
         update(fields, "ABS", age(times) + seconds) if times && times["deadline"] == times["abs"]

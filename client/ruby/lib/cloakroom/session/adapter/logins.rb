@@ -15,7 +15,7 @@ module Cloakroom
         @contents = exchange.contents
         @config = config
         @users = config.users
-        @began = (Time.now.to_f * 1000).ceil
+        @began = (Lifetime.real_time * 1000).ceil
         @revoked = []
         stored({})
       end
