@@ -46,7 +46,7 @@ class Settings(ShopCase):
         redis = self.enterContext(servers.redis())
         self.place.call(*ACCOUNT)
         for port, settings, reason in (
-                (redis.port, {}, "needs Cloakroom 0.4.0 .* unknown command"),
+                (redis.port, {}, "is not a Cloakroom server"),
                 (0, AS_SHOP | {"cloakroom.session.namespace": "blog"}, "ns:blog.*NOPERM"),
                 (0, {"cloakroom.session.namespace": ""}, "namespace must have 1 to 255 bytes"),
                 (0, {"cloakroom.session.check-every": "0"}, "check-every must be positive"),

@@ -81,7 +81,7 @@ public final class CloakroomSessionAutoConfiguration {
       if (Set.of("ERR", "NOPERM", "NOAUTH", "WRONGPASS").contains(Commands.codeOf(error))) {
         throw new IllegalStateException("cloakroom.session.namespace needs Cloakroom 0.4.0 or "
             + "later, and an account with +@session ns:" + properties.namespace()
-            + ". The server says: " + reason);
+            + ". The check has failed with: " + reason);
       }
       LogFactory.getLog(getClass()).warn("Cannot reach Cloakroom yet: " + reason);
     }

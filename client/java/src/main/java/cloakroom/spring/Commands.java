@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 import org.springframework.core.NestedExceptionUtils;
+import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.dao.support.DataAccessUtils;
 import org.springframework.data.redis.connection.RedisClusterConnection;
 import org.springframework.data.redis.connection.RedisConnection;
@@ -62,11 +63,31 @@ record Commands(RedisConnectionFactory factory, String namespace) {
         boolean isReset = NestedExceptionUtils.getRootCause(error) instanceof SocketException;
         boolean mayPass = (isFirst && isReset) || TEMPORARY.contains(codeOf(error));
         if (!mayPass || System.nanoTime() - began > RETRY_FOR.toNanos()) {
-          throw DataAccessUtils.translateIfNecessary(error, factory);
+          throw withoutTokens(DataAccessUtils.translateIfNecessary(error, factory), name, args);
         }
         LockSupport.parkNanos(RETRY_AFTER.toNanos());
       }
     }
+  }
+
+  /**
+   * Replaces an error that quotes its command, along with its causes. For an unknown session
+   * command, only Cloakroom redacts the arguments.
+   */
+  private static RuntimeException withoutTokens(
+      RuntimeException error, String name, byte[][] args) {
+    String reply = messageOf(error);
+    String message = reply.split(", with args", 2)[0];
+    for (byte[] arg : args) {
+      if (arg.length >= Records.TOKEN_LENGTH_MIN) {
+        message = message.replace(new String(arg, UTF_8), "(redacted)");
+      }
+    }
+    if (reply.startsWith("ERR unknown command") && !reply.contains("with: (redacted)")) {
+      message = "ERR this is not a Cloakroom server: it has no SESSION." + name
+          + ". Connect the session store to cloakroom-server instead of Redis or Valkey";
+    }
+    return message.equals(reply) ? error : new InvalidDataAccessApiUsageException(message);
   }
 
   private Object sendOnce(RedisConnection connection, String name, byte[][] args, int key) {

@@ -16,7 +16,7 @@ record Records(Commands commands) {
   /** Makes a short id as long as a token must be. */
   private static final String PADDING = "short-spring-session-id:";
 
-  private static final int TOKEN_LENGTH_MIN = 22;
+  static final int TOKEN_LENGTH_MIN = 22;
   private static final int ROTATIONS_MAX = 50;
 
   static String tokenOf(String id) {
