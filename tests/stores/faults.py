@@ -1,5 +1,5 @@
 """Spoils each reply of each kind of request in turn, on one long-lived worker. No request may see
-another session, and no failure may look like a success or like a logout."""
+another session, and no failure may look like a success or like a logout, or log a token."""
 
 import contextlib
 import json
@@ -7,7 +7,9 @@ import pathlib
 import subprocess
 import typing
 import unittest
+from unittest import mock
 
+import servers
 from apps import NAMESPACE, App, Browser
 from on_disk import wait_for
 from places import Place
@@ -72,6 +74,14 @@ class Faults(unittest.TestCase):
             cls.place.call("SESSION.CREATE", NAMESPACE, name)
         return browser.copy(cls.app)
 
+    def tearDown(self) -> None:
+        """Looks for the start of each token, because stack traces shorten their arguments."""
+        for app in (self.app, self.steady):
+            log = app.log()
+            for start in {token[:12].decode() for token in app.tap.tokens}:
+                if (at := log.find(start)) >= 0:
+                    self.fail(f"the token {start} is logged: {log[max(0, at - 600):at + 100]}")
+
     def state(self, me: dict[str, typing.Any], name: str) -> State:
         return State(me["user"], me["cart"], int(me["count"] or 0),
                      len(self.place.call("SESSION.LIST", NAMESPACE, name)[1]))
@@ -118,6 +128,16 @@ class Faults(unittest.TestCase):
         browser.get("/renew")
         self.assertNotEqual(browser.cookie, cookie, "the browser has not got the newest id")
         self.assertEqual(browser.sees("cart"), (state.user, state.cart))
+
+    def test_a_plain_redis_is_named_in_the_error(self) -> None:
+        app, name = self.steady, self.place.new_user()
+        user = self.prepared(name, "user").copy(app)
+        with servers.redis() as redis, mock.patch.object(app.tap, "store_port", redis.port):
+            for browser, path in ((user, "/me"), (Browser(app), "/set"), (Browser(app), "/login")):
+                known = len(app.log())
+                self.assertGreaterEqual(browser.status(path, key="cart", value="3", user=name), 500)
+                wait_for(lambda: "is not a Cloakroom server" in app.log()[known:])
+        self.assertEqual(patiently(user, "/me")["user"], name)
 
     def test_a_read(self) -> None:
         self.check("user", "/me", {})

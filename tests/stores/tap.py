@@ -4,6 +4,7 @@ replies."""
 import contextlib
 import dataclasses
 import enum
+import functools
 import re
 import select
 import socket
@@ -17,6 +18,7 @@ from resp import Connection, encode
 
 # What clients send by themselves when they connect.
 GREETINGS = (b"HELLO", b"CLIENT", b"SELECT", b"INFO", b"PING", b"ECHO", b"QUIT")
+TOKEN = re.compile(rb"[\w,-]{22,}")
 RESET = b""  # in place of a reply: the connection is reset, as when its server is killed
 
 
@@ -72,17 +74,23 @@ class Tap(socketserver.ThreadingTCPServer):
         self.hook: Callable[[bytes], bytes | None] | None = None
         self.plan: Plan | None = None
         self.last: dict[bytes, list[bytes]] = {}  # the latest command of each name
+        self.tokens: list[bytes] = []  # those that commands have named
         self.allows_subscribers = True
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def finish_request(self, request: typing.Any, client_address: typing.Any) -> None:
         client = Accepted(request)
-        with (contextlib.suppress(OSError, EOFError),
-              contextlib.closing(Connection(self.store_port)) as store):
+        with contextlib.suppress(OSError, EOFError), contextlib.ExitStack() as stack:
+            connect = functools.cache(
+                lambda port: stack.enter_context(contextlib.closing(Connection(port))))
+            connect(self.store_port)
             while True:
                 words = client.read()
+                store = connect(self.store_port)  # a test may have changed the port
                 name = words[0].upper()
                 self.last[name] = words
+                if name.startswith(b"SESSION."):
+                    self.tokens += filter(TOKEN.fullmatch, words[1:3])
                 if name in (b"SUBSCRIBE", b"PSUBSCRIBE"):
                     store.send_bytes(encode(words) + client.buffer[client.at:])
                     return self._relay({client.socket: store.socket, store.socket: client.socket})

@@ -6,6 +6,9 @@ use Illuminate\Http\Request;
 use Illuminate\Support\Facades\Auth;
 use Illuminate\Support\Facades\Route;
 
+ini_set('zend.exception_ignore_args', '0');
+ini_set('zend.exception_string_param_max_len', '100');
+
 require __DIR__ . '/bootstrap.php';
 require __DIR__ . '/calls.php';
 

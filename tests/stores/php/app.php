@@ -4,6 +4,9 @@ declare(strict_types=1);
 
 // STORE_CLIENT is the client, then `+strict` for session.use_strict_mode, and `+` and a session.serialize_handler.
 
+ini_set('zend.exception_ignore_args', '0');
+ini_set('zend.exception_string_param_max_len', '100');
+
 require getenv('AUTOLOAD');
 
 set_error_handler(static function (int $level, string $message, string $file, int $line): bool {

@@ -40,7 +40,7 @@ def starter(name: str, more: str = "") -> str:
     return f"<dependency>{BOOT}{artifact}{more}</dependency>"
 
 
-class Install(unittest.TestCase):
+class Projects(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         """Maven gets a local repository that shares everything but the jar with the usual one."""
@@ -62,8 +62,8 @@ class Install(unittest.TestCase):
                               env=os.environ | {"MAVEN_OPTS": options}, timeout=600, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
 
-    def browser(self, boot: str, *dependencies: str) -> Browser:
-        project = self.home / boot
+    def project(self, boot: str, *dependencies: str) -> pathlib.Path:
+        project = pathlib.Path(tempfile.mkdtemp(dir=self.home))
         for name, text in {
                 "pom.xml": POM % (boot, "".join((*dependencies, BLOCKS["xml"]))),
                 "src/main/resources/application.properties": BLOCKS["properties"],
@@ -78,10 +78,16 @@ class Install(unittest.TestCase):
                     "--server.servlet.session.cookie.same-site=strict"]})}.items():
             (project / name).parent.mkdir(parents=True, exist_ok=True)
             (project / name).write_text(text, "utf-8")
+        return project
+
+    def browser(self, boot: str, *dependencies: str) -> Browser:
+        project = self.project(boot, *dependencies)
         self.execute("mvn -q package", project)
         self.server = self.enterContext(servers.cloakroom())
         return Browser(self.enterContext(App(project, self.server.port, "cloakroom")))
 
+
+class Install(Projects):
     def assert_has_cookie(self, browser: Browser) -> None:
         self.assertRegex(dict(browser.headers)["Set-Cookie"],
                          r"^SID=\S+; Max-Age=600; .*; HttpOnly; SameSite=Strict$")

@@ -54,6 +54,7 @@ final class Pages
     public static function error(\Throwable $exception): JsonResponse
     {
         $isRefused = $exception instanceof StoreException && $exception->is('SESSLIMIT', 'BLOCKED');
+        $isRefused || error_log((string) $exception);
         return new JsonResponse(null, $isRefused ? 409 : 500);
     }
 

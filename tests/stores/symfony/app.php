@@ -4,6 +4,9 @@ declare(strict_types=1);
 
 use Symfony\Component\HttpFoundation\Request;
 
+ini_set('zend.exception_ignore_args', '0');
+ini_set('zend.exception_string_param_max_len', '100');
+
 require 'Symfony/Bundle/FrameworkBundle/autoload.php';
 require 'Symfony/Bundle/SecurityBundle/autoload.php';
 require getenv('AUTOLOAD');
