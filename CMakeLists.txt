@@ -24,6 +24,8 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
+option(CLOAKROOM_DEVELOP "Optimize less to compile sooner, and treat warnings as errors" OFF)
+option(CLOAKROOM_STATIC "Link all libraries statically but glibc, libstdc++ and OpenSSL" OFF)
 option(CLOAKROOM_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 option(CLOAKROOM_PLANTED "Build the server so that tests can plant bugs in it, and those tests" OFF)
 set(CLOAKROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them")
@@ -34,14 +36,15 @@ add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Werror=switch -fno-except
 # Nodes on x86-64 and on arm64 must compute the same. By default, arm64 has an unsigned char, and
 # fuses a multiplication and an addition, which rounds differently.
 add_compile_options(-fsigned-char -ffp-contract=off)
-# A newer compiler may warn of more. That must not keep anybody from building.
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+# Other compilers and options may warn of more. That must not keep anybody from building.
+if(CLOAKROOM_DEVELOP AND CMAKE_CXX_COMPILER_ID STREQUAL GNU
+   AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   add_compile_options(-Werror)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   # g++ would clear and copy structs of a few hundred bytes with `rep`, which is slow to start.
   add_compile_options(-mstringop-strategy=libcall)
-  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER 13 AND NOT CLOAKROOM_PROFILE)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER 13 AND CLOAKROOM_DEVELOP)
     # -O2 implies these. Without them, less optimized units could not use the precompiled headers.
     add_compile_options(-munroll-only-small-loops -mvzeroupper)
   endif()
@@ -87,6 +90,7 @@ find_package(Boost 1.74 CONFIG REQUIRED COMPONENTS context)
 find_package(CLI11 REQUIRED)
 find_package(fmt REQUIRED)
 find_package(nlohmann_json REQUIRED)
+pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(LIBRARIES REQUIRED IMPORTED_TARGET
                   libuv libxxhash libzstd liblzf libutf8proc libssl libcrypto)
@@ -96,17 +100,22 @@ find_path(LUA_INCLUDE lua.hpp PATH_SUFFIXES lua5.1 lua-5.1 REQUIRED)
 find_library(LUA_CJSON NAMES liblua5.1-cjson.a cjson.so PATH_SUFFIXES lua/5.1 REQUIRED)
 find_library(LUA_BITOP NAMES liblua5.1-bitop.a bit.so PATH_SUFFIXES lua/5.1 REQUIRED)
 find_library(LUA NAMES liblua5.1.a lua5.1 lua-5.1 REQUIRED)
+find_library(CSV csv REQUIRED)
+find_library(EDIT edit REQUIRED)
+add_library(cloakroom_malloc INTERFACE)  # is linked first, so that all that follows uses it
+if(NOT CLOAKROOM_SANITIZE)
+  target_link_libraries(cloakroom_malloc INTERFACE PkgConfig::JEMALLOC)
+endif()
+if(CLOAKROOM_STATIC)
+  include(.dev/static.cmake)
+endif()
 add_library(cloakroom_dependencies INTERFACE)
 target_include_directories(cloakroom_dependencies INTERFACE ${PROJECT_SOURCE_DIR})
 target_include_directories(cloakroom_dependencies SYSTEM INTERFACE ${LUA_INCLUDE})
 target_link_libraries(cloakroom_dependencies INTERFACE
                       absl::btree absl::flat_hash_map absl::strings
-                      Boost::context fmt::fmt PkgConfig::LIBRARIES
+                      Boost::context fmt::fmt${cloakroom_fmt_form} PkgConfig::LIBRARIES
                       nlohmann_json::nlohmann_json ${LUA_CJSON} ${LUA_BITOP} ${LUA} m)
-add_library(cloakroom_malloc INTERFACE)  # is linked first, so that all that follows uses it
-if(NOT CLOAKROOM_SANITIZE)
-  target_link_libraries(cloakroom_malloc INTERFACE PkgConfig::JEMALLOC)
-endif()
 add_compile_definitions(_FILE_OFFSET_BITS=64)  # as hiredis asks for: it must be the same everywhere
 include(.dev/units.cmake)
 

@@ -45,9 +45,10 @@ tune() {
     xargs cat CMakeLists.txt bench/train.py | sha256sum)
   [ "$sources" != "$(cat build/tuned/trained 2>/dev/null)" ] || return 0
   need python3 redis-tools
-  rm -rf build/tuned
+  [ ! -f build/tuned/trained ] || rm -rf build/tuned  # an unfinished build is resumed
   configure tuned -DCLOAKROOM_TESTS=OFF -DCLOAKROOM_BENCH=OFF -DCLOAKROOM_PROFILE=record
   cmake --build build/tuned --target cloakroom-server
+  find build/tuned -name '*.gcda' -delete
   CLOAKROOM_BUILD=$PWD/build/tuned PYTHONPATH=tests/e2e python3 -B bench/train.py
   configure tuned -DCLOAKROOM_PROFILE=use
   echo "$sources" >build/tuned/trained
@@ -56,24 +57,25 @@ tune() {
 # Installs what the targets need, and configures where needed: prepare PRESET [TARGET ...]. For the
 # server, its tool and the client library alone, it leaves out what only the tests need.
 prepare() {
-  local preset=$1 cache='' checks=OFF edited='' launcher=() target
+  local preset=$1 cache='' checks=OFF develop=OFF edited='' launcher=() target
   shift
   need_toolchain
   [[ ! $preset =~ ^(asan|tsan|fuzz|coverage)$ ]] || need_clang
   [ "$preset" != tuned ] || tune >&2
   [ "$preset" != arm64 ] || need_arm64 >&2
-  [ "$preset" = tuned ] || edited=$(edited_files)
+  [ "$preset" = tuned ] || develop=ON edited=$(edited_files)
   [ ! -f "build/$preset/build.ninja" ] || cache=$(<"build/$preset/CMakeCache.txt")
   [[ $cache != *CLOAKROOM_TESTS:BOOL=ON* ]] || checks=ON
   for target in "${@:-all}"; do
     [[ $target =~ ^cloakroom[-_](server|cli|client)$ ]] || checks=ON
   done
   [ $checks = OFF ] || need "${check_packages[@]}" python3  # CMake looks for Debian's python3
-  [[ $cache != *"CLOAKROOM_TESTS:BOOL=$checks"* ||
+  [[ $cache != *"CLOAKROOM_TESTS:BOOL=$checks"* || $cache != *"CLOAKROOM_DEVELOP:BOOL=$develop"* ||
     $cache != *"CLOAKROOM_EDITED:STRING=$edited"$'\n'* ]] || return 0
   ! command -v ccache >/dev/null || launcher=(-DCMAKE_CXX_COMPILER_LAUNCHER=ccache)
   say "Configuring build/$preset"
-  configure "$preset" -DCLOAKROOM_{TESTS,BENCH}=$checks "-DCLOAKROOM_EDITED=$edited" "${launcher[@]}"
+  configure "$preset" -DCLOAKROOM_{TESTS,BENCH}=$checks -DCLOAKROOM_DEVELOP=$develop \
+    "-DCLOAKROOM_EDITED=$edited" "${launcher[@]}"
 }
 
 # Builds in a configured folder: compile PRESET [TARGET ...].

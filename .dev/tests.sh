@@ -4,7 +4,8 @@
 
 releases=(1eed5be8 8550a00d c870e252 998edde0)  # those with clusters, the newest first
 all_seconds=$((43 * 60))  # how long `./dev test all` may take
-not_quick='slow|frameworks|planted|upgrade|chart|systemd|further'  # what `./dev test` leaves out
+not_quick='slow|frameworks|planted|upgrade|chart|systemd|shipped|further'  # not in `./dev test`
+quick_scripts=(-L '^e2e$' -LE "^($not_quick)$")
 tsan_targets=(uv_test cloakroom-server stalled_disk)
 
 # Prints the labels of the tests that ctest's options select: labels PRESET [OPTION ...].
@@ -31,6 +32,10 @@ prepare_tests() {
       soak) need "${soak_packages[@]}" ;;
       browser) need "${browser_packages[@]}" ;;
       systemd) need systemd-container mmdebstrap debian-archive-keyring dpkg-dev file procps ;;
+      shipped)
+        need mmdebstrap debian-archive-keyring uidmap bubblewrap python3-pip
+        need_node
+        ;;
       python) need_python_stores ;;
       pypi) need_requirements build/python client/python/tests/current/requirements.txt ;;
       node)
@@ -91,14 +96,14 @@ summarize() {
 
 # `./dev test`. The end-to-end tests wait a lot, so the other tests are compiled meanwhile.
 run_quick() {
-  local scripts=(-L '^e2e$' -LE "^($not_quick)$") others=(-LE "^(e2e|$not_quick)$")
-  prepare_tests release "${scripts[@]}"
+  local others=(-LE "^(e2e|$not_quick)$")
+  prepare_tests release "${quick_scripts[@]}"
   say "Compiling the server and the tool"
   compile release "${targets[@]}"
   prepare_tests release "${others[@]}"
   say "Running the end-to-end tests, and compiling the others"
   (yield_cores 5 && compile release "${targets[@]}" 2>&1 | cat >&2) &
-  run_tests release "${scripts[@]}" || has_failed=1
+  run_tests release "${quick_scripts[@]}" || has_failed=1
   wait $!
   say "Running the unit tests and the simulations"
   run_tests release "${others[@]}" || has_failed=1
@@ -113,6 +118,7 @@ run_folder() {
   case $folder/ in
     ./) run_quick; return ;;
     tests/users/*) build release cloakroom-server cloakroom-cli; run_users; return ;;
+    tests/package/* | docker/portable/*) package; run_shipped; return ;;
     tests/fuzz/*) check fuzz -L '^fuzz$'; return ;;
   esac
   prepare release
@@ -122,7 +128,7 @@ run_folder() {
     folder=${folder%/*}
     [[ $known != *"for:$folder"$'\n'* ]] || below=''  # its own tests are enough
   done
-  check release -L "^for:$folder$below$" -LE '^(upgrade|further|planted)$'
+  check release -L "^for:$folder$below$" -LE '^(upgrade|further|planted|shipped)$'
 }
 
 # `./dev test all`
@@ -139,6 +145,8 @@ run_all() {
   check release -L '^systemd$'
   build fuzz fuzz_targets
   for release in "${releases[@]}"; do run_upgrade "$release"; done
+  package
+  run_shipped
   run_random
 }
 

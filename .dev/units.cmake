@@ -27,12 +27,15 @@ else()  # so that ccache can return a precompiled header after its sources were 
   add_compile_options("$<$<COMPILE_LANG_AND_ID:CXX,Clang>:SHELL:-Xclang -fno-pch-timestamp>")
 endif()
 
-# Only hot code, which is on the path of a command, is optimized fully. Warm code handles data in
-# other ways, and compiles in three quarters of the time. Cold code compiles in three fifths. Builds
-# with a profile or with planted bugs optimize all code alike.
-if(NOT CLOAKROOM_PROFILE AND NOT CLOAKROOM_PLANTED)
-  set(warm $<$<CONFIG:Release>:-O1>)
-  set(cold $<$<CONFIG:Release>:-Og>)
+# For development, only hot code, which is on the path of a command, is optimized fully. Warm code
+# handles data in other ways, and compiles in three quarters of the time. Cold code compiles in three
+# fifths. A build with planted bugs optimizes these three alike.
+if(CLOAKROOM_DEVELOP)
+  set(unoptimized -O0)
+  if(NOT CLOAKROOM_PLANTED)
+    set(warm $<$<CONFIG:Release>:-O1>)
+    set(cold $<$<CONFIG:Release>:-Og>)
+  endif()
 endif()
 
 # cloakroom_precompiled(NAME [HEADER...]) precompiles what nearly every file includes, and the named

@@ -6,7 +6,7 @@ target_link_libraries(cloakroom_load PUBLIC cloakroom_server)
 
 # CLI11 throws, so the reading of options alone is built with exceptions.
 add_library(cloakroom_load_options STATIC load/options.cc)
-target_compile_options(cloakroom_load_options PRIVATE -fexceptions -O0)
+target_compile_options(cloakroom_load_options PRIVATE -fexceptions ${unoptimized})
 target_link_libraries(cloakroom_load_options PUBLIC cloakroom_load CLI11::CLI11)
 
 add_executable(cloakroom-bench load/main.cc)

@@ -4,7 +4,6 @@ if(NOT CLOAKROOM_SERVER)
 endif()
 
 # The work of `cloakroom-cli table`, `copy-in`, `sessions` and `audit`, which go through millions of rows.
-find_library(CSV csv REQUIRED)
 file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc cli/table/file/*.cc cli/copy_in/*.cc
      cli/incident/*.cc cli/format/*.cc cli/shell/conversation.cc cli/shell/reply_text.cc
      cli/shell/session_tables.cc cli/shell/user_names.cc)
@@ -16,15 +15,14 @@ target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_server 
 
 # The prompt, the web console and backups.
 include(cli/console/pages.cmake)
-find_library(EDIT edit REQUIRED)
 file(GLOB parts CONFIGURE_DEPENDS cli/backup/*.cc cli/console/*.cc cli/shell/*.cc)
 list(REMOVE_ITEM parts ${tables})
 cloakroom_library(cloakroom_tool server ${parts} ${console_pages})
 target_compile_options(cloakroom_tool PRIVATE ${cold} ${server_options})
 target_link_libraries(cloakroom_tool PUBLIC cloakroom_tables PRIVATE ${EDIT})
 
-# The rest of the tool mostly waits for servers, so it is not optimized. CLI11 throws.
+# The rest of the tool mostly waits for servers, so ./dev does not optimize it. CLI11 throws.
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc cli/cluster/*.cc cli/commands/*.cc cli/ring/*.cc)
 add_executable(cloakroom-cli ${tool})
-target_compile_options(cloakroom-cli PRIVATE -fexceptions -O0)
+target_compile_options(cloakroom-cli PRIVATE -fexceptions ${unoptimized})
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_tool cloakroom_commit CLI11::CLI11)

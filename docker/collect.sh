@@ -18,12 +18,13 @@ describe() {
 for program in "$@"; do
   program=../$program
   install -s "$program" "$root/usr/bin/"
-  # "libuv.so.1 => /lib/.../libuv.so.1 (0x...)", or only the path for the loader
+  # "libssl.so.3 => /lib/.../libssl.so.3 (0x...)", or only the path for the loader
   ldd "$program" | grep -o '/[^ ]*' | while read -r library; do
     cp -L --parents "$library" "$root"
     describe "$(dpkg-query -S "*/${library##*/}" | sed -n '1s/:.*//p')"
   done
 done
+while read -r package _; do describe "$package"; done <debian/embedded.txt
 # iconv loads these when `table import` meets an encoding other than UTF-8.
 dpkg-query -L libc6 | grep -E '/gconv/(gconv-modules|UTF-16.so|CP1252.so|ISO8859-15?.so)$' |
   xargs cp -L --parents -t "$root"

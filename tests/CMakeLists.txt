@@ -16,6 +16,7 @@ endif()
 #   frameworks  runs in `./dev stores-test`, not in `./dev test`
 #   pypi        needs build/python, which has current libraries
 #   systemd     boots a container, and runs in `./dev test all`, not in `./dev test`
+#   shipped     tests the files of `./dev package`, in `./dev package-test` and `./dev test all`
 #   further     runs only in `./dev test all`
 function(cloakroom_label test)
   cmake_parse_arguments(PARSE_ARGV 1 is "" "" "FOR;NEEDS")

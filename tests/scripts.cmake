@@ -147,6 +147,12 @@ set_tests_properties(chart_kubernetes PROPERTIES TIMEOUT 1800)
 cloakroom_script(service_units "systemd;for:docker/debian" service/units_test.py)
 cloakroom_label(service_units NEEDS ${programs} cloakroom_client)
 
+# What `./dev package` has built. The first run installs bare Debian systems.
+foreach(part Archive Python Node)
+  cloakroom_script(shipped_${part} shipped package/package_test.py ${part})
+  set_tests_properties(shipped_${part} PROPERTIES TIMEOUT 3600)
+endforeach()
+
 # The longest begin first. Those that compute run beside those that wait, and keep the cores busy.
 set(cost 100)
 foreach(test stores_express stores_php stores_django stores_laravel stores_rack stores_rails

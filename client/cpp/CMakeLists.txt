@@ -25,7 +25,7 @@ target_include_directories(cloakroom_client PUBLIC
                            $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
                            $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/cloakroom>)
 target_link_libraries(cloakroom_client PUBLIC PkgConfig::HIREDIS tl::expected
-                                       PRIVATE fmt::fmt OpenSSL::SSL)
+                                       PRIVATE fmt::fmt${cloakroom_fmt_form} OpenSSL::SSL)
 
 if(CLOAKROOM_INSTALL)
   set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME client)

@@ -19,7 +19,6 @@ version=$(sed -n 's/^set(CPACK_PACKAGE_VERSION "\(.*\)")$/\1/p' "$build/CPackCon
 
 "$(dirname "$0")/notices.sh" >"$build/copyright"
 
-rm -rf "$folder"
 cpack --config "$build/CPackConfig.cmake" -B "$folder" -D "CPACK_DEBIAN_PACKAGE_RELEASE=$revision" >&2
 rm -rf "$folder/_CPack_Packages"
 ls "$folder"/*.deb

@@ -44,6 +44,10 @@ STUBS = {"dpkg-query": "exit 1", "sudo": '"$@"', "ctest": CTEST, "nproc": "echo 
          "env": '[ "$2" != apt-get ] || echo "$@" >>apt.log',
          "npm": 'mkdir node_modules; echo "npm $1 $2 in ${PWD##*/}" >&2',
          "tests/stores/platforms.py": 'echo "ctest on $1"',
+         "client/pack.sh": "touch $1/cloakroom-session-2.tgz",
+         "docker/debian/package.sh": "touch $2/cloakroom_2.deb",
+         "docker/portable/package.sh": "touch $2/cloakroom-2-linux-any.tar.gz",
+         **dict.fromkeys("CMakeLists.txt bench/train.py store/a.h redis_compat/a.h".split(), ""),
          **dict.fromkeys("ccache tar git systemctl service apt-get apt-cache node ln micromamba "
                          "ninja go".split(), "")}
 
@@ -55,7 +59,7 @@ class Run:
         with tempfile.TemporaryDirectory() as name:
             folder = pathlib.Path(name)
             install(folder, STUBS | stubs)
-            for preset in ("release", "planted", "fuzz", "asan", "tsan"):
+            for preset in ("release", "planted", "fuzz", "asan", "tsan", "tuned", "shipped"):
                 (folder / "build" / preset).mkdir(parents=True, exist_ok=True)
                 (folder / "build" / preset / "CTestTestfile.cmake").write_text(
                     f'subdirs("{BUILD}")')
@@ -77,6 +81,8 @@ class Run:
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                   env={"PATH": f"{folder}:/usr/bin:/bin", **dict(environment)})
             self.packages = (folder / "apt.log").read_text().split()
+            self.checksummed = [name for sums in folder.glob("build/package/SHA256SUMS")
+                                for name in sums.read_text().split()[1::2]]
         self.status, self.output = done.returncode, done.stdout
         self.lines = self.output.splitlines()
         self.tests = {line.split()[2] for line in self.lines if line.startswith("ran ")}
@@ -105,6 +111,33 @@ class DevTest(unittest.TestCase):
                          "-L .slow", "-L .frameworks", "on trixie", "on django5", "on django6",
                          "-L .fuzz. 120"):
             self.assertRegex(self.all.output, f"(?m)^ctest .*{expected}")
+
+    def test_all_runs_the_quick_end_to_end_tests_on_the_archive(self):
+        shipped = {line.split()[2] for line in self.all.lines if line.startswith("ran shipped e2e")}
+        self.assertEqual(shipped, {test for test in self.quick.tests if test.startswith("e2e")})
+        self.assertNotRegex(self.all.output, "--build build/shipped.* cloakroom-")
+
+    def test_package_builds_one_half_and_keeps_the_other(self):
+        old = {f"build/package/cloakroom{name}": ""
+               for name in ("-1-linux-any.tar.gz", "-session-1.tgz")}
+        stores, server = Run("package", "stores", **old), Run("package", "server", **old)
+        self.assertEqual(stores.checksummed,
+                         ["cloakroom-1-linux-any.tar.gz", "cloakroom-session-2.tgz"])
+        self.assertEqual(server.checksummed, ["cloakroom-2-linux-any.tar.gz",
+                                              "cloakroom-session-1.tgz", "cloakroom_2.deb"])
+        self.assertNotIn("g++", stores.packages)
+        self.assertFalse({"default-jdk-headless", "composer", "ruby"} & {*server.packages})
+        self.assertIn("cannot package 'store'", Run("package", "store").output)
+
+    def test_cmake_optimizes_everything_unless_dev_asks_for_less(self):
+        with tempfile.TemporaryDirectory() as build:
+            subprocess.run(["cmake", "-S", ROOT, "-B", build, "-G", "Ninja",
+                            "-DCLOAKROOM_TESTS=OFF", "-DCLOAKROOM_BENCH=OFF"], check=True,
+                           stdout=subprocess.DEVNULL)
+            commands = pathlib.Path(build, "compile_commands.json").read_text()
+        self.assertEqual(set(re.findall(r" (-O\w|-Werror)(?= )", commands)), {"-O3"})
+        self.assertIn("-DCLOAKROOM_DEVELOP=ON", self.quick.output)
+        self.assertNotIn("-DCLOAKROOM_DEVELOP=ON", Run("build", "tuned").output)
 
     def test_all_installs_the_library_that_only_older_releases_need(self):
         self.assertIn("libspdlog-dev", self.all.packages)
@@ -146,6 +179,7 @@ class DevTest(unittest.TestCase):
         self.assertEqual(steps[0], "test")
         ran = {test for step in steps if step != "lint" for test in Run(step).tests}
         self.assertEqual(self.all.tests - ran, {"chart_render", "chart_kubernetes", "service_units",
+                                                "shipped_Archive", "shipped_Python", "shipped_Node",
                                                 "replication_sim_further", "store_sim_further"})
         known = subprocess.check_output(["grep", "-rhoP", r"^add_test\((\[=\[)?\K[\w/]+",
                                          "--include=CTestTestfile.cmake", BUILD], text=True)
