@@ -44,7 +44,7 @@ export function write(project, variant) {
   const [faker, ...method] = fake.split('.');
   files['timers.test.js'] = tests
     .replace('test }', `test, ${faker}${type === 'module' ? ' as' : ':'} faker }`)
-    .replace('async () => {', `$& await store.length(); faker.${method.join('.')}({ now: 1e12 });`);
+    .replace('async () => {', `$& faker.${method.join('.')}({ now: 1e12 });`);
   const folder = join(project, variant);
   fs.mkdirSync(folder);
   for (const [name, code] of Object.entries(files)) {

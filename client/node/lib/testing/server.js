@@ -4,6 +4,7 @@
 const { once } = require('node:events');
 const { join } = require('node:path');
 const threads = require('node:worker_threads');
+const { setImmediate } = require('../clock');
 
 const START_TIMEOUT_MS = 60000;
 const SERVER = Symbol.for('cloakroom-session: test server');
@@ -47,7 +48,11 @@ async function send(...words) {
   if (error) throw new Error(`cloakroom-session: ${error}`);
 }
 
-const reset = () => send('TEST.RESET');
+async function reset() {
+  await send('TEST.RESET');
+  // A client that was made at import time begins its handshake before a test can fake timers.
+  await new Promise((resolve) => setImmediate(resolve));
+}
 
 /** @param {number} milliseconds */
 async function advance(milliseconds) {
