@@ -36,7 +36,8 @@ settings.configure(
     CACHES={"default": {
         "BACKEND": "django_redis.cache.RedisCache", "OPTIONS": {"CONNECTION_POOL_KWARGS": CLIENT},
         "LOCATION": f"redis://127.0.0.1:{os.environ['STORE_PORT']}"}},
-    LOGGING={"version": 1, "handlers": {"all": {"class": "logging.StreamHandler"}},
+    LOGGING={"version": 1, "disable_existing_loggers": False,
+             "handlers": {"all": {"class": "logging.StreamHandler"}},
              "root": {"handlers": ["all"]}, "loggers": {"django.server": {"level": "ERROR"}}},
     # The JSON of older versions cannot hold the date of `set_expiry`.
     SESSION_SERIALIZER="django.contrib.sessions.serializers." + (

@@ -14,6 +14,13 @@ __all__ = ["Runner"]
 
 
 class _Suite(unittest.TestSuite):
+    def addTest(self, test: unittest.TestCase | unittest.TestSuite) -> None:
+        """Flattens nested suites, which Django 3.2 does only if they are of this class."""
+        if isinstance(test, unittest.TestSuite):
+            self.addTests(test)
+        else:
+            super().addTest(test)
+
     def _handleClassSetUp(self, test: unittest.TestCase, result: Any) -> None:
         """unittest calls this before each test, after the previous class is torn down."""
         server().reset()

@@ -1,4 +1,4 @@
-"""pytest and `manage.py test`, in the project of docs/testing-python.md."""
+"""`manage.py test` in the project of docs/testing-python.md."""
 
 import os
 import pathlib
@@ -40,41 +40,21 @@ class Live(LiveServerTestCase):
             "Cookie": f"sessionid={self.client.session.session_key}"})
         self.assertEqual(urllib.request.urlopen(page).read(), b"Hello, bob")
 """
-ON_REQUEST = """
-import sys, pytest
-
-def test_before():
-    assert "cloakroom" not in sys.modules
-
-@pytest.fixture(scope="module")
-def room():
-    import cloakroom, redis
-    room = cloakroom.Cloakroom(redis.from_url("unix:///missing"), "shop")
-    room.login("ana")
-    return room
-
-@pytest.mark.parametrize("number", [1, 2])
-def test_asked(room, cloakroom_server, number):
-    assert len(room.devices("ana")) == 1
-    room.send("SESSION.BLOCK", "shop", "ana")
-
-def test_after(room):
-    assert "Unix" in repr(room.client)
-"""
 
 
-class RunnersTest(unittest.TestCase):
+class ProjectCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.project = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        (cls.project / "python").write_text(f'#!/bin/sh\nexec "{sys.executable}" "$@"\n')
+        (cls.project / "python").chmod(0o755)
         cls.manual = Manual(servers.ROOT / "docs" / PAGE, cls.project, {
-            "PATH": f"{os.path.dirname(sys.executable)}:{servers.BUILD}:{os.defpath}",
+            "PATH": f"{cls.project}:{servers.BUILD}:{os.defpath}",
             "PYTHONPATH": str(servers.ROOT / "client/python"),
             "PYTHONPYCACHEPREFIX": str(cls.project / ".cache"),
             "PYTEST_ADDOPTS": "-p pytest_cloakroom"})
         cls.manual.write_project(servers.free_port())
         (cls.project / "shared_setup.py").write_text(SHARED_SETUP)
-        (cls.project / "on_request.py").write_text(ON_REQUEST)
         cls.urls = [
             f"redis://127.0.0.1:{cls.enterClassContext(servers.cloakroom(*mode)).port}"
             for mode in [("--test-mode", "yes")] * 2]
@@ -83,29 +63,24 @@ class RunnersTest(unittest.TestCase):
         self.assertIn(words, self.manual.shell(
             f"export CLOAKROOM_TEST_URLS={','.join(urls)}; {command}"))
 
+
+class RunnerTest(ProjectCase):
     def test_runner_passes_the_manual_in_parallel(self):
         self.assert_prints("Ran 60 tests", "python manage.py test --parallel 4")
 
     def test_runner_restores_a_shared_setup(self):
         self.assert_prints("Ran 3 tests", "python manage.py test shared_setup")
 
-    def test_runner_takes_urls_in_spawned_workers(self):
-        for method in ["spawn"] + ["forkserver"] * (django.VERSION >= (6,)):
+    def test_runner_takes_urls_with_each_start_method(self):
+        since = {"fork": (3, 2), "spawn": (4, 1), "forkserver": (6, 0)}
+        for method in (each for each in since if django.VERSION >= since[each]):
             program = f"import manage, multiprocessing as m; m.set_start_method('{method}')"
             self.assert_prints("Ran 3 tests", f'python -c "{program}; manage.main()" '
                                "test shared_setup --parallel 2", self.urls)
 
-    def test_plugin_takes_urls_and_restores_a_shared_setup(self):
-        self.assert_prints("3 passed", "python -m pytest -o cloakroom=true --ds shop.settings -n 2 "
-                           "--dist loadscope shared_setup.py", self.urls)
-
-    def test_plugin_does_nothing_unless_asked(self):
-        self.assert_prints("4 passed", "python -m pytest on_request.py")
-
     def test_urls_cannot_be_shared(self):
-        first = self.urls[0]
-        self.assert_prints("2 workers need 2 URLs", "! python manage.py test --parallel 2", [first])
-        self.assert_prints("twice", "! python -m pytest --cloakroom -n 2", [first, f"{first}/1"])
+        self.assert_prints("2 workers need 2 URLs", "! python manage.py test --parallel 2",
+                           self.urls[:1])
 
     def test_check_is_found_by_the_installed_app(self):
         (self.project / "other.py").write_text(
