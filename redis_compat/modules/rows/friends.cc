@@ -5,7 +5,7 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
-#include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/rows/row_options.h"
 #include "redis_compat/modules/sessions/session_routing.h"
 #include "redis_compat/routing/footprint.h"
 #include "store/cluster/logins/cross_shard_logins.h"
@@ -29,22 +29,21 @@ Result<void> FriendCheck(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-Result<FriendState> ListedState(const SessionOptions& options) {
-  if (!options.has(kOptState)) return FriendState::kFriends;
+Result<FriendState> ListedState(const opt::FriendList& options) {
+  if (!options.state) return FriendState::kFriends;
   for (const FriendState state : kFriendLists)
-    if (EqualsIgnoreCase(options.text, FriendStateName(state))) return state;
+    if (EqualsIgnoreCase(*options.state, FriendStateName(state))) return state;
   return Fail(Code::kInvalid, "unknown STATE '{}', must be friends, sent or received",
-              Shown(options.text));
+              Shown(*options.state));
 }
 
 /// FRIEND.LIST ns a [STATE state] [CURSOR c] [COUNT n] -> cursor, pairs of user and since.
 Result<void> FriendList(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
-  TRY(const SessionOptions options,
-      ParseSessionOptions(args, 3, kOptState | kOptCursor | kOptCount));
+  TRY(const auto& options, opt::FriendList::Parse(args));
   TRY(const FriendState state, ListedState(options));
-  TRY(const FriendPage page,
-      ListFriends(ctx.keys, FriendListKey(args[1], args[2], state), options.cursor, options.count));
+  TRY(const FriendPage page, ListFriends(ctx.keys, FriendListKey(args[1], args[2], state),
+                                         CursorOf(options), PageSizeOf(options)));
   reply.Array(2);
   reply.Bulk(page.cursor);
   reply.Array(page.users.size());
@@ -71,9 +70,9 @@ Result<void> FriendCount(CommandContext& ctx, Args args, Reply& reply) {
 /// FRIEND.SCAN ns [CURSOR c] [COUNT n] -> cursor, users.
 Result<void> FriendScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount));
+  TRY(const auto& options, opt::FriendScan::Parse(args));
   TRY(const RowPage page,
-      ScanRows(ctx.keys, ctx.now, kFriendsDb, args[1], options.cursor, options.count));
+      ScanRows(ctx.keys, ctx.now, kFriendsDb, args[1], CursorOf(options), PageSizeOf(options)));
   reply.Array(2);
   reply.BulkInteger(page.cursor);
   reply.Array(page.entries.size());
@@ -113,14 +112,13 @@ void WritePair(CommandContext& ctx, const FriendPair& pair, const std::optional<
 /// FRIEND.ADD ns a b [ASK] [NX] [SINCE ms] -> the new state, or nil.
 Result<void> FriendAdd(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const FriendPair pair, PairOf(args));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 4, kOptAsk | kOptNx | kOptSinceTime));
+  TRY(const auto& options, opt::FriendAdd::Parse(args));
   if (WindsDown(ctx)) return AwaitRows(ctx);
   const FriendState old = DecidingRow(ctx, pair).state;
-  const bool only_asks =
-      options.has(kOptAsk) && (old == FriendState::kNone || old == FriendState::kSent);
+  const bool only_asks = options.ask && (old == FriendState::kNone || old == FriendState::kSent);
   const FriendRow row{only_asks ? FriendState::kSent : FriendState::kFriends,
-                      options.get(kOptSinceTime, options.since).value_or(ctx.ToWall(ctx.now))};
-  const bool changes = options.has(kOptNx) ? old == FriendState::kNone : old != row.state;
+                      options.since.value_or(ctx.ToWall(ctx.now))};
+  const bool changes = options.nx ? old == FriendState::kNone : old != row.state;
   WritePair(ctx, pair, changes ? std::optional(row) : std::nullopt);
   return changes ? reply.Bulk(FriendStateName(row.state)) : reply.Null();
 }
@@ -178,7 +176,10 @@ RowKey OwnerFriendsOf(Args args) {
 
 constexpr Routing kFriendScanRouting{
     .scope = Routing::Scope::kCursor,
-    .locate = [](Args args) { return std::optional(kSlotCount + *LocateCursorOption(args)); },
+    .locate =
+        [](Args args) {
+          return std::optional(kSlotCount + *LocateCursorOption<opt::FriendScan>(args));
+        },
     .is_never_redirected = Always};
 
 /// A write also changes the other user's side of the friendship, which may be in another shard.
@@ -197,8 +198,7 @@ constexpr auto kOfAllPairs = FixedFootprint<Footprint::kFriendWrites, Footprint:
 
 constexpr CommandSpec kFriends[] = {
     FriendCommand("friend.add", -4, kWrite | kDenyOom | kFast, "friend", OwnerFriendsOf,
-                  "Creates a friendship or a friend request",
-                  "ns user other [ASK] [NX] [SINCE unix-time-milliseconds]", FriendAdd)
+                  "Creates a friendship or a friend request", opt::FriendAdd::kSyntax, FriendAdd)
         .With(kOfPair),
     FriendCommand("friend.remove", 4, kWrite | kFast, "friend", OwnerFriendsOf,
                   "Removes a friendship or a friend request", "ns user other", FriendRemove)
@@ -208,8 +208,7 @@ constexpr CommandSpec kFriends[] = {
                   "ns user other [other ...]", FriendCheck)
         .With(kOfLists),
     FriendCommand("friend.list", -3, kReadonly, "friend", FriendsOf,
-                  "Lists a user's friends or requests, newest first",
-                  "ns user [STATE <FRIENDS | SENT | RECEIVED>] [CURSOR cursor] [COUNT count]",
+                  "Lists a user's friends or requests, newest first", opt::FriendList::kSyntax,
                   FriendList)
         .With(kOfLists),
     FriendCommand("friend.count", 3, kReadonly | kFast, "friend", FriendsOf,
@@ -222,7 +221,7 @@ constexpr CommandSpec kFriends[] = {
         .With(kOfAllPairs),
     RowCommand("friend.scan", -2, kReadonly, "friend dangerous", 0, nullptr,
                "Incrementally lists the users who have friends or requests",
-               "ns [CURSOR cursor] [COUNT count]", FriendScan)
+               opt::FriendScan::kSyntax, FriendScan)
         .With(kFriendScanRouting)
         .With(kOfLists),
     FriendCommand("friend.repair", 4, kWrite | kMayGrow, "friend dangerous", OwnerFriendsOf,

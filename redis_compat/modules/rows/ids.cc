@@ -2,7 +2,7 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
-#include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/rows/row_options.h"
 #include "store/cluster/rows/shard_rows.h"
 
 namespace cloakroom {
@@ -19,10 +19,11 @@ Result<void> CheckSequenceName(std::string_view name) {
 /// ID.NEXT seq [ABOVE id] -> the next value.
 Result<void> IdNext(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckSequenceName(args[1]));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptAbove));
+  TRY(const auto& options, opt::IdNext::Parse(args));
   TRY(const auto floor, ctx.executor.rows().skipper().FloorFor(ctx.client.id));
   if (!floor) return AwaitRows(ctx);
-  TRY(const int64_t id, TakeIds(ctx.keys, args[1], 1, std::max(options.above, *floor), ctx.batch));
+  TRY(const int64_t id,
+      TakeIds(ctx.keys, args[1], 1, std::max(options.above.value_or(0), *floor), ctx.batch));
   return reply.Integer(id);
 }
 
@@ -42,16 +43,11 @@ Result<void> IdBlock(CommandContext& ctx, Args args, Reply& reply) {
 
 /// ID.UUID [COUNT n] -> a UUID, or an array of them.
 Result<void> IdUuid(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions options, ParseSessionOptions(args, 1, kOptCount));
-  size_t count = 1;
-  if (options.has(kOptCount)) {
-    // A page may be shorter than COUNT asks for, but not this reply.
-    if (args.Integer(2).value_or(0) > int64_t{SessionOptions::kCountMax})
-      return Fail(Code::kOutOfRange, "COUNT {}, must be 1 to {}", args[2],
-                  SessionOptions::kCountMax);
-    count = options.count;
-    reply.Array(count);
-  }
+  TRY(const auto& options, opt::IdUuid::Parse(args));
+  int64_t count = options.count.value_or(1);
+  if (count > kPageSizeMax)
+    return Fail(Code::kOutOfRange, "COUNT {}, must be 1 to {}", count, kPageSizeMax);
+  if (options.count) reply.Array(static_cast<size_t>(count));
   UuidMaker& uuids = ctx.executor.rows().uuids();
   for (; count > 0; --count) reply.Bulk(uuids.Next(ctx.shard.wall(), ctx.random));
   return {};
@@ -63,12 +59,12 @@ constexpr uint64_t kTakesIds = kWrite | kDenyOom | kFast;
 
 constexpr CommandSpec kIds[] = {
     RowCommand("id.next", -2, kTakesIds, "id", 1, SequenceOf, "Allocates the next id of a sequence",
-               "seq [ABOVE id]", IdNext),
+               opt::IdNext::kSyntax, IdNext),
     RowCommand("id.block", 3, kTakesIds, "id", 1, SequenceOf,
                "Allocates a range of ids from a sequence, and returns the first and the last",
                "seq count", IdBlock),
     RowCommand("id.uuid", -1, kAnytime | kFast, "id", 0, nullptr, "Generates version 7 UUIDs",
-               "[COUNT count]", IdUuid),
+               opt::IdUuid::kSyntax, IdUuid),
 };
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
+#include "redis_compat/modules/rows/row_options.h"
 #include "redis_compat/modules/rows/user_filter.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_routing.h"
@@ -32,8 +33,8 @@ namespace {
 /// The option FIELDS of a command that reads.
 class WantedFields {
  public:
-  explicit WantedFields(const SessionOptions& options)
-      : all_(!options.has(kOptNames)), names_(options.fields.begin(), options.fields.end()) {
+  explicit WantedFields(const opt::FieldNames& option) : all_(!option.field_names) {
+    if (option.field_names) names_.assign(option.field_names->begin(), option.field_names->end());
     std::ranges::sort(names_);
   }
 
@@ -73,7 +74,7 @@ UserRow ReadUser(const CommandContext& ctx, const RowKey& key) {
 /// USER.GET ns id [FIELDS n f ...] -> nil, or id, version, fields, at.
 Result<void> UserGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptNames));
+  TRY(const auto& options, opt::UserGet::Parse(args));
   const UserRow row = ReadUser(ctx, UserKey(args[1], args[2]));
   if (!row.exists()) return reply.Null();
   WantedFields(options).Write(args[2], row, ctx.executor.rows().ReadAt(), reply);
@@ -111,7 +112,7 @@ Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const
 /// USER.FIND ns field value [FIELDS n f ...] -> as USER.GET.
 Result<void> UserFind(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 4, kOptNames));
+  TRY(const auto& options, opt::UserFind::Parse(args));
   return ReplyWithHolder(ctx, args, reply, [&](std::string_view id, const UserRow& row, TimeMs at) {
     WantedFields(options).Write(id, row, at, reply);
   });
@@ -153,7 +154,7 @@ struct UserPage {
 /// Examines the rows of a page for about 4 ms.
 class UserSlice {
  public:
-  UserSlice(const CommandContext& ctx, const SessionOptions& options, UserPage& page)
+  UserSlice(const CommandContext& ctx, const opt::UserScan& options, UserPage& page)
       : keys_(ctx.keys), wanted_(options), page_(page), found_(page.found, ctx.client.protocol) {}
 
   void Begin(const RowPage& rows) {
@@ -202,20 +203,19 @@ class UserSlice {
 /// USER.SCAN ns [CURSOR c] [COUNT n] [MATCH f pattern ...] [NOCASE] [WITHSCANNED] [FIELDS n f ...]
 /// -> cursor, users; with WITHSCANNED also how many users were examined.
 Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
-  constexpr uint64_t kSearch = kOptMatch | kOptNoCase | kOptScanned;
   TRY_VOID(CheckRowNames(args, 0));
-  TRY(const SessionOptions options,
-      ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptNames | kSearch));
-  if ((options.given & kSearch) != 0) TRY_VOID(CheckUserSearch(ctx, "a search for users needs"));
+  TRY(const auto& options, opt::UserScan::Parse(args));
+  if (options.matches || options.no_case || options.with_scanned)
+    TRY_VOID(CheckUserSearch(ctx, "a search for users needs"));
   std::any& progress = ctx.executor.rows().ScanOf(ctx.client.id);
   const bool is_first_run = ctx.client.wait.Progress<Wait::Job>().count++ == 0;
   auto* page = std::any_cast<UserPage>(&progress);
   // A row that has moved to another shard since the last iteration must not count as deleted.
   const auto is_here = [&ctx](const RowKey& key) { return ctx.keys.sessions().Owns(key.slot()); };
   if (is_first_run || page == nullptr || !std::ranges::all_of(page->keys, is_here)) {
-    TRY(UserFilter filter, UserFilter::Parse(options.matches, options.has(kOptNoCase)));
-    TRY(const RowPage rows, ScanRows(ctx.keys, ctx.now, kUsersDb, args[1], options.cursor,
-                                     options.count, kRowPageBytes / filter.Cost()));
+    TRY(UserFilter filter, UserFilter::Parse(ListOf(options.matches), options.no_case));
+    TRY(const RowPage rows, ScanRows(ctx.keys, ctx.now, kUsersDb, args[1], CursorOf(options),
+                                     PageSizeOf(options), kRowPageBytes / filter.Cost()));
     page =
         &progress.emplace<UserPage>(UserPage{std::move(filter), rows.cursor, rows.entries.size()});
     UserSlice(ctx, options, *page).Begin(rows);
@@ -223,11 +223,11 @@ Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
     UserSlice(ctx, options, *page).Continue();
   }
   if (!page->keys.empty()) return ctx.RetryAfter(1);
-  reply.Array(options.has(kOptScanned) ? 3 : 2);
+  reply.Array(options.with_scanned ? 3 : 2);
   reply.BulkInteger(page->cursor);
   reply.Array(page->found_count);
   reply.Put(page->found);
-  if (options.has(kOptScanned)) reply.Integer(static_cast<int64_t>(page->scanned));
+  if (options.with_scanned) reply.Integer(static_cast<int64_t>(page->scanned));
   return {};
 }
 
@@ -275,8 +275,8 @@ Result<bool> ReplaceUser(CommandContext& ctx, const RowKey& key, const UserRow& 
 /// USER.CREATE ns id FIELDS n f v ... -> OK.
 Result<void> UserCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptFields));
-  TRY(const std::string next, UserRow().Next({}, options.fields));
+  TRY(const auto& options, opt::UserCreate::Parse(args));
+  TRY(const std::string next, UserRow().Next({}, ListOf(options.fields)));
   const RowKey key = UserKey(args[1], args[2]);
   if (IsLocked(ctx, key)) return AwaitRows(ctx);
   if (const UserRow old = UserRow::At(ctx.keys, key); old.exists()) {
@@ -290,16 +290,17 @@ Result<void> UserCreate(CommandContext& ctx, Args args, Reply& reply) {
 /// USER.SET ns id [IFVER v] [DEL n f ...] [FIELDS n f v ...] -> the version.
 Result<void> UserSet(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptIfVer | kOptDel | kOptFields));
+  TRY(const auto& options, opt::UserSet::Parse(args));
   const RowKey key = UserKey(args[1], args[2]);
   if (IsLocked(ctx, key)) return AwaitRows(ctx);
   const UserRow old = ReadUser(ctx, key);
   if (!old.exists()) return NoUser();
-  if (options.has(kOptIfVer) && options.if_version != old.version())
+  if (options.if_version && *options.if_version != old.version())
     return Fail(Code::kVersionConflict, "{}", old.version());
-  TRY(const std::string bytes, old.Next(options.deleted, options.fields));
+  TRY(const std::string bytes, old.Next(ListOf(options.deleted), ListOf(options.fields)));
   const UserRow next(bytes);
-  if (options.fields.empty() && next.size() == old.size()) return reply.Integer(old.version());
+  if (ListOf(options.fields).empty() && next.size() == old.size())
+    return reply.Integer(old.version());
   TRY(const bool is_done, ReplaceUser(ctx, key, old, next));
   return is_done ? reply.Integer(next.version()) : AwaitRows(ctx);
 }
@@ -378,8 +379,10 @@ Footprint UserSetFootprint(Args args, const FootprintContext& /*context*/) {
 template <size_t kShown, size_t kOptions>
 void RedactUser(std::span<std::string> args) {
   for (size_t i = kShown; i < std::min(kOptions, args.size()); ++i) args[i] = kRedacted;
-  RedactOptions(args.subspan(std::min(kOptions, args.size())),
-                (kOptions == 3 ? kOptFields : kOptNames) | kOptDel | kOptCursor);
+  constexpr const OptionSpec* kKnown[] = {
+      kOptions == 3 ? &opt::Fields::kSpec : &opt::FieldNames::kSpec, &opt::Del::kSpec,
+      &opt::Cursor::kSpec};
+  RedactArguments(args.subspan(std::min(kOptions, args.size())), "", kKnown);
 }
 
 constexpr CommandSpec WithSecrets(CommandSpec spec,
@@ -389,8 +392,9 @@ constexpr CommandSpec WithSecrets(CommandSpec spec,
 }
 
 constexpr Routing kUserLookupRouting{.is_never_redirected = Always, .asks_other_shard = true};
-constexpr Routing kUserScanRouting{
-    .scope = Routing::Scope::kCursor, .locate = LocateCursorOption, .is_never_redirected = Always};
+constexpr Routing kUserScanRouting{.scope = Routing::Scope::kCursor,
+                                   .locate = LocateCursorOption<opt::UserScan>,
+                                   .is_never_redirected = Always};
 constexpr Routing kUserDeleteRouting{.is_scattered = HistoryIsScattered,
                                      .on_transit = Routing::OnTransit::kUntilTimeout,
                                      .sums_attempts = true};
@@ -404,14 +408,13 @@ constexpr CommandSpec UserCountCommand() {
 
 constexpr CommandSpec kUsers[] = {
     WithSecrets(RowCommand("user.create", -5, kWrite | kDenyOom | kFast, "user", 2, UserOf,
-                           "Creates a user record",
-                           "ns user-id FIELDS n field value [field value ...]", UserCreate)
+                           "Creates a user record", opt::UserCreate::kSyntax, UserCreate)
                     .With(UserCreateFootprint)),
     RowCommand("user.get", -3, kReadonly | kFast, "user", 2, UserOf, "Reads a user record",
-               "ns user-id [FIELDS n field [field ...]]", UserGet),
+               opt::UserGet::kSyntax, UserGet),
     WithSecrets(RowCommand("user.find", -4, kReadonly | kFast, "user", 3, IndexEntryOf,
                            "Finds a user record by a unique field, such as email",
-                           "ns field value [FIELDS n field [field ...]]", UserFind)
+                           opt::UserFind::kSyntax, UserFind)
                     .With(kUserLookupRouting)
                     .With(UserLookupFootprint),
                 RedactUser<3, 4>),
@@ -422,9 +425,7 @@ constexpr CommandSpec kUsers[] = {
                     .With(UserLookupFootprint),
                 RedactUser<3, 4>),
     WithSecrets(RowCommand("user.set", -3, kWrite | kMayGrow | kFast, "user", 2, UserOf,
-                           "Sets and deletes fields of a user record",
-                           "ns user-id [IFVER version] [DEL n field [field ...]] "
-                           "[FIELDS n field value [field value ...]]",
+                           "Sets and deletes fields of a user record", opt::UserSet::kSyntax,
                            UserSet)
                     .With(UserSetFootprint)),
     RowCommand("user.delete", 3, kWrite | kFast, "user", 2, UserOf,
@@ -433,15 +434,11 @@ constexpr CommandSpec kUsers[] = {
         .With(kUserDeleteRouting)
         .With(FixedFootprint<Footprint::kLists, kAnyValue>),
     UserCountCommand(),
-    WithSecrets(
-        RowCommand(
-            "user.scan", -2, kReadonly, "user dangerous", 0, nullptr,
-            "Incrementally lists or searches the users of a namespace",
-            "ns [CURSOR cursor] [COUNT count] [MATCH field pattern [MATCH field pattern ...]] "
-            "[NOCASE] [WITHSCANNED] [FIELDS n field [field ...]]",
-            UserScan)
-            .With(kUserScanRouting),
-        RedactUser<2, 2>),
+    WithSecrets(RowCommand("user.scan", -2, kReadonly, "user dangerous", 0, nullptr,
+                           "Incrementally lists or searches the users of a namespace",
+                           opt::UserScan::kSyntax, UserScan)
+                    .With(kUserScanRouting),
+                RedactUser<2, 2>),
     RowCommand("user.repair", 3, kWrite | kMayGrow, "user dangerous", 2, UserOf,
                "Rebuilds the index entries for a user's unique fields", "ns user-id", UserRepair)
         .With(FixedFootprint<Footprint::kClaims, kAnyValue>),

@@ -1,8 +1,11 @@
 // The table of the SESSION.* family. The handlers are in the files that session_modules.h names.
 // They call the functions of store/operations.
 
+#include <algorithm>
 #include <string>
+
 #include "redis_compat/command/registry.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_modules.h"
@@ -38,8 +41,9 @@ constexpr uint64_t kEnd = kShrink | kEndsSessions;
 constexpr KeyRange kTokens = {1, -1, 1};
 constexpr KeyRange kSecond = {2, 2, 1};
 
+template <typename Arguments>
 constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
-                                 std::string_view summary, std::string_view syntax, Handler handler,
+                                 std::string_view summary, Handler handler,
                                  const Routing& routing = {}) {
   CommandSpec row{};
   row.name = name;
@@ -50,10 +54,10 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flag
   row.group = "session";
   row.since = "0.1.0";
   row.summary = summary;
-  row.syntax = syntax;
+  row.syntax = Arguments::kSyntax;
   row.handler = handler;
   row.routing = routing;
-  row.redact = RedactSession;
+  row.redact = Arguments::Redact;
   if (keys.first != 0) {
     row.flags |= kSessionKeys;
     row.routing.is_never_redirected = Always;
@@ -63,35 +67,42 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flag
 }
 
 /// A row whose first key is a token.
+template <typename Arguments>
 constexpr CommandSpec TokenRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
-                               std::string_view summary, std::string_view syntax, Handler handler,
+                               std::string_view summary, Handler handler,
                                const Routing& routing = {}) {
-  CommandSpec row = SessionRow(name, arity, flags, keys, summary, syntax, handler, routing);
+  CommandSpec row = SessionRow<Arguments>(name, arity, flags, keys, summary, handler, routing);
   row.token_key = KeyOfToken;
-  return row.With(SessionReadFootprint);
+  return row.With(TokenCommandFootprint<Arguments>);
 }
 
 bool FindDestroyed(Args args, std::vector<size_t>& keys) {
-  const size_t end = DestroyedEnd(args);
+  const size_t end = DestroyedEnd(args.all());
   for (size_t i = 1; i < end; ++i) keys.push_back(i);
   return true;
 }
 
+void RedactDestroy(std::span<std::string> args) {
+  const size_t end = DestroyedEnd(args);
+  std::ranges::fill(args.subspan(1, end - 1), kRedacted);
+  RedactArguments(args.subspan(end), "", opt::SessionDestroy::kSpecs);
+}
+
 constexpr CommandSpec DestroyRow() {
-  CommandSpec row = TokenRow("session.destroy", -2, kEnd | kUserSessions | kMovableKeys, kTokens,
-                             "Logs out: ends the sessions of these tokens",
-                             "token [token ...] [FOLLOW] [NS ns]", SessionDestroy, kDestroyRouting);
+  CommandSpec row = TokenRow<opt::SessionDestroy>(
+      "session.destroy", -2, kEnd | kUserSessions | kMovableKeys, kTokens,
+      "Logs out: ends the sessions of these tokens", SessionDestroy, kDestroyRouting);
   row.find_keys = FindDestroyed;
+  row.redact = RedactDestroy;
   // An old id ends its session in whichever slot ROTATE TO has taken it.
   return row.With(FixedFootprint<Footprint::kTokens, Footprint::kSessions>);
 }
 
 // Libraries refuse keys of several slots, so COMMAND shows the namespace as the key.
 constexpr CommandSpec CheckRow() {
-  CommandSpec row = SessionRow("session.check", -4, kReadonly | kSessionKeys | kShowsKey, {0, 0, 2},
-                               "Checks whether sessions are still live, by user and handle",
-                               "ns [TOUCH] [PARTIAL] USERS n user handle [user handle ...]",
-                               SessionCheck, kCheckRouting);
+  CommandSpec row = SessionRow<opt::SessionCheck>(
+      "session.check", -4, kReadonly | kSessionKeys | kShowsKey, {0, 0, 2},
+      "Checks whether sessions are still live, by user and handle", SessionCheck, kCheckRouting);
   row.since = "0.3.0";
   row.find_keys = FindCheckedUsers;
   return row;
@@ -113,139 +124,120 @@ RowKey BlockOfArgs(Args args) { return BlockKey(args[1], args[2]); }
 
 /// A command that sets or lifts a block, which is a row like a user record. It is not in the
 /// category `session`, because applications have that.
+template <typename Arguments>
 constexpr CommandSpec BlockRow(std::string_view name, int arity, std::string_view summary,
-                               std::string_view syntax, Handler handler,
-                               const Routing& routing = {}) {
-  CommandSpec row =
-      SessionRow(name, arity, kShrink | kTableCommand | kBlocksUser | kNoScript | kNoMulti, kSecond,
-                 summary, syntax, handler, routing);
+                               Handler handler, const Routing& routing = {}) {
+  CommandSpec row = SessionRow<Arguments>(
+      name, arity, kShrink | kTableCommand | kBlocksUser | kNoScript | kNoMulti, kSecond, summary,
+      handler, routing);
   row.categories = "admin dangerous";
   row.row_key = BlockOfArgs;
   return Newer(row.With(FixedFootprint<Footprint::kLists>), "0.4.0");
 }
 
+/// SESSION.POLICY has settings instead of options, and none of them is secret.
+struct PolicyArguments {
+  static constexpr std::string_view kSyntax = "ns [SET name value [name value ...]]";
+  static void Redact(std::span<std::string> args) {
+    for (std::string& arg : args.subspan(1)) arg = std::string(Shown(arg));
+  }
+};
+
 Result<void> SessionHelp(CommandContext& ctx, Args args, Reply& reply);
 
 constexpr CommandSpec kSession[] = {
-    SessionRow("session.create", -3, kGrow | kUserSessions, kSecond,
-               "Logs a user in: creates a session and returns its token",
-               "ns user [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
-               "[MAX n <EVICT | REJECT>] [META n name value [name value ...]] "
-               "[FIELDS n field value [field value ...]]",
-               Limited<SessionCreate>)
+    SessionRow<opt::SessionCreate>("session.create", -3, kGrow | kUserSessions, kSecond,
+                                   "Logs a user in: creates a session and returns its token",
+                                   Limited<SessionCreate>)
         .With(SessionCreateFootprint),
-    SessionRow("session.anon", -2, kGrow | kShowsKey, kNoKeys, "Creates an anonymous session",
-               "ns [IDLE seconds] [ABS seconds] [META n name value [name value ...]] "
-               "[FIELDS n field value [field value ...]]",
-               Limited<SessionAnon>),
-    TokenRow("session.put", -4, kGrow, kSecond,
-             "Creates or replaces a session under an id chosen by the application",
-             "ns token user [NX | XX] [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
-             "[IFVER version] [META n name value [name value ...]] "
-             "[FIELDS n field value [field value ...]]",
-             Limited<SessionPut>)
+    SessionRow<opt::SessionAnon>("session.anon", -2, kGrow | kShowsKey, kNoKeys,
+                                 "Creates an anonymous session", Limited<SessionAnon>),
+    TokenRow<opt::SessionPut>("session.put", -4, kGrow, kSecond,
+                              "Creates or replaces a session under an id chosen by the application",
+                              Limited<SessionPut>)
         .With(SessionPutFootprint),
-    TokenRow("session.get", -2, kReadonly | kFast, kFirstKey,
-             "Reads a session, and resets its idle timeout",
-             "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
-             "[MAXAUTHAGE seconds | BRIEF | JOINED] [MARK] [NOREUSE] [FOLLOW] "
-             "[DEVICE cookie] [REPORTONLY] [FROM address] [NS ns]",
-             SessionGet),
-    TokenRow("session.set", -2, kShrink | kMayGrow, kFirstKey,
-             "Changes a session's fields, metadata or timeouts; LOGOUT logs its user out",
-             "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
-             "[DEL n field [field ...]] [META n name value [name value ...]] "
-             "[FIELDS n field value [field value ...]] [IDLE seconds] [ABS seconds] [LOGOUT] "
-             "[FOLLOW] [NS ns]",
-             Limited<SessionSet>)
+    TokenRow<opt::SessionGet>("session.get", -2, kReadonly | kFast, kFirstKey,
+                              "Reads a session, and resets its idle timeout", SessionGet),
+    TokenRow<opt::SessionSet>(
+        "session.set", -2, kShrink | kMayGrow, kFirstKey,
+        "Changes a session's fields, metadata or timeouts; LOGOUT logs its user out",
+        Limited<SessionSet>)
         .With(SessionSetFootprint),
-    TokenRow("session.incr", -4, kGrow, kFirstKey, "Increments an integer field of a session",
-             "token field increment [FOLLOW] [NS ns]", Limited<SessionIncr>)
-        .With(SessionIncrFootprint),
-    TokenRow("session.touch", -2, kShrink, kFirstKey,
-             "Resets a session's idle timeout, and returns its TTL in milliseconds",
-             "token [IDLE seconds] [FOLLOW] [NS ns]", SessionTouch),
-    TokenRow(
-        "session.rotate", -2, kGrow | kEndsSessions | kUserSessions, kFirstKey,
-        "Replaces a session's token with a new one",
-        "token [TO id] [USER user] [REAUTH] [AUTHAT unix-time-milliseconds] [GRACE milliseconds] "
-        "[MAX n <EVICT | REJECT>] [IFVER version] [IDLE seconds] [ABS seconds] "
-        "[DEL n field [field ...]] [META n name value [name value ...]] "
-        "[FIELDS n field value [field value ...]] [NS ns]",
-        Limited<SessionRotate>, kRotateRouting)
+    TokenRow<opt::SessionIncr>("session.incr", -4, kGrow, kFirstKey,
+                               "Increments an integer field of a session", Limited<SessionIncr>),
+    TokenRow<opt::SessionTouch>(
+        "session.touch", -2, kShrink, kFirstKey,
+        "Resets a session's idle timeout, and returns its TTL in milliseconds", SessionTouch),
+    TokenRow<opt::SessionRotate>("session.rotate", -2, kGrow | kEndsSessions | kUserSessions,
+                                 kFirstKey, "Replaces a session's token with a new one",
+                                 Limited<SessionRotate>, kRotateRouting)
         .With(SessionRotateFootprint),
     DestroyRow(),
     // A full server must neither leave a login unbound nor lock out the owner of a bound session.
-    Newer(TokenRow("session.bind", -2, kShrink, kFirstKey,
-                   "Offers the browser of a new login to bind the session to its device",
-                   "token [NS ns]", SessionBind),
+    Newer(TokenRow<opt::SessionBind>(
+              "session.bind", -2, kShrink, kFirstKey,
+              "Offers the browser of a new login to bind the session to its device", SessionBind),
           "0.4.0"),
-    Newer(SessionRow("session.prove", -3, kWrite | kUserSessions | kNoScript | kNoMulti, kSecond,
-                     "Verifies a device's proof, and returns a new device cookie or a challenge",
-                     "ns id [PROOF proof] [FOR seconds]", Limited<SessionProve>, kProveRouting),
+    Newer(SessionRow<opt::SessionProve>(
+              "session.prove", -3, kWrite | kUserSessions | kNoScript | kNoMulti, kSecond,
+              "Verifies a device's proof, and returns a new device cookie or a challenge",
+              Limited<SessionProve>, kProveRouting),
           "0.4.0"),
-    Newer(TokenRow("session.load", -3, kReadonly | kFast, kSecond,
-                   "Reads the session of a framework's id, without extending it", "ns id [JOINED]",
-                   SessionLoad)
+    Newer(TokenRow<opt::SessionLoad>("session.load", -3, kReadonly | kFast, kSecond,
+                                     "Reads the session of a framework's id, without extending it",
+                                     SessionLoad)
               .With(SessionLoadFootprint),
           "0.4.0"),
-    Newer(TokenRow("session.save", -3, kShrink | kMayGrow, kSecond,
-                   "Creates, changes or extends the session of a framework's id",
-                   "ns id [NX | XX | IFHANDLE handle] [REPLACE] [RESTART] [USER user | LOGOUT] "
-                   "[AUTHAT unix-time-milliseconds] [IDLE seconds] [DEL n field [field ...]] "
-                   "[META n name value [name value ...]] [FIELDS n field value [field value ...]] "
-                   "[ORDER n field [field ...]]",
-                   Limited<SessionSave>)
+    Newer(TokenRow<opt::SessionSave>("session.save", -3, kShrink | kMayGrow, kSecond,
+                                     "Creates, changes or extends the session of a framework's id",
+                                     Limited<SessionSave>)
               .With(SessionSaveFootprint),
           "0.4.0"),
-    SessionRow("session.list", -3, kReadonly | kUserSessions, kSecond,
-               "Lists a user's sessions, most recently used first, without their tokens",
-               "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList, kListRouting),
-    Dangerous(SessionRow("session.scan", -2, kReadonly, kNoKeys,
-                         "Incrementally lists the sessions of a namespace",
-                         "ns [CURSOR cursor] [COUNT count] [ALL] "
-                         "[IP range] [BEFORE unix-time-milliseconds] [AGENT pattern] "
-                         "[META n name value [name value ...]]",
-                         SessionScan, kSessionScanRouting)),
-    SessionRow("session.revoke", -4, kEnd | kUserSessions, kSecond,
-               "Ends a user's sessions, all or by handle, and counts them",
-               "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token | EXCEPTHANDLE handle] "
-               "[NOSYNC]",
-               SessionRevoke, kRevokeRouting),
-    Dangerous(SessionRow("session.revokeall", 2, kEnd | kAudited | kShowsKey, kNoKeys,
-                         "Ends all sessions of a namespace", "ns", Limited<SessionRevokeAll>,
-                         kRevokeAllRouting)),
-    Newer(Dangerous(SessionRow("session.revokematch", -2, kEnd | kAudited | kShowsKey, kNoKeys,
-                               "Incrementally ends the sessions of a namespace that match",
-                               "ns [CURSOR cursor] [COUNT count] "
-                               "[IP range] [BEFORE unix-time-milliseconds] [AGENT pattern] "
-                               "[META n name value [name value ...]]",
-                               SessionRevokeMatch, kRevokeMatchRouting)),
+    SessionRow<opt::SessionList>(
+        "session.list", -3, kReadonly | kUserSessions, kSecond,
+        "Lists a user's sessions, most recently used first, without their tokens", SessionList,
+        kListRouting),
+    Dangerous(SessionRow<opt::SessionScan>("session.scan", -2, kReadonly, kNoKeys,
+                                           "Incrementally lists the sessions of a namespace",
+                                           SessionScan, kSessionScanRouting)),
+    SessionRow<opt::SessionRevoke>("session.revoke", -4, kEnd | kUserSessions, kSecond,
+                                   "Ends a user's sessions, all or by handle, and counts them",
+                                   SessionRevoke, kRevokeRouting),
+    Dangerous(SessionRow<opt::SessionRevokeAll>("session.revokeall", 2, kEnd | kAudited | kShowsKey,
+                                                kNoKeys, "Ends all sessions of a namespace",
+                                                Limited<SessionRevokeAll>, kRevokeAllRouting)),
+    Newer(Dangerous(SessionRow<opt::SessionRevokeMatch>(
+              "session.revokematch", -2, kEnd | kAudited | kShowsKey, kNoKeys,
+              "Incrementally ends the sessions of a namespace that match", SessionRevokeMatch,
+              kRevokeMatchRouting)),
           "0.4.0"),
-    BlockRow("session.block", -3, "Ends a user's sessions, and refuses further logins",
-             "ns user [FOR seconds] [REASON text]", SessionBlock, kRevokeRouting),
-    BlockRow("session.unblock", 3, "Lets a blocked user log in again", "ns user", SessionUnblock),
-    Newer(Dangerous(SessionRow(
+    BlockRow<opt::SessionBlock>("session.block", -3,
+                                "Ends a user's sessions, and refuses further logins", SessionBlock,
+                                kRevokeRouting),
+    BlockRow<opt::SessionUnblock>("session.unblock", 3, "Lets a blocked user log in again",
+                                  SessionUnblock),
+    Newer(Dangerous(SessionRow<opt::SessionBlocked>(
               "session.blocked", -2, kReadonly | kShowsKey, kNoKeys,
               "Shows a user's block, or incrementally lists the blocks of a namespace",
-              "ns [USER user] [CURSOR cursor] [COUNT count]", SessionBlocked, kBlockedRouting)),
+              SessionBlocked, kBlockedRouting)),
           "0.4.0"),
-    SessionRow("session.policy", -2, kAudited | kWrite | kReadsWithoutOptions | kFast | kShowsKey,
-               kNoKeys, "Shows or sets the session policy of a namespace",
-               "ns [SET name value [name value ...]]", SessionPolicyCommand, kPolicyRouting),
-    SessionRow("session.namespaces", 1, kReadonly, kNoKeys,
-               "Lists the namespaces that have sessions, rows or a policy", "", SessionNamespaces,
-               kNamespacesRouting),
-    SessionRow("session.stats", -1, kReadonly, kNoKeys,
-               "Counts the sessions of one namespace, or of all", "[ns]", Limited<SessionStats>,
-               kStatsRouting),
-    Newer(TokenRow("session.why", -2, kReadonly | kFast, kFirstKey,
-                   "Returns the reason why a session ended", "token [NS ns]", SessionWhy)),
-    Newer(SessionRow("session.ended", -3, kReadonly, kSecond,
-                     "Lists a user's ended sessions, the newest first", "ns user [WITHCUT]",
-                     SessionEnded, kEndedRouting)),
+    SessionRow<PolicyArguments>(
+        "session.policy", -2, kAudited | kWrite | kReadsWithoutOptions | kFast | kShowsKey, kNoKeys,
+        "Shows or sets the session policy of a namespace", SessionPolicyCommand, kPolicyRouting),
+    SessionRow<opt::Command<"">>("session.namespaces", 1, kReadonly, kNoKeys,
+                                 "Lists the namespaces that have sessions, rows or a policy",
+                                 SessionNamespaces, kNamespacesRouting),
+    SessionRow<opt::SessionStats>("session.stats", -1, kReadonly, kNoKeys,
+                                  "Counts the sessions of one namespace, or of all",
+                                  Limited<SessionStats>, kStatsRouting),
+    Newer(TokenRow<opt::SessionWhy>("session.why", -2, kReadonly | kFast, kFirstKey,
+                                    "Returns the reason why a session ended", SessionWhy)),
+    Newer(SessionRow<opt::SessionEnded>("session.ended", -3, kReadonly, kSecond,
+                                        "Lists a user's ended sessions, the newest first",
+                                        SessionEnded, kEndedRouting)),
     CheckRow(),
-    Newer(SessionRow("session.help", 1, kAnytime, kNoKeys, "Prints this help", "", SessionHelp)),
+    Newer(SessionRow<opt::Command<"">>("session.help", 1, kAnytime, kNoKeys, "Prints this help",
+                                       SessionHelp)),
 };
 
 /// SESSION.HELP -> a line with the form, and two lines for each command.

@@ -33,11 +33,12 @@ bool RepeatsBlock(const CommandContext& ctx, const UserBlock& old, const UserBlo
 
 /// Stores the block in the user's shard. May suspend the command.
 Result<void> StoreBlock(CommandContext& ctx, std::string_view ns, std::string_view user,
-                        const SessionOptions& options) {
+                        const opt::SessionBlock& options) {
   TRY_VOID(AwaitBlocksAnnounced(ctx, ns));
   const RowKey key = BlockKey(ns, user);
-  const UserBlock block{ctx.ToWall(ctx.now), options.abs_ms, ctx.client.auth.user, options.text,
-                        options.has(kOptFor) ? ctx.now + options.abs_ms : kNoDeadline};
+  const UserBlock block{ctx.ToWall(ctx.now), options.for_ms.value_or(0), ctx.client.auth.user,
+                        options.reason.value_or(""),
+                        options.for_ms ? ctx.now + *options.for_ms : kNoDeadline};
   const std::optional<UserBlock> old = UserBlock::At(ctx.keys, key, ctx.now);
   if (old && RepeatsBlock(ctx, *old, block)) return {};
   block.Put(ctx.keys, key, ctx.batch);
@@ -67,10 +68,10 @@ void WriteBlock(const CommandContext& ctx, std::string_view user, const UserBloc
 /// have sessions in other shards, each shard executes it.
 Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckBlockedUser(ctx, args));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptFor | kOptReason));
-  if (options.text.size() > kBlockReasonBytesMax)
-    return Fail(Code::kOutOfRange, "REASON has {} bytes, must be at most {}", options.text.size(),
-                kBlockReasonBytesMax);
+  TRY(const auto& options, opt::SessionBlock::Parse(args));
+  if (options.reason && options.reason->size() > kBlockReasonBytesMax)
+    return Fail(Code::kOutOfRange, "REASON has {} bytes, must be at most {}",
+                options.reason->size(), kBlockReasonBytesMax);
   TRY_VOID(AwaitCheckedLogins(ctx, args[1], args[2]));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
   if (AsksToConfirm(ctx, args[1], args[2], reply)) return {};
@@ -95,19 +96,18 @@ Result<void> SessionUnblock(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.BLOCKED ns [CURSOR c] [COUNT n] -> cursor, blocks.
 Result<void> SessionBlocked(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
-  TRY(const SessionOptions options,
-      ParseSessionOptions(args, 2, kOptUser | kOptCursor | kOptCount));
+  TRY(const auto& options, opt::SessionBlocked::Parse(args));
   TRY_VOID(CheckNodesSupport(ctx, "blocks need", Feature::kIncidents));
-  if (options.has(kOptUser)) {
-    if (options.given != kOptUser)
+  if (options.user) {
+    if (options.cursor || options.count)
       return Fail(Code::kInvalid, "USER cannot be used with CURSOR or COUNT");
-    const auto block = UserBlock::At(ctx.keys, BlockKey(args[1], options.user), ctx.now);
+    const auto block = UserBlock::At(ctx.keys, BlockKey(args[1], *options.user), ctx.now);
     if (!block) return reply.Null();
-    WriteBlock(ctx, options.user, *block, reply);
+    WriteBlock(ctx, *options.user, *block, reply);
     return {};
   }
   TRY(const RowPage page,
-      ScanRows(ctx.keys, ctx.now, kBlocksDb, args[1], options.cursor, options.count));
+      ScanRows(ctx.keys, ctx.now, kBlocksDb, args[1], CursorOf(options), PageSizeOf(options)));
   reply.Array(2);
   reply.BulkInteger(page.cursor);
   reply.Array(page.entries.size());

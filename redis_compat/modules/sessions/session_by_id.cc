@@ -23,20 +23,20 @@ Result<PresentedToken> IdOf(const CommandContext& ctx, Args args, std::string_vi
   return id;
 }
 
-Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const SessionOptions& options) {
-  SaveRequest request = {.only_new = options.has(kOptNx),
-                         .only_existing = options.has(kOptXx),
-                         .replaces = options.has(kOptReplace),
-                         .restarts = options.has(kOptRestart),
+Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const opt::SessionSave& options) {
+  SaveRequest request = {.only_new = options.nx,
+                         .only_existing = options.xx,
+                         .replaces = options.replace,
+                         .restarts = options.restart,
                          .auth_at = AuthTimeOf(ctx, options),
-                         .idle_ms = options.get(kOptIdle, options.idle_ms),
-                         .deleted = options.deleted,
-                         .meta = options.meta,
-                         .fields = options.fields,
-                         .order = options.order};
-  if (options.has(kOptUser) || options.has(kOptLogout)) request.user = options.user;
-  if (!options.has(kOptIfHandle)) return request;
-  TRY(request.handle, HandleOf(options, "IFHANDLE"));
+                         .idle_ms = options.idle_ms,
+                         .deleted = ListOf(options.deleted),
+                         .meta = ListOf(options.meta),
+                         .fields = ListOf(options.fields),
+                         .order = ListOf(options.order)};
+  if (options.user || options.logout) request.user = options.user.value_or("");
+  if (!options.if_handle) return request;
+  TRY(request.handle, HandleOf(*options.if_handle, "IFHANDLE"));
   return request;
 }
 
@@ -46,7 +46,7 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const SessionOption
 /// until a use would extend the session, the handle, the user, and the fields with their values.
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
-  TRY(const SessionOptions& options, ParseSessionOptions(args, 3, kOptJoined));
+  TRY(const auto& options, opt::SessionLoad::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
   const auto opened = OpenSession(space, TokenOfId(space, id, ctx.now), false,
                                   ctx.executor.gate().MayWrite(), ctx.now, ctx.batch);
@@ -62,7 +62,7 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   const TimeMs idle_seconds = session.idle_ms / kSecondMs;
   const TimeMs quiet_ms =
       std::max<TimeMs>(UntilSlide(session, opened->deadline, space.PolicyOf(&ns), ctx.now), 0);
-  if (options.has(kOptJoined)) {
+  if (options.joined) {
     WriteJoined({id.text, std::to_string(idle_seconds), std::to_string(quiet_ms),
                  HandleText(session.handle()), session.user},
                 session, *ns.names, false, true, reply);
@@ -82,11 +82,11 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.SAVE ns id [options] -> the id and the handle; nil if a condition prevents it.
 Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.SAVE needs"));
-  TRY(const SessionOptions& options, ParseSessionOptions(args, 3, kSaveOptions));
+  TRY(const auto& options, opt::SessionSave::Parse(args));
   TRY(const SaveRequest request, SaveRequestOf(ctx, options));
   const SessionSpace& space = ctx.keys.sessions();
   OtherShards others(ctx, options);
-  if (options.has(kOptUser)) others.ExpectLogin(id.ns, options.user);
+  if (options.user) others.ExpectLogin(id.ns, *options.user);
   const auto result = SaveSession(space, id, request, ctx.now, ctx.random, ctx.batch);
   if (!result) return tl::unexpected(others.Refusal(result.error()));
   const std::optional<SavedSession>& saved = *result;

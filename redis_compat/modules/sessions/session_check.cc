@@ -16,14 +16,15 @@
 namespace cloakroom {
 namespace {
 
-Result<SessionOptions> ParseCheck(Args args) {
+Result<opt::SessionCheck> ParseCheck(Args args) {
   constexpr size_t kPairsMax = 1000;
-  TRY(SessionOptions options, ParseSessionOptions(args, 2, kOptTouch | kOptPartial | kOptUsers));
-  const size_t pairs = options.handles.size() / 2;
+  TRY(auto options, opt::SessionCheck::Parse(args));
+  const StringSpan names = ListOf(options.users_and_handles);
+  const size_t pairs = names.size() / 2;
   if (pairs == 0 || pairs > kPairsMax)
     return Fail(Code::kOutOfRange, "USERS {}, must be 1 to {}", pairs, kPairsMax);
   TRY_VOID(CheckNamespace(args[1]));
-  for (size_t i = 0; i < pairs; ++i) TRY_VOID(CheckUser(options.handles[2 * i]));
+  for (size_t i = 0; i < pairs; ++i) TRY_VOID(CheckUser(names[2 * i]));
   return options;
 }
 
@@ -66,18 +67,18 @@ Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
 }  // namespace
 
 bool FindCheckedUsers(Args args, std::vector<size_t>& keys) {
-  const Result<SessionOptions> options = ParseCheck(args);
+  const auto options = ParseCheck(args);
   if (!options) return false;
-  const auto first = static_cast<size_t>(options->handles.data() - args.all().data());
-  for (size_t i = 0; i < options->handles.size(); i += 2) keys.push_back(first + i);
+  const auto first = static_cast<size_t>(options->users_and_handles->data() - args.all().data());
+  for (size_t i = 0; i < options->users_and_handles->size(); i += 2) keys.push_back(first + i);
   return true;
 }
 
 /// SESSION.CHECK ns [TOUCH] [PARTIAL] USERS n user handle ... -> for each pair the AuthMark, or
 /// nil. PARTIAL concerns only the node that merges the replies of several shards.
 Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions& options, ParseCheck(args));
-  if (options.has(kOptTouch)) TRY_VOID(CheckMayTouch(ctx, args[1]));
+  TRY(const auto& options, ParseCheck(args));
+  if (options.touch) TRY_VOID(CheckMayTouch(ctx, args[1]));
   // A replica that lags would take a new session for an ended one.
   if (ctx.shard.following())
     return Fail(Code::kVerbatim, "READONLY Only a primary can answer SESSION.CHECK");
@@ -86,7 +87,7 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* const ns = space.FindNamespace(args[1]);
-  const StringSpan pairs = options.handles;
+  const StringSpan pairs = *options.users_and_handles;
   std::set<SessionKey> touched;
   reply.Array(pairs.size() / 2);
   for (size_t i = 0; i < pairs.size(); i += 2) {
@@ -98,7 +99,7 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
     if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now))
       return AwaitDeparture(ctx, found.key);
     TRY_VOID(AwaitDistinctMark(ctx, found.view));
-    if (options.has(kOptTouch)) touched.insert(found.key);
+    if (options.touch) touched.insert(found.key);
     reply.Integer(AuthMark(found.view));
   }
   return TouchAll(ctx, touched);

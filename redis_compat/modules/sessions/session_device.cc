@@ -23,31 +23,31 @@ Result<void> AdmitProof(CommandContext& ctx, const SessionHandle& session) {
 
 }  // namespace
 
-Result<void> InspectDevice(CommandContext& ctx, const SessionOptions& options,
+Result<void> InspectDevice(CommandContext& ctx, const opt::SessionGet& options,
                            const OpenedSession& opened) {
   const SessionSpace& space = ctx.keys.sessions();
   const SessionView& session = opened.found.view;
-  if (options.has(kOptDevice) && !AdmitsDevice(space, session, options.text, ctx.now)) {
-    const bool admits = options.has(kOptReportOnly);
+  if (options.device_cookie && !AdmitsDevice(space, session, *options.device_cookie, ctx.now)) {
+    const bool admits = options.report_only;
     ++ctx.lookups.wrong_devices;
     space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kWrongDevice,
                                          .reason = admits ? "admitted" : "refused",
-                                         .address = options.ip});
+                                         .address = options.from.value_or("")});
     if (!admits)
       return Fail(Code::kVerbatim, "WRONGDEVICE the session is bound, and its device cookie is {}",
-                  options.text.empty() ? "missing" : "not valid");
+                  options.device_cookie->empty() ? "missing" : "not valid");
   }
-  if (options.has(kOptFrom) && ctx.executor.gate().MayWrite() &&
+  if (options.from && ctx.executor.gate().MayWrite() &&
       CheckNodesSupport(ctx, "FROM needs", Feature::kDevices)) {
     const bool is_full = ctx.shard.budget().limited() && ctx.shard.budget().Available() == 0;
-    RecordAddress(space, opened, options.ip, !is_full, ctx.now, ctx.batch);
+    RecordAddress(space, opened, *options.from, !is_full, ctx.now, ctx.batch);
   }
   return {};
 }
 
 /// SESSION.BIND token [NS ns] -> nil, or id, challenge.
 Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptNs));
+  TRY(const auto& options, opt::SessionBind::Parse(args));
   TRY_VOID(CheckNodesSupport(ctx, "SESSION.BIND needs", Feature::kDevices));
   const auto offer = OfferBinding(ctx.keys.sessions(), TokenAt(ctx, args, 1, options), ctx.now,
                                   ctx.random, ctx.batch);
@@ -62,7 +62,7 @@ Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.PROVE ns id [PROOF proof] [FOR seconds] -> nil; or challenge; or cookie, max_age.
 Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptProof | kOptFor));
+  TRY(const auto& options, opt::SessionProve::Parse(args));
   TRY_VOID(CheckNodesSupport(ctx, "SESSION.PROVE needs", Feature::kDevices));
   // Nil makes the browser discard its key, so no session may be missed.
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
@@ -73,11 +73,10 @@ Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
   if (!space.IsOpen(found.key.slot())) return ctx.Suspend(await::Slot{});
 
   const auto may_verify = [&] { return AdmitProof(ctx, found.view.handle()); };
-  const ProofRequest request{
-      .id = args[2],
-      .proof = options.get(kOptProof, options.text),
-      .cookie_ms = options.has(kOptFor) ? options.abs_ms : kDeviceCookieMsDefault,
-      .may_verify = may_verify};
+  const ProofRequest request{.id = args[2],
+                             .proof = options.proof,
+                             .cookie_ms = options.for_ms.value_or(kDeviceCookieMsDefault),
+                             .may_verify = may_verify};
   TRY(const ProofResult result, ProveDevice(space, found, request, ctx.now, ctx.random, ctx.batch));
   if (result.cookie.empty() && result.challenge.empty()) return reply.Null();
   if (result.cookie.empty()) {

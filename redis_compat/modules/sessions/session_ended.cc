@@ -40,7 +40,7 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
 
 /// SESSION.WHY token [NS ns] -> nil, or ns, user, handle, reason, by, created, seen, ended, meta.
 Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptNs));
+  TRY(const auto& options, opt::SessionWhy::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
   const SessionKey token = KeyOfToken(args[1]);
   const SessionSpace::Found found = space.Find(token, ctx.now);
@@ -48,7 +48,7 @@ Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
     return reply.Null();
   for (const std::string& bytes : EndedOfToken(space, token, ctx.now)) {
     const EndedSession record = ViewEnded(bytes);
-    if ((options.has(kOptNs) && record.ns != options.ns) || !CheckMayUse(ctx, record.ns)) continue;
+    if ((options.ns && record.ns != *options.ns) || !CheckMayUse(ctx, record.ns)) continue;
     WriteEnded(ctx, record, reply);
     return {};
   }
@@ -60,22 +60,21 @@ Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptWithCut));
-  if (options.has(kOptWithCut))
-    TRY_VOID(CheckNodesSupport(ctx, "WITHCUT needs", Feature::kIncidents));
+  TRY(const auto& options, opt::SessionEnded::Parse(args));
+  if (options.with_cut) TRY_VOID(CheckNodesSupport(ctx, "WITHCUT needs", Feature::kIncidents));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   std::vector<std::string> records = EndedOfUser(ctx.keys.sessions(), args[1], args[2], ctx.now);
   const bool has_gap = !records.empty() && ViewEnded(records.back()).is_gap();
   if (has_gap) records.pop_back();
   const bool is_cut = has_gap || ctx.keys.sessions().history().HasLoss(args[1], ctx.now);
   const auto max = static_cast<int64_t>(ctx.keys.sessions().HistoryMaxOf(args[1]));
-  if (options.has(kOptWithCut)) {
+  if (options.with_cut) {
     reply.Map(3);
     reply.NamedInteger("max", max);
     reply.NamedInteger("cut", is_cut ? 1 : 0);
     reply.Bulk("sessions");
   }
-  const bool begins_with_max = options.given == 0 && ctx.client.route.is_gathered &&
+  const bool begins_with_max = !options.with_cut && ctx.client.route.is_gathered &&
                                !ctx.client.multi.in_exec && max != kHistoryMaxDefault;
   reply.Array(records.size() + (begins_with_max ? 1 : 0));
   if (begins_with_max) reply.Integer(max);

@@ -20,24 +20,6 @@ Footprint LoginFootprint(std::string_view user, bool any_token) {
   return footprint;
 }
 
-/// A command that uses a token of `ns`, or of any namespace if that is empty. An old token may end
-/// its session in another slot. Lists reach the slot of any token if the namespace is scattered,
-/// which this node may not know yet.
-Footprint TokenFootprint(const FootprintContext& context, std::string_view ns) {
-  return {.kinds = Footprint::kTokens,
-          .conflicts =
-              MayRevokeOnReuse(context.settings, ns) ? Footprint::kSessions : Footprint::kLists};
-}
-
-/// As TokenFootprint, for the namespace of the option NS. It parses only if that can matter.
-Footprint ParseTokenFootprint(Args args, size_t options_at, uint64_t taken,
-                              const FootprintContext& context) {
-  Footprint of_any = TokenFootprint(context, "");
-  if (of_any.conflicts != Footprint::kSessions) return of_any;
-  const Result<SessionOptions> options = ParseSessionOptions(args, options_at, taken);
-  return options ? TokenFootprint(context, options->ns) : of_any;
-}
-
 /// A command that begins with `ns id`, and may give the session of that id to `user`.
 Footprint IdFootprint(Args args, std::string_view user, const FootprintContext& context) {
   const std::string_view ns = args[1];
@@ -56,11 +38,18 @@ Footprint IdFootprint(Args args, std::string_view user, const FootprintContext& 
 
 }  // namespace
 
+// An old token may end its session in another slot. Lists reach the slot of any token if the
+// namespace is scattered, which this node may not know yet.
+Footprint TokenFootprint(const FootprintContext& context, std::string_view ns) {
+  return {.kinds = Footprint::kTokens,
+          .conflicts =
+              MayRevokeOnReuse(context.settings, ns) ? Footprint::kSessions : Footprint::kLists};
+}
+
 Footprint SessionCreateFootprint(Args args, const FootprintContext& context) {
   if (!IsScattered(context.settings, args[1])) return LoginFootprint(args[2], false);
-  const Result<SessionOptions> options = ParseSessionOptions(args, 3, kCreateOptions);
-  return LoginFootprint(args[2],
-                        (options && options->has(kOptMax)) || MayHaveCap(context, args[1]));
+  const auto options = opt::SessionCreate::Parse(args);
+  return LoginFootprint(args[2], (options && options->cap) || MayHaveCap(context, args[1]));
 }
 
 Footprint SessionPutFootprint(Args args, const FootprintContext& context) {
@@ -72,44 +61,37 @@ Footprint SessionLoadFootprint(Args args, const FootprintContext& context) {
 }
 
 Footprint SessionSaveFootprint(Args args, const FootprintContext& context) {
-  const Result<SessionOptions> options = ParseSessionOptions(args, 3, kSaveOptions);
+  const auto options = opt::SessionSave::Parse(args);
   if (!options) return {};
-  Footprint footprint = IdFootprint(args, options->user, context);
+  Footprint footprint = IdFootprint(args, options->user.value_or(""), context);
   footprint.kinds |= Footprint::kTokens;  // it may end the login of any user
   return footprint;
 }
 
 Footprint SessionRotateFootprint(Args args, const FootprintContext& context) {
-  const Result<SessionOptions> options = ParseSessionOptions(args, 2, kRotateOptions);
+  const auto options = opt::SessionRotate::Parse(args);
   if (!options) return {};
-  if (!options->has(kOptUser)) {
-    const bool moves = options->has(kOptTo) && SlotOf(options->token) != SlotOf(args[1]);
-    if (!moves && !options->has(kOptMax)) return TokenFootprint(context, options->ns);
+  const std::string_view ns = options->ns.value_or("");
+  if (!options->user) {
+    const bool moves = options->to && SlotOf(*options->to) != SlotOf(args[1]);
+    if (!moves && !options->cap) return TokenFootprint(context, ns);
     return {.kinds = Footprint::kTokens, .conflicts = Footprint::kSessions};
   }
-  Footprint footprint = LoginFootprint(options->user, true);
-  footprint.conflicts |= TokenFootprint(context, options->ns).conflicts;
+  Footprint footprint = LoginFootprint(*options->user, true);
+  footprint.conflicts |= TokenFootprint(context, ns).conflicts;
   footprint.AddName(args[1]);
-  if (options->has(kOptTo)) {
-    footprint.AddName(options->token);
-    if (SlotOf(options->token) != SlotOf(options->user)) footprint.scatters = options->ns;
+  if (options->to) {
+    footprint.AddName(*options->to);
+    if (SlotOf(*options->to) != SlotOf(*options->user)) footprint.scatters = ns;
   }
   return footprint;
-}
-
-Footprint SessionReadFootprint(Args args, const FootprintContext& context) {
-  return ParseTokenFootprint(args, 2, ~kOptFields, context);
 }
 
 Footprint SessionSetFootprint(Args args, const FootprintContext& context) {
   for (const std::string_view arg : args.all())  // it may end the session in another shard
     if (EqualsIgnoreCase(arg, "LOGOUT"))
       return {.kinds = Footprint::kTokens, .conflicts = Footprint::kSessions};
-  return ParseTokenFootprint(args, 2, ~kOptNames, context);
-}
-
-Footprint SessionIncrFootprint(Args args, const FootprintContext& context) {
-  return ParseTokenFootprint(args, 4, kOptNs | kOptFollow, context);
+  return TokenCommandFootprint<opt::SessionSet>(args, context);
 }
 
 }  // namespace cloakroom

@@ -111,16 +111,16 @@ Result<void> CheckCapacityToRevoke(const CommandContext& ctx, std::string_view n
 Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
-  TRY(const SessionOptions options,
-      ParseSessionOptions(args, 3, kOptCursor | kOptCount | kOptCurrent));
+  TRY(const auto& options, opt::SessionList::Parse(args));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   TRY_VOID(AwaitEvictions(ctx, args[1], args[2]));
   const SessionSpace& space = ctx.keys.sessions();
   NamedSession current;
-  if (options.has(kOptCurrent))
-    current = FindNamed(ctx, args[1], args[2], options.token, ctx.executor.gate().MayWrite());
-  TRY(SessionPage page, ListSessions(space, args[1], args[2], PositionOf(ctx, args, options.cursor),
-                                     options.count, ctx.now));
+  if (options.current)
+    current = FindNamed(ctx, args[1], args[2], *options.current, ctx.executor.gate().MayWrite());
+  TRY(SessionPage page,
+      ListSessions(space, args[1], args[2], PositionOf(ctx, args, CursorOf(options)),
+                   PageSizeOf(options), ctx.now));
   if (current.ended)
     std::erase_if(page.sessions, [&](const auto& each) { return each.key == *current.ended; });
   if (page.cursor != "0") page.cursor += CursorSuffix(ctx, args[1], args[2]);
@@ -140,32 +140,29 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
-  TRY(const SessionOptions options,
-      ParseSessionOptions(args, 3,
-                          kOptAll | kOptHandle | kOptExcept | kOptExceptHandle | kOptNoSync));
-  if (!options.has(kOptAll) && !options.has(kOptHandle))
-    return Fail(Code::kInvalid, "ALL or HANDLE is required");
+  TRY(const auto& options, opt::SessionRevoke::Parse(args));
+  if (!options.all && !options.handles) return Fail(Code::kInvalid, "ALL or HANDLE is required");
   OtherShards others(ctx, options);
   TRY(const std::optional<SessionKey> separated, others.FindSeparated(args[1], args[2]));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
-  if (options.has(kOptAll) && AsksToConfirm(ctx, args[1], args[2], reply)) return {};
+  if (options.all && AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const SessionSpace& space = ctx.keys.sessions();
   // The command frees memory by ending sessions, so its row has no kDenyOom.
-  if (options.has(kOptAll)) TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
+  if (options.all) TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
   NamedSession except;
   except.live = separated;
-  if (options.has(kOptExceptHandle)) {
-    TRY(const SessionHandle handle, HandleOf(options, "EXCEPTHANDLE"));
+  if (options.except_handle) {
+    TRY(const SessionHandle handle, HandleOf(*options.except_handle, "EXCEPTHANDLE"));
     if (const Namespace* const ns = space.FindNamespace(args[1]))
       except.live = space.users().FindHandle(*ns, args[2], handle, ctx.now);
   }
-  if (options.has(kOptExcept) && !separated)
-    except = FindNamed(ctx, args[1], args[2], options.token, true);
-  options.has(kOptNoSync) ? ApplyAckPolicy(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
-  const size_t ended = options.has(kOptAll)
+  if (options.except && !separated)
+    except = FindNamed(ctx, args[1], args[2], *options.except, true);
+  options.no_sync ? ApplyAckPolicy(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
+  const size_t ended = options.all
                            ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
                                         ctx.client.auth.user, ctx.shard.evictor().IsStuck())
-                           : RevokeHandles(space, args[1], args[2], options.handles, except,
+                           : RevokeHandles(space, args[1], args[2], *options.handles, except,
                                            ctx.now, ctx.batch, ctx.client.auth.user);
   return ReplyEnded(ended, is_complete, reply);
 }

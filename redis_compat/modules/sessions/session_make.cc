@@ -28,16 +28,16 @@ Result<void> CheckOwnToken(std::string_view name, std::string_view token) {
 }
 
 SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::string_view user,
-                         const SessionOptions& options) {
+                         const opt::OfNewSession& options) {
   SessionRequest request;
   request.ns = ns;
   request.user = user;
-  request.idle_ms = options.get(kOptIdle, options.idle_ms);
-  request.abs_ms = options.get(kOptAbs, options.abs_ms);
+  request.idle_ms = options.idle_ms;
+  request.abs_ms = options.abs_ms;
   request.auth_at = AuthTimeOf(ctx, options);
-  request.cap = options.get(kOptMax, options.cap);
-  request.meta = options.get(kOptMeta, options.meta);
-  request.fields = options.get(kOptFields, options.fields);
+  request.cap = options.cap;
+  request.meta = options.meta;
+  request.fields = options.fields;
   return request;
 }
 
@@ -100,7 +100,7 @@ void EvictElsewhere(const CommandContext& ctx, OtherShards& others, const Issued
 Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kCreateOptions));
+  TRY(const auto& options, opt::SessionCreate::Parse(args));
   OtherShards others(ctx, options);
   others.ExpectLogin(args[1], args[2]);
   const auto created = CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options),
@@ -119,8 +119,7 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.ANON ns [options] -> the same fields as SESSION.CREATE.
 Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
-  TRY(const SessionOptions options,
-      ParseSessionOptions(args, 2, kOptIdle | kOptAbs | kOptMeta | kOptFields));
+  TRY(const auto& options, opt::SessionAnon::Parse(args));
   TRY(const IssuedSession issued,
       CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], {}, options), ctx.now, ctx.random,
                     ctx.batch));
@@ -133,14 +132,11 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckOwnToken("token", args[2]));
   if (!args[3].empty()) TRY_VOID(CheckUser(args[3]));
-  TRY(const SessionOptions options,
-      ParseSessionOptions(
-          args, 4,
-          kOptNx | kOptXx | kOptIdle | kOptAbs | kOptAuthAt | kOptIfVer | kOptMeta | kOptFields));
+  TRY(const auto& options, opt::SessionPut::Parse(args));
   PutCondition condition;
-  condition.only_new = options.has(kOptNx);
-  condition.only_existing = options.has(kOptXx);
-  condition.version = options.get(kOptIfVer, options.if_version);
+  condition.only_new = options.nx;
+  condition.only_existing = options.xx;
+  condition.version = options.if_version;
   OtherShards others(ctx, options);
   others.ExpectLogin(args[1], args[3]);
   const auto put = PutSession(ctx.keys.sessions(), TokenAt(ctx, args, 2),
@@ -159,19 +155,19 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SESSION.ROTATE token [options] -> the same fields as SESSION.CREATE.
 Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kRotateOptions));
+  TRY(const auto& options, opt::SessionRotate::Parse(args));
   RotateRequest request;
-  if (options.has(kOptTo)) {
-    TRY_VOID(CheckOwnToken("TO", options.token));
+  if (options.to) {
+    TRY_VOID(CheckOwnToken("TO", *options.to));
     TRY_VOID(CheckNodesSupport(ctx, "TO needs"));
-    request.to = options.token;
+    request.to = *options.to;
   }
   request.changes = ChangesOf(options);
-  request.user = options.get(kOptUser, options.user);
-  request.reauth = options.has(kOptReauth);
+  request.user = options.user;
+  request.reauth = options.reauth;
   request.auth_at = AuthTimeOf(ctx, options);
-  request.grace_ms = options.get(kOptGrace, options.grace_ms);
-  request.cap = options.get(kOptMax, options.cap);
+  request.grace_ms = options.grace_ms;
+  request.cap = options.cap;
   request.login_key = ctx.executor.login_key();
   OtherShards others(ctx, options);
   others.FindEarlierLogin(args[1]);

@@ -14,10 +14,6 @@ namespace cloakroom {
 // The handlers of SESSION.*. Their table is in session.cc.
 
 // session_make.cc: commands that create sessions or tokens
-inline constexpr uint64_t kCreateOptions =
-    kOptIdle | kOptAbs | kOptAuthAt | kOptMax | kOptMeta | kOptFields;
-inline constexpr uint64_t kRotateOptions =
-    kCreateOptions | kOptUser | kOptReauth | kOptGrace | kOptNs | kOptTo | kOptIfVer | kOptDel;
 Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply);
@@ -29,19 +25,19 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply);
+/// Writes the map with which SESSION.GET replies by default.
+void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, const Namespace& ns,
+                      const opt::SessionGet& options, Reply& reply);
 
 // session_device.cc: device bindings and recent addresses
 Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply);
 /// Applies the options DEVICE and FROM to a read of `opened`.
 ///   errors  kVerbatim  WRONGDEVICE
-Result<void> InspectDevice(CommandContext& ctx, const SessionOptions& options,
+Result<void> InspectDevice(CommandContext& ctx, const opt::SessionGet& options,
                            const OpenedSession& opened);
 
 // session_by_id.cc: commands that identify a session by a web framework's session id
-inline constexpr uint64_t kSaveOptions = kOptNx | kOptXx | kOptIfHandle | kOptReplace |
-                                         kOptRestart | kOptUser | kOptLogout | kOptAuthAt |
-                                         kOptIdle | kOptDel | kOptMeta | kOptFields | kOptOrder;
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply);
 
@@ -78,8 +74,16 @@ Footprint SessionPutFootprint(Args args, const FootprintContext& context);
 Footprint SessionLoadFootprint(Args args, const FootprintContext& context);
 Footprint SessionSaveFootprint(Args args, const FootprintContext& context);
 Footprint SessionRotateFootprint(Args args, const FootprintContext& context);
-Footprint SessionReadFootprint(Args args, const FootprintContext& context);
 Footprint SessionSetFootprint(Args args, const FootprintContext& context);
-Footprint SessionIncrFootprint(Args args, const FootprintContext& context);
+/// Of a command that uses a token of `ns`, or of any namespace if that is empty.
+Footprint TokenFootprint(const FootprintContext& context, std::string_view ns);
+/// As TokenFootprint, for the namespace of the option NS. It parses only if that can matter.
+template <typename Options>
+Footprint TokenCommandFootprint(Args args, const FootprintContext& context) {
+  Footprint of_any = TokenFootprint(context, "");
+  if (of_any.conflicts != Footprint::kSessions) return of_any;
+  const auto options = Options::Parse(args);
+  return options ? TokenFootprint(context, opt::OfToken(*options).ns.value_or("")) : of_any;
+}
 
 }  // namespace cloakroom

@@ -7,11 +7,8 @@
 #include <set>
 
 #include "redis_compat/command/cluster/cluster_settings.h"
-#include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/resp/reply_reader.h"
-#include "redis_compat/routing/slot_rule.h"
 #include "store/base/format.h"
-#include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/base/number.h"
 #include "store/cluster/topology/features.h"
@@ -120,41 +117,14 @@ std::string MergeListed(const ShardReplies& replies) {
 
 // SESSION.SCAN and REVOKEMATCH
 
-std::optional<uint32_t> LocateCursorOption(Args args) {
-  const auto count_at = [args](size_t i) {
-    int64_t count = 0;
-    return ParseInteger(args[i], count) && count > 0
-               ? std::min(static_cast<size_t>(count), args.size())
-               : 0;
-  };
-  std::string_view cursor;
-  for (size_t i = 2; i + 1 < args.size(); ++i) {
-    // A field or a pattern may be spelled like an option.
-    if (args.Is(i, "CURSOR"))
-      cursor = args[++i];
-    else if (args.Is(i, "USER"))
-      return SlotOf(args[i + 1]);
-    else if (args.Is(i, "AGENT"))
-      ++i;
-    else if (args.Is(i, "MATCH"))
-      i += 2;
-    else if (args.Is(i, "FIELDS"))
-      i += 1 + count_at(i + 1);
-    else if (args.Is(i, "META"))
-      i += 1 + 2 * count_at(i + 1);
-  }
-  return SlotOfCursor(cursor);
-}
-
 bool ScanIsScattered(const Topology& topology, Args args) {
   return SessionsAreScattered(topology, args) && AllSupport(topology, Feature::kScanByUser) &&
          !InjectBug(Bug::kScansByToken);
 }
 
 bool ScansAllShards(Args args) {
-  for (size_t i = 2; i < args.size(); ++i)
-    if (args.Is(i, "ALL")) return true;
-  return false;
+  const auto options = opt::SessionScan::Parse(args);
+  return options && options->all;
 }
 
 // The page ends at the least cursor of all shards. The next page has the sessions after it.
@@ -195,11 +165,8 @@ std::string MergeRevokedMatches(const ShardReplies& replies) {
 // SESSION.CHECK
 
 bool HasPartialOption(Args args) {
-  std::vector<size_t> users;
-  if (!FindCheckedUsers(args, users)) return false;
-  for (size_t i = 2; i < args.size(); ++i)
-    if ((i < users.front() || i > users.back() + 1) && args.Is(i, "PARTIAL")) return true;
-  return false;
+  const auto options = opt::SessionCheck::Parse(args);
+  return options && options->partial;
 }
 
 std::optional<std::string> MergePartialMarks(const ShardReplies& replies) {

@@ -6,8 +6,11 @@
 #include <vector>
 
 #include "redis_compat/command/routing.h"
+#include "redis_compat/modules/sessions/session_options.h"
 #include "redis_compat/routing/merge.h"
+#include "redis_compat/routing/slot_rule.h"
 #include "redis_compat/routing/split.h"
+#include "store/base/hash.h"
 #include "store/operations/sessions/device_binding.h"
 
 namespace cloakroom {
@@ -31,12 +34,16 @@ inline constexpr Routing kListRouting{.is_scattered = SessionsAreScattered,
                                       .needs_repeat = AnyPartWasResent};
 
 /// The slot of the option CURSOR, or that of the option USER.
-[[nodiscard]] std::optional<uint32_t> LocateCursorOption(Args args);
+template <typename Options>
+[[nodiscard]] std::optional<uint32_t> LocateCursorOption(Args args) {
+  const opt::Values<opt::User, opt::Cursor> options = Options::Parse(args).value_or(Options());
+  return options.user ? SlotOf(*options.user) : SlotOfCursor(CursorOf(options));
+}
 [[nodiscard]] bool ScanIsScattered(const Topology& topology, Args args);
 [[nodiscard]] bool ScansAllShards(Args args);
 [[nodiscard]] std::string MergeScanned(const ShardReplies& replies);
 inline constexpr Routing kSessionScanRouting{.scope = Routing::Scope::kCursor,
-                                             .locate = LocateCursorOption,
+                                             .locate = LocateCursorOption<opt::SessionScan>,
                                              .is_scattered = ScanIsScattered,
                                              .is_never_redirected = ScansAllShards,
                                              .merge = MergeScanned,
@@ -45,15 +52,16 @@ inline constexpr Routing kSessionScanRouting{.scope = Routing::Scope::kCursor,
 
 [[nodiscard]] std::string MergeRevokedMatches(const ShardReplies& replies);
 inline constexpr Routing kRevokeMatchRouting{.scope = Routing::Scope::kCursor,
-                                             .locate = LocateCursorOption,
+                                             .locate = LocateCursorOption<opt::SessionRevokeMatch>,
                                              .is_scattered = ScanIsScattered,
                                              .is_never_redirected = Always,
                                              .merge = MergeRevokedMatches,
                                              .on_transit = Routing::OnTransit::kUntilTimeout,
                                              .needs_repeat = AnyPartWasResent,
                                              .sums_attempts = true};
-inline constexpr Routing kBlockedRouting{
-    .scope = Routing::Scope::kCursor, .locate = LocateCursorOption, .is_never_redirected = Always};
+inline constexpr Routing kBlockedRouting{.scope = Routing::Scope::kCursor,
+                                         .locate = LocateCursorOption<opt::SessionBlocked>,
+                                         .is_never_redirected = Always};
 
 [[nodiscard]] bool HasPartialOption(Args args);
 [[nodiscard]] std::optional<std::string> MergePartialMarks(const ShardReplies& replies);

@@ -15,9 +15,6 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kPageOptions =
-    kOptCursor | kOptCount | kOptIp | kOptBefore | kOptAgent | kOptMeta;
-
 /// What a client's page of SESSION.SCAN must cover in this shard.
 ScanScope ScopeOf(const CommandContext& ctx, bool wants_all) {
   if (ctx.client.origin.cluster_aware && !wants_all) return ScanScope::kShard;
@@ -29,25 +26,26 @@ ScanScope ScopeOf(const CommandContext& ctx, bool wants_all) {
   return sessions.own_slots()->all() ? ScanScope::kShard : ScanScope::kOwnRun;
 }
 
-Result<SessionMatch> MatchOf(const CommandContext& ctx, const SessionOptions& options) {
-  return SessionMatch::Of({.ip = options.get(kOptIp, options.ip),
-                           .before = options.get(kOptBefore, ctx.FromWall(options.auth_at)),
-                           .agent = options.get(kOptAgent, options.text),
-                           .meta = options.meta});
+Result<SessionMatch> MatchOf(const CommandContext& ctx, const opt::OfSearch& options) {
+  return SessionMatch::Of(
+      {.ip = options.ip,
+       .before = options.before ? std::optional(ctx.FromWall(*options.before)) : std::nullopt,
+       .agent = options.agent,
+       .meta = ListOf(options.meta)});
 }
 
 /// Reads the page at the cursor, and keeps the sessions that match. May suspend the command.
-Result<ScanPage> ReadPage(CommandContext& ctx, std::string_view ns, const SessionOptions& options,
+Result<ScanPage> ReadPage(CommandContext& ctx, std::string_view ns, const opt::OfSearch& options,
                           const SessionMatch& match, ScanScope scope) {
   int64_t cursor = 0;
-  if (!ParseInteger(options.cursor, cursor) || cursor < 0)
+  if (!ParseInteger(CursorOf(options), cursor) || cursor < 0)
     return Fail(Code::kInvalid,
                 "invalid CURSOR, must be 0 or the cursor returned by the previous call");
   if (scope == ScanScope::kOwnRun) TRY_VOID(AwaitCurrentTopology(ctx, ns));
   const SessionSpace& space = ctx.keys.sessions();
   std::shared_ptr<SlotSearch>& search = ctx.client.wait.Progress<Wait::Call>().search;
   if (search == nullptr) search = std::make_shared<SlotSearch>();
-  ScanPage page = ScanSessions(space, ns, scope, static_cast<uint64_t>(cursor), options.count,
+  ScanPage page = ScanSessions(space, ns, scope, static_cast<uint64_t>(cursor), PageSizeOf(options),
                                ctx.now, *search);
   if (search->order != 0) return ctx.RetryAfter(1);
   if (!match.empty())
@@ -63,10 +61,10 @@ Result<ScanPage> ReadPage(CommandContext& ctx, std::string_view ns, const Sessio
 /// gathering also has the position of each session, between the two.
 Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kPageOptions | kOptAll));
+  TRY(const auto& options, opt::SessionScan::Parse(args));
   TRY(const SessionMatch match, MatchOf(ctx, options));
   if (!match.empty()) TRY_VOID(CheckNodesSupport(ctx, "a search needs", Feature::kIncidents));
-  const ScanScope scope = ScopeOf(ctx, options.has(kOptAll));
+  const ScanScope scope = ScopeOf(ctx, options.all);
   TRY(ScanPage page, ReadPage(ctx, args[1], options, match, scope));
   const SessionSpace& space = ctx.keys.sessions();
   const bool is_part = scope == ScanScope::kPartOfAll;
@@ -99,7 +97,7 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.REVOKEMATCH ns [CURSOR c] [COUNT n] conditions -> cursor, how many ended.
 Result<void> SessionRevokeMatch(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kPageOptions));
+  TRY(const auto& options, opt::SessionRevokeMatch::Parse(args));
   TRY(const SessionMatch match, MatchOf(ctx, options));
   if (match.empty())
     return Fail(

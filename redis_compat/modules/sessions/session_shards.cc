@@ -83,7 +83,7 @@ void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns) {
             });
 }
 
-OtherShards::OtherShards(CommandContext& ctx, const SessionOptions& options)
+OtherShards::OtherShards(CommandContext& ctx, const opt::ForOtherShards& options)
     : ctx_(ctx),
       options_(options),
       cluster_(ctx.client.multi.is_open ? nullptr : ctx.server.cluster),
@@ -99,8 +99,9 @@ void OtherShards::ExpectLogin(std::string_view ns, std::string_view user) {
   user_ = user;
   if (user.empty() || !ctx_.executor.audit().is_open()) return;
   std::string_view address;
-  for (size_t i = 0; i < options_.meta.size(); i += 2)
-    if (options_.meta[i] == kAddressMeta) address = options_.meta[i + 1];
+  const StringSpan meta = ListOf(options_.meta);
+  for (size_t i = 0; i < meta.size(); i += 2)
+    if (meta[i] == kAddressMeta) address = meta[i + 1];
   ctx_.executor.audit().ExpectLogin(ns, user, address);
 }
 
@@ -149,13 +150,13 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionPolicy& policy = sessions.PolicyOf(sessions.FindNamespace(ns));
   SessionCap cap = self ? SessionCap() : SessionCap{policy.max, policy.on_limit};
-  if (options_.has(kOptMax)) cap = options_.cap;
+  if (options_.cap) cap = *options_.cap;
   if (cap.max != 0 && !is_scattered && !IsScattered(cluster_->topology()->settings, ns)) {
     TRY_VOID(AwaitCurrentTopology(ctx_, ns));
     cap = {};  // one shard has all sessions of the user
   }
   // Only the user's shard is sure to know of a REVOKE ALL.
-  const bool may_be_revoked = options_.has(kOptAuthAt) && !sessions.IsOpen(SlotOf(user));
+  const bool may_be_revoked = options_.auth_at && !sessions.IsOpen(SlotOf(user));
   const bool may_be_blocked = !self && MayBeBlockedElsewhere(ns, user);
   if (cap.max == 0 && (is_remote_ || (!may_be_revoked && !may_be_blocked))) return {};
   if (ctx_.client.multi.in_exec)
@@ -168,7 +169,7 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
   const std::optional<Result<void>> outcome =
       checks_->Check(ctx_.client.id, {.ns = std::string(ns),
                                       .user = std::string(user),
-                                      .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
+                                      .auth_wall = options_.auth_at,
                                       .cap = cap,
                                       .self = self,
                                       .actor = ActorOf(ctx_)});
@@ -186,7 +187,7 @@ Result<void> OtherShards::AgreeToPut(std::string_view ns, const PresentedToken& 
   if (IsLive(found) && found.view.user == user) {
     // Only a later AUTHAT is a login, so only that is worth refusing a transaction.
     const TimeMs known = ctx_.ToWall(found.view.auth_at);
-    if (!options_.has(kOptAuthAt) || options_.auth_at == known ||
+    if (!options_.auth_at || options_.auth_at == known ||
         (ctx_.client.multi.in_exec && options_.auth_at < known))
       return {};
     return CheckUserElsewhere(ns, user, found.view.handle(), false);
@@ -200,10 +201,11 @@ Result<void> OtherShards::AgreeToRotate(const PresentedToken& token) {
   const SessionSpace::Found found = FindSession(sessions, token.key, ctx_.now, token.ns);
   if (!IsLive(found)) return {};  // the command repeats an earlier one, or will be refused
   const std::string_view ns = sessions.NamespaceOf(found.view).name;
-  const std::string_view user = found.view.anonymous() ? options_.user : found.view.user;
+  const std::string_view user =
+      found.view.anonymous() ? options_.user.value_or("") : found.view.user;
   if (user.empty()) return {};
   return Agree(ns, user, found.view.anonymous() ? std::nullopt : std::optional(found.view.handle()),
-               options_.has(kOptTo) && SlotOf(options_.token) != SlotOf(user));
+               options_.to && SlotOf(*options_.to) != SlotOf(user));
 }
 
 void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
@@ -234,7 +236,7 @@ std::vector<std::string> OtherShards::AllowedNamespaces() const {
   const auto may_use = [&](std::string_view ns) {
     return rights == nullptr || MayUseNamespace(*rights, ctx_.command, ns);
   };
-  if (options_.has(kOptNs)) return {std::string(may_use(options_.ns) ? options_.ns : kNoNamespace)};
+  if (options_.ns) return {std::string(may_use(*options_.ns) ? *options_.ns : kNoNamespace)};
   if (may_use(kNoNamespace)) return {};
   std::vector<std::string> names = {std::string(kNoNamespace)};
   ctx_.keys.sessions().namespaces().ForEach([&](const Namespace& ns) {
@@ -245,11 +247,11 @@ std::vector<std::string> OtherShards::AllowedNamespaces() const {
 
 void OtherShards::FindEarlierLogin(std::string_view token) {
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
-  const bool may_be_remote = options_.has(kOptUser) || options_.has(kOptTo);
+  const bool may_be_remote = options_.user || options_.to;
   if (logins() == nullptr || !may_be_remote || ctx_.client.multi.in_exec || job != 0) return;
-  const std::string_view to = options_.token;
-  job = logins()->Find(token, options_.user, to, [this](std::string_view ns) {
-    return (options_.ns.empty() || options_.ns == ns) && CheckMayUse(ctx_, ns);
+  const std::string_view to = options_.to.value_or("");
+  job = logins()->Find(token, options_.user.value_or(""), to, [this](std::string_view ns) {
+    return (!options_.ns || options_.ns == ns) && CheckMayUse(ctx_, ns);
   });
   if (job != 0 || to.empty()) return;
   const SessionSpace& sessions = ctx_.keys.sessions();
@@ -257,7 +259,7 @@ void OtherShards::FindEarlierLogin(std::string_view token) {
   if (!rotated || sessions.Owns(rotated->session.slot()) || !rotated->nonce.Names(KeyOfToken(to)))
     return;
   job = logins()->Repeat({.token = std::string(token),
-                          .user = std::string(options_.user),
+                          .user = std::string(options_.user.value_or("")),
                           .to = std::string(to),
                           .namespaces = AllowedNamespaces()},
                          rotated->session);
@@ -290,13 +292,13 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
   Wait::Call& call = ctx_.client.wait.Progress<Wait::Call>();
   call.id = logins()->Start({.token = std::string(token.text),
                              .ns = ns,
-                             .user = std::string(options_.user),
+                             .user = std::string(options_.user.value_or("")),
                              .auth_at = request.auth_at,
                              .cap = request.cap,
                              .victims = std::move(victims),
                              .login_key = std::string(request.login_key),
-                             .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
-                             .to = std::string(options_.token),
+                             .auth_wall = options_.auth_at,
+                             .to = std::string(options_.to.value_or("")),
                              .is_login = request.IsLogin(),
                              .if_version = changes.if_version,
                              .idle_ms = changes.idle_ms,
@@ -322,7 +324,7 @@ Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedT
   const SessionSpace& sessions = ctx_.keys.sessions();
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   if (job == 0) {
-    const std::string_view place = request.to ? options_.token : options_.user;
+    const std::string_view place = request.to ? request.to->text : *request.user;
     if (!logins()->IsRemote(place)) {
       // While the slot is on its way, nobody can say whose it will be.
       if (sessions.IsOpen(SlotOf(place))) return std::nullopt;
@@ -414,7 +416,7 @@ bool OtherShards::EndSeparated(const PresentedToken& token) {
 
 Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns,
                                                              std::string_view user) {
-  if (checks_ == nullptr || !options_.has(kOptExcept) ||
+  if (checks_ == nullptr || !options_.except ||
       !AllSupport(*cluster_->topology(), Feature::kSessionTransits))
     return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
@@ -422,7 +424,7 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
     return sessions.Owns(key.slot()) ? SuccessorSession(sessions, key, ctx_.now).value_or(key)
                                      : key;
   };
-  SessionKey token = follow(KeyOfToken(options_.token));
+  SessionKey token = follow(KeyOfToken(*options_.except));
   const Namespace* const known = sessions.FindNamespace(ns);
   if (known == nullptr || sessions.users().Count(*known, user, ctx_.now) == 0) return std::nullopt;
   if (!sessions.Owns(token.slot())) {

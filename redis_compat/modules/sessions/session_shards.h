@@ -28,7 +28,7 @@ void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns);
 /// user's block, the session limit and AUTHAT if necessary, and fail like UserChecks::Check.
 class OtherShards {
  public:
-  OtherShards(CommandContext& ctx, const SessionOptions& options);
+  OtherShards(CommandContext& ctx, const opt::ForOtherShards& options);
   ~OtherShards() {
     if (checks_ != nullptr && !ctx_.client.wait.suspended()) checks_->End(ctx_.client.id);
   }
@@ -91,7 +91,7 @@ class OtherShards {
                                                 bool is_scattered);
 
   CommandContext& ctx_;
-  const SessionOptions& options_;
+  const opt::ForOtherShards options_;
   ClusterControl* const cluster_;  // nullptr: there is no cluster, or EXEC is only probing
   UserChecks* const checks_;       // nullptr: no other shard can be asked
   uint64_t successors_job_ = 0;    // started by EndSuccessors in a transaction

@@ -30,12 +30,6 @@ class SessionArgsTest : public ::testing::Test {
   const std::string token = BulksIn(h.Run("SESSION.CREATE", "shop", "ana")).at(1);
 };
 
-// The footprint of a command is parsed with all options but one.
-TEST(SessionOptionsTest, BitsThatNameNoOptionAreIgnored) {
-  constexpr std::string_view kWords[] = {"SESSION.GET", "token", "BOGUS"};
-  EXPECT_FALSE(ParseSessionOptions(Args(kWords), 2, ~uint64_t{kOptFields}));
-}
-
 // Every malformed argument is named, and nothing changes.
 TEST_F(SessionArgsTest, ErrorsNameTheArgument) {
   ExpectRefused("ERR wrong number of arguments for 'session.create' command", "SESSION.CREATE",

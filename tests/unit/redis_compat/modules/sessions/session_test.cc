@@ -343,8 +343,8 @@ TEST_F(SessionModuleTest, CommandsOfATransactionSeeEachOther) {
 
 // The values in a session are private. Logs show only the commands.
 TEST_F(SessionModuleTest, NoValueReachesSlowlogOrMonitor) {
-  const auto shown = [](std::vector<std::string> words) {
-    RedactSession(words);
+  const auto shown = [this](std::vector<std::string> words) {
+    h.registry.Find(words[0])->spec->redact(words);
     std::string line;
     for (const std::string& word : words)
       line.append(line.empty() ? "" : " ").append(word == "(redacted)" ? "-" : word);
@@ -373,7 +373,7 @@ TEST_F(SessionModuleTest, NoValueReachesSlowlogOrMonitor) {
             "SESSION.SET - FIELDS 1 - - - -");
   EXPECT_EQ(shown({"SESSION.SET", "tok", "FIELDS", "-1", "a", "b"}), "SESSION.SET - FIELDS -1 - -");
   EXPECT_EQ(shown({"SESSION.CREATE", "web"}), "SESSION.CREATE web");
-  EXPECT_EQ(shown({"SESSION.NEW", "a", "IDLE", "b"}), "SESSION.NEW - - -");
+  EXPECT_EQ(shown({"SESSION.HELP", "a", "IDLE", "b"}), "SESSION.HELP - - -");
 }
 
 // A namespace without sessions and without a policy is not listed. FLUSHALL keeps only policies.
@@ -414,7 +414,7 @@ TEST_F(SessionModuleTest, NoTokenReachesSlowlogOrMonitor) {
       {"SESSION.SET", "FIELDS", "1", token},
   };
   for (std::vector<std::string> words : commands) {
-    RedactSession(words);
+    h.registry.Find(words[0])->spec->redact(words);
     for (const std::string& word : words) {
       EXPECT_NE(word, "short") << words[0];
       EXPECT_NE(word, token) << words[0];
@@ -422,7 +422,7 @@ TEST_F(SessionModuleTest, NoTokenReachesSlowlogOrMonitor) {
     EXPECT_EQ(words[0].substr(0, 8).size(), 8U);
   }
   std::vector<std::string> logout = {"SESSION.DESTROY", token, "NS", "shop"};
-  RedactSession(logout);
+  h.registry.Find(logout[0])->spec->redact(logout);
   EXPECT_EQ(logout.back(), "shop") << "the namespace is no secret";
   for (const auto& command : h.registry.commands())
     EXPECT_EQ(command->full_name.starts_with("session."), command->spec->redact != nullptr)
