@@ -42,6 +42,8 @@ constexpr std::string_view kRound[] = {
     "session.rotate {0} TO {0}x MAX 1000 EVICT",
     "session.revoke web ana HANDLE 1 AAAAAAAAAAAAAAAA EXCEPT {0}x",
     "session.check web USERS 1 ana AAAAAAAAAAAAAAAA",
+    "session.read web ana AAAAAAAAAAAAAAAA",
+    "session.update web ana HANDLE AAAAAAAAAAAAAAAA FIELDS 1 role guest",
     "session.destroy {0}x",
     "session.why {0}x",
     "session.scan web",

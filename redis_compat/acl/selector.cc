@@ -33,6 +33,8 @@ std::string InLowerCase(std::string_view text) {
   return lower;
 }
 
+bool IsGrantedByName(const Command& command) { return (command.spec->flags & kGrantedByName) != 0; }
+
 }  // namespace
 
 uint8_t Selector::Patterns::Add(std::string_view text, uint8_t use) {
@@ -161,14 +163,19 @@ void Selector::Set(const Command& command, bool allow) {
   for (const auto& sub : command.subcommands) commands_[sub->id] = allow;
 }
 
-/// Appends a rule, and drops the earlier ones that it overrules wholly. A rule that only repeats
-/// +@all or -@all is left out.
-void Selector::RecordRule(const std::string& name, bool allow) {
+/// Drops the rules for a category, or for a command and its subcommands.
+void Selector::DropRules(const std::string& name) {
   std::erase_if(command_rules_, [&name](std::string_view rule) {
     rule.remove_prefix(1);
     return rule == name || rule.starts_with(name + "|");
   });
-  if (command_rules_.empty() && allow == from_all_commands_) return;
+}
+
+/// Appends a rule, and drops the earlier ones that it overrules wholly. A rule that only repeats
+/// +@all or -@all is left out, unless it `is_needed`.
+void Selector::RecordRule(const std::string& name, bool allow, bool is_needed) {
+  DropRules(name);
+  if (command_rules_.empty() && allow == from_all_commands_ && !is_needed) return;
   command_rules_.push_back((allow ? "+" : "-") + name);
 }
 
@@ -177,7 +184,10 @@ Result<void> Selector::ChangeCategory(std::string_view name, bool allow, const R
   if (!HasName(kCategoryNames, category) && !HasName(kForeignCategories, category))
     return UnknownName();
   for (const auto& command : registry.commands()) {
-    if (IsInCategory(*command, category)) Set(*command, allow);
+    if (IsInCategory(*command, category)) {
+      if (!allow && IsGrantedByName(*command)) DropRules(command->full_name);
+      Set(*command, allow);
+    }
     for (const auto& sub : command->subcommands)
       if (IsInCategory(*sub, category)) Set(*sub, allow);
   }
@@ -217,12 +227,18 @@ Result<void> Selector::ChangeCommand(std::string_view name, bool allow, const Re
   // The account of a Redis's replicas serves ours too.
   if (const Command* const ours = lower == "psync" ? registry.FindOriginal("replicate") : nullptr)
     Set(*ours, allow);
-  RecordRule(lower, allow);
+  RecordRule(lower, allow, allow && command != nullptr && IsGrantedByName(*command));
   return {};
 }
 
+bool Selector::GrantsByName(const Command& command) const {
+  return (commands_.all() && has_all_namespaces()) ||
+         std::ranges::count(command_rules_, "+" + command.full_name) > 0;
+}
+
 bool Selector::AllowsCommand(const Command& command, std::string_view first_arg) const {
-  return commands_[command.id] || (command.spec->flags & kNoAuthNeeded) != 0 ||
+  return (commands_[command.id] && (!IsGrantedByName(command) || GrantsByName(command))) ||
+         (command.spec->flags & kNoAuthNeeded) != 0 ||
          std::any_of(first_args_.begin(), first_args_.end(), [&](const auto& each) {
            return each.first == command.id && EqualsIgnoreCase(each.second, first_arg);
          });

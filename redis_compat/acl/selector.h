@@ -90,7 +90,9 @@ class Selector {
                                            const Registry& registry);
   void ResetCommands(bool allow);
   void Set(const Command& command, bool allow);
-  void RecordRule(const std::string& name, bool allow);
+  void DropRules(const std::string& name);
+  void RecordRule(const std::string& name, bool allow, bool is_needed = false);
+  [[nodiscard]] bool GrantsByName(const Command& command) const;
 
   std::bitset<kCommandsMax> commands_;                        // indexed by Command::id
   std::vector<std::pair<uint32_t, std::string>> first_args_;  // allowed despite a denied command

@@ -201,6 +201,18 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
   if (lines_.size() >= kAuditBufferBytes) Flush();
 }
 
+void AuditLog::RecordUpdate(std::string_view ns, std::string_view user,
+                            const SessionHandle& handle) {
+  if (!is_open()) return;
+  Append({.event = "update",
+          .ns = ns,
+          .user = user,
+          .handle = HandleText(handle),
+          .account = actor_.account,
+          .client = actor_.client});
+  if (lines_.size() >= kAuditBufferBytes) Flush();
+}
+
 void AuditLog::Append(const Line& line) {
   if (!is_open()) return;
   AppendTime();

@@ -62,6 +62,8 @@ class AuditLog {
   void RecordCommand(const ClientState& client, Args shown);
 
   void RecordLogin(const LoginEvent& event);
+  /// Records that the running command has changed a session without its token.
+  void RecordUpdate(std::string_view ns, std::string_view user, const SessionHandle& handle);
 
  private:
   struct Line {

@@ -81,6 +81,9 @@ struct CommandContext {
   bool is_polled = false;
   /// The access clock that RESTORE gives the first key after the commit.
   std::optional<uint32_t> restored_clock;
+  /// Called after the batch is committed. A command that takes several batches writes no reply
+  /// until the last, and suspends itself here.
+  void (*on_commit)(CommandContext& ctx, Args args) = nullptr;
   /// Collects the command's key events. nullptr: there are no subscribers.
   KeyEventList* events = nullptr;
 

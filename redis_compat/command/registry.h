@@ -84,6 +84,8 @@ enum CommandFlag : uint64_t {
   kRestoresBackup = 1ULL << 46,  // runs despite a RestoreMark
   kAudited = 1ULL << 47,         // administrative: the logs name each call and its account
   kBlocksUser = 1ULL << 48,      // sets or lifts a block, which the logs also record
+  // No category grants it. An account needs a rule that names it, or all commands and namespaces.
+  kGrantedByName = 1ULL << 49,
 };
 /// For commands that use no data, and so may run during loading or on a disconnected replica.
 inline constexpr uint64_t kAnytime = kLoading | kStale;

@@ -15,6 +15,7 @@ namespace cloakroom {
 
 struct Evictions;
 struct SlotSearch;
+struct UpdateProgress;
 
 namespace await {
 
@@ -87,6 +88,7 @@ struct Wait {
     TimeMs since_ms = 0;  // steady time at which it began to wait for other calls
     std::shared_ptr<const Evictions> evictions{};  // that the login causes
     std::shared_ptr<SlotSearch> search{};          // for SESSION.SCAN
+    std::shared_ptr<UpdateProgress> update{};      // for SESSION.UPDATE
   };
   struct CopyOut {
     uint64_t id = 0;

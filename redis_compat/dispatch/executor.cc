@@ -159,7 +159,8 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   ctx.first_token = first_token;
   ctx.events = key_events_.ListFor(reply);
   acks_.ForgetToken();
-  const bool was_counted = client.wait.pop_stage() == Wait::Pop::kOnKeys;  // when it began to wait
+  // A blocking command is counted when it begins to wait, and any other in its last run.
+  bool is_counted = client.wait.pop_stage() != Wait::Pop::kOnKeys;
   const bool is_audited = audit_.Concerns(*command.spec);
   if (is_audited) [[unlikely]]
     BeginAudit(client, command, args);
@@ -196,7 +197,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     out.resize(start);
     if (is_audited) audit_.EndRun(client, {});
     StopTiming();
-    if (client.wait.pop_stage() == Wait::Pop::kOnKeys && !was_counted)
+    if (client.wait.pop_stage() == Wait::Pop::kOnKeys && is_counted)
       Observe(client, db, args, command, last_reading_us_ - began_us);
     return;
   }
@@ -207,6 +208,10 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     AppendError(out, done.error());
   } else if (!batch_.empty()) {
     Commit(ctx, args, of_script);
+    if (ctx.on_commit != nullptr) [[unlikely]] {
+      ctx.on_commit(ctx, args);
+      is_counted = !client.wait.suspended();
+    }
   }
   if (((command.spec->flags & (kEndsSessions | kTableCommand)) != 0 || ctx.ends_login) && done)
       [[unlikely]]
@@ -232,7 +237,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     key_events_.PublishPending(out, shift);
 
   StopTiming();
-  if (!was_counted) Observe(client, db, args, command, last_reading_us_ - began_us);
+  if (is_counted) Observe(client, db, args, command, last_reading_us_ - began_us);
   if ((command.spec->flags & kRunsScripts) != 0) [[unlikely]]
     scripts_->EndCall();
 }

@@ -32,6 +32,7 @@ void Gathering::Continue(const Gathering& last) {
   until_us = last.until_us;
   on_reply = last.on_reply;
   attempts_ = last.attempts_ + 1;
+  has_lost_reply_ = last.has_lost_reply_;
   if (!routing_.sums_attempts) return;
   earlier_sum_ = last.earlier_sum_;
   for (const ShardReply& reply : last.Replies().all)
@@ -51,14 +52,14 @@ size_t Gathering::ExpectAs(Part::Role role) {
 }
 
 void Gathering::Drop(size_t part) {
-  parts_[part].dropped = true;
+  parts_[part].dropped = has_lost_reply_ = true;
   End(part);
 }
 
 void Gathering::Forget(size_t part) {
   received_bytes_ -= parts_[part].reply.size();
   std::string().swap(parts_[part].reply);
-  parts_[part].restarted = true;
+  parts_[part].restarted = has_lost_reply_ = true;
 }
 
 void Gathering::Abandon() {
@@ -68,7 +69,8 @@ void Gathering::Abandon() {
 
 ShardReplies Gathering::Replies() const {
   DCHECK(done() && !is_abandoned_);
-  ShardReplies replies{{}, agrees(), allows_partial, attempts_, earlier_sum_, random_};
+  ShardReplies replies{{},           agrees(), allows_partial, attempts_,
+                       earlier_sum_, random_,  has_lost_reply_};
   for (const Part& part : parts_)
     if (!part.dropped && (part.role == Part::kAnswer ||
                           (part.role == Part::kOptional && !part.reply.starts_with('-'))))

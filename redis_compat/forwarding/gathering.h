@@ -101,6 +101,7 @@ class Gathering {
   std::vector<Part> parts_;
   size_t ended_ = 0;
   size_t received_bytes_ = 0;
+  bool has_lost_reply_ = false;  // see ShardReplies
   bool is_abandoned_ = false;
   int attempts_ = 1;
   std::optional<int64_t> earlier_sum_;  // see ShardReplies

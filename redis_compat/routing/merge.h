@@ -29,6 +29,7 @@ struct ShardReplies {
   int attempt = 1;
   std::optional<int64_t> earlier_sum;  // see Routing::sums_attempts; none if no shard succeeded
   uint64_t random = 0;
+  bool has_lost_reply = false;  // in this attempt or an earlier one, a shard may have run it unseen
 
   /// The first error, or nullptr.
   [[nodiscard]] const ShardReply* FirstFailed() const {

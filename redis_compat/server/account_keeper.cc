@@ -58,7 +58,8 @@ Result<void> CheckNodesKnowRules(const Topology& topology, const Registry& regis
     if (HasName("id user friend", rule.substr(0, rule.find('.'))))
       known = CheckSupport(&topology, Feature::kRows, "ids, users and friendships need");
     const Command* const command = registry.FindOriginal(rule);
-    for (const Feature feature : {Feature::kSessionChecks, Feature::kIncidents})
+    for (const Feature feature :
+         {Feature::kSessionChecks, Feature::kIncidents, Feature::kUpdatesByUser})
       if (known && command != nullptr && command->spec->since == ReleaseOf(feature))
         known = CheckSupport(&topology, feature, fmt::format("a rule for {} needs", rule));
   });

@@ -364,7 +364,7 @@ class NodeExam {
       Add("accounts", "Applications have no account without an administrator's rights",
           "Run ACL SETUSER NAME reset on >PASSWORD +@session +@id +@user +@friend +@connection "
           "+@transaction +cluster|slots +cluster|shards +cluster|nodes +cluster|info "
-          "+subscribe +unsubscribe -@dangerous ns:NAME");
+          "+subscribe +unsubscribe +session.read +session.update -@dangerous ns:NAME");
     else if (!finds_users && Number("table_users") > 0)
       Add("accounts", "There are users, but no application account may run USER.FIND",
           "Run ACL SETUSER NAME +@id +@user +@friend -@dangerous");

@@ -40,7 +40,7 @@ void AddAuditConditions(CLI::App& app, incident::AuditQuery& query) {
       ->delimiter(',')
       ->allow_extra_args(false)
       ->check(CLI::IsMember({"login", "login_refused", "reauth", "end", "reuse", "block", "unblock",
-                             "admin", "dropped"}));
+                             "update", "bind", "wrong_device", "new_address", "admin", "dropped"}));
 }
 
 }  // namespace

@@ -86,7 +86,7 @@ std::string_view Shown(std::string_view arg) {
 void RedactArguments(std::span<std::string> args, std::string_view leading, OptionSpecs options) {
   ForEachName(leading, [&args](std::string_view name) {
     if (args.empty()) return;
-    RedactUnless(HasName("ns [ns] user", name), args[0]);
+    RedactUnless(HasName("ns [ns] user handle", name), args[0]);
     args = args.subspan(1);
   });
   while (!args.empty()) args = args.subspan(RedactOption(args, options));

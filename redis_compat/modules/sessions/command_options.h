@@ -87,7 +87,9 @@ constexpr auto SyntaxOf(std::string_view leading) {
   syntax.Append(leading);
   std::string_view closing;
   for (size_t i = 0; i != sizeof...(Options); ++i) {
-    if (kJoints[i] == Joint::kOr || kJoints[i] == Joint::kAnd) {
+    if (kJoints[i] == Joint::kAndMaybe) {
+      syntax.Append(" [");
+    } else if (kJoints[i] == Joint::kOr || kJoints[i] == Joint::kAnd) {
       syntax.Append(kJoints[i] == Joint::kOr ? " | " : " ");
     } else {
       const std::string_view brackets = kJoints[i] == Joint::kOptional ? "[]"
@@ -98,6 +100,7 @@ constexpr auto SyntaxOf(std::string_view leading) {
       syntax.Append(brackets.substr(0, 1));
     }
     syntax.Append(kTexts[i]);
+    if (kJoints[i] == Joint::kAndMaybe) syntax.Append("]");
   }
   syntax.Append(closing);
   return syntax;
@@ -141,7 +144,9 @@ struct Values : Options... {
     if (Has<Brief>() && Has<Mark>()) return "BRIEF and MARK cannot be used together";
     if (Has<Joined>() && (Has<Brief>() || Has<FieldNames>() || Has<Mark>() || Has<MaxAuthAge>()))
       return "JOINED cannot be used with BRIEF, FIELDS, MARK or MAXAUTHAGE";
-    if (Has<All>() && Has<Handles>()) return "ALL and HANDLE cannot be used together";
+    if (Has<All>() && (Has<Handles>() || Has<Handle>()))
+      return "ALL and HANDLE cannot be used together";
+    if (Has<All>() && Has<IfVer>()) return "IFVER needs HANDLE, and cannot be used with ALL";
     if (Has<All>() && Has<NoSync>()) return "NOSYNC needs HANDLE, and cannot be used with ALL";
     if (Has<Except>() && Has<ExceptHandle>())
       return "EXCEPT and EXCEPTHANDLE cannot be used together";

@@ -76,7 +76,7 @@ constexpr ListSpec Clauses(std::string_view syntax) {
 }
 
 /// How an option is joined to the one before it in a command's syntax.
-enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd };
+enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
 
 // Each option's type, its member in the commands that take it, and its specification. The error for
 // an unknown option lists the valid ones in this order.
@@ -99,6 +99,7 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd };
   X(Del, deleted, Names("DEL n field [field ...]", kHidden))                          \
   X(Unchanged, unchanged, Names("UNCHANGED n field [field ...]", kHidden))            \
   X(Handles, handles, Names("HANDLE n handle [handle ...]", kShown))                  \
+  X(Handle, handle, Text("HANDLE handle", kShown))                                    \
   X(Users, users_and_handles, Pairs("USERS n user handle [user handle ...]", kShown)) \
   X(Match, matches, Clauses("MATCH field pattern [MATCH field pattern ...]"))         \
   X(User, user, Text("USER user", kShown))                                            \
@@ -159,13 +160,15 @@ template <typename Option, Joint kItsJoint>
 struct Jointed : Option {
   static constexpr Joint kJoint = kItsJoint;
 };
-// These shape only the syntax: `Required<A>, Or<B>, And<C>, D` is shown as `<A | B C> [D]`.
+// These shape only the syntax: `Required<A>, Or<B>, And<C>, AndMaybe<D>, E` is `<A | B C [D]> [E]`.
 template <typename Option>
 using Required = Jointed<Option, Joint::kRequired>;
 template <typename Option>
 using Or = Jointed<Option, Joint::kOr>;
 template <typename Option>
 using And = Jointed<Option, Joint::kAnd>;
+template <typename Option>
+using AndMaybe = Jointed<Option, Joint::kAndMaybe>;
 
 }  // namespace opt
 }  // namespace cloakroom

@@ -120,6 +120,9 @@ constexpr CommandSpec Newer(CommandSpec row, std::string_view version = "0.2.0")
   return row;
 }
 
+/// For the commands that reach a session's data by its handle, which is no secret.
+constexpr uint64_t kByHandle = kUserSessions | kGrantedByName;
+
 RowKey BlockOfArgs(Args args) { return BlockKey(args[1], args[2]); }
 
 /// A command that sets or lifts a block, which is a row like a user record. It is not in the
@@ -236,6 +239,15 @@ constexpr CommandSpec kSession[] = {
                                         "Lists a user's ended sessions, the newest first",
                                         SessionEnded, kEndedRouting)),
     CheckRow(),
+    Newer(SessionRow<opt::SessionRead>("session.read", 4, kReadonly | kByHandle, kSecond,
+                                       "Reads a user's session by its handle, without extending it",
+                                       SessionRead, kReadRouting),
+          "0.5.0"),
+    Newer(SessionRow<opt::SessionUpdate>(
+              "session.update", -4, kWrite | kMayGrow | kCopiesValues | kEndsSessions | kByHandle,
+              kSecond, "Changes the fields or metadata of a user's sessions, all or one by handle",
+              Limited<SessionUpdate>, kUpdateRouting),
+          "0.5.0"),
     Newer(SessionRow<opt::Command<"">>("session.help", 1, kAnytime, kNoKeys, "Prints this help",
                                        SessionHelp)),
 };

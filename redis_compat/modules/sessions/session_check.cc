@@ -12,6 +12,7 @@
 #include "store/cluster/topology/features.h"
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/user_update.h"
 
 namespace cloakroom {
 namespace {
@@ -41,23 +42,11 @@ Result<void> CheckMayTouch(const CommandContext& ctx, std::string_view ns) {
               "NOPERM this user has no permissions to run the 'session.touch' command");
 }
 
-FoundSession FindByHandle(const CommandContext& ctx, const Namespace* ns, std::string_view user,
-                          std::string_view text) {
-  const SessionSpace& space = ctx.keys.sessions();
-  const std::optional<SessionHandle> handle = ParseHandle(text);
-  if (ns == nullptr || !handle) return {};
-  const std::optional<SessionKey> key = space.users().FindHandle(*ns, user, *handle, ctx.now);
-  return key ? FindSession(space, *key, ctx.now) : FoundSession();
-}
-
 /// Records a use of each of these live sessions. May suspend the command.
 Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
   const SessionSpace& space = ctx.keys.sessions();
   for (const SessionKey& key : keys) {
-    if (!space.IsOpen(key.slot())) {  // only in a scattered namespace
-      if (!ctx.client.multi.in_exec && !ctx.client.multi.is_open) return ctx.Suspend(await::Slot{});
-      return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
-    }
+    TRY_VOID(AwaitOpenSlot(ctx, key));
     TRY_VOID(OpenSession(space, PresentedToken({}, key), true, ctx.executor.gate().MayWrite(),
                          ctx.now, ctx.batch));
   }
@@ -91,7 +80,7 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
   std::set<SessionKey> touched;
   reply.Array(pairs.size() / 2);
   for (size_t i = 0; i < pairs.size(); i += 2) {
-    const FoundSession found = FindByHandle(ctx, ns, pairs[i], pairs[i + 1]);
+    const FoundSession found = FindByHandle(space, ns, pairs[i], pairs[i + 1], ctx.now);
     if (found.state != SessionSpace::TokenState::kLive) {
       reply.Null();
       continue;

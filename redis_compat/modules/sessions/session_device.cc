@@ -70,7 +70,7 @@ Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
   const FoundSession found = FindByBindingId(space, args[1], args[2], ctx.now);
   if (found.state != SessionSpace::TokenState::kLive) return reply.Null();
   if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now)) return AwaitDeparture(ctx, found.key);
-  if (!space.IsOpen(found.key.slot())) return ctx.Suspend(await::Slot{});
+  TRY_VOID(AwaitOpenSlot(ctx, found.key));
 
   const auto may_verify = [&] { return AdmitProof(ctx, found.view.handle()); };
   const ProofRequest request{.id = args[2],

@@ -48,7 +48,7 @@ Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionNamespaces(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply);
-/// Has the reply to a revocation wait as the policy says, and for fsync.
+/// Holds the reply to a revocation or an update as the policy says, and until fsync.
 void WaitUntilFinal(CommandContext& ctx, std::string_view ns);
 
 // session_scan.cc: commands that page through a namespace
@@ -60,7 +60,11 @@ Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionUnblock(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionBlocked(CommandContext& ctx, Args args, Reply& reply);
 
-// session_check.cc: sessions by user and handle
+// session_by_handle.cc: the data of a user's sessions, without their tokens
+Result<void> SessionRead(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply);
+
+// session_check.cc: the sessions of open sockets
 Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply);
 bool FindCheckedUsers(Args args, std::vector<size_t>& keys);
 

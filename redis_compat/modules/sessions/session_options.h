@@ -23,6 +23,9 @@ using SessionLoad = Command<"ns id", Joined>;
 using SessionSave = Command<"ns id", Nx, Or<Xx>, Or<IfHandle>, Replace, Restart, User, Or<Logout>,
                             AuthAt, Idle, Del, Meta, Fields, Order>;
 using SessionList = Command<"ns user", Cursor, Count, Current>;
+using SessionRead = Command<"ns user handle">;
+using SessionUpdate =
+    Command<"ns user", Required<All>, Or<Handle>, AndMaybe<IfVer>, Del, Meta, Fields>;
 using SessionScan = Command<"ns", Cursor, Count, All, Ip, Before, Agent, Meta>;
 using SessionRevoke =
     Command<"ns user", Required<All>, Or<Handles>, Except, Or<ExceptHandle>, NoSync>;

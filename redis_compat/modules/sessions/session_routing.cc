@@ -7,6 +7,7 @@
 #include <set>
 
 #include "redis_compat/command/cluster/cluster_settings.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/format.h"
 #include "store/base/inject_bug.h"
@@ -190,31 +191,56 @@ bool AllSessionsFound(const ShardReplies& replies) {
   return std::ranges::none_of(ElementsByKeys(replies), IsNilReply);
 }
 
-// SESSION.PROVE. Only the shard of the session replies with anything but nil.
+// SESSION.PROVE and READ. Only the shard of the session replies with anything but nil.
 
 namespace {
 
-bool HasBinding(const ShardReply& reply) {
+bool HasSession(const ShardReply& reply) {
   if (!reply.failed()) return !IsNilReply(reply.bytes);
   return reply.bytes.starts_with("-BADPROOF") || reply.bytes.starts_with("-RATELIMIT");
 }
 
 }  // namespace
 
-bool AnyShardHasBinding(const ShardReplies& replies) {
-  return std::ranges::any_of(replies.all, HasBinding);
+bool AnyShardHasSession(const ShardReplies& replies) {
+  return std::ranges::any_of(replies.all, HasSession);
 }
 
 // A shard that replied nil has changed nothing, so another shard's error is not PARTIAL.
-std::optional<std::string> MergePartlyProved(const ShardReplies& replies) {
-  const auto found = std::ranges::find_if(replies.all, HasBinding);
+std::optional<std::string> ReplyOfHolder(const ShardReplies& replies) {
+  const auto found = std::ranges::find_if(replies.all, HasSession);
   const ShardReply* const reply = found != replies.all.end() ? &*found : replies.FirstFailed();
   if (reply == nullptr) return std::nullopt;
   return std::string(reply->bytes);
 }
 
-std::string MergeProved(const ShardReplies& replies) {
-  return MergePartlyProved(replies).value_or(std::string(replies.all.front().bytes));
+std::string MergeOfHolder(const ShardReplies& replies) {
+  return ReplyOfHolder(replies).value_or(std::string(replies.all.front().bytes));
+}
+
+// SESSION.UPDATE. Each attempt changes all sessions again, so only the last one counts them.
+
+std::string MergeUpdated(const ShardReplies& replies) {
+  int64_t count = 0;
+  for (const ShardReply& reply : replies.all) count += CountIn(reply.bytes);
+  return fmt::format(":{}\r\n", count);
+}
+
+// With IFVER, the command conflicts with its own change if it meets the session a second time.
+std::optional<std::string> MergeRefusedUpdate(const ShardReplies& replies) {
+  const ShardReply* const failed = replies.FirstFailed();
+  if (failed == nullptr || !replies.owners_agree) return std::nullopt;
+  const std::string_view code = failed->bytes.substr(0, failed->bytes.find(' '));
+  bool has_changed = replies.earlier_sum > 0;
+  for (const ShardReply& reply : replies.all) {
+    if (reply.failed() && !reply.bytes.starts_with(code)) return std::nullopt;
+    has_changed = has_changed || (!reply.failed() && CountIn(reply.bytes) > 0);
+  }
+  if (code == "-VERCONFLICT" && has_changed) return ":1\r\n";
+  if (code == "-VERCONFLICT" && replies.has_lost_reply)
+    return "-UNCERTAIN A reply was lost: the session may or may not have been updated\r\n";
+  if (has_changed || !HasName("-VERCONFLICT -TOOBIG -QUOTA -OOM", code)) return std::nullopt;
+  return std::string(failed->bytes);
 }
 
 // SESSION.ENDED, POLICY and NAMESPACES

@@ -75,15 +75,29 @@ inline constexpr Routing kCheckRouting{.is_scattered = SessionsAreScattered,
                                        .on_transit = Routing::OnTransit::kUntilTimeout,
                                        .is_complete = AllSessionsFound};
 
-[[nodiscard]] bool AnyShardHasBinding(const ShardReplies& replies);
-[[nodiscard]] std::string MergeProved(const ShardReplies& replies);
-[[nodiscard]] std::optional<std::string> MergePartlyProved(const ShardReplies& replies);
+[[nodiscard]] bool AnyShardHasSession(const ShardReplies& replies);
+[[nodiscard]] std::string MergeOfHolder(const ShardReplies& replies);
+[[nodiscard]] std::optional<std::string> ReplyOfHolder(const ShardReplies& replies);
 inline constexpr Routing kProveRouting{.is_scattered = SessionsAreScattered,
-                                       .merge = MergeProved,
-                                       .merge_failed = MergePartlyProved,
+                                       .merge = MergeOfHolder,
+                                       .merge_failed = ReplyOfHolder,
                                        .on_transit = Routing::OnTransit::kUntilTimeout,
                                        .user_in_key = UserOfBindingId,
-                                       .is_complete = AnyShardHasBinding};
+                                       .is_complete = AnyShardHasSession};
+inline constexpr Routing kReadRouting{.is_scattered = SessionsAreScattered,
+                                      .merge = MergeOfHolder,
+                                      .merge_failed = ReplyOfHolder,
+                                      .on_transit = Routing::OnTransit::kUntilTimeout,
+                                      .is_complete = AnyShardHasSession};
+
+[[nodiscard]] std::string MergeUpdated(const ShardReplies& replies);
+[[nodiscard]] std::optional<std::string> MergeRefusedUpdate(const ShardReplies& replies);
+inline constexpr Routing kUpdateRouting{.is_scattered = SessionsAreScattered,
+                                        .merge = MergeUpdated,
+                                        .merge_failed = MergeRefusedUpdate,
+                                        .on_transit = Routing::OnTransit::kUntilTimeout,
+                                        .needs_repeat = AnyPartWasResent,
+                                        .sums_attempts = true};
 
 [[nodiscard]] std::string MergeEnded(const ShardReplies& replies);
 inline constexpr Routing kEndedRouting{.is_scattered = HistoryIsScattered,

@@ -110,10 +110,7 @@ Result<void> SessionRevokeMatch(CommandContext& ctx, Args args, Reply& reply) {
   const SessionSpace& space = ctx.keys.sessions();
   for (const ScanPage::Session& each : page.sessions) {
     const SessionKey key = SessionKey::FromBytes(each.entry->key());
-    if (!space.IsOpen(key.slot())) {
-      if (!ctx.client.multi.in_exec) return ctx.Suspend(await::Slot{});
-      return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
-    }
+    TRY_VOID(AwaitOpenSlot(ctx, key));
     AddEnd(space, space.NamespaceOf(space.View(*each.entry)), key, SessionEnd::kRevoked, ctx.now,
            ctx.batch, ctx.client.auth.user);
   }

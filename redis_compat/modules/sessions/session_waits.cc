@@ -130,12 +130,17 @@ Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns) {
               replicas, policy.ack_replicas);
 }
 
+Result<void> AwaitOpenSlot(CommandContext& ctx, const SessionKey& key) {
+  if (ctx.keys.sessions().IsOpen(key.slot())) return {};
+  return ctx.client.multi.in_exec ? SessionIsMigrating() : ctx.Suspend(await::Slot{});
+}
+
 Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key) {
   constexpr TimeMs kWaitMaxMs = 250;
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins != nullptr && logins->IsOutgoing(key, ctx.client.id))
     TRY_VOID(AwaitOtherShard(ctx, kWaitMaxMs));
-  return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
+  return SessionIsMigrating();
 }
 
 Result<void> AwaitDistinctMark(CommandContext& ctx, const SessionView& session) {

@@ -50,6 +50,12 @@ namespace cloakroom {
 ///   errors  kVerbatim  NOREPLICAS
 [[nodiscard]] Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns);
 
+[[nodiscard]] inline tl::unexpected<Error> SessionIsMigrating() {
+  return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
+}
+/// Waits while the slot of a session is being handed over, because a change would not reach its
+/// next owner. Routing does this only for the slot of the command's key.
+[[nodiscard]] Result<void> AwaitOpenSlot(CommandContext& ctx, const SessionKey& key);
 /// Waits briefly for the outgoing session at `key`, and then fails with TRYAGAIN.
 [[nodiscard]] Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key);
 

@@ -37,16 +37,17 @@ enum class Feature : uint8_t {
   kBackups = 8,        // consistent cluster backups, and restoring into a running cluster
   kReadLeases = 8,
   kRingPlacement = 8,
-  kTracking = 8,       // invalidations for clients of other nodes
-  kSessionChecks = 8,  // SESSION.CHECK and the session channels
-  kUserSearch = 8,     // USER.COUNT, and MATCH in USER.SCAN
-  kDropInStores = 9,   // SESSION.LOAD and SESSION.SAVE
-  kWarnings = 9,       // warning reports, and the settings for copy-out and the node count
-  kConfirmations = 9,  // a primary has the sender confirm a revocation that may be late
-  kScanByUser = 9,     // SESSION.SCAN asks all shards in a scattered namespace
-  kIncidents = 9,      // blocks, SESSION.REVOKEMATCH, history-max, and an Actor in messages
-  kDevices = 9,        // device bindings and recent addresses
-  kNamedVictims = 10,  // a cross-shard login names the sessions that it evicts
+  kTracking = 8,        // invalidations for clients of other nodes
+  kSessionChecks = 8,   // SESSION.CHECK and the session channels
+  kUserSearch = 8,      // USER.COUNT, and MATCH in USER.SCAN
+  kDropInStores = 9,    // SESSION.LOAD and SESSION.SAVE
+  kWarnings = 9,        // warning reports, and the settings for copy-out and the node count
+  kConfirmations = 9,   // a primary has the sender confirm a revocation that may be late
+  kScanByUser = 9,      // SESSION.SCAN asks all shards in a scattered namespace
+  kIncidents = 9,       // blocks, SESSION.REVOKEMATCH, history-max, and an Actor in messages
+  kDevices = 9,         // device bindings and recent addresses
+  kNamedVictims = 10,   // a cross-shard login names the sessions that it evicts
+  kUpdatesByUser = 10,  // SESSION.READ and SESSION.UPDATE
 };
 
 /// The first release that has `feature`.

@@ -195,6 +195,24 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
   return FitItems(space, change, op.user, op, now, batch);
 }
 
+Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                      std::span<const SessionMergeOp> ops, TimeMs now, WriteBatch& batch) {
+  const auto bytes = [&] {  // as if one session grew by as much as all do
+    uint64_t before = 0;
+    uint64_t after = 0;
+    SessionDraft draft;
+    for (const SessionMergeOp& op : ops) {
+      if (op.meta.empty() && op.fields.empty()) continue;
+      draft.Load(space.Find(op.key, now).view, *change.ns->names);
+      before += draft.CountedBytes();
+      draft.SetItems(op);
+      after += draft.CountedBytes();
+    }
+    return space.BytesOf(*change.old->entry) + after - std::min(before, after);
+  };
+  return Fit(space, change, change.old->view.user, bytes, now, batch);
+}
+
 Result<void> CheckQuotaAfterEviction(const SessionSpace& space, const QuotaChange& change,
                                      std::string_view user, uint64_t bytes, TimeMs now) {
   const Namespace* const ns = change.ns;

@@ -34,6 +34,10 @@ struct QuotaChange {
                                     const SessionRotateOp& op, TimeMs now, WriteBatch& batch);
 [[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                                     const SessionPlaceOp& op, TimeMs now, WriteBatch& batch);
+/// For merges into several sessions of one user, which must fit together. `change.old` is any one.
+[[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                                    std::span<const SessionMergeOp> ops, TimeMs now,
+                                    WriteBatch& batch);
 
 /// Checks that a new session of `user` with `bytes` will fit after `change.evicted` have ended in
 /// an earlier record.

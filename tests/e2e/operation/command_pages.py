@@ -21,6 +21,7 @@ SECTIONS = {
         r"SESSION\.(CREATE|ANON)": "sessions.md#creating-sessions",
         r"SESSION\.GET": "sessions.md#reading-sessions",
         r"SESSION\.(SET|INCR)": "sessions.md#updating-sessions",
+        r"SESSION\.(READ|UPDATE)": "sessions.md#a-users-other-sessions",
         r"SESSION\.TOUCH": "sessions.md#expiration",
         r"SESSION\.ROTATE": "sessions.md#token-rotation",
         r"SESSION\.PUT": "sessions.md#custom-session-ids",

@@ -124,6 +124,14 @@ void LiftBlock(Episode& episode);
 /// SESSION.REVOKEMATCH ends exactly the matching sessions, also those that change shards.
 void RevokeMatches(Episode& episode);
 
+// update_episodes.cc
+
+/// Once SESSION.UPDATE has replied, all of the user's sessions have the change, also those that
+/// change shards meanwhile. No failover or power failure undoes it.
+void UpdateAllSessions(Episode& episode);
+/// Of two updates with the same IFVER, exactly one succeeds, and SESSION.READ shows it.
+void UpdateByHandle(Episode& episode);
+
 // device_episodes.cc
 
 /// No fault, rotation or slot migration loses a binding or its newest cookie, or lets a proof be

@@ -187,6 +187,13 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kScatteredIgnoresBlock, "ScatteredIgnoresBlock"),
                     std::pair(Bug::kBlocksInOneRound, "BlocksInOneRound")),
     kName);
+INSTANTIATE_TEST_SUITE_P(Updates, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kMissesSessionInTransit,
+                                                   "MissesSessionInTransit")),
+                         kName);
+INSTANTIATE_TEST_SUITE_P(FinalUpdates, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kRevokesWithoutSync, "RevokesWithoutSync")),
+                         kName);
 INSTANTIATE_TEST_SUITE_P(Transit, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kMissesSessionInTransit,
                                                    "MissesSessionInTransit")),

@@ -148,7 +148,8 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                                          "Atomic", "Memory", "Pauses", "Outages", "Pages", "Reuse",
                                          "Sockets", "Backups", "Connections", "Detours",
                                          "Evictions", "ReplicaReads", "Refusals", "Except",
-                                         "FinalEvictions", "FinalRevocations", "LateRevocations"),
+                                         "FinalEvictions", "FinalRevocations", "LateRevocations",
+                                         "Updates", "FinalUpdates"),
                          kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);

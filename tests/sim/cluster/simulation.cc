@@ -54,6 +54,8 @@ const std::vector<Workload>& Workloads() {
       {"LateRevocations", {RepeatRevocationElsewhere}},
       {"Blocks", {RaceBlock, RaceBlock, RaceBlock, LiftBlock}},
       {"Matches", {RevokeMatches}},
+      {"Updates", {UpdateAllSessions, UpdateByHandle}},
+      {"FinalUpdates", {UpdateAllSessions}},
       {"Devices", {RefreshDevice}},
       {"Backups", {RaceBackup}},
       {"Reuse", {ReuseOldId}},
@@ -95,7 +97,7 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::erase(stories, NameEvicted);  // it checks nothing under faults
   // These cut links, move slots or take long.
   for (const char* const name : {"Detours", "LateRevocations", "Except", "FinalRevocations",
-                                 "ReplicaReads", "Sockets", "Devices"})
+                                 "ReplicaReads", "Sockets", "Devices", "Updates"})
     for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);
@@ -241,13 +243,14 @@ void Bootstrap(World& world, size_t nodes) {
 ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   using Weather = World::Weather;
   using Outages = World::Outages;
+  const bool is_final =
+      options.workload == "FinalRevocations" || options.workload == "FinalUpdates";
   const bool has_outages = options.workload.empty() ? options.fault.empty() && seed % 8 == 6
-                                                    : options.workload == "Outages" ||
-                                                          options.workload == "FinalRevocations";
+                                                    : options.workload == "Outages" || is_final;
   if (options.workload == "Evictions") options.fault = ClusterOptions::kNoFault;
   if (options.workload == "FinalEvictions") options.fault = "doom";
   if (options.workload == "LateRevocations") options.fault = "cut";
-  if (options.workload == "FinalRevocations") options.fault = seed % 3 == 2 ? "doom" : "outage";
+  if (is_final) options.fault = seed % 3 == 2 ? "doom" : "outage";
   if (options.workload == "Detours") options.fault = seed % 2 == 0 ? "pause" : "cut";
   if (options.fault.empty() && !WorkloadNamed(options.workload).stories.empty()) {
     // The faults that disturb the work between shards most.

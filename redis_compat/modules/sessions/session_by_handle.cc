@@ -1,0 +1,113 @@
+// SESSION.READ and UPDATE: commands that reach the data of a user's sessions without their tokens.
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_waits.h"
+#include "store/operations/sessions/remote_login.h"
+#include "store/operations/sessions/user_update.h"
+
+namespace cloakroom {
+
+/// How far a SESSION.UPDATE has come. Each run of its handler commits one SessionSlice.
+struct UpdateProgress {
+  uint64_t epoch = 0;                  // a failover may lose the slices so far
+  size_t count = 0;                    // of the sessions in committed slices
+  std::optional<SessionHandle> from;   // where the current slice begins
+  std::optional<SessionHandle> next;   // see SessionSlice
+  std::vector<SessionHandle> handles;  // of the current slice
+};
+
+namespace {
+
+Result<void> CheckOwner(const CommandContext& ctx, Args args, std::string_view what_needs) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
+  return CheckNodesSupport(ctx, what_needs, Feature::kUpdatesByUser);
+}
+
+UpdateProgress& ProgressOfUpdate(const CommandContext& ctx) {
+  std::shared_ptr<UpdateProgress>& progress = ctx.client.wait.Progress<Wait::Call>().update;
+  if (progress == nullptr || progress->epoch != ctx.shard.newest().epoch) {
+    progress = std::make_shared<UpdateProgress>();
+    progress->epoch = ctx.shard.newest().epoch;
+  }
+  return *progress;
+}
+
+/// Moves on to the next slice, and suspends the command if there is one.
+Result<void> FinishSlice(CommandContext& ctx) {
+  UpdateProgress& progress = ProgressOfUpdate(ctx);
+  if (!progress.next) return {};
+  progress.count += progress.handles.size();
+  progress.from = progress.next;
+  ctx.client.wait.Progress<Wait::Call>().since_ms = 0;  // this was no wait for another shard
+  return ctx.RetryAfter(1);
+}
+
+void OnSliceCommitted(CommandContext& ctx, Args args) {
+  for (const SessionHandle& handle : ProgressOfUpdate(ctx).handles)
+    ctx.executor.audit().RecordUpdate(args[1], args[2], handle);
+  static_cast<void>(FinishSlice(ctx));
+}
+
+}  // namespace
+
+/// SESSION.READ ns user handle -> nil, or as SESSION.GET.
+Result<void> SessionRead(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckOwner(ctx, args, "SESSION.READ needs"));
+  TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
+  const SessionSpace& space = ctx.keys.sessions();
+  const Namespace* const ns = space.FindNamespace(args[1]);
+  const FoundSession found = FindByHandle(space, ns, args[2], args[3], ctx.now);
+  if (found.state != SessionSpace::TokenState::kLive) return reply.Null();
+  if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now)) {
+    TRY_VOID(AwaitDepartures(ctx, args[1], args[2]));
+    return SessionIsMigrating();
+  }
+  WriteFullSession(ctx, {found, found.view.seen, found.view.deadline()}, *ns, {}, reply);
+  return {};
+}
+
+/// SESSION.UPDATE ns user ALL | HANDLE handle [options] -> how many sessions have the change. If
+/// the user may have sessions in other shards, each shard executes it.
+Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckOwner(ctx, args, "SESSION.UPDATE needs"));
+  TRY(const auto& options, opt::SessionUpdate::Parse(args));
+  if (!options.all && !options.handle) return Fail(Code::kInvalid, "ALL or HANDLE is required");
+  TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
+  if (!is_complete) return ReplyEnded(0, false, reply);
+
+  const SessionSpace& space = ctx.keys.sessions();
+  const Namespace* const ns = space.FindNamespace(args[1]);
+  const SetSessionRequest changes = ChangesOf(options);
+  UpdateProgress& progress = ProgressOfUpdate(ctx);
+  SessionSlice slice;
+  if (options.all)
+    slice = SliceOfUser(space, ns, args[2], progress.from, changes, ctx.now);
+  else if (const FoundSession found = FindByHandle(space, ns, args[2], *options.handle, ctx.now);
+           found.state == SessionSpace::TokenState::kLive)
+    slice.sessions.push_back(found);
+  if (slice.next && ctx.client.multi.in_exec)
+    return Fail(Code::kOutOfRange,
+                "a transaction or script can update at most {} sessions or {} kB: send "
+                "SESSION.UPDATE by itself",
+                SessionSlice::kSessionsMax, SessionSlice::kBytesMax >> 10);
+  progress.next = slice.next;
+  progress.handles.clear();
+  for (const FoundSession& found : slice.sessions) {
+    TRY_VOID(AwaitOpenSlot(ctx, found.key));
+    progress.handles.push_back(found.view.handle());
+  }
+
+  TRY_VOID(UpdateSessions(space, slice.sessions, changes, ctx.now, ctx.batch));
+  ctx.on_commit = OnSliceCommitted;
+  if (slice.next) return ctx.batch.empty() ? FinishSlice(ctx) : Result<void>();
+  WaitUntilFinal(ctx, args[1]);
+  return reply.Integer(static_cast<int64_t>(progress.count + slice.sessions.size()));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,68 @@
+#include "store/operations/sessions/user_update.h"
+
+#include <algorithm>
+
+#include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/session_rules.h"
+
+namespace cloakroom {
+
+FoundSession FindByHandle(const SessionSpace& space, const Namespace* ns, std::string_view user,
+                          std::string_view handle, TimeMs now) {
+  const std::optional<SessionHandle> parsed = ParseHandle(handle);
+  if (ns == nullptr || !parsed) return {};
+  const std::optional<SessionKey> key = space.users().FindHandle(*ns, user, *parsed, now);
+  return key ? FindSession(space, *key, now) : FoundSession();
+}
+
+SessionSlice SliceOfUser(const SessionSpace& space, const Namespace* ns, std::string_view user,
+                         std::optional<SessionHandle> from, const SetSessionRequest& changes,
+                         TimeMs now) {
+  constexpr size_t kItemCostBytes = 32;  // an item takes time, however short it is
+  SessionSlice slice;
+  if (ns == nullptr) return slice;
+  size_t change_bytes = 0;
+  for (const StringSpan list : {changes.deleted, changes.meta, changes.fields})
+    for (const std::string_view text : list) change_bytes += text.size() + kItemCostBytes;
+  size_t visited = 0;
+  size_t bytes = 0;
+  const auto visit = [&](const SessionHandle& handle, const SessionKey& key) {
+    if (++visited > SessionSlice::kSessionsMax || bytes >= SessionSlice::kBytesMax) {
+      slice.next = handle;
+      return false;
+    }
+    const FoundSession found = FindSession(space, key, now);
+    if (found.state != SessionSpace::TokenState::kLive || !space.Owns(key.slot())) return true;
+    bytes += found.entry->plain_size() + found.view.field_count * kItemCostBytes + change_bytes;
+    slice.sessions.push_back(found);
+    return true;
+  };
+  if (!from) from.emplace().bytes.fill('\x80');  // handles compare as signed bytes
+  if (const ManySessions* const many = space.users().ManyOf(*ns, user)) {
+    many->ByHandle(*from, visit);
+    return slice;
+  }
+  auto few = space.users().Newest(*ns, user, now, nullptr, SIZE_MAX);
+  std::ranges::sort(few, std::less(), &UserSession::handle);
+  for (const UserSession& each : few)
+    if (!(each.handle < *from) && !visit(each.handle, each.key)) break;
+  return slice;
+}
+
+Result<void> UpdateSessions(const SessionSpace& space, std::span<const FoundSession> sessions,
+                            const SetSessionRequest& changes, TimeMs now, WriteBatch& batch) {
+  std::vector<SessionMergeOp> merges;
+  for (const FoundSession& found : sessions) {
+    if (changes.if_version) TRY_VOID(CheckVersion(found.view, changes.if_version));
+    TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, found, changes));
+    if (merge) merges.push_back(*merge);
+  }
+  if (merges.empty()) return {};
+  const Namespace& ns = space.NamespaceOf(sessions.front().view);
+  if (space.PolicyOf(&ns).quota.any())
+    TRY_VOID(FitQuota(space, {&ns, &sessions.front()}, merges, now, batch));
+  for (const SessionMergeOp& merge : merges) Add(batch, merge);
+  return {};
+}
+
+}  // namespace cloakroom

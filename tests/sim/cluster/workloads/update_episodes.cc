@@ -1,0 +1,88 @@
+#include <string>
+#include <vector>
+
+#include "store/operations/sessions/user_update.h"
+#include "tests/sim/cluster/episode.h"
+
+namespace cloakroom {
+namespace {
+
+/// Renews the last of `ids` a few times, into any shard, and appends the new ids.
+void RenewAcrossShards(Episode& episode, RespClient& client, Words& ids) {
+  for (int left = 4; left > 0; --left, episode.world.SleepUpTo(10)) {
+    const std::string old = ids.back();
+    if (!episode.Send(client, {"SESSION.ROTATE", old, "TO", ids.emplace_back(episode.NewId())})
+             .ok())
+      return;
+  }
+}
+
+void ExpectRole(Episode& episode, const Words& ids, const std::string& role) {
+  for (const std::string& id : ids) {
+    const RespValue session =
+        episode.client.Insist({"SESSION.GET", id, "NOTOUCH", "FIELDS", "1", "role"});
+    episode.Expect(session.is_null() || session["fields"]["role"].text == role,
+                   "an UPDATE is missing in {}", session.Shown());
+  }
+}
+
+}  // namespace
+
+void UpdateAllSessions(Episode& episode) {
+  World& world = episode.world;
+  if (world.Chance(50)) episode.UseFreshNamespace();
+  Words ids = {episode.NewId(episode.user), episode.NewId(episode.user),
+               episode.NewId(world.Chance(50) ? episode.user : "")};
+  std::vector<Words> logins;
+  logins.reserve(ids.size());
+  for (const std::string& id : ids)
+    logins.push_back({"SESSION.PUT", episode.ns, id, episode.user, "FIELDS", "1", "role", "admin"});
+  if (!episode.Prepare(logins)) return;
+  if (world.Chance(30)) world.SleepUpTo(1500);  // the sessions are often synced by then
+  Words command = {"SESSION.UPDATE", episode.ns, episode.user, "ALL",
+                   "FIELDS",         "1",        "role",       "guest"};
+  const bool takes_slices = world.Chance(10);
+  if (takes_slices)
+    command.insert(command.end(), {"DEL", "1", std::string(SessionSlice::kBytesMax / 2, 'x')});
+  RespValue reply;
+  const auto update = [&](RespClient& client) {
+    reply = episode.Send(client, command, takes_slices ? Form::kPlain : episode.AnyForm());
+  };
+  episode.Race(ids, {update, [&](RespClient& client) { RenewAcrossShards(episode, client, ids); }});
+  if (!reply.ok()) return;
+  episode.Expect(reply.number() == 3 || !episode.HasExactCounts(), "UPDATE counts {} of 3 sessions",
+                 reply.text);
+  episode.verify = [&episode, ids] { ExpectRole(episode, ids, "guest"); };
+}
+
+void UpdateByHandle(Episode& episode) {
+  Words ids = {episode.NewId()};
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user}})) return;
+  const Words handles = episode.LiveHandles(ids);
+  if (handles.empty()) return;
+  Words winners;
+  size_t conflicts = 0;
+  const auto claim = [&](const std::string& role) -> Episode::Lane {
+    return [&, role](RespClient& client) {
+      const RespValue reply =
+          episode.Send(client, {"SESSION.UPDATE", episode.ns, episode.user, "HANDLE", handles[0],
+                                "IFVER", "1", "FIELDS", "1", "role", role});
+      conflicts += reply.Says("VERCONFLICT") ? 1 : 0;
+      if (!reply.ok() || reply.number() == 0) return;
+      winners.push_back(role);
+      const RespValue read =
+          episode.Send(client, {"SESSION.READ", episode.ns, episode.user, handles[0]});
+      episode.Expect(!read.ok() || read["fields"]["role"].text == role,
+                     "READ after an UPDATE shows {}", read.Shown());
+    };
+  };
+  episode.Race(ids, {claim("editor"), claim("guest"),
+                     [&](RespClient& client) { RenewAcrossShards(episode, client, ids); }});
+  episode.Expect(winners.size() == 1 || (winners.empty() && !episode.HasExactCounts()),
+                 "{} updates of one version succeed", winners.size());
+  episode.Expect(conflicts < 2, "an UPDATE conflicts with its own repetition");
+  if (!winners.empty())
+    episode.verify = [&episode, ids, winners] { ExpectRole(episode, ids, winners[0]); };
+}
+
+}  // namespace cloakroom
