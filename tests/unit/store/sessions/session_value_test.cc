@@ -338,6 +338,18 @@ TEST(SessionShapesTest, SharesOnlySoMany) {
   EXPECT_TRUE(SharesShape(draft, shared)) << "another namespace has its own share";
 }
 
+// A restore adds sessions in random order, and must share as much as their first server did.
+TEST(SessionShapesTest, SharesShapesWhoseUsesAreFarApart) {
+  Shared shared;
+  for (int round = 0; round < 2; ++round) {
+    SessionDraft draft = SomeDraft();
+    draft.fields.Set("cart", "3", 1);
+    for (size_t i = 0; i < 3 * SessionShapes::kShapesMax; ++i, ++draft.head.idle_ms)
+      (void)SharesShape(draft, shared);
+  }
+  EXPECT_EQ(shared.shapes.size(), SessionShapes::kShapesMax);
+}
+
 // What one session alone has is not shared: however many such there are, they take no memory but
 // their own, and sessions with something in common still share it.
 TEST(SessionShapesTest, WhatIsUniqueCrowdsNobodyOut) {
