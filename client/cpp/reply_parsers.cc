@@ -26,6 +26,10 @@ Error ReadError(const redisReply& reply) {
       {"OOM", Code::kNoMemory},
   };
   const std::string_view line = StringOf(reply);
+  // Redis quotes the arguments of an unknown command, and so the token. Cloakroom redacts them.
+  if (line.starts_with("ERR unknown command 'SESSION.") && !line.ends_with("(redacted)"))
+    return {Code::kVerbatim, std::string(line.substr(0, line.find(", with args"))) +
+                                 ": this is not a Cloakroom server"};
   const std::string_view prefix = line.substr(0, line.find(' '));
   const auto* const known = std::ranges::find(kPrefixes, prefix, &ErrorPrefix::prefix);
   if (known == std::end(kPrefixes)) return {Code::kVerbatim, std::string(line)};

@@ -240,6 +240,8 @@ TEST_F(SessionClientTest, ErrorWordsBecomeCodes) {
   EXPECT_EQ(error("REVOKED").code, Code::kRevoked);
   EXPECT_EQ(error("ERR unknown command").code, Code::kVerbatim);
   EXPECT_EQ(error("ERR unknown command").message, "ERR unknown command");
+  EXPECT_EQ(error("ERR unknown command 'SESSION.GET', with args beginning with: 'token' ").message,
+            "ERR unknown command 'SESSION.GET': this is not a Cloakroom server");
 }
 
 // A reply of another shape is an error, never a crash or a session of zeros.
