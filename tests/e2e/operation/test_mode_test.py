@@ -132,7 +132,8 @@ class Start(unittest.TestCase):
             ordinary.stop()
 
             def files():
-                return {path: path.read_bytes() for path in pathlib.Path(ordinary.folder).iterdir()}
+                return {path: path.is_dir() or path.read_bytes()
+                        for path in pathlib.Path(ordinary.folder).rglob("*")}
 
             before = files()
             with servers.cloakroom(*TEST_MODE, "--dir", ordinary.folder) as server:
