@@ -211,6 +211,9 @@ void OneUserRevoked(TimedShard& shard) {
   shard.Fill("session.create web ana", shard.size());
   shard.Round("live");
   shard.RoundsWithMovedSlots();
+  shard.AllowRetries(true);
+  shard.Run("session.update web ana ALL FIELDS 1 role guest");
+  shard.AllowRetries(false);
   shard.Run("session.put web 0123456789012345678901 ana");
   shard.RoundAfter("session.revoke web ana ALL EXCEPT 0123456789012345678901");
   shard.RoundAfter("session.policy web SET history 14d");
