@@ -57,6 +57,7 @@ inline void WriteJoined(std::initializer_list<std::string_view> head, const Sess
   };
   std::string joined;
   std::vector<size_t> separators;
+  separators.reserve(head.size() + size_t{2} * (session.meta_count + session.field_count));
   for_each([&](std::string_view text) {
     separators.push_back(joined.size());
     joined.append(1, '\xff').append(text);
