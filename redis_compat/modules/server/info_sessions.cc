@@ -30,7 +30,7 @@ constexpr std::string_view kPrefixes =
     "wrong";
 
 constexpr std::string_view kWholeNames =
-    "executable hz loading maxclients maxmemory module os role";
+    "executable hz loading maxclients maxmemory module os role test_mode";
 constexpr std::string_view kNumbered = "db slave";
 
 bool IsLowerCase(char c) { return c >= 'a' && c <= 'z'; }
@@ -40,7 +40,8 @@ bool IsLowerCase(char c) { return c >= 'a' && c <= 'z'; }
 bool MayBeField(std::string_view name) {
   const auto end = std::find_if_not(name.begin(), name.end(), IsLowerCase);
   const std::string_view prefix = name.substr(0, static_cast<size_t>(end - name.begin()));
-  if (end == name.end()) return HasName(kWholeNames, prefix);
+  if (HasName(kWholeNames, name)) return true;
+  if (end == name.end()) return false;
   if (*end == '_') return HasName(kPrefixes, prefix);
   return HasName(kNumbered, prefix) &&
          std::all_of(end, name.end(), [](char c) { return c >= '0' && c <= '9'; });
