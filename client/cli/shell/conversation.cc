@@ -38,7 +38,12 @@ Result<void> Conversation::Connect(const ArgList& next) {
 Result<bool> Conversation::Say(const ArgList& args, FunctionRef<bool(ReplyTree)> show) {
   TRY_VOID(Connect());
   Result<bool> accepted = Exchange(args, show);
-  if (!accepted) open_.reset();
+  if (accepted) return accepted;
+  open_.reset();
+  // SHUTDOWN replies only if it fails.
+  if (EqualsIgnoreCase(args[0], "shutdown") &&
+      accepted.error().message.ends_with("closed the connection"))
+    return true;
   return accepted;
 }
 

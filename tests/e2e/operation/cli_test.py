@@ -90,6 +90,11 @@ class PipeTest(CliCase):
         self.assertIn("WRONGTYPE", json.loads(self.cli("--json", "get", "h", code=1))["error"])
         self.assertIn("session.get", json.loads(self.cli("--json", "command", "docs")))
 
+    def test_shutdown_succeeds_without_a_reply(self):
+        self.assertIn("syntax error", self.cli("shutdown", "later", code=1))
+        self.assertEqual(self.cli("shutdown"), "")
+        self.assertEqual(self.server.process.wait(WAIT_S), 0)
+
     def test_lines_share_a_connection(self):
         lines = "\ufeffselect 1\r\n\n # it's a note\nmulti\nset k 'a b'\nexec\nget k"
         self.assertEqual(self.cli(lines=lines), "OK\nOK\nQUEUED\nOK\na b\n")
