@@ -33,6 +33,7 @@ abstract class TestCase extends \\Illuminate\\Foundation\\Testing\\TestCase {{
     }}
 }}"""
 RAILS = """
+gem "minitest", "< 6" # Rails 7 cannot run Minitest 6 in parallel
 %w[logger rails action_controller/railtie cloakroom/session].each { |name| require name }
 class Shop < Rails::Application
   config.eager_load = false
