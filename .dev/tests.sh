@@ -141,6 +141,7 @@ run_all() {
   check planted -L '^planted$'
   run_users
   run_stores debian trixie django5 django6 boot3
+  on_platform=$(has_frameworks || echo trixie) check release -R '^manual_'
   check release -L '^chart$'
   check release -L '^systemd$'
   build fuzz fuzz_targets

@@ -114,6 +114,11 @@ endforeach()
 cloakroom_script(stores_install "frameworks;packages" stores/install_test.py)
 cloakroom_label(stores_install NEEDS ${programs})
 cloakroom_store_test(stores_spring_install java stores/spring/install_test.py)
+cloakroom_store_test(recipe_phpunit php stores/manual_test.py PHPUnit)
+cloakroom_store_test(recipe_minitest ruby stores/manual_test.py Minitest)
+cloakroom_script(manual_java "further;java" stores/manual_test.py JUnit SpringSetUps)
+cloakroom_script(manual_php_ruby "further;php;ruby" stores/manual_test.py SetUps)
+cloakroom_label("manual_java;manual_php_ruby" NEEDS ${programs})
 
 # cloakroom_package_test(NAME LANGUAGE COMMAND...) runs a command in the folder of a package.
 function(cloakroom_package_test name language)

@@ -15,14 +15,12 @@ import servers
 from certificates import Authority
 
 IS_DEBIAN_12 = platform.freedesktop_os_release().get("VERSION_CODENAME") == "bookworm"
-# Each root has its own loopback, so the default port is free.
+# Each root has its own loopback, so the default port is free. The server ends with the script.
 LOGIN = """
 {server} >&2 &
 until [ "$({cli} PING 2>&1)" = PONG ]; do kill -0 $!; sleep 0.1; done
 token=$({cli} SESSION.CREATE web ana | sed -n 2p)
 {cli} --json SESSION.GET "$token"
-{cli} SHUTDOWN >&2
-wait $!
 """
 
 

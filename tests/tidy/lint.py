@@ -23,7 +23,7 @@ PACKAGES = {
     "client/node": [["npm", "run", "--silent", "lint"]],
     "client/cli/console": [["../../node/node_modules/.bin/eslint", "--max-warnings", "0"],
                            ["../../node/node_modules/.bin/tsc"]],
-    "client/python": [["mypy", "cloakroom"]],
+    "client/python": [["mypy", "cloakroom", "pytest_cloakroom.py"]],
     "client/java": [["mvn", "--batch-mode", "--quiet", "-P", "lint", "compile",
                      "checkstyle:check"]],
     "client/php": [["phpcs", "-q"]],
