@@ -124,7 +124,8 @@ class Minitest(Case):
     def test_recipe_for_parallel_rails_with_a_clock_in_the_past(self):
         self.write_recipe("ruby")
         (self.folder / "shop.rb").write_text(RAILS)
-        self.expect([*self.COMMAND, "shop.rb"], "60 runs, 120 assertions", RAILS_ENV="test")
+        self.expect([*self.COMMAND, "shop.rb", "--no-plugins"], "60 runs, 120 assertions",
+                    RAILS_ENV="test")
 
 
 class JUnit(Case, Projects):

@@ -23,7 +23,7 @@ module AddressCases
 
   # Registers a key, as a browser does at another store.
   def bind(key = OpenSSL::PKey::RSA.new(2048))
-    _, id, _, challenge = @client.call("SESSION.BIND", @cookie)
+    _, id, _, challenge = @client.call("SESSION.BIND", @cookie).to_a.flatten
     header = { typ: "dbsc+jwt", alg: "RS256", jwk: { kty: "RSA", e: "AQAB", n: base64url(key.n.to_s(2)) } }
     text = [header, { jti: challenge }].map { |part| base64url(JSON.generate(part)) }.join(".")
     @client.call("SESSION.PROVE", @client.namespace, id, "PROOF", "#{text}.#{base64url(key.sign("SHA256", text))}")
