@@ -2,11 +2,12 @@
 
 from collections.abc import Collection, Mapping
 from datetime import datetime
-from typing import Literal
+from typing import Any, Literal
 from uuid import UUID
 
 from . import _replies as read
 from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
+from ._updates import Rules, Update
 from ._wire import Awaiting, Blocking, Plan, Planning, Sender, Word, call, listed, option, paired
 
 Id = str | int
@@ -18,6 +19,8 @@ def _paging(cursor: str | None, count: int | None) -> list[Word]:
 
 
 class _Sessions(Sender):
+    _rules = Rules()  # a store sets its own
+
     @call
     def login(self, user: Id, fields: Fields | None = None, *, meta: Fields | None = None,
               auth_at: int | None = None) -> Plan[str]:
@@ -68,6 +71,14 @@ class _Sessions(Sender):
     def end_all_devices(self, user: Id, keep: str | None = None) -> Plan[int]:
         """Ends the sessions of a user, but for that of the token `keep`. Returns how many."""
         return int((yield ["SESSION.REVOKE", self.namespace, user, "ALL", *option("EXCEPT", keep)]))
+
+    @call
+    def update_all_devices(self, user: Id, set: Mapping[str, Any] | None = None,
+                           remove: Collection[str] = ()) -> Plan[int]:
+        """Sets and removes keys in all sessions of a user, and returns in how many. A store's
+        object encodes values as that store does; any other takes those of `set_session`."""
+        return Update(SessionPlans(self.client, self.namespace), self._rules, user, set or {},
+                      remove).run()
 
     @call
     def why_ended(self, token: str) -> Plan[Ended | None]:

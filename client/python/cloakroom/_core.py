@@ -29,6 +29,7 @@ SLACK_S = 120  # by which deadlines may differ because of clocks and the policy'
 REPLACED = "_replaced_tokens"
 GRACE_MS = 60_000
 EXPIRES = "_cookie_expires"  # in unix seconds, as last sent; the application does not see it
+MAX_AGE = "_cookie_max_age"  # a field of sessions whose login has chosen the cookie's lifetime
 # If it is unknown whether a token was replaced, the cookie has the old and the new one.
 EITHER = "~"
 
@@ -105,6 +106,13 @@ class RequestSession:
         self._version = 0
         self._replaced: list[bytes] = []
         self._saved = _NOTHING
+        self._origin: tuple[str | None, str, Fields] | None = None  # token, user and fields
+
+    def fork(self) -> None:
+        """Detaches, so that the next commit copies the data into a new session."""
+        origin = self.token, self.user, self._saved.fields
+        self.detach()
+        self._origin = origin
 
     def drop(self) -> None:
         """Goes on without the session, which this request has ended."""
@@ -147,6 +155,16 @@ class RequestSession:
         part, saved = {key: data[key]} if key in data else {}, self._saved
         fields, _ = self.store.codec.fields(part, saved.fields, saved.prints)
         return fields.get(key) != saved.fields.get(key)
+
+    def adopt(self, data: Data, fields: Fields, removed: Iterable[str]) -> None:
+        """Applies a change that the server already has. The framework sees no modification."""
+        for key in (*fields, *removed):
+            dict.pop(data, key, None)
+            self._saved.fields.pop(key, None)
+            self._saved.prints.pop(key, None)
+        for key, value in self.store.codec.data(fields).items():
+            dict.__setitem__(data, key, value)
+        self._saved.fields.update(fields)
 
     def names_new_user(self, data: Data) -> bool:
         return self.store.user_of(data) not in ("", self._saved.named)
@@ -401,6 +419,7 @@ class RequestSession:
         if self.refused and not user:  # a new cookie would log out an owner whose refresh is late
             return
         old, namespace = self.token, self.store.namespace
+        origin, owner, loaded = self._origin or (old, self.user, self._saved.fields)
         words = self._terms(user, new.lifetime) + paired(
             "FIELDS", new.fields | self._valid_until(new.lifetime, 1))
         if user or user in self._reserved:
@@ -413,11 +432,33 @@ class RequestSession:
         self.detach()
         self.refused, self.has_logged_in = None, bool(user)
         yield from self._wrote(token, user, new, 1)
+        if origin and user and user == owner:
+            yield from self._correct_copy(origin, loaded)
         if old:
             yield from self.destroy(old)
         end = time.time() + _left(new.lifetime)
         if reply is None or not end - 1 <= named(reply)["deadline"] / 1000 <= end + SLACK_S:
             yield from self._fit()
+
+    def _correct_copy(self, origin: str, loaded: Fields) -> Plan[None]:
+        """Corrects the fields that were copied from the session `origin`, and have changed there
+        since they were loaded. It adds none: a replaced token must not gain a second factor."""
+        assert self.token is not None
+        new = self._saved
+        while (reply := (yield from Hold(self.store).read(origin))) and text(reply[0]) == self.user:
+            now = named(reply[2:])
+            stale = {key for key in loaded if new.fields.get(key) == loaded[key] != now.get(key)}
+            if not stale:
+                return
+            fields = {key: now[key] for key in stale & now.keys()}
+            fields |= self._valid_until(new.lifetime, self._version + 1)
+            try:
+                self._version = yield from self._on(
+                    "SET", "IFVER", self._version, *listed("DEL", stale - now.keys()),
+                    *paired("FIELDS", fields))
+                return
+            except VersionConflict as conflict:
+                self._version = conflict.version
 
     def _issue(self, token: str | None, command: Plan[Any]) -> Plan[Any]:
         """Runs a command that stores a new token."""

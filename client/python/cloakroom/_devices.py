@@ -1,15 +1,18 @@
 """The calls for a page of devices, as methods of a framework's session object."""
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from ._binding import DeviceCheck
-from ._calls import Cloakroom, SessionPlans
+from ._calls import AsyncCloakroom, Cloakroom, SessionPlans
 from ._checker import Audit
+from ._codec import Data
 from ._core import RequestSession
+from ._errors import NoSession
 from ._replies import Device, Ended
-from ._wire import Blocks, Plan, Sender, T, call
+from ._updates import Update, note_session
+from ._wire import Blocks, Plan, T, call
 
 
 def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
@@ -20,7 +23,7 @@ def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
 class DeviceCalls:
     """An anonymous session has no devices."""
 
-    _room: Sender
+    _room: Cloakroom | AsyncCloakroom
     _core: RequestSession
     _cookie: str | None  # as the request has brought it
     _device: DeviceCheck | None = None
@@ -51,6 +54,10 @@ class DeviceCalls:
     def _audit(self) -> Audit | None:
         """What else the framework asks of a watched session."""
         return None
+
+    def _users_data(self) -> Data | None:
+        """The request's data, unless they have a login or logout that is not stored yet."""
+        raise NotImplementedError
 
     def _drop(self) -> None:
         """Empties the request's session, which has ended."""
@@ -102,6 +109,20 @@ class DeviceCalls:
         count = yield from self._plans.end_all_devices(user)
         self._drop()
         return count
+
+    @call
+    def update_all_devices(self, set: Mapping[str, Any] | None = None,
+                           remove: Collection[str] = ()) -> Plan[int]:
+        """Sets and removes keys in all sessions of the user, also here. Returns in how many."""
+        own = yield from self._logged_in()
+        own.require_store()
+        if not own.user and own.hold and (yield from own.hold.is_live()):
+            raise NoSession("NOSESSION the socket's id no longer reaches the session")
+        if not own.user:
+            return 0
+        note_session(self)  # another thread may have opened it
+        return (yield from Update(self._plans, self._room._rules, own.user, set or {},
+                                  remove).run())
 
     @call
     def ended_devices(self) -> Plan[list[Ended]]:

@@ -27,7 +27,7 @@ NO_PERMISSION = _errors("NoPermissionError")
 _POOL_FULL = _errors("MaxConnectionsError")
 READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
          "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK",
-         "USER.COUNT"}
+         "USER.COUNT", "SESSION.READ"}
 
 
 def library_of(client: object) -> Any:

@@ -12,19 +12,19 @@ from typing import Any
 
 from ._calls import AsyncCloakroom, Cloakroom
 from ._codec import Codec, Data, Fields, plain_json
-from ._core import EXPIRES, LONGEST_S, RequestSession
+from ._core import EXPIRES, LONGEST_S, MAX_AGE, RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._hold import Hold
 from ._store import FindUser, Store, id_in
-from ._wire import Awaits, Client, Plan, Sender, T, call, is_asyncio
+from ._updates import Rules, note_session
+from ._wire import Awaits, Client, Plan, T, call, is_asyncio
 
 __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
 
 MaxAge = int | None | EllipsisType
 
 _TWO_WEEKS = 14 * 86400
-_MAX_AGE = "_cookie_max_age"  # a field of sessions whose login has chosen the cookie's lifetime
 _USER = "\0user"  # names the user to RequestSession, and is never stored
 
 
@@ -70,8 +70,8 @@ def _checked(max_age: int | None) -> int | None:
 
 
 class _Sessions:
-    cloakroom: Sender
-    _calls: type[Sender]
+    cloakroom: Cloakroom | AsyncCloakroom
+    _calls: type[Cloakroom] | type[AsyncCloakroom]
 
     def __init__(self, client: Client, namespace: str, *, max_age: MaxAge = ...,
                  serializer: Any = json, user: FindUser | None = None) -> None:
@@ -92,12 +92,13 @@ class _Sessions:
                                                      plain_json if serializer is json else None))
         if user is not None:
             self._store.naming = _Naming(namespace, user, self._store.codec)
+        self.cloakroom._rules = Rules(self._store.naming or self._store, [_USER])
 
     def _user_in(self, data: Data) -> str:
         return self._store.naming.user_of(data) if self._store.naming else ""
 
     def _lifetime(self, data: Data) -> int | None:
-        return data.get(_MAX_AGE) or self._idle
+        return data.get(MAX_AGE) or self._idle
 
 
 class _Session(DeviceCalls):
@@ -105,9 +106,10 @@ class _Session(DeviceCalls):
         self.data: dict[str, Any] = {}
         self._sessions, self._room = sessions, sessions.cloakroom
         self._core = RequestSession(sessions._store, sessions._lifetime)
-        self._notes: Data = {}  # the stored _MAX_AGE and EXPIRES
+        self._notes: Data = {}  # the stored MAX_AGE and EXPIRES
         self._named = ""  # the user that the stored data name
         self._prolonged = self._ended = False
+        note_session(self)
 
     @property
     def user(self) -> str | None:
@@ -125,7 +127,7 @@ class _Session(DeviceCalls):
         """What `commit` returns. Send it with an error page too: the id may have been replaced."""
         core = self._core
         if value := core.new_cookie or (self._prolonged and not core.overtaken and core.token):
-            return Cookie(value, self._notes.get(_MAX_AGE, self._sessions._max_age))
+            return Cookie(value, self._notes.get(MAX_AGE, self._sessions._max_age))
         return Cookie("", 0) if self._ended and self._cookie and not core.token else None
 
     @call
@@ -136,7 +138,7 @@ class _Session(DeviceCalls):
         if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
             raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
         core, name = self._core, str(user)
-        notes = {_MAX_AGE: max_age} if _checked(max_age) else {}
+        notes = {MAX_AGE: max_age} if _checked(max_age) else {}
         if core.user not in ("", name):
             self._show({})
         core.auth_at = auth_at
@@ -236,7 +238,7 @@ class _Session(DeviceCalls):
 
     def _dated(self, notes: Data) -> Data:
         """The notes for a cookie that is sent now."""
-        max_age = notes.get(_MAX_AGE, self._sessions._max_age)
+        max_age = notes.get(MAX_AGE, self._sessions._max_age)
         return notes | {EXPIRES: int(time.time()) + max_age} if max_age else notes
 
     def _write(self, operation: Callable[[Data], Plan[None]], user: str, notes: Data) -> Plan[None]:
@@ -255,11 +257,14 @@ class _Session(DeviceCalls):
 
     def _show(self, stored: Data) -> None:
         stored.pop(_USER, None)
-        self._notes = {key: stored.pop(key) for key in (_MAX_AGE, EXPIRES) if key in stored}
+        self._notes = {key: stored.pop(key) for key in (MAX_AGE, EXPIRES) if key in stored}
         for key in list(self.data):  # `clear` of an ASGI session is a logout
             del self.data[key]
         self.data.update(stored)
         self._named = self._sessions._user_in(stored)
+
+    def _users_data(self) -> Data | None:
+        return self.data if self.user == self._core.user else None
 
     def _drop(self) -> None:
         self._core.drop()

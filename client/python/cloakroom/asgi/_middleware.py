@@ -13,7 +13,7 @@ from .._wire import Client
 from ..core import AsyncSessions, MaxAge
 from ._cookie import CookieFormat, cookies_of, decoded, encoded, header
 from ._device import answer_proof, with_device_headers
-from ._session import Session
+from ._session import LOGIN_KEY, Session
 from ._sockets import App, Message, Receive, Scope, Send, watch_session
 
 
@@ -58,6 +58,8 @@ class SessionMiddleware:
             "partitioned": partitioned})
         self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer,
                                        user=user)
+        if user is None:
+            self._sessions.cloakroom._rules.login_key = LOGIN_KEY
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):

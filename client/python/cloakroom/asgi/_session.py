@@ -3,13 +3,14 @@
 import functools
 from typing import Any
 
+from .._calls import AsyncCloakroom
 from .._codec import Data
 from .._errors import NoSession
 from .._wire import Plan, T
 from ..core import AsyncSession, AsyncSessions, Cookie
 
 # Starlette's guides log in by writing this key. Without the option `user`, it names nobody.
-_LOGIN_KEY = "user"
+LOGIN_KEY = "user"
 
 
 class Session(AsyncSession, dict[str, Any]):
@@ -32,6 +33,11 @@ class Session(AsyncSession, dict[str, Any]):
     def id(self) -> str | None:
         return None if self._cleared else super().id
 
+    @property
+    def cloakroom(self) -> AsyncCloakroom:
+        """The typed calls, with the client, namespace and serializer of the middleware."""
+        return self._room
+
     def mark_accessed(self) -> None:
         """Starlette calls this from version 1 on."""
         self.accessed = True
@@ -51,7 +57,7 @@ class Session(AsyncSession, dict[str, Any]):
 
     async def logout(self, *, keep_data: bool = False) -> None:  # type: ignore[override]
         if keep_data and not self._core.user and not self._sessions._store.naming:
-            self.pop(_LOGIN_KEY, None)  # the server does not know of this login
+            self.pop(LOGIN_KEY, None)  # the server does not know of this login
             await self._store_user()
         await super().logout(keep_data=keep_data)
 
@@ -63,18 +69,18 @@ class Session(AsyncSession, dict[str, Any]):
 
     def _show(self, stored: Data) -> None:
         super()._show(stored)
-        if self._core.hold and self.get(_LOGIN_KEY) and not self._core.user:
+        if self._core.hold and self.get(LOGIN_KEY) and not self._core.user:
             self._core.hold.is_unnamed_login = True
 
     def _changes_login_key(self) -> bool:
         return (not self._sessions._store.naming and self._core.token is not None
-                and self._core.changes_key(_LOGIN_KEY, self))
+                and self._core.changes_key(LOGIN_KEY, self))
 
     def _save_user(self) -> Plan[bool]:
         """A signed cookie from before a login stays logged out, so the old id must end at once."""
         if not self._changes_login_key():
             return (yield from super()._save_user())
-        is_logout = not self.get(_LOGIN_KEY)
+        is_logout = not self.get(LOGIN_KEY)
         try:
             if is_logout and not self._core.can_send_cookie:
                 yield from self._write(self._core.commit, self._core.user, self._notes)
@@ -89,7 +95,7 @@ class Session(AsyncSession, dict[str, Any]):
 
     def _renew(self, has_grace: bool = True) -> Plan[None]:
         core = self._core
-        is_login = not self._sessions._store.naming and bool(core.stored().get(_LOGIN_KEY))
+        is_login = not self._sessions._store.naming and bool(core.stored().get(LOGIN_KEY))
         renew = functools.partial(core.renew, has_grace=has_grace, is_login=is_login)
         return self._replace_id(renew, core.user, self._notes)
 

@@ -2,8 +2,6 @@
 which a socket never makes."""
 
 import asyncio
-import contextvars
-import weakref
 from typing import TYPE_CHECKING, Any
 
 from asgiref.sync import sync_to_async
@@ -15,6 +13,7 @@ from django.db.models.signals import post_save
 from .._checker import Reason
 from .._errors import Error, warn
 from .._redis_py import CLIENT_ERRORS
+from .._updates import request_sessions
 from ._settings import cloakroom, is_engine, option
 
 if TYPE_CHECKING:
@@ -22,19 +21,16 @@ if TYPE_CHECKING:
 
 _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 _SETTLE_S = 1  # for the request that changes the password to update its own session
-_SESSIONS_MAX = 8  # that one request is known by
-_sessions: contextvars.ContextVar[tuple["weakref.ref[SessionStore]", ...]] = (
-    contextvars.ContextVar("cloakroom_sessions", default=()))
 
 
-def note_session(session: "SessionStore") -> None:
+def _own_sessions(user: str) -> list["SessionStore"]:
     """Saving a user has no request, so this finds the device that must stay logged in."""
-    _sessions.set((weakref.ref(session), *_sessions.get()[:_SESSIONS_MAX - 1]))
+    from ._session import SessionStore  # which imports this module
+    return [each for each in request_sessions(user) if isinstance(each, SessionStore)]
 
 
 def _end_other_devices(user: str) -> None:
-    own = next((session for ref in _sessions.get() if (session := ref()) is not None
-                and session._core.user == user and session._core.can_send_cookie), None)
+    own = next((each for each in _own_sessions(user) if each._core.can_send_cookie), None)
     try:
         cloakroom().end_all_devices(user, keep=None if own is None else own._core.token)
     except _STORE_ERRORS as error:  # Django still refuses their cookies
@@ -52,9 +48,8 @@ def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **
             and option("USER") == auth.SESSION_KEY and is_engine()):
         return
     user = instance._meta.pk.value_to_string(instance)
-    for ref in _sessions.get():
-        if (session := ref()) is not None and session._core.user == user:
-            session._has_new_password = True
+    for session in _own_sessions(user):
+        session._has_new_password = True
     transaction.on_commit(lambda: _end_other_devices(user), using)
 
 

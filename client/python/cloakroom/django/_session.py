@@ -20,6 +20,7 @@ from .._codec import Data
 from .._core import Lifetime, RequestSession
 from .._devices import Devices, device_meta
 from .._errors import Blocked, CookieNotSendable, NoSession, SessionLimit
+from .._updates import note_session
 from .._wire import P, Plan, T
 from . import _passwords
 from ._old import EXPIRY, storable
@@ -38,6 +39,16 @@ def _usual_lifetime(data: Data) -> Lifetime:
     if isinstance(expiry := data.get(EXPIRY), str):
         return datetime.fromisoformat(expiry)
     return int(expiry or settings.SESSION_COOKIE_AGE)
+
+
+def _refresh(cache: Data, before: Data, now: Data) -> None:
+    """Updates the keys that only others have changed. A save would otherwise restore them."""
+    for key in before.keys() | now.keys():
+        if cache.get(key, ...) == before.get(key, ...) != now.get(key, ...):
+            if key in now:
+                cache[key] = now[key]
+            else:
+                del cache[key]
 
 
 def _twin(method: Callable[Concatenate[Any, P], T]
@@ -64,7 +75,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         # After a login or `create`: the data that a server error leaves to this session.
         self._fallback: Data | None = None
         self._has_new_password = False  # saved by this request
-        _passwords.note_session(self)
+        note_session(self)
 
     @functools.cached_property
     def serializer(self) -> Any:
@@ -88,11 +99,14 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         key, core, user = self._session_key, self._core, self._core.user
         if key is None:
             return {}
+        before = _native(core.stored()) if user else {}
         data = _native(self._room._run(core.open(key)))
         if core.token != key:
             self._session_key = core.token
         if user not in ("", core.user):  # saving the cached data would undo the logout
             self._session_cache = data
+        elif user and (cache := self._users_data()):
+            _refresh(cache, before, data)
         return data
 
     def exists(self, session_key: str | None) -> bool:
@@ -172,6 +186,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     aend_device = _twin(Devices.end_device)
     aend_other_devices = _twin(Devices.end_other_devices)
     aend_all_devices = _twin(Devices.end_all_devices)
+    aupdate_all_devices = _twin(Devices.update_all_devices)
     aended_devices = _twin(Devices.ended_devices)
     awhy_ended = _twin(Devices.why_ended)
 
@@ -234,7 +249,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _opened(self) -> RequestSession:
         self._get_session()
         if self._session_key is None and self._core.token is not None:
-            self._core.detach()
+            self._core.fork()
         elif self._session_key not in (self._core.token, self._deleted):
             self.load()  # `clear` fills the cache without a load
         return self._core
@@ -245,6 +260,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _audit(self) -> Audit | None:
         return _passwords.audit
+
+    def _users_data(self) -> Data | None:
+        data: Data = getattr(self, "_session_cache", {})
+        return data if self._core.store.user_of(data) == self._core.user else None
 
     def _drop(self) -> None:
         self.clear()

@@ -22,7 +22,8 @@ from .._calls import Cloakroom
 from .._codec import Codec, plain_json
 from .._errors import log
 from .._store import Store, Switch, switch_options
-from ._old import OldEngines
+from .._updates import Rules
+from ._old import EXPIRY, OldEngines
 
 _DEFAULTS: dict[str, Any] = {
     "CLIENT": None, "NAMESPACE": "django", "USER": auth.SESSION_KEY, "META": None,
@@ -91,8 +92,11 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
             if not warning.is_silenced():
                 log().warning("%s %s", warning.msg, warning.hint)
     room = Cloakroom(_client(), option("NAMESPACE"))
-    return (room, Store(room.namespace, option("USER"), codec),
-            Switch(OldEngines(cloakroom), at, keep) if at else None)
+    store = Store(room.namespace, option("USER"), codec)
+    reserved = auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY, EXPIRY
+    room._rules = Rules(store, reserved,
+                        reads_prolong=lambda: bool(settings.SESSION_SAVE_EVERY_REQUEST))
+    return room, store, Switch(OldEngines(cloakroom), at, keep) if at else None
 
 
 @functools.cache

@@ -17,6 +17,7 @@ from .._devices import device_meta
 from .._errors import NoSession
 from .._hold import Hold
 from .._store import FindUser, Store, Switch, switch_options
+from .._updates import Rules
 from .._wire import Client
 from ._json import codec
 from ._login import SOCKET_SESSION, RememberMe
@@ -26,6 +27,12 @@ from ._session import REMEMBER, CloakroomSession, lifetime
 # Flask-SocketIO opens the session for each event, always with the environ of the handshake.
 _HOLD = "cloakroom.hold"
 _ANSWER = "cloakroom.answer"  # the environ's key for the response to a device's proof
+_RESERVED = "_user_id", "_id", "_permanent", "_remember", REMEMBER
+
+
+def _reads_prolong() -> bool:
+    """Without an application context, an update must look at the sessions to find out."""
+    return flask.has_app_context() and flask.current_app.config["SESSION_REFRESH_EACH_REQUEST"]
 
 
 def _is_socket(request: Request) -> bool:
@@ -82,6 +89,7 @@ class CloakroomInterface(SessionInterface):
         self._remember_cookie, self._skip = remember_cookie, skip
         self._switched_at, self._keep_old = switch_options(take_over, switched_at, keep_old)
         self._store = Store(namespace, user, codec(serializer))
+        self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
         self._device_options = device_options(bind_to_device, record_addresses)
         if bind_to_device is not False:
             _send_answers_first()

@@ -13,6 +13,7 @@ from .._cookies import BROWSER_AGE_MAX_S, is_shared
 from .._core import EXPIRES, RequestSession
 from .._devices import Devices
 from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
+from .._updates import note_session
 from .._wire import Plan
 
 if TYPE_CHECKING:
@@ -49,6 +50,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._loaded = data  # without the keys that have been assigned since
         super().__init__(data)
         self.new = core.token is None
+        note_session(self)
 
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
@@ -196,6 +198,9 @@ class CloakroomSession(Devices, SecureCookieSession):
     def _store_login(self) -> None:
         if self._opened().names_new_user(self):
             self._commit()
+
+    def _users_data(self) -> Data | None:
+        return self if self._core.store.user_of(self) == self._core.user else None
 
     def _drop(self) -> None:
         self._core.drop()

@@ -1,0 +1,174 @@
+"""Sets and removes keys in all of a user's sessions, in the encoding of their store."""
+
+import contextlib
+import contextvars
+import re
+import weakref
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from . import _clock
+from ._codec import Data, Fields
+from ._core import EXPIRES, MAX_AGE, REPLACED
+from ._errors import Error, VersionConflict
+from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
+from ._replies import VALID_UNTIL, named
+from ._store import Store, id_in, send
+from ._wire import Plan, Word, listed, paired
+
+if TYPE_CHECKING:
+    from ._calls import SessionPlans
+    from ._devices import DeviceCalls
+
+_HIDDEN = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL}
+_SIGNS_OF_A_STORE = {*_HIDDEN, "_auth_user_id", "_user_id"}
+_OLD_SERVER = re.compile("unknown command|command doesn't exist|needs version")
+_SESSIONS_MAX = 8  # that one request is known by
+_sessions: contextvars.ContextVar[tuple["weakref.ref[DeviceCalls]", ...]] = (
+    contextvars.ContextVar("cloakroom_sessions", default=()))
+
+
+def note_session(session: "DeviceCalls") -> None:
+    _sessions.set((weakref.ref(session), *_sessions.get()[:_SESSIONS_MAX - 1]))
+
+
+def request_sessions(user: str) -> list["DeviceCalls"]:
+    """The user's sessions that the current request has read, for calls that get no request."""
+    return [session for ref in _sessions.get()
+            if (session := ref()) is not None and session._core.user == user]
+
+
+@dataclass
+class Rules:
+    """What an update must know of a store. The defaults are those of the typed calls."""
+
+    store: Store | None = None
+    reserved: Collection[str] = ()  # the framework's keys for the login and the lifetime
+    login_key: str | None = None  # names the user to the application, but not to the store
+    reads_prolong: Callable[[], bool] = lambda: True
+
+
+class Update:
+    """One call of `update_all_devices`."""
+
+    def __init__(self, plans: "SessionPlans", rules: Rules, user: str | int,
+                 values: Mapping[str, Any], remove: Collection[str]) -> None:
+        if not isinstance(values, Mapping) or isinstance(remove, str | bytes):
+            raise TypeError("update_all_devices takes a dict of the keys to set, and a list of the "
+                            "keys to remove")
+        self._plans, self._rules, self._user = plans, rules, user
+        self._values = {str(key): value for key, value in values.items()}
+        self._remove = [str(key) for key in remove]
+
+    def run(self) -> Plan[int]:
+        store = self._rules.store
+        self._check_keys()
+        if store is None:
+            for _, fields in (yield from self._read_all()).values():
+                if fields.keys() & _SIGNS_OF_A_STORE:
+                    raise ValueError("These sessions have the encoding of a session store. Call "
+                                     "update_all_devices on that store's own object `cloakroom`")
+            return (yield from self._update(self._values))
+        fields = {key: store.codec.encode(value) for key, value in self._values.items()}
+        if callable(store.user):
+            for _, stored in (yield from self._read_all()).values():
+                self._check_user(store, store.codec.data(stored))
+        count = yield from (self._update(fields) if self._rules.reads_prolong()
+                            else self._update_without_extending(store, fields))
+        for own in request_sessions(str(self._user)):
+            if (own._room.client is self._plans.client and own._room.namespace == store.namespace
+                    and (data := own._users_data()) is not None):
+                own._core.adopt(data, fields, self._remove)
+        return count
+
+    def _check_keys(self) -> None:
+        rules = self._rules
+        for key in (*self._values, *self._remove):
+            if key in _HIDDEN or key in rules.reserved:
+                raise ValueError(f"update_all_devices cannot change the key {key!r}, which is "
+                                 "reserved for the session's login or lifetime")
+            if key in self._values and key in self._remove:
+                raise ValueError(f"update_all_devices cannot both set and remove the key {key!r}")
+            if key in (rules.login_key, rules.store and rules.store.user):
+                with contextlib.suppress(TypeError):  # a profile without an id
+                    profile = self._values.get(key)
+                    if isinstance(profile, dict) and str(id_in(profile)) == str(self._user):
+                        continue
+                raise _user_change(key)
+
+    def _check_user(self, store: Store, data: Data) -> None:
+        """Only a trial shows from which keys a function takes the user."""
+        before = store.user_of(data)
+        for key in (*self._values, *self._remove):
+            if key in self._values:
+                data[key] = self._values[key]
+            else:
+                data.pop(key, None)
+            try:
+                after = store.user_of(data)
+            except Exception as error:
+                raise _user_change(key) from error
+            if after != before:
+                raise _user_change(key)
+
+    def _update(self, fields: Fields) -> Plan[int]:
+        return self._send("UPDATE", "ALL", *listed("DEL", self._remove), *paired("FIELDS", fields))
+
+    def _update_without_extending(self, store: Store, fields: Fields) -> Plan[int]:
+        """A new version voids VALID_UNTIL. So this first ends the sessions that have expired by it,
+        and afterwards renews it in the others."""
+        now, sessions = _clock.now(), (yield from self._read_all())
+        for handle, (version, stored) in sessions.items():
+            end, noted_at = _valid_until(store, stored)
+            if noted_at == version and end <= now:
+                yield from self._plans.end_device(self._user, handle)
+        try:
+            count = yield from self._update(fields)
+        except Error:  # some sessions may have the change
+            yield from self._keep_ends(store, sessions, now)
+            raise
+        yield from self._keep_ends(store, sessions, now)
+        return count
+
+    def _keep_ends(self, store: Store, handles: Collection[str], now: float) -> Plan[None]:
+        for handle in handles:
+            version, stored = yield from self._read(handle)
+            end, noted_at = _valid_until(store, stored)
+            if noted_at != version and end > now:
+                with contextlib.suppress(VersionConflict):  # the last writer renews it
+                    yield from self._send("UPDATE", "HANDLE", handle, "IFVER", version, "FIELDS", 1,
+                                          VALID_UNTIL, store.codec.encode([end, version + 1]))
+
+    def _read_all(self) -> Plan[dict[str, tuple[int, Fields]]]:
+        found = {}
+        for device in (yield from self._plans.devices(self._user)):
+            if (session := (yield from self._read(device.handle)))[0]:
+                found[device.handle] = session
+        return found
+
+    def _read(self, handle: str) -> Plan[tuple[int, Fields]]:
+        """The version and the fields. The version is 0 if the session has ended."""
+        found = named((yield from self._send("READ", handle)) or ())
+        return found.get("version", 0), named(found.get("fields", ()))
+
+    def _send(self, command: str, *words: Word) -> Plan[Any]:
+        try:
+            return (yield from send(f"SESSION.{command}", self._plans.namespace, self._user, *words,
+                                    resend=False))
+        except CLIENT_ERRORS as error:
+            if isinstance(error, NO_PERMISSION):
+                advice = "Grant the account +session.read +session.update"
+            elif _OLD_SERVER.search(str(error)):
+                advice = "Upgrade all nodes to Cloakroom 0.5.0 or later"
+            else:
+                raise
+            raise Error(f"{advice} for update_all_devices: {error}") from error
+
+
+def _valid_until(store: Store, fields: Fields) -> Any:
+    return store.codec.decode(fields[VALID_UNTIL]) if VALID_UNTIL in fields else (0, None)
+
+
+def _user_change(key: str) -> ValueError:
+    return ValueError(f"update_all_devices cannot change the user, whom the key {key!r} names")

@@ -1,0 +1,209 @@
+"""update_all_devices in each store."""
+
+import contextvars
+import itertools
+import pickle
+import unittest
+
+import asgi_test
+import flask
+import flask_login
+import redis.asyncio
+import servers
+from clients import StoreCase, later
+from django.contrib import auth
+from django_site import ANA, DjangoCase, SessionStore, saved, stored
+from flask_site import FlaskCase, User
+
+from cloakroom import AsyncSessions, Cloakroom, Error, Sessions
+from cloakroom.django import cloakroom
+
+ADMIN = {"role": "admin", "teams": [1]}
+CHANGE = {"role": "guest"}, ["teams"]
+GUEST = "guest", None
+
+
+def rights(data):
+    return data.get("role"), data.get("teams")
+
+
+def demote(room, user="ana"):
+    """Runs as in another request."""
+    return contextvars.Context().run(room.update_all_devices, user, *CHANGE)
+
+
+class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
+    def log_in(self, user="ana", data=ADMIN, **options):
+        self.sessions = Sessions(self.client, self._testMethodName, **options)
+        self.room = self.sessions.cloakroom
+        session = self.sessions.open(None)
+        session.data.update(data)
+        session.login(user)
+        return session
+
+    def data(self, session):
+        return self.sessions.open(session.id).data
+
+    async def test_update_encodes_values_for_all_sessions_of_one_user(self):
+        devices = [self.log_in(user, serializer=pickle) for user in (7, 7, 8)]
+        client = redis.asyncio.Redis(host="127.0.0.1", port=self.port)
+        self.addAsyncCleanup(client.connection_pool.disconnect)
+        room = AsyncSessions(client, self._testMethodName, serializer=pickle).cloakroom
+        self.assertEqual(await room.update_all_devices(7, {"role": {1}}, ["teams"]), 2)
+        self.assertEqual([*map(self.data, devices)], [{"role": {1}}, {"role": {1}}, ADMIN])
+        self.assertEqual(await room.update_all_devices(7), 2)
+        self.assertEqual(self.sessions.open(None).update_all_devices(*CHANGE), 0)
+
+    def test_update_survives_each_write_of_a_running_request(self):
+        writes = (lambda: slow.save(), lambda: slow.renew(), lambda: slow.login("ana"),
+                  lambda: slow.increment("count"), lambda: slow.logout(keep_data=True))
+        for (number, write), is_renewed in itertools.product(enumerate(writes), (False, True)):
+            with self.subTest(write=number, is_renewed=is_renewed):
+                other = self.log_in()
+                slow = self.sessions.open(old := other.id)
+                if is_renewed:
+                    other.renew()
+                demote(self.room)
+                slow.data["cart"] = 3
+                write()
+                slow.commit()
+                self.assertEqual(self.data(other if slow.id == old else slow) | {"count": 1},
+                                 {"role": "guest", "cart": 3, "count": 1})
+
+    def test_update_survives_the_write_of_a_socket(self):
+        page = self.log_in()
+        socket = self.sessions.open(page.id, can_set_cookie=False)
+        page.renew()
+        demote(self.room)
+        socket.data["cart"] = 3
+        socket.save()
+        self.assertEqual(self.data(page), {"role": "guest", "cart": 3})
+
+    def test_update_is_not_written_again_by_its_own_request(self):
+        session = self.log_in()
+        session.update_all_devices({"role": "owner", "teams": [2]})
+        demote(self.room)
+        session.commit()
+        self.assertEqual(rights(self.data(session)), GUEST)
+
+    def test_update_changes_a_profile_but_not_its_user(self):
+        for option in ("who", lambda data: data["who"]["id"]):
+            session = self.log_in(data={"who": {"id": "ana"}})
+            room = Sessions(self.client, self._testMethodName, user=option).cloakroom
+            for change in (({"a": 1, "who": {"id": "bob"}},), ({"who": "bob"},), ({}, ["who"])):
+                with self.assertRaisesRegex(ValueError, "'who'"):
+                    room.update_all_devices("ana", *change)
+            room.update_all_devices("ana", profile := {"who": {"id": "ana", "role": "guest"}})
+            self.assertEqual(self.data(session), profile)
+
+    def test_update_refuses_bad_input(self):
+        session = self.log_in()
+        for remove, text in ((["_replaced_tokens"], "_replaced_tokens"), (["role"], "both"),
+                             (["_cookie_max_age"], "_cookie_max_age"), ("teams", "a list")):
+            with self.assertRaisesRegex((TypeError, ValueError), text):
+                session.update_all_devices({"role": "guest"}, remove)
+        self.assertEqual(self.data(session), ADMIN)
+
+    def test_update_without_a_store_takes_only_sessions_without_one(self):
+        room = Cloakroom(self.client, self._testMethodName)
+        token = room.login("ana", {"teams": 1})
+        self.assertEqual((demote(room), room.get_session(token).fields), (1, {"role": "guest"}))
+        self.log_in()
+        self.assertRaisesRegex(ValueError, "store's own object", demote, room)
+
+    def test_update_explains_a_missing_right_or_command(self):
+        self.client.execute_command("ACL", "SETUSER", "shop", "on", ">pw", "+@session",
+                                    "+@connection", "ns:shop")
+        old = self.enterContext(servers.cloakroom("--rename-command", "SESSION.UPDATE", "other"))
+        for address, advice in ((f"shop:pw@127.0.0.1:{self.port}", r"\+session.update"),
+                                (f"127.0.0.1:{old.port}", "Upgrade all nodes")):
+            with redis.from_url(f"redis://{address}") as client:
+                self.assertRaisesRegex(Error, advice, demote, Sessions(client, "shop").cloakroom)
+
+    def test_read_reveals_no_token(self):
+        session = self.log_in()
+        old = session.id
+        session.renew()
+        reply = self.room.send("SESSION.READ", self.room.namespace, "ana",
+                               session.devices()[0].handle)
+        self.assertIn("_replaced_tokens", str(reply))
+        self.assertNotRegex(str(reply), f"{old}|{session.id}")
+
+
+class DjangoTest(DjangoCase):
+    def test_update_survives_each_write_of_a_running_request(self):
+        for name in ("save", "cycle_key", "create", "load", "login"):
+            def view(request):
+                request.session["cart"] = name
+                demote(cloakroom(), ANA.pk)
+                auth.login(request, ANA) if name == "login" else getattr(request.session, name)()
+
+            with self.subTest(name):
+                self.log_in()
+                self.visit(lambda request: request.session.update(ADMIN))
+                self.visit(view)
+                self.assert_sees(ANA, name)
+                self.assertEqual(rights(stored(self.key)), GUEST)
+
+    def test_update_neither_extends_nor_revives_a_session(self):
+        expired, live = (saved(_auth_user_id="1", _session_expiry=age).session_key
+                         for age in (1000, 3000))
+        with later(2000):
+            self.assertEqual([demote(cloakroom(), 1) for _ in range(2)], [1, 1])
+            self.assertEqual((stored(expired), rights(stored(live))), ({}, GUEST))
+        with later(3001):
+            self.assertEqual(stored(live), {})
+
+    async def test_update_reaches_its_own_request(self):
+        session = SessionStore(saved(_auth_user_id="1", **ADMIN).session_key)
+        self.assertEqual(await session.aupdate_all_devices(*CHANGE), 1)
+        self.assertEqual((rights(session), session.modified), (GUEST, False))
+
+    def test_update_refuses_the_keys_of_auth(self):
+        for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, "_session_expiry", "_valid_until"):
+            self.assertRaisesRegex(ValueError, key, cloakroom().update_all_devices, 1, {key: 2})
+
+
+class FlaskTest(FlaskCase):
+    def log_in(self):
+        self.visit(lambda: (flask_login.login_user(User("ana")), flask.session.update(ADMIN)))
+
+    def test_update_survives_each_write_of_a_running_request(self):
+        for write in (lambda: flask.session.update(cart=3), lambda: flask.session.renew(),
+                      lambda: flask.session["teams"].append(2), flask_login.confirm_login,
+                      lambda: flask_login.login_user(User("ana")), flask_login.logout_user):
+            self.log_in()
+            self.visit(lambda: (demote(self.room), write()))
+            self.assertEqual(self.visit(lambda: rights(flask.session)), GUEST)
+
+    def test_update_replaces_an_unsaved_value_of_its_own_request(self):
+        self.log_in()
+        self.visit(lambda: (flask.session.update(role="owner"),
+                            self.room.update_all_devices("ana", {"role": (b"a", 1)})))
+        self.assertEqual(self.visit(lambda: flask.session["role"]), (b"a", 1))
+
+    def test_update_does_not_reach_the_next_user_of_its_own_request(self):
+        self.log_in()
+        self.visit(lambda: (flask.session.update(_user_id="bob", role="member"),
+                            self.room.update_all_devices("ana", {"role": "owner"})))
+        self.assertEqual(self.visit(lambda: flask.session["role"]), "member")
+
+    def test_update_does_not_extend_a_session(self):
+        self.app.config.update(SESSION_REFRESH_EACH_REQUEST=False, PERMANENT_SESSION_LIFETIME=1000)
+        self.log_in()
+        demote(self.room)
+        with later(1001):
+            self.assertIsNone(self.visit(lambda: flask.session.get("role")))
+
+
+class AsgiTest(asgi_test.AsgiCase, unittest.IsolatedAsyncioTestCase):
+    async def test_update_reaches_its_own_request_and_refuses_the_login_key(self):
+        async def view(session):
+            session.update(ADMIN)
+            self.assertEqual(await session.cloakroom.update_all_devices("ana", *CHANGE), 1)
+            with self.assertRaisesRegex(ValueError, "'user'"):
+                await session.update_all_devices({"user": "bob"})
+            await session.renew()
+
+        await self.visit(view)
+        self.assertEqual(self.sees(self.cookie), ("ana", {"role": "guest"}))
