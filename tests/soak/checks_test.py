@@ -115,6 +115,16 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(self.ledger.faults([]),
                          ["revived session: ana is logged in after a logout"])
 
+    def test_update_must_survive_any_failover_once_acknowledged(self):
+        old, new = (b"*4\r\n+ana\r\n:1\r\n+role\r\n+%b\r\n" % r for r in (b"member", b"guest"))
+        for update, read, faults in (
+                (b":1\r\n", old, ["lost update: ana is member, not guest"]), (b":1\r\n", new, []),
+                (b":0\r\n", b"$-1\r\n", []), (b"-OOM\r\n", old, []), (b"-PARTIAL\r\n", new, [])):
+            client, ana = self.client(update, read), Session("ana", "token", math.inf, Span(0, 1))
+            client.demote([ana])
+            client.read([ana])
+            self.assertEqual(self.ledger.faults([Span(0, math.inf)]), faults)
+
     def test_a_refused_login_is_a_fault(self):
         with self.assertRaisesRegex(Fault, "SESSION.CREATE got OOM"):
             self.client(b"-OOM full\r\n-OOM full\r\n:1\r\n").log_in(1)

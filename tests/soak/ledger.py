@@ -31,6 +31,7 @@ class Session:
     unsafe_since: float = math.inf  # the oldest change that the replicas may lack
     expired_at: float = -math.inf  # it cannot live longer
     ended: str = ""  # why it must be gone
+    role: str = ""  # from the last acknowledged SESSION.UPDATE
 
     def __post_init__(self) -> None:
         self.use(self.login)
@@ -66,6 +67,10 @@ class Ledger:
             self._faults.append(f"revived session: {session.user} is logged in after {reason}")
         else:
             session.use(span)
+
+    def observe_role(self, session: Session, role: str | None) -> None:
+        if role != session.role:
+            self._faults.append(f"lost update: {session.user} is {role}, not {session.role}")
 
     def faults(self, failovers: list[Span]) -> list[str]:
         """All faults so far, given the unplanned failovers. A planned one excuses nothing."""

@@ -114,6 +114,9 @@ class Client:
             span, replies = self.insist([f"SESSION.GET {each.token} BRIEF" for each in batch])
             for session, reply in zip(batch, replies):
                 self._ledger.observe(session, span, reply and reply[0])
+                if reply and session.role:
+                    fields = dict(zip(reply[2::2], reply[3::2]))
+                    self._ledger.observe_role(session, fields.get("role"))
 
     def change(self, session: Session) -> None:
         span, [reply], is_safe = self.write(
@@ -124,6 +127,15 @@ class Client:
         self._ledger.observe(session, span, None if error_of(reply) else session.user)
         if is_safe and not error_of(reply):
             session.confirm()
+
+    def demote(self, devices: list[Session]) -> None:
+        """The role is always the same, so an attempt that runs late cannot undo a later one."""
+        _, [reply] = self.send([f"SESSION.UPDATE shop {devices[0].user} ALL FIELDS 1 role guest"],
+                               ("OOM",))
+        if error_of(reply):
+            return  # either role is right
+        for session in devices:
+            session.role = "guest"
 
     def log_out(self, sessions: list[Session]) -> None:
         self.insist([f"SESSION.DESTROY {' '.join(each.token for each in sessions)}"])
@@ -155,6 +167,8 @@ class Regulars:
         client.read([chance.choice(each) for each in chance.sample(active, min(len(active), 20))])
         if not (session := chance.choice(chance.choice(active))).ended:
             client.change(session)
+        if chance.random() < 0.2:
+            client.demote(chance.choice(active))
         if chance.random() < len(active) / self.ACTIVE:
             self._leave(active.pop(chance.randrange(len(active))))
         while self._away and self._away[0][0] < time.monotonic():
