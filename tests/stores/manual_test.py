@@ -9,6 +9,7 @@ import re
 import signal
 import subprocess
 import tempfile
+import time
 import unittest
 from unittest import mock
 
@@ -140,7 +141,7 @@ class JUnit(Case, Projects):
 
 class SetUpCase(Case):
     def check_survival(self, browser, path, threads):
-        """While the server hangs, each request must fail before the browser gives up."""
+        """While the server hangs, the requests' timeouts must not add up."""
         def statuses(count):
             return {browser.receive(each)[0] for each in [browser.send(path) for _ in range(count)]}
 
@@ -150,7 +151,9 @@ class SetUpCase(Case):
         self.assertEqual(statuses(200), {200})
         server.process.send_signal(signal.SIGSTOP)
         try:
+            began = time.monotonic()
             self.assertEqual(statuses(threads), {500})
+            self.assertLess(time.monotonic() - began, 90)
         finally:
             server.process.send_signal(signal.SIGCONT)
         wait_for(lambda: statuses(1) == {200})
