@@ -122,6 +122,8 @@ export class Sessions {
   endDevice(user: Id, handle: string): Promise<boolean>;
   /** Logs the user out everywhere. Resolves to the number of ended sessions. */
   endAllDevices(user: Id): Promise<number>;
+  /** Sets and removes keys in all of the user's sessions. Resolves to their number. */
+  updateAllDevices(user: Id, set: Partial<SessionData>, remove?: readonly string[]): Promise<number>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */
   endedDevices(user: Id): Promise<EndedLogin[]>;
   /** Calls `onEnd` once when a stream of this login must close. Only logins are watched. */
@@ -179,6 +181,8 @@ export interface Session extends SessionData {
   endOtherDevices(): Promise<number>;
   /** Logs out everywhere, including here. Resolves to the number of ended sessions. */
   endAllDevices(): Promise<number>;
+  /** Sets and removes keys in all of the user's sessions, and in `data`. Resolves to their number. */
+  updateAllDevices(set: Partial<SessionData>, remove?: readonly string[]): Promise<number>;
   /** How the login of the request's cookie has ended. Needs the policy `history`. */
   whyEnded(): Promise<EndedLogin | null>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */

@@ -73,6 +73,9 @@ export class CloakroomStore extends Store {
   endOtherDevices(req: IncomingMessage): Promise<number>;
   /** Logs out everywhere. Tells how many sessions have ended. */
   endAllDevices(who: Who): Promise<number>;
+  /** Sets and removes keys in all of the user's sessions. Tells in how many. */
+  updateAllDevices(who: Who, set: Record<string, unknown>,
+    remove?: readonly string[]): Promise<number>;
   /** How the login of the request's cookie has ended. Needs the policy `history`. */
   whyEnded(req: IncomingMessage): Promise<EndedLogin | null>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */
@@ -126,11 +129,13 @@ export class DropInStore extends Store {
   length(callback?: (error: any, length?: number) => void): Promise<number>;
   clear(callback?: (error?: any) => void): Promise<null>;
 
-  /** These five are as in CloakroomStore, and need the option `user`. */
+  /** These six are as in CloakroomStore, and need the option `user`. */
   devices(who: DropInWho): Promise<Device[]>;
   endDevice(who: DropInWho, handle: string): Promise<boolean>;
   endOtherDevices(req: { headers: object }): Promise<number>;
   endAllDevices(who: DropInWho): Promise<number>;
+  updateAllDevices(who: DropInWho, set: Record<string, unknown>,
+    remove?: readonly string[]): Promise<number>;
   endedDevices(who: DropInWho): Promise<EndedLogin[]>;
 
   // The names of version 0.3.0.

@@ -1,9 +1,12 @@
 // The plugin for Better Auth, beside the same application with its sessions in the database.
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { test } from 'node:test';
+import { oauthProvider } from '@better-auth/oauth-provider';
 import { betterAuth } from 'better-auth';
 import { memoryAdapter } from 'better-auth/adapters/memory';
-import { admin, bearer, multiSession, twoFactor } from 'better-auth/plugins';
+import { getSchema } from 'better-auth/db';
+import { admin, bearer, jwt, multiSession, twoFactor } from 'better-auth/plugins';
 import { cloakroom } from 'cloakroom-session/better-auth';
 import { connect } from './server.js';
 
@@ -13,8 +16,9 @@ const USERS = ['ana', 'bob', 'root'];
 const DAY_MS = 86400000;
 
 /** Without a client, the sessions are in the database. */
-async function application(client, options) {
+async function application(client, { plugins = [], ...options } = {}) {
   const tables = { user: [], session: [], account: [], verification: [], twoFactor: [] };
+  for (const name of plugins.flatMap(({ schema }) => Object.keys(schema))) tables[name] = [];
   const deleted = [];
   const auth = betterAuth({
     baseURL: ORIGIN, secret: 'made up for the tests, and long enough', logger: { disabled: true },
@@ -35,7 +39,7 @@ async function application(client, options) {
     },
     plugins: [admin({ adminUserIds: ['root'] }), bearer(), multiSession(),
       twoFactor({ skipVerificationOnEnable: true }),
-      ...(client ? [cloakroom({ client, namespace: 'shop' })] : [])],
+      ...(client ? [cloakroom({ client, namespace: 'shop' })] : []), ...plugins],
     ...options,
   });
   const account = (name) => ({ name, email: `${name}@example.org`, password: 'for the tests' });
@@ -263,6 +267,107 @@ test("a session lasts until its expiresAt, and the server's lists show no secret
   assert.match(listed.join(), /agent,Tablet/);
   assert.doesNotMatch(listed.join(), /hidden/);
 });
+
+const is = (field, value, operator, connector) => ({ field, value, operator, connector });
+
+test('updates of other sessions have the same effect as in the database', async (t) => {
+  const outcomes = [];
+  for (const { auth, browser } of [await application(), await application(await connect(t))]) {
+    const { adapter, internalAdapter } = await auth.$context;
+    const browsers = ['phone', 'laptop', 'tablet'].map(browser);
+    for (const [at, call] of browsers.entries()) await call.login(at < 2 ? 'ana' : 'bob');
+    const own = await browsers[0].session();
+    const other = (await browsers[0].list()).find(({ id }) => id !== own.id);
+    const many = (...where) => (update) => adapter.updateMany({ model: 'session', where, update });
+    const seen = [];
+    for (const change of [
+      (update) => internalAdapter.updateSession(other.token, { ...update, secret: 'new' }),
+      (update) => adapter.update({ model: 'session', where: [is('id', other.id)], update }),
+      many(is('theme', 'theme 1')), many(is('userId', 'ana')), many(is('secret', 'new')), many(),
+      many(is('userId', 'ana'), is('token', own.token, 'ne')),
+      many(is('token', [own.token, other.token], 'in')),
+      many(is('token', own.token, 'eq', 'OR'), is('userAgent', 'tab', 'starts_with', 'OR')),
+      (update) => internalAdapter.updateSession(other.token, { ...update, expiresAt: new Date(1) }),
+    ]) {
+      const result = await change({ theme: `theme ${seen.length}` });
+      const sessions = await Promise.all(browsers.map((call) => call.session()));
+      seen.push([result.theme ?? result, ...sessions.map((session) => session?.theme)]);
+    }
+    outcomes.push(seen);
+  }
+  assert.deepEqual(outcomes[1], outcomes[0]);
+});
+
+test('an update can shorten another session, but not extend it or change its user', async (t) => {
+  const { auth, browser } = await application(await connect(t));
+  const [{ adapter }, ana] = [await auth.$context, browser('a')];
+  await ana.login('ana', { rememberMe: false });
+  const change = (update) => (
+    adapter.updateMany({ model: 'session', where: [is('userId', 'ana')], update }));
+  const [sooner, later] = [0.5, 30].map((days) => new Date(Date.now() + days * DAY_MS));
+  assert.equal(await change({ expiresAt: sooner }), 1);
+  await assert.rejects(change({ theme: 'dark', expiresAt: later }), /cannot extend/);
+  await assert.rejects(change({ theme: 'dark', userId: 'bob' }), /cannot change the userId/);
+  const { theme, expiresAt } = await ana.session();
+  assert.deepEqual([theme, expiresAt], ['light', sooner.toISOString()]);
+});
+
+test("an impersonation does not count toward the customer's limit", async (t) => {
+  const client = await connect(t);
+  const { browser } = await application(client);
+  for (const [userId, onLimit] of [['ana', 'evict'], ['bob', 'reject']]) {
+    await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '2', 'on-limit', onLimit]);
+    const [root, ...own] = ['a', 'b', 'c', 'd'].map(browser);
+    const count = async () => (
+      (await Promise.all(own.map((call) => call.session()))).filter(Boolean).length);
+    await root.login('root');
+    await own[0].login(userId);
+    await root('/admin/impersonate-user', { userId });
+    await own[1].login(userId);
+    assert.equal(await count(), 2);
+    await root('/admin/stop-impersonating', {});
+    assert.equal((await root('/admin/impersonate-user', { userId })).status, 200);
+    assert.equal(await count(), 2);
+    const { status } = await own[2].login(userId);
+    assert.deepEqual([status, await count()], [onLimit === 'evict' ? 200 : 403, 2]);
+  }
+});
+
+for (const generateId of ['uuid', 'serial']) {
+  test(`the OAuth provider ties its tokens to the session with ${generateId} ids`, async (t) => {
+    const { auth, browser } = await application(await connect(t), {
+      advanced: { database: { generateId } }, databaseHooks: {},
+      plugins: [jwt(), oauthProvider({ loginPage: '/login', consentPage: '/consent' })],
+    });
+    assert.equal(getSchema(auth.options).oauthAccessToken.fields.sessionId.references, undefined);
+    const ana = browser('a');
+    const headers = { authorization: `Bearer ${(await ana.login('ana')).body.token}` };
+    const [redirect_uri, code_verifier] = ['https://app.example/back', 'v'.repeat(43)];
+    const { client_id, client_secret } = await auth.api.adminCreateOAuthClient({ headers, body: {
+      redirect_uris: [redirect_uri], skip_consent: true,
+      token_endpoint_auth_method: 'client_secret_post',
+    } });
+    const { body } = await ana(`/oauth2/authorize?${new URLSearchParams({
+      client_id, redirect_uri, response_type: 'code', scope: 'openid offline_access', state: 's',
+      code_challenge: createHash('sha256').update(code_verifier).digest('base64url'),
+      code_challenge_method: 'S256',
+    })}`, undefined, { accept: 'application/json' });
+    const post = async (path, form) => (await auth.handler(
+      new Request(`${ORIGIN}/api/auth/oauth2/${path}`,
+        { method: 'POST', body: new URLSearchParams({ client_id, client_secret, ...form }) }),
+    )).json();
+    const inspect = ({ access_token }) => post('introspect', { token: access_token });
+    const code = new URL(body.url).searchParams.get('code');
+    const tokens = await post('token',
+      { grant_type: 'authorization_code', code, code_verifier, redirect_uri });
+    assert.equal((await inspect(tokens)).sid, (await ana.session()).id);
+    await ana('/sign-out', {});
+    assert.equal((await inspect(tokens)).active, false);
+    const offline = await post('token',
+      { grant_type: 'refresh_token', refresh_token: tokens.refresh_token });
+    assert.equal((await inspect(offline)).active, true);
+  });
+}
 
 test('secondaryStorage is refused', async (t) => {
   const secondaryStorage = { get() {}, set() {}, delete() {} };

@@ -298,6 +298,41 @@ test('Fastify answers as with its memory store, also to overtaken requests', asy
   }
 });
 
+test('updateAllDevices outlasts the saves and renewals of Fastify', async (t) => {
+  const store = dropIn(await connect(t), { user });
+  const browser = await fastifySite(t, store);
+  for (const step of [({ session }) => session.save(),
+    ({ session }) => session.regenerate(['userId', 'role']),
+    async (request) => {
+      const { userId, role } = request.session;
+      await request.session.regenerate();
+      Object.assign(request.session, { userId, role });
+    }]) {
+    for (const isOwn of [false, true]) {
+      const ana = browser();
+      await ana.run(({ session }) => void Object.assign(session, { userId: 'ana', role: 'admin' }));
+      await ana.run(async (request) => {
+        await store.updateAllDevices(isOwn ? request : 'ana', { role: 'guest' });
+        await step(request);
+        request.session.saw = request.session.role;
+      });
+      assert.deepEqual((await ana.run(data))[2],
+        [{ userId: 'ana', role: 'guest', saw: isOwn ? 'guest' : 'admin' }]);
+    }
+  }
+});
+
+test('SESSION.READ does not reveal the id of a Fastify session', async (t) => {
+  const client = await connect(t);
+  const store = dropIn(client, { user });
+  const ana = (await fastifySite(t, store))();
+  await ana.run(set('userId', 'ana'));
+  const [id] = (await ana.run(({ session }) => session.sessionStoreId))[2];
+  const [{ handle }] = await store.devices('ana');
+  const reply = String(await client.sendCommand(['SESSION.READ', 'shop', 'ana', handle]));
+  assert.ok(id && reply.includes('userId') && !reply.includes(id), reply);
+});
+
 test('Fastify merges within a generation, and has devices under strict-login', async (t) => {
   const client = await connect(t);
   await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'strict-login', 'yes']);

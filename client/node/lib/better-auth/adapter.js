@@ -1,49 +1,18 @@
 // Answers the queries of a database adapter that concern the model `session`.
 'use strict';
 const { CloakroomError, hasCode } = require('../link');
-const { USER_SINCE, parseReference } = require('./rows');
+const { USER_SINCE, checkChanges, parseReference } = require('./rows');
+const { matcher, unsupported, valuesOf } = require('./where');
 
 /** @import { Row, Rows } from './rows' */
-/** @typedef {{field: string, value: any, operator?: string, connector?: string}} Clause */
+/** @import { Clause } from './where' */
 /** @typedef {Record<string, any> & {where?: Clause[]}} Query */
 
-/** @param {any} value */
-const plain = (value) => (value instanceof Date ? value.getTime() : value);
+/** The users, if a query asks for all their sessions. @param {Query} query */
+const usersOf = ({ where }) => where?.length === 1 && valuesOf(where, 'userId');
 
-/** @param {any} a @param {any} b */
-const equal = (a, b) => a === b || (a !== null && b !== null && String(a) === String(b));
-
-/** @type {Record<string, ((value: any, wanted: any) => boolean) | undefined>} */
-const OPERATORS = {
-  eq: equal,
-  ne: (value, wanted) => !equal(value, wanted),
-  in: (value, wanted) => wanted.some((/** @type {any} */ each) => equal(value, each)),
-  not_in: (value, wanted) => !OPERATORS.in?.(value, wanted),
-  lt: (value, wanted) => value !== null && value < wanted,
-  lte: (value, wanted) => value !== null && value <= wanted,
-  gt: (value, wanted) => value !== null && value > wanted,
-  gte: (value, wanted) => value !== null && value >= wanted,
-};
-
-/** @param {string} what */
-const unsupported = (what) => new Error(`cloakroom-session cannot ${what} for sessions`);
-
-/** @param {Clause[]} where @returns {(row: Row) => boolean} */
-function matcher(where) {
-  const tests = where.map(({ field, value, operator = 'eq', connector }) => {
-    const holds = OPERATORS[operator];
-    if (!holds || connector === 'OR') throw unsupported(`use ${holds ? 'OR' : operator}`);
-    return (/** @type {Row} */ row) => holds(plain(row[field]), plain(value));
-  });
-  return (row) => tests.every((test) => test(row));
-}
-
-/** The values to which the query limits a column. @param {Clause[]} where @param {string} name */
-function valuesOf(where, name) {
-  const clause = where.find(({ field, operator = 'eq' }) => (
-    field === name && ['eq', 'in'].includes(operator)));
-  return clause && [...new Set([clause.value].flat())];
-}
+/** @param {Promise<number>[]} counts */
+const total = async (counts) => (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
 
 /** @param {Row} row @param {string[]} [names] */
 const selected = (row, names) => (
@@ -121,12 +90,6 @@ class SessionModel {
         return query.join?.user ? { ...row, user } : row;
       });
     };
-    const update = async (/** @type {Query} */ query) => {
-      if (!valuesOf(query.where ?? [], 'token')) throw unsupported('update without a token');
-      const found = await this.#find(query);
-      return (await Promise.all(found.map(({ token }) => rows.update(token, query.update))))
-        .filter(Boolean);
-    };
     const refuse = (/** @type {string} */ name) => () => Promise.reject(unsupported(`run ${name}`));
 
     return {
@@ -154,22 +117,53 @@ class SessionModel {
         return found.slice(offset, offset + limit).map((row) => selected(row, query.select));
       },
       count: async (query) => (await find(query)).length,
-      update: async (query) => (await update(query))[0] ?? null,
-      updateMany: async (query) => (await update(query)).length,
+      update: async (query) => (query.where?.length && (await this.#update(query))[0]) || null,
+      updateMany: async (query) => {
+        const users = usersOf(query);
+        if (!users || !rows.suitsAll(query.update)) return (await this.#update(query)).length;
+        return total(users.map((user) => rows.updateOfUser(user, query.update)))
+          .finally(() => this.#listings.clear());
+      },
       delete: async (query) => void await remove((await this.#find(query, true)).slice(0, 1)),
       deleteMany: async (query) => {
-        const users = query.where?.length === 1 && valuesOf(query.where, 'userId');
+        const users = usersOf(query);
         if (!users) return remove(await this.#find(query, true));
-        const counts = await Promise.all(users.map((user) => rows.deleteOfUser(user)));
-        return counts.reduce((sum, count) => sum + count, 0);
+        return total(users.map((user) => rows.deleteOfUser(user)));
       },
       consumeOne: refuse('consumeOne'),
       incrementOne: refuse('incrementOne'),
     };
   }
 
+  /** Resolves to the changed rows. @param {Query} query */
+  async #update({ where: given = [], update }) {
+    const where = await this.#tokensAsIds(given);
+    const found = await this.#find({ where }, true);
+    for (const row of found) checkChanges(row, update);
+    const changed = await Promise.all(found.map((row) => (row.token === row.id
+      ? this.#rows.updateListed(row, update, matcher(where))
+      : this.#rows.update(row.token, update))));
+    this.#listings.clear();
+    return changed.filter(Boolean);
+  }
+
+  /** A listed row lacks its token, so a clause such as "all but this token" must compare ids.
+   * @param {Clause[]} where @returns {Promise<Clause[]>} */
+  #tokensAsIds(where) {
+    const idOf = async (/** @type {unknown} */ token) => (
+      (await this.#rows.withToken(token))?.id ?? token);
+    return Promise.all(where.map(async (clause) => {
+      const { field, value, operator = 'eq' } = clause;
+      if (field !== 'token' || valuesOf([clause], field)) return clause;
+      if (!/^(eq|ne|in|not_in)$/.test(operator)) throw unsupported(`use ${operator} on the token`);
+      const ids = await (Array.isArray(value) ? Promise.all(value.map(idOf)) : idOf(value));
+      return { ...clause, field: 'id', value: ids };
+    }));
+  }
+
   /** @param {Query} query @param {boolean} takesReferences in place of tokens */
-  async #find({ where = [] }, takesReferences = false) {
+  async #find(query, takesReferences = false) {
+    const where = await this.#tokensAsIds(query.where ?? []);
     const matches = matcher(where);
     const [tokens, ids, users] = ['token', 'id', 'userId'].map((name) => valuesOf(where, name));
     /** @type {Promise<Row | Row[] | undefined>[]} */
@@ -178,7 +172,8 @@ class SessionModel {
       ?? ids?.map((id) => this.#withReference(id))
       ?? users?.map((user) => this.#rows.ofUser(user))
       ?? [this.#rows.all()];
-    return (await Promise.all(reads)).flatMap((found) => found ?? []).filter(matches);
+    const found = (await Promise.all(reads)).flatMap((each) => each ?? []);
+    return (await this.#rows.withColumns(found, where.map(({ field }) => field))).filter(matches);
   }
 
   /** @param {unknown} id */

@@ -80,6 +80,15 @@ function exemptFromLimit(context, { path, headers }) {
   };
 }
 
+/** Makes plain text of the columns that hold a session's id, as the OAuth provider's do. As foreign
+ * keys they would need a row, and have the type of the database's ids. The adapter and the
+ * migrations share these objects. @param {Record<string, {fields: Record<string, any>}>} tables */
+function dropForeignKeys(tables) {
+  for (const column of Object.values(tables).flatMap(({ fields }) => Object.values(fields))) {
+    if (column.references?.model === 'session') delete column.references;
+  }
+}
+
 /** @param {(request: any) => boolean} matcher
  * @param {(context: any, request: any) => void} prepare */
 const before = (matcher, prepare) => (
@@ -96,6 +105,7 @@ function cloakroom({ client, namespace, ...others }) {
         throw new TypeError('cloakroom-session needs Better Auth with a database and without '
           + 'secondaryStorage. Otherwise it keeps sessions where a logout does not end them');
       }
+      dropForeignKeys(tables);
       new SessionModel(new Rows(sessions, tables.session.fields)).takeOver(adapter);
     },
     hooks: {

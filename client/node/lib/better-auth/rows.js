@@ -6,7 +6,7 @@
 'use strict';
 const { realNow } = require('../clock');
 const { newId } = require('../ids');
-const { counted, hasCode, pages, record, text } = require('../link');
+const { CloakroomError, counted, hasCode, pages, record, text } = require('../link');
 
 /** @import { Sessions } from '../core/sessions' */
 /** @typedef {Record<string | symbol, any>} Row */
@@ -39,6 +39,19 @@ const secondsUntil = (expiresAt, since) => (
 /** @param {any} given a value, or a function that makes it */
 const valueOf = (given) => (typeof given === 'function' ? given() : given);
 
+/** @param {Row} changes */
+const hasExpired = ({ expiresAt }) => expiresAt && new Date(expiresAt) <= new Date();
+
+/** Refuses changes that could not take effect. @param {Row} row @param {Row} changes */
+function checkChanges(row, changes) {
+  const fixed = DERIVED.find((name) => String(changes[name] ?? row[name]) !== row[name]);
+  if (fixed) throw new Error(`cloakroom-session cannot change the ${fixed} of a session`);
+  if (row.token === row.id && new Date(changes.expiresAt) > row.expiresAt) {
+    throw new Error('cloakroom-session cannot extend a session without the token of its cookie: '
+      + 'expiresAt must not be later than it is');
+  }
+}
+
 class Rows {
   #sessions;
   #columns;
@@ -56,9 +69,10 @@ class Rows {
       value === undefined || (required && value === null) ? valueOf(defaultValue) : value));
     values.push('IDLE', SECONDS_MAX, 'ABS', secondsUntil(data.expiresAt, Date.now()));
     let token = newId(user);
-    if (data[UNLIMITED]) { // only CREATE has this option, and only PUT can be retried
+    const limit = data[UNLIMITED] || data.impersonatedBy ? [0, 'EVICT'] : await this.#limitOf(user);
+    if (limit) { // only CREATE has this option, and only PUT can be retried
       ({ token } = record(
-        await this.#sessions.inNamespace('CREATE', user, 'MAX', 0, 'EVICT', ...values)));
+        await this.#sessions.inNamespace('CREATE', user, 'MAX', ...limit, ...values)));
     } else {
       await this.#sessions.inNamespace('PUT', token, user, 'NX', ...values);
     }
@@ -67,13 +81,33 @@ class Rows {
     return row;
   }
 
+  /** While a user is impersonated, the limit under which only their own devices count. Otherwise,
+   * or if the server does not tell, the policy applies as it is. @param {string} user */
+  async #limitOf(user) {
+    if (!this.#columns.some(([name]) => name === 'impersonatedBy')) return undefined;
+    try {
+      /** @type {[string, unknown[]]} the most recently used come first */
+      const [, listed] = await this.#sessions.inNamespace('LIST', user);
+      const ownRanks = listed.flatMap((reply, at) => (
+        JSON.parse(record(record(reply).meta)['auth.impersonatedBy'] ?? 'null') ? [] : at + 1));
+      if (ownRanks.length === listed.length) return undefined;
+      const policy = record(await this.#sessions.inNamespace('POLICY'));
+      const max = Number(policy.max);
+      // The server evicts from this rank on, so a device over the limit is among the evicted.
+      const rank = ownRanks[max - 1] ?? max + listed.length - ownRanks.length;
+      return max ? [rank, policy['on-limit']] : undefined;
+    } catch (error) {
+      if (error instanceof CloakroomError) return undefined;
+      throw error;
+    }
+  }
+
   /** Resolves to the changed row, or to undefined if it has ended.
    * @param {string} token @param {Row} changes */
   async update(token, changes) {
     const found = await this.#read(token);
     if (!found) return undefined;
-    const values = await this.#encode(changes, (value, { onUpdate }) => (
-      value === undefined ? valueOf(onUpdate) : value));
+    const values = await this.#encodeChanges(changes);
     const created = Date.now() - (realNow() - found.created); // by the clock that made `expiresAt`
     const end = changes.expiresAt ? ['ABS', secondsUntil(changes.expiresAt, created)] : [];
     try {
@@ -83,8 +117,48 @@ class Rows {
       throw error;
     }
     const row = await this.withToken(token);
-    const hasExpired = changes.expiresAt && new Date(changes.expiresAt) <= new Date();
-    return row ?? (hasExpired ? { ...await this.#decode(found, token), ...changes } : undefined);
+    return row ?? (hasExpired(changes) ? { ...await this.#decode(found, token), ...changes } : row);
+  }
+
+  /** As `update`, for a row without its token. It is changed only while it `matches`.
+   * @param {Row} listed @param {Row} changes @param {(row: Row) => boolean} matches */
+  async updateListed({ id }, changes, matches) {
+    const values = await this.#encodeChanges(changes);
+    for (;;) {
+      const found = await this.#readListed(id);
+      const row = found && await this.#decode(found);
+      if (!found || !row || !matches(row)) return undefined;
+      if (hasExpired(changes)) return await this.delete(row) ? { ...row, ...changes } : undefined;
+      try {
+        const { user, handle, version } = found;
+        await this.#sessions.updateDevices(user, 'HANDLE', handle, 'IFVER', version, ...values);
+        return await this.#decode(await this.#readListed(id) ?? {});
+      } catch (error) {
+        if (!hasCode(error, 'VERCONFLICT')) throw error;
+      }
+    }
+  }
+
+  /** Whether the changes need no look at each row. @param {Row} changes */
+  suitsAll(changes) {
+    return [...DERIVED, 'expiresAt'].every((name) => changes[name] === undefined);
+  }
+
+  /** @param {unknown} user @param {Row} changes */
+  async updateOfUser(user, changes) {
+    const values = await this.#encodeChanges(changes);
+    return text(user) ? this.#sessions.updateDevices(text(user), 'ALL', ...values) : 0;
+  }
+
+  /** Reads listed rows in full if lists lack one of these columns.
+   * @param {Row[]} rows @param {string[]} names */
+  async withColumns(rows, names) {
+    const isNeeded = this.#columns.some(([name, { returned }]) => (
+      returned === false && names.includes(name)));
+    if (!isNeeded) return rows;
+    const reads = rows.map(async (row) => (
+      row.token === row.id ? this.#decode(await this.#readListed(row.id) ?? {}) : row));
+    return (await Promise.all(reads)).flatMap((row) => row ?? []);
   }
 
   /** Resolves to whether the row was there. @param {Row} row */
@@ -134,6 +208,18 @@ class Rows {
     return reply ? record(reply) : undefined;
   }
 
+  /** @param {string} id */
+  #readListed(id) {
+    const { user = '', handle = '' } = parseReference(id) ?? {};
+    return this.#sessions.readDevice(user, handle);
+  }
+
+  /** @param {Row} changes */
+  #encodeChanges(changes) {
+    return this.#encode(changes, (value, { onUpdate }) => (
+      value === undefined ? valueOf(onUpdate) : value));
+  }
+
   /** The options META and FIELDS.
    * @param {Row} row @param {(value: any, column: any) => any} complete adds default values */
   async #encode(row, complete) {
@@ -170,4 +256,4 @@ class Rows {
   }
 }
 
-module.exports = { Rows, UNLIMITED, USER_SINCE, parseReference };
+module.exports = { Rows, UNLIMITED, USER_SINCE, checkChanges, parseReference };

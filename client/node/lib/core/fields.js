@@ -1,10 +1,11 @@
-// A session as the server has it: one field of JSON for each top-level key, and two hidden fields.
+// A session as the server has it: one field of JSON for each top-level key, and hidden fields.
 'use strict';
 const { realNow } = require('../clock');
 const { isOwnId } = require('../ids');
 const { counted } = require('../link');
 
 /** @typedef {Map<string, string>} Fields */
+/** @typedef {Map<string, string | undefined>} Changes undefined deletes a field */
 /** @typedef {Record<string, any>} Data */
 /**
  * @typedef {object} Undo
@@ -20,6 +21,10 @@ const NEWEST = '.newest';
 // would show a field of any other name to the application.
 const UNDO = '__proto__';
 const RESERVED = [NEWEST, UNDO];
+// The lifetime of the cookie, in the core and its adapters.
+const LIFETIME = '.lifetime';
+// The only field of a record that its keys cannot restore, such as an array or an encrypted text.
+const WHOLE = '.text';
 const OLD_IDS_MAX = 8; // that the server remembers
 
 /** @param {string} id */
@@ -79,15 +84,36 @@ function parseBrief(reply, id) {
 const changedNames = (from, to) => [...new Set([...from.keys(), ...to.keys()])]
   .filter((name) => from.get(name) !== to.get(name));
 
+/** A changed copy. @template T @param {Map<string, T>} fields
+ * @param {Map<string, T | undefined>} changes */
+function withChanges(fields, changes) {
+  const changed = new Map(fields);
+  for (const [name, value] of changes) {
+    if (value === undefined) changed.delete(name);
+    else changed.set(name, value);
+  }
+  return changed;
+}
+
+/** The value of UNDO with which old ids see these changes, or undefined if they do already.
+ * @param {string | undefined} undo @param {Changes} changes */
+function undoWith(undo, changes) {
+  const entries = liveUndo(undo);
+  const outdated = entries.flatMap(({ fields }) => fields)
+    .filter(([name, json]) => changes.has(name) && json !== (changes.get(name) ?? null));
+  for (const field of outdated) field[1] = changes.get(field[0]) ?? null;
+  return outdated.length ? JSON.stringify(entries) : undefined;
+}
+
 /**
  * The value of UNDO after a write that ids older than `tag` must not see.
- * @param {string | undefined} undo @param {Fields} from @param {Fields} to
+ * @param {{undo?: string, fields: Fields}} before @param {string[]} names that the write changes
  * @param {string} tag @param {number} until
  */
-function nextUndo(undo, from, to, tag, until) {
+function nextUndo({ undo, fields: from }, names, tag, until) {
   const entries = liveUndo(undo);
   const fields = new Map(entries.at(-1)?.tag === tag ? entries.pop()?.fields : []);
-  for (const name of changedNames(from, to)) {
+  for (const name of names) {
     if (!fields.has(name)) fields.set(name, from.get(name) ?? null);
   }
   if (!entries.length && !fields.size) return undefined;
@@ -105,6 +131,6 @@ function changeOptions(changes) {
 }
 
 module.exports = {
-  NEWEST, UNDO, changeOptions, changedNames, decode, encode, hasTag, liveUndo, nextUndo, parseBrief,
-  tagOf,
+  LIFETIME, NEWEST, UNDO, WHOLE, changeOptions, changedNames, decode, encode, hasTag, liveUndo,
+  nextUndo, parseBrief, tagOf, undoWith, withChanges,
 };

@@ -5,11 +5,13 @@ const { realNow } = require('../clock');
 const { eitherId, isOwnId, newId, tokenOf } = require('../ids');
 const { CloakroomError, counted, hasCode, option, record } = require('../link');
 const {
-  NEWEST, UNDO, changeOptions, changedNames, decode, encode, liveUndo, nextUndo, tagOf,
+  NEWEST, UNDO, changeOptions, changedNames, decode, encode, liveUndo, nextUndo, tagOf, withChanges,
 } = require('./fields');
+const { MissedChanges } = require('./missed');
+const { showChanges } = require('./update');
 
 /** @import { Word } from '../link' */
-/** @import { Data, Fields } from './fields' */
+/** @import { Changes, Data, Fields } from './fields' */
 /** @import { Sessions } from './sessions' */
 
 /**
@@ -23,6 +25,7 @@ const {
  * @property {string} [undo] the field UNDO
  * @property {string} [unconfirmedId] may have replaced `id`; the server could not be asked
  * @property {string} [refusedId] the cookie's id, if its session is bound to another device
+ * @property {boolean} [isBehind] `fields` and `undo` may lack what others wrote before `version`
  * @property {boolean} [isSuperseded] another request has renewed the id, which is in its grace
  * @property {boolean} [hasEnded] the id or its login has ended since it was loaded
  */
@@ -30,6 +33,7 @@ const {
 const SECONDS_MAX = 315360000;
 const CLOCK_SKEW_MS = 60000; // between workers
 const COOKIE_IN_TRANSIT_MS = 30000;
+const UNDO_CONFLICTS_MAX = 8;
 const LOGIN_REFUSALS = ['NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED'];
 
 /** @returns {Stored} */
@@ -50,6 +54,7 @@ class Session {
   replaced;
   /** @type {import('../device').Device | undefined} learns of logins and logouts */
   device;
+  missed = new MissedChanges();
 
   /** @param {Sessions} sessions @param {Stored} [stored] */
   constructor(sessions, stored = nothing()) {
@@ -127,11 +132,23 @@ class Session {
     if (!stored) throw new CloakroomError('NOSESSION the session has ended');
     this.#stored = stored;
     this.data = decode(stored.fields);
+    this.missed.forget();
   }
 
-  /** As `reload`, but resolves to whether it has found the session. */
-  isLive() {
-    return this.#ifLive(this.reload());
+  /** Looks for the changes of others, before the data may be copied to another session. Resolves to
+   * whether the login lasts. */
+  async noteMissed() {
+    const found = this.user ? await this.#read('socket') : undefined;
+    this.missed.note(this.#stored, found);
+    return found?.user === this.user;
+  }
+
+  /** Adopts changes that the server has already.
+   * @param {Changes} changes @param {...Data} copies of the data, which get them too */
+  adopt(changes, ...copies) {
+    this.#stored.fields = withChanges(this.#stored.fields, changes);
+    this.missed.forget(changes.keys());
+    for (const data of [this.data, ...copies]) showChanges(data, changes, this.storedData());
   }
 
   /** The keys in which `data` differs from what is stored. @param {Data} data */
@@ -179,6 +196,7 @@ class Session {
       // This may be no password check, so it must not trade a bound session for an unbound one.
       if (this.user && this.device?.cookie) return void await rotation;
       if (await this.#ifLive(rotation)) return;
+      await this.noteMissed();
       // An id in its grace cannot log in, and its session must not stay as a second device.
       if (this.user) await this.destroy();
     }
@@ -221,7 +239,7 @@ class Session {
       if (!hasCode(error, 'NOSESSION')) throw error;
       const found = await this.#sessions.read(this.id);
       if (found?.user !== this.user) throw error;
-      this.#stored = { ...found, fields: this.#stored.fields, isSuperseded: true };
+      this.#stored = { ...found, fields: this.#stored.fields, isSuperseded: true, isBehind: true };
       await this.commit();
     }
   }
@@ -285,8 +303,9 @@ class Session {
     return this.#sessions[follows ? 'follow' : 'onToken'](name, id, ...words);
   }
 
-  async #read() {
-    return this.#sessions.read(this.id, this.isHeld ? 'reload' : 'page').catch((error) => (
+  /** @param {import('./sessions').Purpose} purpose unless a socket holds the session */
+  async #read(purpose = 'page') {
+    return this.#sessions.read(this.id, this.isHeld ? 'reload' : purpose).catch((error) => (
       hasCode(error, 'REPLACED') ? undefined : Promise.reject(error)));
   }
 
@@ -318,16 +337,17 @@ class Session {
    * @returns {Promise<number>} the milliseconds that the session has left, or 0 if unknown */
   async #put(user, id, options) {
     const fields = encode(this.data);
+    const sent = this.missed.applyTo(user, fields);
     const tag = isOwnId(id) ? [[NEWEST, tagOf(id)]] : [];
     const began = realNow();
     const reply = await this.#sessions.inNamespace('PUT', tokenOf(id), user, 'NX', ...options,
-      ...this.#lifetimeOptions(user, true), ...changeOptions([...fields, ...tag]))
+      ...this.#lifetimeOptions(user, true), ...changeOptions([...sent, ...tag]))
       .catch((error) => this.#recover(id, error));
     const { version, deadline = began } = record(reply);
     const stored = reply ? { id, user, version: Number(version), fields }
       : await this.#sessions.read(id);
     if (stored?.user !== user) throw new CloakroomError('NOSESSION the session has ended');
-    this.#stored = stored;
+    this.#stored = sent === fields ? stored : { ...stored, fields, isBehind: true };
     this.graceUntil = 0;
     return deadline - began;
   }
@@ -339,26 +359,30 @@ class Session {
     const isRotation = id !== old.id;
     const isLoginOrLogout = options[0] === 'USER' || options[0] === 'LOGOUT';
     const fields = encode(this.data);
-    const newest = (!isRotation && old.newest) || tagOf(id);
-    let { undo } = old;
-    if (isLoginOrLogout) undo = undefined;
-    else if (this.graceUntil) undo = nextUndo(undo, old.fields, fields, newest, this.graceUntil);
-    const changes = changedNames(old.fields, fields).map((name) => [name, fields.get(name)]);
-    if (undo !== old.undo) changes.push([UNDO, undo]);
-    if (isRotation) changes.push([NEWEST, newest]);
+    const sent = this.missed.applyTo(user, fields, old.fields);
+    const names = changedNames(old.fields, sent);
+    const changes = names.map((name) => [name, sent.get(name)]);
+    if (isRotation) changes.push([NEWEST, tagOf(id)]);
     const gained = this.#seconds() - this.#seconds(this.storedData());
-    const words = [...options, ...changeOptions(changes),
+    const words = [...(isRotation ? ['TO', id] : []), ...options,
       ...this.#lifetimeOptions(user, isLoginOrLogout || gained !== 0),
       ...(isRotation || this.lacksMeta ? this.#metaOption() : [])];
     if (isRotation || isLoginOrLogout) await this.#sessions.retire?.(old.id);
     const began = realNow();
-    const { version, deadline = began } = isRotation
-      ? record(await this.#write('ROTATE', 'TO', id, ...words).catch((e) => this.#recover(id, e)))
-      : { version: await this.#write('SET', ...words) };
+    const newestIn = (/** @type {Stored} */ base) => (!isRotation && base.newest) || tagOf(id);
+    const undoAfter = (/** @type {Stored} */ base) => {
+      if (isLoginOrLogout) return undefined;
+      return this.graceUntil ? nextUndo(base, names, newestIn(base), this.graceUntil) : base.undo;
+    };
+    const { reply, undo } = await this
+      .#writeWithUndo(isRotation ? 'ROTATE' : 'SET', words, changes, undoAfter)
+      .catch((error) => (isRotation ? this.#recover(id, error) : Promise.reject(error)));
+    const { version, deadline = began } = isRotation ? record(reply) : { version: reply };
     const isSuperseded = old.isSuperseded && !isRotation;
     const hasEnded = isSuperseded && isLoginOrLogout; // a logout ends the grace
     this.#stored = {
-      id, user, version: Number(version), fields, newest, undo, isSuperseded, hasEnded,
+      id, user, version: Number(version), fields, newest: newestIn(old), undo, isSuperseded,
+      hasEnded, isBehind: old.isBehind || Number(version) > old.version + 1,
       handle: user === old.user ? old.handle : undefined,
       unconfirmedId: isRotation ? undefined : old.unconfirmedId,
     };
@@ -368,21 +392,49 @@ class Session {
   }
 
   /**
+   * UNDO holds copies of stored values, which `updateAllDevices` may have changed. So it is written
+   * only to the version from which it was made, unless the session is too busy for that.
+   * @param {'SET' | 'ROTATE'} name @param {Word[]} options
+   * @param {(string | undefined)[][]} changes
+   * @param {(base: Stored) => string | undefined} undoAfter
+   */
+  async #writeWithUndo(name, options, changes, undoAfter) {
+    let base = this.#stored;
+    for (let triesLeft = UNDO_CONFLICTS_MAX; ; triesLeft--) {
+      const undo = undoAfter(base);
+      const isChanged = undo !== base.undo;
+      const words = options.concat(changeOptions(isChanged ? [...changes, [UNDO, undo]] : changes));
+      if (!isChanged || !undo || triesLeft <= 0) {
+        return { undo, reply: await this.#write(name, ...words) };
+      }
+      const reply = !base.isBehind && await this
+        .#onToken(name, this.id, ...words, 'IFVER', base.version)
+        .catch((error) => (hasCode(error, 'VERCONFLICT') ? undefined : this.#failWrite(error)));
+      if (reply) return { undo, reply };
+      const found = await this.#read('socket');
+      this.missed.note(this.#stored, found);
+      if (found?.user === this.user) base = found;
+      else triesLeft = 0; // the write reports that the login has ended
+    }
+  }
+
+  /**
    * A session that has had a logout demands a version, and refuses one from before the logout.
    * Other sessions get no version, so that writes to different fields do not conflict.
    * @param {'SET' | 'ROTATE'} name @param {...Word} words
    */
-  async #write(name, ...words) {
-    try {
-      return await this.#onToken(name, this.id, ...words).catch((error) => {
-        if (!hasCode(error, 'VERCONFLICT')) throw error;
-        return this.#onToken(name, this.id, ...words, 'IFVER', this.#stored.version);
-      });
-    } catch (cause) {
-      if (!hasCode(cause, 'NOSESSION', 'VERCONFLICT')) throw cause;
-      this.#stored.hasEnded = true;
-      throw new CloakroomError('NOSESSION the session has ended', { cause });
-    }
+  #write(name, ...words) {
+    return this.#onToken(name, this.id, ...words).catch((error) => {
+      if (!hasCode(error, 'VERCONFLICT')) throw error;
+      return this.#onToken(name, this.id, ...words, 'IFVER', this.#stored.version);
+    }).catch((error) => this.#failWrite(error));
+  }
+
+  /** @param {unknown} cause @returns {never} */
+  #failWrite(cause) {
+    if (!hasCode(cause, 'NOSESSION', 'VERCONFLICT')) throw cause;
+    this.#stored.hasEnded = true;
+    throw new CloakroomError('NOSESSION the session has ended', { cause });
   }
 
   /** A command can fail although it has made its id, as with NOREPLICAS. The browser needs that id.

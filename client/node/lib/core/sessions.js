@@ -37,7 +37,7 @@ const READ_OPTIONS = {
 const REFUSED_OPTION = /^ERR unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'/;
 const ASK_AGAIN_MS = 60000; // whether a server before 0.4.0 has been upgraded
 // The commands that have the same effect when they are sent again after a lost reply.
-const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE'];
+const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE', 'UPDATE'];
 const RETRY_FOR_MS = 3000;
 const RETRY_PAUSE_MS = 20;
 
@@ -57,6 +57,16 @@ function loginOf(reply, time) {
 function endedOf(reply) {
   const { user, reason, by } = record(reply);
   return { ...loginOf(reply, 'ended'), user, reason, by };
+}
+
+/** Says what READ and UPDATE need. @param {unknown} cause @returns {never} */
+function explainUnavailable(cause) {
+  const isUnavailable = cause instanceof CloakroomError
+    && /^NOPERM|unknown command|needs version/.test(cause.message);
+  if (!isUnavailable) throw cause;
+  const remedy = cause.code === 'NOPERM' ? 'grant the account +session.read +session.update'
+    : 'upgrade all servers to Cloakroom 0.5.0';
+  throw new CloakroomError(`${cause.message}. To reach other sessions, ${remedy}`, { cause });
 }
 
 class Sessions {
@@ -137,6 +147,17 @@ class Sessions {
       devices.push({ ...loginOf(reply, 'deadline'), current: Number(record(reply).current) === 1 });
     }
     return devices;
+  }
+
+  /** @param {string} user @param {string} handle */
+  async readDevice(user, handle) {
+    const reply = await this.inNamespace('READ', user, handle).catch(explainUnavailable);
+    return reply ? record(reply) : undefined;
+  }
+
+  /** Resolves to the number of changed sessions. @param {string} user @param {...Word} words */
+  updateDevices(user, ...words) {
+    return this.inNamespace('UPDATE', user, ...words).then(Number, explainUnavailable);
   }
 
   /** @param {string} user @param {string} handle */

@@ -54,4 +54,36 @@ function hideFalseUser(session, userOf) {
   for (const key of keysOfOtherUser(session.data, userOf, session.user)) session.ignore(key);
 }
 
-module.exports = { callUser, hideFalseUser, keysOfOtherUser, passportId, userFinder };
+/** @param {(data: Data) => unknown} find @param {Data} data */
+function userOrNobody(find, data) {
+  try {
+    return String(find(data) ?? '');
+  } catch {
+    return '';
+  }
+}
+
+/**
+ * The first of `keys` whose change gives the store or Passport another user.
+ * @param {((data: Data) => unknown) | undefined} userOf @param {string} user @param {string[]} keys
+ * @param {Data | undefined} before without it, a key that `userOf` reads must name `user`
+ * @param {Data} after
+ */
+function keyChangingUser(userOf = () => '', user, keys, before, after) {
+  if (!before) {
+    const read = new Set();
+    const spy = new Proxy(after, { get: (data, key) => read.add(key) && Reflect.get(data, key) });
+    return userOrNobody(userOf, spy) === user ? undefined : keys.find((key) => read.has(key));
+  }
+  const ofPassport = (/** @type {Data} */ { passport }) => passportId(passport?.user ?? passport);
+  const data = { ...before };
+  return keys.find((key) => {
+    data[key] = after[key];
+    return [userOf, ofPassport].some((find) => (
+      userOrNobody(find, data) !== userOrNobody(find, before)));
+  });
+}
+
+module.exports = {
+  callUser, hideFalseUser, keyChangingUser, keysOfOtherUser, passportId, userFinder,
+};

@@ -67,7 +67,9 @@ class Origins {
    * @param {any} req @param {Read} read */
   load(req, read) {
     if (req.upgrade || !req.socket || req.res?.writableEnded) this.#requests.delete(req);
-    return this.enter(req, read.time).remember(read);
+    const request = this.enter(req, read.time);
+    request.missed.forget();
+    return request.remember(read);
   }
 
   /** Begins a request of Fastify. @param {any} session as `get` returns it @param {Read} read

@@ -2,7 +2,7 @@
 // is kept here.
 'use strict';
 const { realNow } = require('../clock');
-const { NEWEST, UNDO, changeOptions, changedNames, encode } = require('../core/fields');
+const { NEWEST, UNDO, WHOLE, changeOptions, changedNames, encode } = require('../core/fields');
 const { Sessions } = require('../core/sessions');
 const { callUser } = require('../core/users');
 const { OldKeys } = require('../express/old-keys');
@@ -29,8 +29,11 @@ const { counted, hasCode, option } = require('../link');
  */
 
 const SECONDS_MAX = 315360000;
-// The only field of a record that its keys cannot restore, such as an array or an encrypted text.
-const WHOLE = '.text';
+// @fastify/session keeps the id at `regenerate`, and replaces the `generation` under this key.
+const METADATA = '__fastifySessionMetadata';
+
+/** @param {any} session */
+const generationOf = (session) => session?.[METADATA]?.generation;
 
 /** @param {Fields} fields @returns {string} */
 const textOf = (fields) => (fields.has(WHOLE) ? JSON.parse(String(fields.get(WHOLE)))
@@ -79,9 +82,12 @@ class Records {
     this.hasUser = options.user !== undefined;
   }
 
-  /** @param {any} session */
-  encode(session) {
-    return fieldsOf(this.#serializer.stringify(session));
+  /** A session's first generation is its id, which SESSION.READ must not reveal. It is left out,
+   * and @fastify/session takes the id for a missing one.
+   * @param {any} session @param {string} [id] */
+  encode(session, id) {
+    const holdsId = this.hasUser && id && generationOf(session) === id;
+    return fieldsOf(this.#serializer.stringify(holdsId ? { ...session, [METADATA]: {} } : session));
   }
 
   /** @param {Fields} fields @returns {any} a promise, if the serializer returns one */
@@ -119,7 +125,7 @@ class Records {
     const read = await this.find(id);
     const { oldKeys } = this;
     if (read.handle || !oldKeys) return read;
-    const hadKey = await oldKeys.move(id, (data) => this.#move(oldKeys, id, this.encode(data)));
+    const hadKey = await oldKeys.move(id, (data) => this.#move(oldKeys, id, this.encode(data, id)));
     const moved = await this.find(id); // also without a key: other workers move it, too
     if (hadKey && !moved.handle) await oldKeys.delete(id);
     return moved;
@@ -155,11 +161,6 @@ class Records {
     await this.sessions.destroy(keyOf(id));
   }
 
-  /** Whether the session has ended since it was read. @param {Read} read */
-  async hasEnded({ id, handle }) {
-    return handle !== undefined && (await this.find(id)).handle !== handle;
-  }
-
   /** @param {string} id @returns {Promise<Read>} */
   async find(id) {
     const read = nothing(id);
@@ -174,4 +175,4 @@ class Records {
   }
 }
 
-module.exports = { Records, changesTo, keyOf, nothing };
+module.exports = { METADATA, Records, changesTo, generationOf, keyOf, nothing };

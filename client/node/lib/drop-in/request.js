@@ -1,5 +1,6 @@
 // The writes of one request. Each goes only to the session that the request has read.
 'use strict';
+const { MissedChanges } = require('../core/missed');
 const { hasCode } = require('../link');
 const { changesTo, nothing } = require('./records');
 
@@ -12,7 +13,7 @@ const { changesTo, nothing } = require('./records');
  * @property {Fields} fields
  * @property {number} idle
  * @property {() => Word[]} meta the option that describes the device
- * @property {boolean} [replaces] nothing merges, although there is a read
+ * @property {boolean} [isCopy] of what was read; it replaces an anonymous session
  * @property {boolean} [restarts] the session that was read ends, and nothing of it stays
  * @property {boolean} [isOwn] it is the request's session, and not another record
  */
@@ -29,6 +30,7 @@ class Request {
   #revoked = new Set();
   /** For whom the request stands after it has destroyed its session. */
   lastUser = '';
+  missed = new MissedChanges();
 
   /** @param {Records} records @param {number} [began] @param {any} [req] of express-session */
   constructor(records, began, req) {
@@ -75,7 +77,9 @@ class Request {
     const relabels = records.hasUser && (!read || restarts
       || (user !== base.user && user !== await records.userOf(base.fields)));
     const endsLogin = relabels && base.user !== '';
-    const replaces = !read || restarts || write.replaces || endsLogin;
+    const replaces = !read || restarts || (write.isCopy && !base.user) || endsLogin;
+    if (restarts && base.user) await this.#hasEnded(base); // notes the missed changes
+    const sent = this.missed.applyTo(user, fields, relabels ? undefined : base.fields);
     /** @type {Word[]} No browser has had the id of a new session, so strict-login may allow it. */
     const label = restarts || (relabels && base.isNew) ? ['RESTART'] : [];
     if (relabels) {
@@ -84,7 +88,7 @@ class Request {
     }
     if (endsLogin || (!read && !write.isOwn)) await records.oldKeys?.delete(id);
     const save = (/** @type {boolean} */ isWhole) => (
-      records.save(id, idle, [...label, ...changesTo(base, fields, isWhole)]));
+      records.save(id, idle, [...label, ...changesTo(base, sent, isWhole)]));
     let handle;
     try {
       handle = await save(replaces);
@@ -105,8 +109,10 @@ class Request {
   async destroy(ids, end) {
     const found = await Promise.all((this.req ? ids : []).map((id) => this.#records.find(id)));
     await end();
-    for (const { id, handle } of found) {
+    for (const current of found) {
+      const { id, handle } = current;
       const read = this.reads.get(id);
+      if (read && read.handle === handle) this.missed.note(read, current);
       if (read?.handle && read.handle !== handle && !read.isRevoked) this.#lost.push({ ...read });
       this.#destroyed.add(handle).add(read?.handle);
       this.reads.delete(id);
@@ -126,13 +132,22 @@ class Request {
     }
     const result = await revoke();
     if (isAll) this.#revoked.add(user);
-    for (const read of own) read.isRevoked = await this.#records.hasEnded(read);
+    for (const read of own) read.isRevoked = await this.#hasEnded(read);
     return result;
+  }
+
+  /** Whether the session has ended since it was read. Otherwise its changes are noted.
+   * @param {Read} read */
+  async #hasEnded(read) {
+    if (read.handle === undefined) return false;
+    const current = await this.#records.find(read.id);
+    if (current.handle === read.handle) this.missed.note(read, current);
+    return current.handle !== read.handle;
   }
 
   /** Whether somebody else has ended the session. @param {Read} read */
   async #isLost(read) {
-    return this.#lost.includes(read) || (!read.isRevoked && this.#records.hasEnded(read));
+    return this.#lost.includes(read) || (!read.isRevoked && this.#hasEnded(read));
   }
 
   /** Whether `base` would get the login of a lost session, as after `regenerate`. The

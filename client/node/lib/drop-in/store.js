@@ -4,12 +4,14 @@
 const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
 const { realNow } = require('../clock');
+const { withChanges } = require('../core/fields');
+const { showChanges, updateAll } = require('../core/update');
 const { refuseDeviceOptions } = require('../device');
-const { defaultMeta, withExpiry } = require('../express/data');
+const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
 const { addOlderNames } = require('../older-names');
 const { Origins, reqOf } = require('./origins');
-const { Records, keyOf, nothing } = require('./records');
+const { METADATA, Records, generationOf, keyOf, nothing } = require('./records');
 
 /** @import * as api from '../../index' */
 /** @import { Callback } from '../answer' */
@@ -23,9 +25,6 @@ try {
 } catch (error) {
   if (/** @type {any} */ (error).code !== 'MODULE_NOT_FOUND') throw error;
 }
-
-/** @fastify/session keeps the id at `regenerate`, and replaces this. @param {any} session */
-const generationOf = (session) => session?.__fastifySessionMetadata?.generation;
 
 class DropInStore extends Store {
   #options;
@@ -58,6 +57,7 @@ class DropInStore extends Store {
       await this.#writing.get(id);
       const read = await this.#records.load(id);
       const session = read.handle ? await this.#records.decode(read.fields) : null;
+      if (session?.[METADATA] && !generationOf(session)) session[METADATA] = { generation: id };
       if (read.isManaged && !('expires' in Object(session.cookie))) withExpiry(session);
       this.#origins.tieWithParts(session, read);
       return session;
@@ -195,6 +195,22 @@ class DropInStore extends Store {
     return request.revoke(user, true, () => this.#records.sessions.endAll(user));
   }
 
+  /** @type {api.DropInStore['updateAllDevices']} */
+  async updateAllDevices(who, set, remove) {
+    const [{ user, request }, codec] = [await this.#identify(who), this.#records];
+    const format = { userOf: this.#options.user, reserved: [...RESERVED_KEYS, METADATA], codec };
+    const { count, changes } = await updateAll(codec.sessions, format, user, set, remove);
+    const req = typeof who === 'object' ? who : request.req;
+    const fields = req?.session && codec.encode(req.session);
+    if (fields && await codec.userOf(fields) === user) {
+      showChanges(req.session, changes, await codec.decode(withChanges(fields, changes)));
+      const read = request.reads.get(req.session.sessionStoreId ?? req.sessionID);
+      if (read?.user === user) read.fields = withChanges(read.fields, changes);
+      request.missed.forget(changes.keys());
+    }
+    return count;
+  }
+
   /** @type {api.DropInStore['endedDevices']} */
   async endedDevices(who) {
     return this.#records.sessions.ended((await this.#identify(who)).user);
@@ -234,8 +250,10 @@ class DropInStore extends Store {
     const meta = () => counted('META', /** @type {string[][]} */ (
       Object.entries(req ? (this.#options.meta ?? defaultMeta)(req) : {}).filter(([, v]) => v)));
     const { read: source, isCopy } = this.#origins.sourceOf(session);
-    const fields = this.#records.encode(session);
-    const write = { fields, idle, meta, isOwn: Boolean(req), replaces: isCopy };
+    // An id that a worker with 0.4.0 has stored stays, because that worker needs it to merge.
+    const keepsId = request.reads.get(id)?.fields.get(METADATA)?.includes(JSON.stringify(id));
+    const fields = this.#records.encode(session, keepsId ? undefined : id);
+    const write = { fields, idle, meta, isOwn: Boolean(req), isCopy };
     const isCarried = source && source.id !== id && !request.hasForgotten(source);
     if (isCarried && !request.reads.has(source.id)) request.remember(source);
     return this.#inTurn(id, async () => {

@@ -1,9 +1,9 @@
 // The lifetime of a cookie. The session keeps it under a hidden key.
 'use strict';
+const { LIFETIME } = require('../core/fields');
 
 /** @typedef {{maxAge?: number, sentAt: number}} Lifetime seconds, and unix milliseconds */
 
-const LIFETIME = '.lifetime';
 // Without a chosen maxAge, this is the cookie's, and the policy decides how long the session lasts.
 const DEFAULT_COOKIE_AGE = 14 * 86400;
 const BROWSER_AGE_MAX = 400 * 86400; // whatever Max-Age says (RFC 6265bis)

@@ -1,6 +1,7 @@
 // The session that applications use. It runs their calls on the core's session one at a time, and
 // decides when the browser needs a cookie. core.d.ts describes the calls.
 'use strict';
+const { updateAll } = require('../core/update');
 const { keysOfOtherUser } = require('../core/users');
 const { noCookie } = require('../headers');
 const { idsOf, newId, slotOf } = require('../ids');
@@ -15,6 +16,9 @@ const { LIFETIME, checkMaxAge, cookieAgeOf, isAging, startingNow } = require('./
 /** @import { UserOf } from '../core/users' */
 /** @import { Device } from '../device' */
 /** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device}} Options */
+
+/** `session.user` is the login, and no key of the data. @param {UserOf} [userOf] */
+const formatOf = (userOf) => ({ userOf, reserved: ['user'] });
 
 class Session {
   #sessions;
@@ -174,10 +178,10 @@ class Session {
         this.#isRegenerated = true;
         return;
       }
+      const isLive = canSetCookie && await this.#core.noteMissed();
       // A login may follow. It must keep the binding, and must leave a refused session alone.
       const { isRefused } = this.#core;
-      if (isRefused ? canSetCookie || keys.length
-        : user && canSetCookie && this.#options.device && await this.#core.isLive()) {
+      if (isRefused ? canSetCookie || keys.length : isLive && this.#options.device) {
         this.#revert();
         this.#isLeaving = !isRefused || !keys.length;
       } else {
@@ -244,6 +248,16 @@ class Session {
       const count = await this.#sessions.endAll(this.#core.user);
       this.#options.device?.deleteCookie();
       this.#clear();
+      return count;
+    });
+  }
+
+  /** @type {api.Session['updateAllDevices']} */
+  updateAllDevices(set, remove) {
+    return this.#asUser(0, async (user) => {
+      const format = formatOf(this.#options.userOf);
+      const { count, changes } = await updateAll(this.#sessions, format, user, set, remove);
+      this.#core.adopt(changes, this.data);
       return count;
     });
   }
@@ -321,7 +335,8 @@ class Session {
   }
 
   #clear() {
-    this.#core = Object.assign(this.#sessions.blank(), { device: this.#options.device });
+    const { missed } = this.#core;
+    this.#core = Object.assign(this.#sessions.blank(), { device: this.#options.device, missed });
     this.#revert();
   }
 
@@ -431,4 +446,4 @@ class Session {
 
 addOlderNames(Session);
 
-module.exports = { Session };
+module.exports = { Session, formatOf };

@@ -1,6 +1,7 @@
 // The class `Sessions` of cloakroom-session/core. core.d.ts describes its calls.
 'use strict';
 const core = require('../core/sessions');
+const { updateAll } = require('../core/update');
 const { hideFalseUser, userFinder } = require('../core/users');
 const { deviceCheck, refuseDeviceOptions } = require('../device');
 const { text } = require('../link');
@@ -8,7 +9,7 @@ const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { facadeOf, sessionOf } = require('./facade');
 const { checkMaxAge, maxAgeOf } = require('./lifetime');
-const { Session } = require('./session');
+const { Session, formatOf } = require('./session');
 
 /** @import * as api from '../../core' */
 
@@ -69,6 +70,11 @@ class Sessions {
   /** @type {api.Sessions['endAllDevices']} */
   async endAllDevices(user) {
     return this.#core.endAll(text(user));
+  }
+
+  /** @type {api.Sessions['updateAllDevices']} */
+  async updateAllDevices(user, set, remove) {
+    return (await updateAll(this.#core, formatOf(this.#userOf), text(user), set, remove)).count;
   }
 
   /** @type {api.Sessions['endedDevices']} */

@@ -3,6 +3,9 @@
 
 /** @import { Data } from '../core/fields' */
 
+/** The keys that express-session keeps for itself. */
+const RESERVED_KEYS = ['cookie', 'id', 'req'];
+
 /** The cookie's lifetime, if it has one. It is rounded up because express-session sometimes loses a
  * millisecond of it. @param {Data} data */
 function secondsOf({ cookie }) {
@@ -42,4 +45,6 @@ const defaultMeta = (req) => ({
   ip: req.ip ?? req.socket?.remoteAddress,
 });
 
-module.exports = { defaultMeta, isEmpty, isExpired, secondsOf, snapshot, storable, withExpiry };
+module.exports = {
+  RESERVED_KEYS, defaultMeta, isEmpty, isExpired, secondsOf, snapshot, storable, withExpiry,
+};

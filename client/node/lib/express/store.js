@@ -3,6 +3,7 @@
 const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
 const { Sessions } = require('../core/sessions');
+const { updateAll } = require('../core/update');
 const { hideFalseUser, passportId, userFinder } = require('../core/users');
 const { deviceCheck } = require('../device');
 const { isOwnId } = require('../ids');
@@ -10,7 +11,9 @@ const { CloakroomError, hasCode, record, text } = require('../link');
 const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { stopOnClose } = require('../sockets/watcher');
-const { defaultMeta, isExpired, secondsOf, snapshot, withExpiry } = require('./data');
+const {
+  RESERVED_KEYS, defaultMeta, isExpired, secondsOf, snapshot, withExpiry,
+} = require('./data');
 const { HeldIds } = require('./held-ids');
 const { showingRequests } = require('./middleware');
 const { OldKeys } = require('./old-keys');
@@ -271,6 +274,15 @@ class CloakroomStore extends expressSession.Store {
       const visit = this.#visit(who);
       await visit.destroy().finally(() => visit.clear());
     }
+    return count;
+  }
+
+  /** @type {api.CloakroomStore['updateAllDevices']} */
+  async updateAllDevices(who, set, remove) {
+    const { user, core } = await this.#identify(who);
+    const format = { userOf: this.#site.userOf, reserved: RESERVED_KEYS };
+    const { count, changes } = await updateAll(this.#sessions, format, user, set, remove);
+    if (core) await this.#visit(who).adopt(user, changes);
     return count;
   }
 

@@ -337,6 +337,15 @@ class Visit {
     return (await Promise.all([counting, saving]))[0];
   }
 
+  /** Shows the request what it has changed in all of a user's sessions.
+   * @param {string} user @param {import('../core/fields').Changes} changes */
+  adopt(user, changes) {
+    return this.#enqueue(async () => {
+      if (this.core.user !== user) return;
+      this.core.adopt(changes, this.#req.session ?? {}, ...this.#queued);
+    });
+  }
+
   /** Stores a login or logout that so far is only in the data. */
   async saveUser() {
     await this.#pending;

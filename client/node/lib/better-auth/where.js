@@ -1,0 +1,58 @@
+// The conditions of a query, with the meaning that they have in Better Auth's SQL adapters.
+'use strict';
+
+/** @import { Row } from './rows' */
+/** @typedef {{field: string, value: any, operator?: string, connector?: string,
+ *   mode?: string}} Clause */
+
+/** @param {any} value @param {string} [mode] @returns {any} */
+function plain(value, mode) {
+  if (Array.isArray(value)) return value.map((each) => plain(each, mode));
+  if (typeof value === 'string' && mode === 'insensitive') return value.toLowerCase();
+  return value instanceof Date ? value.getTime() : value;
+}
+
+/** @param {any} a @param {any} b */
+const equal = (a, b) => a === b || (a !== null && b !== null && String(a) === String(b));
+
+/** @type {Record<string, ((value: any, wanted: any) => boolean) | undefined>} */
+const OPERATORS = {
+  eq: equal,
+  ne: (value, wanted) => !equal(value, wanted),
+  in: (value, wanted) => wanted.some((/** @type {any} */ each) => equal(value, each)),
+  not_in: (value, wanted) => !OPERATORS.in?.(value, wanted),
+  lt: (value, wanted) => value !== null && value < wanted,
+  lte: (value, wanted) => value !== null && value <= wanted,
+  gt: (value, wanted) => value !== null && value > wanted,
+  gte: (value, wanted) => value !== null && value >= wanted,
+  contains: (value, wanted) => value !== null && String(value).includes(wanted),
+  starts_with: (value, wanted) => value !== null && String(value).startsWith(wanted),
+  ends_with: (value, wanted) => value !== null && String(value).endsWith(wanted),
+};
+
+/** @param {string} what */
+const unsupported = (what) => new Error(`cloakroom-session cannot ${what} for sessions`);
+
+/** @param {Clause} clause @returns {(row: Row) => boolean} */
+function testOf({ field, value, operator = 'eq', mode }) {
+  const holds = OPERATORS[operator];
+  if (!holds) throw unsupported(`use ${operator}`);
+  return (row) => holds(plain(row[field], mode), plain(value, mode));
+}
+
+/** A row must meet one of the clauses with OR, and all others.
+ * @param {Clause[]} where @returns {(row: Row) => boolean} */
+function matcher(where) {
+  const any = where.filter(({ connector }) => connector === 'OR').map(testOf);
+  const all = where.filter(({ connector }) => connector !== 'OR').map(testOf);
+  return (row) => all.every((test) => test(row)) && (!any.length || any.some((test) => test(row)));
+}
+
+/** The values to which the query limits a column. @param {Clause[]} where @param {string} name */
+function valuesOf(where, name) {
+  const clause = where.find(({ field, operator = 'eq', connector }) => (
+    field === name && ['eq', 'in'].includes(operator) && connector !== 'OR'));
+  return clause && [...new Set([clause.value].flat())];
+}
+
+module.exports = { matcher, unsupported, valuesOf };

@@ -1,0 +1,144 @@
+// `updateAllDevices` of all stores: sets and removes keys in each of a user's sessions.
+'use strict';
+const { CloakroomError, hasCode, pages, record } = require('../link');
+const {
+  LIFETIME, NEWEST, UNDO, WHOLE, changeOptions, decode, encode, undoWith, withChanges,
+} = require('./fields');
+const { keyChangingUser } = require('./users');
+
+/** @import { Changes, Data, Fields } from './fields' */
+/** @import { Sessions } from './sessions' */
+
+/**
+ * @typedef {object} Format How a store keeps its sessions.
+ * @property {string[]} reserved the keys of the framework
+ * @property {(data: Data) => unknown} [userOf]
+ * @property {{encode(data: Data): Fields, decode(fields: Fields): Data | Promise<Data>}} [codec]
+ */
+
+const HIDDEN = [LIFETIME, NEWEST, UNDO, WHOLE];
+const PAGE_SIZE = 1000;
+const LISTINGS_MAX = 4;
+
+/** @param {string} key @param {string} why */
+const refusal = (key, why) => new TypeError(`updateAllDevices cannot change '${key}': ${why}`);
+
+const storedWhole = () => new CloakroomError('STOREDWHOLE updateAllDevices cannot change a session '
+  + 'that is stored whole: the serializer must write a compact JSON object with the same keys');
+
+/** The new value of each key; undefined removes it.
+ * @param {any} set @param {unknown} remove @param {string[]} reserved */
+function parseArguments(set, remove, reserved) {
+  if (typeof set !== 'object' || Array.isArray(set) || !Array.isArray(remove)) {
+    throw new TypeError('updateAllDevices takes an object to set, and an array of keys to remove');
+  }
+  /** @type {Map<string, unknown>} */
+  const values = new Map(set instanceof Map ? set : Object.entries(set ?? {}));
+  for (const key of remove) {
+    if (values.get(key) !== undefined) throw refusal(key, 'it is both set and removed');
+    values.set(key, undefined);
+  }
+  for (const [key, value] of values) {
+    if (typeof key !== 'string') throw refusal(String(key), 'a key must be a string');
+    if ([...HIDDEN, ...reserved].includes(key)) throw refusal(key, 'the key is reserved');
+    if (['function', 'symbol'].includes(typeof value)) throw refusal(key, 'the value is not JSON');
+  }
+  return values;
+}
+
+/** Reads each of the user's sessions. Pages can miss one that is used meanwhile, so a list of
+ * several pages is repeated. @param {Sessions} sessions @param {string} user */
+async function* sessionsOf(sessions, user) {
+  const seen = new Set();
+  for (let listing = 0; listing < LISTINGS_MAX; listing++) {
+    const handles = [];
+    let pageCount = 0;
+    const page = (/** @type {string} */ cursor) => {
+      pageCount++;
+      return sessions.inNamespace('LIST', user, 'CURSOR', cursor, 'COUNT', PAGE_SIZE);
+    };
+    for await (const reply of pages(page)) {
+      const { handle } = record(reply);
+      if (!seen.has(handle)) handles.push(handle);
+      seen.add(handle);
+    }
+    for (let at = 0; at < handles.length; at += PAGE_SIZE) {
+      const reads = handles.slice(at, at + PAGE_SIZE)
+        .map((each) => sessions.readDevice(user, each));
+      yield* (await Promise.all(reads)).flatMap((found) => found ?? []);
+    }
+    if (pageCount === 1 || !handles.length) return;
+  }
+}
+
+/** Encodes the values, and fails unless they suit this session.
+ * @param {Format} format @param {string} user @param {Map<string, unknown>} values
+ * @param {Fields} [fields] missing if the user has no session @returns {Promise<Changes>} */
+async function changesFor({ userOf, codec = { encode, decode } }, user, values, fields) {
+  if (fields?.has(WHOLE)) throw storedWhole();
+  for (const name of HIDDEN) fields?.delete(name);
+  const before = fields && await codec.decode(fields);
+  const data = withChanges(new Map(Object.entries(before ?? { cookie: {} })), values);
+  const encoded = codec.encode(Object.fromEntries(data));
+  const after = await codec.decode(encoded);
+  if (encoded.has(WHOLE)) throw storedWhole();
+  for (const [key, value] of values) {
+    const isWrapped = (value !== undefined && !encoded.has(key))
+      || (before && Object.hasOwn(before, key) && !fields?.has(key));
+    if (isWrapped) throw storedWhole();
+  }
+  const key = keyChangingUser(userOf, user, [...values.keys()], before, after);
+  if (key !== undefined) throw refusal(key, "that would change the session's user");
+  return new Map([...values.keys()].map((name) => [name, encoded.get(name)]));
+}
+
+/** Gives the changes to the old ids of a session, which see earlier values during their grace.
+ * @param {Sessions} sessions @param {Record<string, any> | undefined} found
+ * @param {Changes} changes */
+async function updateOldIds(sessions, found, changes) {
+  while (found) {
+    const { user, handle, version, fields } = found;
+    const undo = undoWith(fieldsOf(fields).get(UNDO), changes);
+    if (!undo) return;
+    try {
+      await sessions.updateDevices(user, 'HANDLE', handle, 'IFVER', version,
+        'FIELDS', 1, UNDO, undo);
+      return;
+    } catch (error) {
+      if (!hasCode(error, 'VERCONFLICT')) throw error;
+    }
+    found = await sessions.readDevice(user, handle);
+  }
+}
+
+/** @param {unknown} reply @returns {Fields} */
+const fieldsOf = (reply) => new Map(Object.entries(record(reply)));
+
+/** @param {Sessions} sessions @param {Format} format @param {string} user
+ * @param {unknown} set @param {unknown} remove
+ * @returns {Promise<{count: number, changes: Changes}>} */
+async function updateAll(sessions, format, user, set = {}, remove = []) {
+  const values = parseArguments(set, remove, format.reserved);
+  if (!user || !values.size) return { count: 0, changes: new Map() };
+  let changes;
+  for await (const { fields } of sessionsOf(sessions, user)) {
+    changes = await changesFor(format, user, values, fieldsOf(fields));
+  }
+  changes ??= await changesFor(format, user, values);
+  const count = await sessions.updateDevices(user, 'ALL', ...changeOptions([...changes]));
+  for await (const found of sessionsOf(sessions, user)) {
+    await updateOldIds(sessions, found, changes);
+  }
+  return { count, changes };
+}
+
+/** Shows the changes to the request that has made them.
+ * @param {Data} data @param {Changes} changes @param {Data} updated has the decoded values */
+function showChanges(data, changes, updated) {
+  for (const [key, json] of changes) {
+    if (json === undefined) delete data[key];
+    else data[key] = updated[key];
+  }
+}
+
+module.exports = { showChanges, updateAll };

@@ -1,0 +1,156 @@
+// updateAllDevices in the stores for Express, and in the core, which the adapters share.
+'use strict';
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { CloakroomStore, DropInStore } = require('cloakroom-session');
+const { Sessions } = require('cloakroom-session/core');
+const { connect } = require('./server');
+const { call, login, put, read, renew, site, user } = require('./site');
+
+const ADMIN = { role: 'admin', canRefund: true };
+const GUEST = { role: 'guest', limits: { daily: 1 } };
+const passport = { user: 'ana' };
+const ofPassport = (data) => data.passport?.user;
+const demote = (store, who = 'ana') => store.updateAllDevices(who, GUEST, ['canRefund']);
+
+for (const Store of [CloakroomStore, DropInStore]) {
+  test(`updateAllDevices of ${Store.name} reaches each device and the caller`, async (t) => {
+    const { store, after } = await site(t, { Store, user: ofPassport });
+    const [ana, phone, bob] = await Promise.all(
+      ['ana', 'ana', 'bob'].map((name) => after(login(name), put(ADMIN))));
+    assert.deepEqual(await ana.run(async (req) => {
+      req.session.role = 'unsaved';
+      return [await demote(store, req), read(req)];
+    }), [2, { passport, ...GUEST }]);
+    for (const each of [ana, phone]) assert.deepEqual(await each.run(read), { passport, ...GUEST });
+    assert.equal((await bob.run(read)).role, 'admin');
+    assert.equal(await demote(store, 'nobody'), 0);
+  });
+
+  test(`updateAllDevices of ${Store.name} outlasts the writes of a running request`, async (t) => {
+    const { client, store, after, browser } = await site(t, { Store, user: ofPassport });
+    const worker = new Store({ client, namespace: 'shop', user: ofPassport });
+    const steps = [read, renew, login('ana'), (req) => renew(req).then(() => renew(req)),
+      async (req) => {
+        const before = req.session;
+        await call(before, 'regenerate');
+        await call(Object.assign(req.session, { passport }), 'save');
+        Object.assign(req.session, before);
+      },
+      Store === DropInStore ? (req) => store.endAllDevices(req).then(() => renew(req))
+        : (req) => browser(req.headers.cookie).run(renew).then(() => login('ana')(req))];
+    for (const step of steps) {
+      const ana = await after(login('ana'), put(ADMIN));
+      await ana.run(async (req) => {
+        await demote(worker);
+        await step(req);
+        await call(req.session, 'save');
+        req.session.cart = 1;
+      });
+      assert.deepEqual(await ana.run(read), { passport, ...GUEST, cart: 1 }, String(step));
+    }
+  });
+
+  test(`updateAllDevices of ${Store.name} refuses the user and reserved keys`, async (t) => {
+    const { store, after } = await site(t, { Store, user: (data) => data.account.id });
+    const account = { id: 'ana', role: 'admin' };
+    const ana = await after(put({ account }));
+    for (const key of ['account', 'cookie', '.newest', '.text', '__proto__']) {
+      const error = { name: 'TypeError', message: new RegExp(`'${key}'`) };
+      for (const who of ['ana', 'nobody']) {
+        await assert.rejects(store.updateAllDevices(who, { a: 1, [key]: { id: 'bob' } }), error);
+        await assert.rejects(store.updateAllDevices(who, { a: 1 }, [key]), error);
+      }
+    }
+    await assert.rejects(store.updateAllDevices('ana', { passport }), /'passport'/);
+    await assert.rejects(store.updateAllDevices('ana', {}, 'role'), /array of keys/);
+    await assert.rejects(store.updateAllDevices('ana', { a: 1 }, ['a']), /both set and removed/);
+    assert.deepEqual(await ana.run(read), { account });
+    await store.updateAllDevices('ana', { account: { id: 'ana' } });
+    assert.deepEqual(await ana.run(read), { account: { id: 'ana' } });
+  });
+}
+
+test('updateAllDevices outlasts a copy that is saved to the drop-in store', async (t) => {
+  const client = await connect(t);
+  const store = new DropInStore({ client, namespace: 'shop', user: ofPassport });
+  await store.set('id', { passport, ...ADMIN });
+  const session = await store.get('id');
+  await demote(store);
+  await store.set('id', { ...session, cart: 1 });
+  assert.deepEqual(await store.get('id'), { passport, ...GUEST, cart: 1 });
+});
+
+test('updateAllDevices fails for a session that is stored whole', async (t) => {
+  const client = await connect(t);
+  for (const serializer of [
+    { stringify: (data) => btoa(JSON.stringify(data)), parse: (text) => JSON.parse(atob(text)) },
+    { stringify: (json) => JSON.stringify({ json }), parse: (text) => JSON.parse(text).json },
+  ]) {
+    const store = new DropInStore({ client, namespace: 'shop', user, serializer });
+    await store.set('id', { userId: 'ana', ...ADMIN });
+    await assert.rejects(store.updateAllDevices('ana', GUEST), { code: 'STOREDWHOLE' });
+    await assert.rejects(store.updateAllDevices('ana', {}, ['role']), { code: 'STOREDWHOLE' });
+  }
+});
+
+async function core(t, kind) {
+  const client = await connect(t, kind);
+  const sessions = new Sessions({ client, namespace: 'shop', graceMs: 600000 });
+  const admin = async () => {
+    const session = Object.assign(await sessions.open(), ADMIN);
+    await session.login('ana');
+    return session;
+  };
+  return { client, sessions, admin, dataOf: async (id) => (await sessions.open(id)).data };
+}
+
+test('updateAllDevices of the core outlasts the writes of requests and sockets', async (t) => {
+  const { sessions, admin, dataOf } = await core(t);
+  const copyOver = (keys) => async (session) => {
+    const before = { ...session };
+    await session.regenerate(keys);
+    Object.assign(session, before);
+  };
+  for (const step of [(s) => s.renew(), (s) => s.reauth(), (s) => s.login('ana'), copyOver([]),
+    copyOver(['user']), (s) => s.regenerate(['role', 'canRefund']).then(() => s.login('ana'))]) {
+    const session = await admin();
+    await demote(sessions);
+    await step(session);
+    await session.commit();
+    await Object.assign(session, { cart: 1 }).commit();
+    assert.deepEqual(await dataOf(session.id), { ...GUEST, cart: 1 }, String(step));
+  }
+  const session = await admin();
+  const socket = await sessions.open(session.id, { socket: true });
+  await session.updateAllDevices(GUEST, ['canRefund']);
+  assert.deepEqual([session.data, session.isModified()], [GUEST, false]);
+  await Object.assign(socket, { cart: 1 }).commit();
+  assert.deepEqual(await dataOf(session.id), { ...GUEST, cart: 1 });
+  for (const key of ['user', '.lifetime']) {
+    await assert.rejects(session.updateAllDevices({ [key]: 'bob' }), /reserved/);
+  }
+});
+
+for (const kind of ['node-redis 5', 'node-redis 5 with RESP3', 'ioredis 5']) {
+  test(`updateAllDevices reaches old ids, which gain nothing else, with ${kind}`, async (t) => {
+    const { sessions, admin, dataOf } = await core(t, kind);
+    const session = await admin();
+    const old = session.id;
+    await Object.assign(session, { role: 'owner', canRefund: 2, sudo: true }).renew();
+    const running = await sessions.open(session.id);
+    await demote(sessions);
+    assert.deepEqual(await dataOf(old), GUEST);
+    await Object.assign(session, { a: 1 }).commit();
+    await Object.assign(running, { a: 2 }).commit();
+    await Object.assign(running, { b: 1 }).renew();
+    assert.deepEqual(await dataOf(old), GUEST);
+    assert.deepEqual(await dataOf(running.id), { ...GUEST, sudo: true, a: 2, b: 1 });
+  });
+}
+
+test('updateAllDevices names the rights that an account lacks', async (t) => {
+  const { client, sessions } = await core(t);
+  await client.sendCommand(['ACL', 'SETUSER', 'default', '-session.update']);
+  await assert.rejects(demote(sessions), { code: 'NOPERM', message: /\+session.update/ });
+});
