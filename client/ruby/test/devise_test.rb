@@ -22,19 +22,25 @@ module DeviseSteps
   end
 end
 
-# Cases of DeviseTest with a blocked user.
-module DeviseBlockCases
+# Cases of DeviseTest that concern all of a user's sessions.
+module DeviseUserCases
   def test_no_cookie_gets_around_a_block
     browsers = [@laptop, device.log_in(@user).restart, remembered_elsewhere]
     @client.call("SESSION.BLOCK", "site", @user.id)
     assert_equal([[false, nil]] * 3, browsers.map { |each| [each.in?, each.cookies["remember_user_token"].presence] })
+  end
+
+  def test_update_all_devices_keeps_devise_s_logins
+    phone = device.log_in(@user)
+    assert_equal(2, phone.run { |cloakroom| current_user && cloakroom.update_all_devices(set: { role: "guest" }) })
+    [phone, @laptop].each { |each| assert_equal ["guest", true], [each.run { session[:role] }, each.restart.in?] }
   end
 end
 
 # A whole application of Rails, above all with Devise's "remember me".
 class DeviseTest < Minitest::Test
   include DeviseSteps
-  include DeviseBlockCases
+  include DeviseUserCases
 
   # A browser.
   class Device < ActionDispatch::Integration::Session

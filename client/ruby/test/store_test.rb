@@ -14,12 +14,14 @@ require_relative "nesting_cases"
 require_relative "read_cases"
 require_relative "response_cases"
 require_relative "scope_cases"
+require_relative "update_cases"
+require_relative "update_race_cases"
 require_relative "user_cases"
 require_relative "devise_test"
 require_relative "cable_test"
 
 CASES = [AddressCases, ByIdCases, DataCases, FaultCases, IdCases, LateCases, LifetimeCases, LoginCases, LogoutCases,
-         NestingCases, ReadCases, ResponseCases, ScopeCases, UserCases].freeze
+         NestingCases, ReadCases, ResponseCases, ScopeCases, UpdateCases, UpdateRaceCases, UserCases].freeze
 
 # The store of Rack.
 class RackTest < Minitest::Test

@@ -1,8 +1,10 @@
 # frozen_string_literal: true
 
+require_relative "codec"
 require_relative "connection"
 require_relative "reader"
 require_relative "scope_index"
+require_relative "update"
 require_relative "users"
 
 module Cloakroom
@@ -27,7 +29,7 @@ module Cloakroom
       TIMES = %i[created seen deadline ended].freeze
       private_constant :TIMES
 
-      attr_reader :namespace, :connection, :reader
+      attr_reader :namespace, :connection, :reader, :users, :codec
 
       # During the block, every client tells +request+ which sessions this fiber ends. A request needs to tell its own
       # "log out everywhere" from somebody else's, because only the second refuses its login.
@@ -45,7 +47,10 @@ module Cloakroom
         "cloakroom.#{purpose}:#{name.include?("}") ? name : "{#{name}}"}".byteslice(0, 1024)
       end
 
-      def initialize(redis, namespace)
+      # +user+ and +serializer+ are the store's options. Only #update_all_devices needs them.
+      def initialize(redis, namespace, user: nil, serializer: Marshal)
+        @users = Users.new(user)
+        @codec = Codec.new(serializer)
         @connection = Connection.new(redis)
         @namespace = namespace
         @reader = Reader.new(@connection, namespace)
@@ -79,6 +84,12 @@ module Cloakroom
         end
         request&.all_ended(user, except&.to_s)
         owned + shared
+      end
+
+      # Sets and removes keys in all of a user's sessions, and returns how many sessions have the change.
+      def update_all_devices(user, set: {}, remove: [])
+        update = Update.new(self, Users.name_of(user), set, remove)
+        update.run.tap { request&.all_updated(update) }
       end
 
       # Ends sessions in an ordinary login or logout, which does not wait for fsync. Returns how many.

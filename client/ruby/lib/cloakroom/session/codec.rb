@@ -26,12 +26,21 @@ module Cloakroom
         data.each do |name, value|
           bytes = encode(value)
           old = stored[name]
-          fields[name] = old && (old == bytes || encode(decode(old)) == bytes) ? old : bytes
+          fields[name] = old && (old == bytes || same_value?(old, bytes)) ? old : bytes
         end
         fields
       end
 
       private
+
+      # A serializer that encrypts never writes the same bytes twice.
+      def same_value?(old, bytes)
+        value = decode(old)
+        again = encode(value)
+        again == bytes || (again != old && Marshal.dump(value) == Marshal.dump(decode(bytes)))
+      rescue TypeError
+        false # Marshal cannot dump every value.
+      end
 
       def encode(value) = value.is_a?(Integer) ? value.to_s.b : @serializer.dump(value)
 

@@ -11,9 +11,10 @@ module Cloakroom
       attr_reader :client, :users, :codec, :grace, :lifetime, :watcher
 
       def initialize(options)
-        @client = Client.new(options[:redis] || Pool.new(options.slice(:url)), options.fetch(:namespace, "web"))
-        @users = Users.new(options[:user])
-        @codec = Codec.new(options.fetch(:serializer, Marshal))
+        @client = Client.new(options[:redis] || Pool.new(options.slice(:url)), options.fetch(:namespace, "web"),
+                             **options.slice(:user, :serializer))
+        @users = client.users
+        @codec = client.codec
         @takeover = takeover(options[:take_over])
         @record_addresses = flag(options, :record_addresses)
         @grace = options.fetch(:grace, 30).to_f

@@ -4,6 +4,7 @@ require_relative "client"
 require_relative "codec"
 require_relative "config"
 require_relative "ids"
+require_relative "inheritance"
 require_relative "lifetime"
 require_relative "record"
 require_relative "sockets/held_record"
@@ -25,7 +26,7 @@ module Cloakroom
     # #logout, #reset and #destroy need no cookie, and act at once. #login and #renew settle the next #id, and #commit
     # replaces the stored one: a request that fails in between sends no cookie, so the browser's must stay valid.
     class Core
-      Login = Struct.new(:user, :auth_at, :fresh, :capped)
+      Login = Struct.new(:user, :auth_at, :fresh, :capped, :written)
 
       attr_reader :loaded_mark
 
@@ -52,6 +53,11 @@ module Cloakroom
 
       def refresh(insist:) = @storage.refresh(insist: insist)
 
+      # Notes an Update, if the stored session is one of those that it has changed.
+      def updated(update)
+        @storage.updated(update) if user && (user == update.user || @config.users.names(data).include?(update.user))
+      end
+
       # Ends a session whose id no browser has got.
       def close = @storage.close
 
@@ -77,8 +83,9 @@ module Cloakroom
       #   auth_at  unix milliseconds; a later "log out everywhere" refuses the login
       #   fresh    false if the login rests on this session, and must fail if that has ended
       #   capped   false if the login replaces another session of the user
-      def login(user, auth_at: nil, fresh: true, capped: true)
-        @login = Login.new(user, auth_at, fresh, capped)
+      #   written  the keys that the request has assigned, even with the value that they had
+      def login(user, auth_at: nil, fresh: true, capped: true, written: [])
+        @login = Login.new(user, auth_at, fresh, capped, written)
       end
 
       # Replaces the id. The old one works for +grace+ more seconds.
@@ -153,7 +160,7 @@ module Cloakroom
 
       def next_user = @login&.user || (user if @grace || !parked?)
 
-      def dump(data) = @config.codec.dump(data, record.fields)
+      def dump(data) = @config.codec.dump(data, @storage.baseline)
 
       # The entries are stored before the session, and again whenever its absolute end may move.
       def index_scopes(owner, data, chosen)
@@ -188,7 +195,7 @@ module Cloakroom
       def replace_id(fields, chosen)
         return create(fields) if user && new_user?
 
-        record.reload if parked? # to delete the keys that other requests have added, too
+        @storage.unpark(fields, @login) if parked?
         return settle { @storage.log_in(id, fields, @login) } if @login
 
         rotate(fields, @grace)

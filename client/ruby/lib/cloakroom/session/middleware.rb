@@ -60,13 +60,13 @@ module Cloakroom
         exchange = exchange(request)
         return [id, exchange.core.data] if exchange&.own?(id)
 
-        data = OtherSession.new(@config, id).data
+        data = OtherSession.of(@config, request, id).data
         data ? [id, data] : [generate_sid, {}]
       end
 
       def write_session(request, id, data, _options = nil)
         exchange = exchange(request)
-        return OtherSession.new(@config, id).write(data) && id unless exchange&.own?(id)
+        return OtherSession.of(@config, request, id).write(data) && id unless exchange&.own?(id)
 
         data = Contents.storable(data)
         exchange.committing? ? write(request, data) : exchange.contents.restore(data).then { exchange.save }

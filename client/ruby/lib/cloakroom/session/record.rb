@@ -74,6 +74,16 @@ module Cloakroom
         @version <= known + 1
       end
 
+      # Like #update, but disregards what others have changed in any field except +name+.
+      def update_watching(name, fields, *options)
+        @version = call("SET", "SINCE", @version, "UNCHANGED", 1, name, *options, *difference(fields))
+        @fields = fields
+        @deadline = nil
+        true
+      rescue Redis::CommandError => e
+        e.message.start_with?("VERCONFLICT") ? update(fields, *options) : raise
+      end
+
       def log_out(fields, *options)
         begin
           @version = call("SET", "LOGOUT", *options, *difference(fields))
@@ -102,12 +112,6 @@ module Cloakroom
       # Whether the user still has this session, under any token.
       def device?
         user && handle && !@connection.call("SESSION.CHECK", @client.namespace, "USERS", 1, user, handle).first.nil?
-      end
-
-      # Applies the difference between the loaded fields and +wanted+ to the fields that the server has by now.
-      def rebase(wanted)
-        found = current or return wanted
-        found.fields.except(*deleted(wanted)).merge(changed(wanted))
       end
 
       # Moves the absolute end if it comes within +seconds+. Returns false if a preset does not let the session live so

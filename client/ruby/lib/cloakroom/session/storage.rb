@@ -18,6 +18,12 @@ module Cloakroom
       # The application's fields.
       def fields = record.fields.except(Lifetime::FIELD)
 
+      # The fields against which the request's changes are found. A request may put them back after a reset.
+      def baseline = parked? ? @before_reset : record.fields
+
+      # Notes an Update that the server has made, so that it does not count as a change of this request.
+      def updated(update) = parked? ? @before_reset = update.apply(baseline) : record.fields = update.apply(baseline)
+
       def undelivered? = !record.token.nil? && record.token != @delivered
 
       def parked? = !@parked.nil? && @parked == record.token
@@ -35,13 +41,16 @@ module Cloakroom
         true
       end
 
-      # Stores a new session, which is anonymous unless +login+ is given.
+      # Stores a new session, which is anonymous unless +login+ is given. It inherits changes of concurrent requests,
+      # which this request has not seen and must not undo.
       def create(id, wanted, login, replace: true)
         raise Gone, "the session has ended" if login && !login.fresh && ended?
 
-        successor = put(id, stamped(wanted), login)
+        inherited = Inheritance.new(@config.client, record).fields(wanted, login, reachable: !@ended_elsewhere)
+        successor = put(id, stamped(inherited), login)
         @replaced << record if replace && record.token
         terms.cover(@record = successor)
+        record.fields = with_old_stamp(wanted)
       end
 
       def update(wanted)
@@ -49,9 +58,10 @@ module Cloakroom
         record.update(wanted) if wanted != record.fields
       end
 
-      # Also stores the terms. Returns false if another request may have replaced the token.
+      # Also stores the terms. Returns false if another request may have replaced the token, which changes the
+      # field of the Lifetime.
       def prolong(wanted)
-        record.update(stamped(wanted), *terms.options(record.user)) && !retired?
+        record.update_watching(Lifetime::FIELD, stamped(wanted), *terms.options(record.user)) && !retired?
       end
 
       # Without +id+, the server derives the same token for every attempt and for concurrent renewals. With it, one
@@ -75,12 +85,10 @@ module Cloakroom
         create(id, wanted, login, replace: parked?)
       end
 
-      # The copy has the changes of concurrent requests. This request has not seen them, and must not undo them.
       def log_in_copy(id, wanted, login)
         kept = terms
         @terms = terms.after_login(anonymous: !record.user)
-        create(id, record.token && !record.user ? record.rebase(wanted) : wanted, login)
-        record.fields = with_old_stamp(wanted)
+        create(id, wanted, login)
       rescue Redis::BaseError
         @terms = kept
         raise
@@ -94,10 +102,20 @@ module Cloakroom
         record.log_out(stamped(fields.except(*keys)), *terms.options(nil))
       end
 
-      # Empties a user's session, and gives it an id that nobody knows.
+      # Gives a user's session an id that nobody knows. The request sees it as empty, but the server keeps the fields
+      # until the commit, because others may have changed those that the request puts back.
       def park
         end_predecessors
-        @parked = record.rotate(record.user, {}, "TO", Ids.generate(record.token), "GRACE", 0).token
+        @before_reset = baseline
+        @parked = record.rotate(record.user, record.fields, "TO", Ids.generate(record.token), "GRACE", 0).token
+        record.fields = {}
+      end
+
+      # Prepares the write that follows a reset. It also deletes the keys that others have added, unless the request
+      # has put every key back without a login, which is only a renewal.
+      def unpark(wanted, login)
+        record.reload if login || baseline.except(Lifetime::FIELD, *wanted.keys).any?
+        record.fields = record.fields.merge(baseline)
       end
 
       def destroy
@@ -137,28 +155,20 @@ module Cloakroom
       def put(id, wanted, login)
         blank = Record.new(@config.client)
         return blank.create(id, nil, wanted, *terms.options_for_new_id(nil)) unless login
-        return blank.create(id, login.user, wanted, *login_options(login)) if login.capped
+        return blank.create(id, login.user, wanted, *terms.options_for_login(login)) if login.capped
 
         promote(blank.create(Ids.generate(login.user), nil, {}), id, wanted, login)
       end
 
       def promote(target, id, wanted, login)
-        target.rotate(login.user, wanted, "TO", id, "USER", login.user, *login_options(login))
-      end
-
-      def login_options(login)
-        [*(["AUTHAT", login.auth_at] if login.auth_at), *(%w[MAX 0 EVICT] unless login.capped),
-         *terms.options_for_new_id(login.user)]
+        target.rotate(login.user, wanted, "TO", id, "USER", login.user, *terms.options_for_login(login))
       end
 
       def retired? = terms.lifetime.retired?(record.token)
 
       def ended? = @ended_elsewhere || (record.token && !record.live?)
 
-      def end_predecessors
-        end_replaced
-        @config.forget(record.token)
-      end
+      def end_predecessors = end_replaced.then { @config.forget(record.token) }
 
       def end_replaced = @replaced.each { |each| finish(each) }.clear
 

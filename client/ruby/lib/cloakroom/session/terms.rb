@@ -53,6 +53,11 @@ module Cloakroom
 
       def options_for_new_id(user) = options(user, @browser.meta)
 
+      def options_for_login(login)
+        [*(["AUTHAT", login.auth_at] if login.auth_at), *(%w[MAX 0 EVICT] unless login.capped),
+         *options_for_new_id(login.user)]
+      end
+
       # Moves the absolute end of +record+ if that would cut the lifetime.
       def cover(record) = @config.cover(record, idle(record.user), @browser)
     end

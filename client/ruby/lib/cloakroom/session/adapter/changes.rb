@@ -16,12 +16,13 @@ module Cloakroom
       end
 
       # Runs a method that changes the session object.
-      def change(assigned: nil, deleted: nil)
+      def change(assigned: nil, deleted: nil, written: [*assigned])
         @exchange.synchronize do
           next yield if @contents.restoring?
 
           before = @contents.data if late? && !@contents.options[:skip]
           result = yield
+          @logins.written(written)
           @logins.assigned(assigned) if assigned
           @logins.deleted(deleted) if deleted
           write_through(before) if before

@@ -14,7 +14,9 @@ module Cloakroom
           end
         end
         (%i[clear update merge! replace] & type.instance_methods).each do |name|
-          type.define_method(name) { |*arguments| @exchange.changes.change { super(*arguments) } }
+          type.define_method(name) do |*hashes|
+            @exchange.changes.change(written: hashes.grep(Hash).flat_map(&:keys)) { super(*hashes) }
+          end
         end
       end
 

@@ -25,7 +25,10 @@ module Cloakroom
         @before = data
         @names = @users.names(data)
         @assigned = []
+        @written = []
       end
+
+      def written(keys) = @written |= keys.map(&:to_s)
 
       def assigned(key)
         @assigned |= [key] if @users.key?(key)
@@ -91,6 +94,16 @@ module Cloakroom
         @exchange.discard unless except && core.id?(except)
       end
 
+      # This request has changed a user's sessions. A session that is not opened yet will load the change.
+      def all_updated(update)
+        @exchange.synchronize do
+          next unless @exchange.opened? && @users.names(data).include?(update.user)
+
+          core.updated(update)
+          @contents.restore(update.apply_to_data(data))
+        end
+      end
+
       private
 
       def core = @exchange.core
@@ -101,7 +114,7 @@ module Cloakroom
 
       def log_in(owner)
         core.login(owner, auth_at: (@began unless @revoked.include?(owner)), capped: owner != @resumed,
-                          fresh: carried.empty?)
+                          fresh: carried.empty?, written: @written)
       end
 
       def log_out(keys)

@@ -45,6 +45,10 @@ module Cloakroom
 
       def end_all_devices = as_user(0) { client.end_all_devices(user) }
 
+      def update_all_devices(set: {}, remove: [])
+        as_user(0) { client.update_all_devices(user, set: set, remove: remove) }
+      end
+
       # Why the session of the request's cookie has ended, or nil.
       def why_ended
         id = @exchange.browser.id

@@ -1,0 +1,115 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # One change to all of a user's sessions.
+    class Update
+      attr_reader :user
+
+      def initialize(client, user, set, remove)
+        raise ArgumentError, "set must be a hash, not #{set.class}" unless set.respond_to?(:to_hash)
+
+        @client = client
+        @users = client.users
+        @user = user
+        values = set.to_hash.transform_keys { |key| name(key) }
+        @fields = client.codec.dump(values.compact) # Rack does not store nil.
+        @removed = Array(remove).map { |key| name(key) } | (values.keys - @fields.keys)
+      end
+
+      # Returns how many sessions have the change.
+      def run
+        check_keys
+        shared = shared_sessions
+        check_sessions([user].product(@client.meta_by_handle(user).keys) + shared)
+        store(user, "ALL") + shared.sum { |owner, handle| store(owner, "HANDLE", handle) }
+      rescue Redis::CommandError => e
+        raise e.exception([e.message, *advice(e.message)].join(". ")), cause: nil
+      end
+
+      def apply(fields) = fields.except(*@removed).merge(@fields)
+
+      def apply_to_data(data) = data.except(*@removed).merge(values)
+
+      private
+
+      def name(key)
+        return Client.text(key.to_s) if [String, Symbol, Integer].any? { |type| key.is_a?(type) }
+
+        raise ArgumentError, "a session's key must be a string or a symbol, not #{key.class}"
+      end
+
+      # The owner and handle of each session in which the user has a further scope.
+      def shared_sessions = ScopeIndex.new(@client).find(user).flat_map { |owner, handles| [owner].product(handles) }
+
+      def keys = @fields.keys + @removed
+
+      # The values as a request will load them.
+      def values = @client.codec.load(@fields)
+
+      def check_keys
+        raise ArgumentError, "update_all_devices needs a key to set or to remove" if keys.empty?
+
+        refuse(keys & [Lifetime::FIELD], "it belongs to the store")
+        refuse(@fields.keys & @removed, "it is both set and removed")
+        refuse(keys.select { |key| @users.key?(key) || names?(values.slice(key)) })
+      end
+
+      # A callable for the option +user+ may fail on a part of a session.
+      def names?(part)
+        @users.names(part) != @users.names({})
+      rescue StandardError
+        false
+      end
+
+      # Only the stored data show which keys a callable reads, and whether the client has the store's options.
+      def check_sessions(devices)
+        devices.each do |owner, handle|
+          fields = @client.reader.fields_by_handle(owner, handle).to_h.except(Lifetime::FIELD)
+          check_user(decode(fields, owner, handle)) if fields.any?
+        end
+      end
+
+      def check_user(data)
+        after = apply_to_data(data)
+        return if same_users?(data, after)
+
+        refuse(keys.reject { |key| same_users?(data, data.except(key).merge(after.slice(key))) })
+        refuse(keys) # They change the user only together.
+      end
+
+      def same_users?(before, after)
+        @users.names(before) == @users.names(after)
+      rescue StandardError
+        false
+      end
+
+      def decode(fields, owner, handle)
+        data = @client.codec.load(fields)
+        @users.names(data).include?(owner) ? data : raise(KeyError, "no key names the user")
+      rescue StandardError
+        raise ArgumentError, "update_all_devices cannot read the user of session #{handle}: give Client.new the " \
+                             "store's options user: and serializer:, or end the session if another store wrote it"
+      end
+
+      def refuse(names, reason = "it names the session's user")
+        return if names.empty?
+
+        raise ArgumentError, "update_all_devices cannot change #{names.map(&:inspect).join(", ")}: #{reason}"
+      end
+
+      def store(owner, *which)
+        @client.connection.call("SESSION.UPDATE", @client.namespace, owner, *which,
+                                *(["DEL", @removed.size, *@removed] if @removed.any?),
+                                *Record.counted("FIELDS", @fields))
+      end
+
+      def advice(message)
+        case message
+        when /\ANOPERM/ then "For update_all_devices, grant the account +session.list +session.read +session.update"
+        when /SESSION\.(?:READ|UPDATE)/ then "For update_all_devices, upgrade every node to Cloakroom 0.5.0 or later"
+        end
+      end
+    end
+  end
+end

@@ -1,0 +1,99 @@
+# frozen_string_literal: true
+
+# What update_all_devices changes and refuses.
+module UpdateCases
+  include Browsing
+
+  def assert_refused(text, client = @client, **change)
+    before = version
+    assert_includes assert_raises(ArgumentError) { client.update_all_devices(7, **change) }.message, text
+    assert_equal before, version
+  end
+
+  def test_update_all_devices_reaches_each_session_and_old_id
+    cookies = Array.new(2) { (@cookie = nil) || (log_in("sudo" => 1, "cart" => 1) && @cookie) }
+    visit { |session| session.options[:renew] = true }
+    values = { "rôle" => [:guest, "\xFF".b], "n" => 3, "no" => false }
+    assert_equal 2, @client.update_all_devices(7, set: { cart: nil, **values }, remove: [:sudo])
+    assert_equal 0, @client.update_all_devices(8, remove: :n)
+    [*cookies, @cookie].each { |cookie| assert_equal values, data(cookie).except(USER) }
+  end
+
+  def test_update_all_devices_reaches_a_second_scope
+    cookies = [log_in && @cookie, log_in_both]
+    assert_equal 1, @client.update_all_devices("staff:1", set: { role: "guest" })
+    assert_equal([nil, "guest"], cookies.map { |cookie| data(cookie)["role"] })
+  end
+
+  def test_update_all_devices_shows_in_the_calling_request_which_does_not_repeat_it
+    log_in("sudo" => 1)
+    visit do |session, cloakroom|
+      session[:role] = "unsaved"
+      assert_equal 1, cloakroom.update_all_devices(set: { role: "guest" }, remove: [:sudo])
+      assert_equal({ "role" => "guest" }, session.to_hash.except(USER))
+      @client.call("SESSION.UPDATE", @client.namespace, 7, "ALL", "FIELDS", 1, "role", 5)
+    end
+    assert_equal({ "role" => 5 }, data.except(USER))
+  end
+
+  def test_update_all_devices_reaches_the_request_s_unsaved_login_and_no_other_user
+    visit do |session|
+      session[USER] = 7
+      [7, 8].each { |user| @client.update_all_devices(user, set: { role: user }) }
+    end
+    assert_equal 7, data["role"]
+  end
+
+  def test_update_all_devices_refuses_the_user_the_store_s_field_and_bad_arguments
+    log_in
+    [USER, "warden.user.staff.key", "cloakroom.cookie"].each do |key|
+      assert_refused(key, set: { "role" => 1, key => 8 })
+      assert_refused(key, remove: [key.to_sym])
+    end
+    assert_refused("both set and removed", set: { role: 1 }, remove: ["role"])
+    assert_refused("must be a hash", set: [:role])
+    assert_refused("not Array", remove: { role: 1 })
+    assert_refused("needs a key")
+  end
+
+  def test_update_all_devices_refuses_the_keys_of_the_option_user
+    { id: %w[id], ->(data) { data["id"] if data["active"] } => %w[id active] }.each do |rule, keys|
+      @options[:user] = rule
+      client = visit { |session, cloakroom| session.update(id: 7, active: true) && cloakroom.client }
+      keys.each { |key| assert_refused("change #{key.inspect}:", client, set: { role: 1 }, remove: [key]) }
+      assert_refused('"id"', client, set: { id: 8 })
+      assert_equal 1, client.update_all_devices(7, set: { role: 1 })
+    end
+  end
+
+  def test_update_all_devices_needs_the_store_s_options
+    @options.update(options = { user: :id, serializer: JSON })
+    visit { |session| session.update(id: 7, role: "admin") }
+    client = ->(given) { Cloakroom::Session::Client.new(@redis, @client.namespace, **given) }
+    options.each_key { |name| assert_refused("serializer:", client[options.except(name)], set: { role: :guest }) }
+    client[options].update_all_devices(7, set: { role: :guest })
+    assert_equal "guest", data["role"]
+  end
+
+  def test_update_all_devices_names_the_missing_rights
+    @redis.call("ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@session")
+    @redis.call("AUTH", "limited", "secret")
+    error = assert_raises(Redis::CommandError) { @client.update_all_devices(7, remove: :role) }
+    assert_includes error.message, "+session.read +session.update"
+  end
+
+  def test_update_all_devices_asks_for_a_newer_server
+    real = @redis.method(:call)
+    @redis.stub(:call, ->(name, *words) { real.call(name.sub("UPDATE", "UPDATE2"), *words) }) do
+      assert_includes assert_raises(Redis::CommandError) { @client.update_all_devices(7, remove: :a) }.message, "0.5.0"
+    end
+  end
+
+  def test_session_read_reveals_no_id
+    old = log_in && @cookie
+    visit { |session| session.options[:renew] = true }
+    reply = @client.call("SESSION.READ", @client.namespace, 7, handles.first).inspect
+    assert_includes reply, "cloakroom.cookie"
+    [old, @cookie].each { |id| refute_includes reply, id[0, 8] }
+  end
+end

@@ -1,0 +1,90 @@
+# frozen_string_literal: true
+
+# A request that runs during SESSION.UPDATE does not undo it.
+module UpdateRaceCases
+  include Browsing
+
+  ADMIN = { "role" => "admin", "sudo" => true }.freeze
+  GUEST = { "role" => 0 }.freeze
+
+  # Like a serializer that encrypts, it never writes the same bytes twice.
+  module Salted
+    def self.dump(value) = JSON.dump([SecureRandom.hex, value])
+
+    def self.load(bytes) = JSON.parse(bytes).last
+  end
+
+  def demote = @client.call("SESSION.UPDATE", @client.namespace, 7, *%w[ALL DEL 1 sudo FIELDS 1 role 0])
+
+  def rights = data.slice(*ADMIN.keys)
+
+  # Runs the block in a request that has loaded its session before the update, and writes again after the response.
+  def overtaken(&block)
+    @cookie = nil
+    log_in(ADMIN)
+    session = visit { |each, *rest| each.tap { each[USER] && demote && instance_exec(each, *rest, &block) } }
+    session[:late] = 1
+  end
+
+  {
+    a_write: proc { |session| session[:cart] = 1 },
+    a_clear_and_copy: proc { |session| session.update(session.to_hash.tap { session.clear }) },
+    a_renewal: proc { |session| session.options[:renew] = true },
+    a_new_lifetime: proc { |session| session.options[:expire_after] = 9000 },
+    a_repeated_login: proc { |session| session.options[:renew] = session[USER] = 7 },
+    a_second_scope: proc { |_, _, warden| warden.set_user(1, scope: :staff) },
+    a_logout_and_login: proc { |session| session[USER] = session.delete(USER) },
+    resets: proc { |session| 2.times { renew_by_reset(session) } },
+    a_reset_and_login: proc { |session| session.options[:reauth] = renew_by_reset(session) && true },
+    another_user: proc { |session| session[USER] = 8 },
+    a_saved_login: proc { |session, cloakroom| (session[USER] = 8) && cloakroom.save }
+  }.each do |name, step|
+    define_method("test_update_outlasts_#{name}") do
+      [Marshal, JSON, Salted].each do |serializer|
+        @options[:serializer] = serializer
+        overtaken(&step)
+        assert_equal [GUEST, 1], [rights, data["late"]], serializer
+      end
+    end
+  end
+
+  def test_update_leaves_another_user_what_the_login_has_assigned
+    overtaken { |session| session.update(USER => 8, role: "admin") && (session[:sudo] = true) }
+    assert_equal ADMIN, rights
+  end
+
+  def test_update_is_not_undone_by_a_login_that_is_sent_twice
+    overtaken do |session|
+      visit(@cookie) { |fast| fast.options[:reauth] = true }
+      session.options[:renew] = session[USER] = 7
+    end
+    assert_equal({ USER => 7, "late" => 1 }, data)
+  end
+
+  def test_update_adds_a_key_that_a_reset_keeps_only_with_all_others
+    { {} => GUEST, { "cart" => 1 } => {} }.each do |dropped, expected|
+      @cookie = nil
+      log_in(dropped)
+      visit { |session| renew_by_reset(session) && demote }
+      assert_equal expected, data.except(USER)
+    end
+  end
+
+  def test_update_outlasts_a_write_by_id
+    log_in(ADMIN)
+    store = middleware(nil)
+    id, found = store.find_session(request = request_for({}), sid(@cookie))
+    demote
+    [1, 2].each { |cart| store.write_session(request, id, found.merge("cart" => cart), {}) }
+    assert_equal GUEST.merge("cart" => 2), data.except(USER)
+  end
+
+  def test_update_neither_extends_a_session_nor_withholds_its_cookie
+    @options[:expire_after] = 20_000
+    before = log_in && @client.devices(7)
+    @client.update_all_devices(7, set: ADMIN)
+    assert_equal [before, nil], [@client.devices(7), data && @sent]
+    later(1100) { visit { |session| session[USER] && demote } }
+    assert_match(/expires=/, @sent)
+  end
+end
