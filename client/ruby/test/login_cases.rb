@@ -28,7 +28,9 @@ module LoginCases
 
   def test_a_login_that_somebody_else_has_revoked_raises
     fill_cart
-    later(-10) { assert_raises(Cloakroom::Session::Gone) { visit { |_, _, warden| revoke && warden.set_user(7) } } }
+    Cloakroom::Session::Lifetime.stub(:real_time, Time.now.to_f - 10) do
+      assert_raises(Cloakroom::Session::Gone) { visit { |_, _, warden| revoke && warden.set_user(7) } }
+    end
     assert_equal({ "cart" => 1 }, data)
   end
 
