@@ -4,7 +4,9 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
+use Cloakroom\Internal\Keys;
 use Cloakroom\Internal\Session;
+use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
 
 /** The calls for a page of devices. Without `$user` they concern the user who is logged in. */
@@ -34,6 +36,25 @@ trait Devices
         return $this->revoke($user, ['ALL']);
     }
 
+    /**
+     * Sets and removes keys in all sessions of the user, also in that of this request. Returns in how many.
+     *
+     * @param array<mixed> $set the values by key
+     * @param list<string|int> $remove
+     */
+    public function updateAllDevices(array $set = [], array $remove = [], string|int|null $user = null): int
+    {
+        $session = $this->current();
+        $user = (string) ($user ?? $session->user);
+        $update = new Update($this->sessionKeys(), $session->site->codec, $set, $remove);
+        [$count, $changes] = $update->run(self::usersOf($session), $user, $session->site->userOf(...));
+        if ($changes && $user === $session->user) {
+            $session->afterUpdate($changes);
+            $this->afterUpdate($changes);
+        }
+        return $count;
+    }
+
     /** Why the session of the request's cookie has ended, if the policy `history` remembers it. */
     public function whyEnded(): ?Ended
     {
@@ -54,6 +75,11 @@ trait Devices
 
     /** Ends other ways in which the user's devices could log in again. */
     abstract private function beforeRevoking(string $user): void;
+
+    abstract private function sessionKeys(): Keys;
+
+    /** @param array<?string> $changes those of the request's session, which its data must get too */
+    abstract private function afterUpdate(array $changes): void;
 
     /** Empties the data of the request. */
     abstract private function clear(): void;

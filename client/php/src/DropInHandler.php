@@ -7,9 +7,12 @@ namespace Cloakroom;
 use Cloakroom\DropIn\Fields;
 use Cloakroom\DropIn\Records;
 use Cloakroom\DropIn\Request;
+use Cloakroom\Internal\Codec;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\OldKeys;
+use Cloakroom\Internal\Update;
 use Cloakroom\Native\AfterDestructors;
+use Cloakroom\Native\SessionKeys;
 
 /**
  * A save handler for existing applications: `session_set_save_handler(new DropInHandler($redis, 'wiki'))`.
@@ -47,7 +50,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function open(string $path, string $name): bool
     {
-        $this->request();
+        $this->request()->discardCopy();
         if (!$this->isMarked && !self::isRegenerating()) {
             $this->request = new Request($this->records, (int) ceil(microtime(true) * 1000));
         }
@@ -71,6 +74,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         $text = $failure ? throw $failure : $this->request()->read($id);
         if ($text !== '' && ini_get('redis.session.early_refresh')) {
             $this->request->touch($id);
+        } elseif ($text === '' && $this->request->hasDestroyedLogin() && self::isRegenerating()) {
+            $this->request->copyLogin($id);
         }
         return $text;
     }
@@ -83,8 +88,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function updateTimestamp(#[\SensitiveParameter] string $id, string $data): bool
     {
-        $this->isCalledByPhp($id, $data);
-        $this->request()->touch($id);
+        $this->isCalledByPhp($id, $data) && $this->request()->needsWrite($id)
+            ? $this->request->write($id, $data, $_SESSION)
+            : $this->request()->touch($id);
         return true;
     }
 
@@ -96,6 +102,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function close(): bool
     {
+        $this->request()->discardCopy();
         return true;
     }
 
@@ -130,6 +137,19 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     public function endAllDevices(string|int|null $user = null): int
     {
         return $this->request()->revoke($this->named($user), ['ALL']);
+    }
+
+    /**
+     * Sets and removes keys in all sessions of the user, also in that of this request. Returns in how many.
+     *
+     * @param array<mixed> $set the values by key
+     * @param list<string|int> $remove
+     */
+    public function updateAllDevices(array $set = [], array $remove = [], string|int|null $user = null): int
+    {
+        $user = $this->named($user);
+        $keys = new SessionKeys($this->records->user, splitBags: false);
+        return $this->request()->update($user, new Update($keys, new Codec(), $set, $remove));
     }
 
     /** @return list<Ended> the newest first */

@@ -15,6 +15,7 @@ use Cloakroom\Native\Caller;
 use Cloakroom\Native\Format;
 use Cloakroom\Native\Input;
 use Cloakroom\Native\Request;
+use Cloakroom\Native\SessionKeys;
 use Cloakroom\Native\Visit;
 use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\HandlerBase;
@@ -79,7 +80,7 @@ final class SessionHandler extends HandlerBase implements
     public function __construct(
         \Redis|\Predis\Client $redis,
         string $namespace,
-        string|\Closure $user = 'user',
+        private readonly string|\Closure $user = 'user',
         ?Takeover $takeover = null,
         ?\Closure $meta = null,
         int $grace = 30,
@@ -415,6 +416,16 @@ final class SessionHandler extends HandlerBase implements
 
     private function beforeRevoking(string $user): void
     {
+    }
+
+    private function sessionKeys(): SessionKeys
+    {
+        return new SessionKeys($this->user, $this->splitBags);
+    }
+
+    private function afterUpdate(array $changes): void
+    {
+        $this->request->visit->afterUpdate($changes);
     }
 
     private function clear(): void

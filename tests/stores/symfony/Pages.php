@@ -69,6 +69,7 @@ final class Pages
             'id' => "<id>{$session->getId()}</id>",
             'order' => array_values(array_intersect(array_keys($session->all()), $arguments)),
             'flash' => $session->getFlashBag()->{array_shift($arguments)}(...$arguments),
+            'update' => $this->store->updateAllDevices(...$arguments),
             'fail' => throw new \RuntimeException('on purpose'),
             default => $session->$name(...$arguments),
         };

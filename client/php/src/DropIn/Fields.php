@@ -44,6 +44,17 @@ final class Fields
         return $own ? array_diff_key($fields, array_diff_key($own, self::KEPT)) : $fields;
     }
 
+    /**
+     * Whether the session is a text without keys, such as an encrypted one.
+     *
+     * @param array<string> $fields
+     */
+    public static function isOpaque(array $fields): bool
+    {
+        $whole = $fields[self::WHOLE] ?? '';
+        return str_starts_with($whole, $digest = self::digest([])) && $whole !== $digest;
+    }
+
     /** The managed handler stores an integer as digits. */
     public static function stored(string $value): string
     {

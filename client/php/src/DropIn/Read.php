@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
+use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Connection;
 
 /** @internal What a request knows of the session of one id, since it has read or written it. */
@@ -11,7 +12,10 @@ final class Read
 {
     /** Unix milliseconds. */
     public readonly int $time;
-    public string $text = '';
+    /** Null if the fields are not those of the text that PHP was given. */
+    public ?string $text = '';
+    /** @var array<string>|null the fields on the server, when the request last checked that the session is live */
+    public ?array $latest = null;
     /** Whether the id is that of PHP's session, and not of another record. */
     public bool $isSession = false;
     /** Whether this request has created the session, so that no browser has had its id before. */
@@ -30,11 +34,20 @@ final class Read
         public readonly string $id,
         public readonly ?string $handle = null,
         public readonly string $user = '',
-        public readonly array $fields = [],
+        public array $fields = [],
         private readonly int $idle = 0,
         private readonly int $quietMs = 0,
     ) {
         $this->time = (int) ceil(microtime(true) * 1000);
+    }
+
+    /**
+     * @param array<string> $fields the request's version of this session
+     * @return array<string> with the changes that others are known to have made
+     */
+    public function merged(array $fields): array
+    {
+        return Changes::apply($fields, Changes::missed($this->fields, $fields, $this->latest ?? $this->fields));
     }
 
     public function needsTouch(int $idle): bool

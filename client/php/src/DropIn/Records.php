@@ -19,7 +19,7 @@ final class Records
         public readonly Connection $connection,
         public readonly string $namespace,
         public readonly string|\Closure|null $user,
-        private readonly ?\Closure $meta,
+        public readonly ?\Closure $meta,
         public readonly ?OldKeys $oldKeys,
     ) {
         if ($namespace === '' || strlen($namespace) > 255) {
@@ -68,10 +68,12 @@ final class Records
         $this->connection->callWithRetry(['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace]);
     }
 
-    /** Whether the session of `$read` has ended since. */
+    /** Whether the session of `$read` has ended since. If not, it notes the latest fields there. */
     public function hasEnded(Read $read): bool
     {
-        return $read->handle !== null && $this->find($read->id)->handle !== $read->handle;
+        $now = $read->handle === null ? $read : $this->find($read->id);
+        $read->latest = $now->handle === $read->handle ? $now->fields : $read->latest;
+        return $now->handle !== $read->handle;
     }
 
     /**

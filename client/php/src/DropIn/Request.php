@@ -4,7 +4,11 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
+use Cloakroom\Internal\Changes;
+use Cloakroom\Internal\Update;
+use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
+use Cloakroom\Symfony\Bags;
 
 /** @internal The reads and writes of one request. A write goes only to the session that the request has read. */
 final class Request
@@ -18,6 +22,10 @@ final class Request
     private array $lost = [];
     /** @var array<string, true> the users whom this request has logged out everywhere */
     private array $revoked = [];
+    /** PHP's latest stored session, if it has a user. A new session of that user is a copy of it. */
+    private ?Read $login = null;
+    /** The session of copyLogin(), until PHP writes it. */
+    private ?Read $copy = null;
 
     /** @param int|null $began in unix milliseconds, if it is known */
     public function __construct(private readonly Records $records, private readonly ?int $began)
@@ -31,6 +39,46 @@ final class Request
             $this->remember($read, isNew: $earlier?->isNew && $earlier->handle === $read->handle);
         }
         return $read->handle === null ? '' : $read->text = Fields::text($read->fields);
+    }
+
+    public function hasDestroyedLogin(): bool
+    {
+        return $this->login !== null && !isset($this->reads[$this->login->id]);
+    }
+
+    /**
+     * Stores the session that session_regenerate_id() has destroyed under its new id. PHP does so only when it closes
+     * the session, and until then an update of the user's sessions would find nothing to change.
+     */
+    public function copyLogin(#[\SensitiveParameter] string $id): void
+    {
+        [$records, $old, $user] = [$this->records, $this->login, $this->login->user];
+        if ($records->userOf([], $_SESSION ?? []) !== $user || $this->continuesEndedLogin($id, $user, $old->fields)) {
+            return;
+        }
+        $fields = (new Read($id))->changesTo($old->merged($old->fields));
+        try {
+            $handle = $records->save($id, [...$records->label($user, $this->authAt($user, $old)), ...$fields]);
+        } catch (StoreException $e) {
+            // The write reports a refusal.
+            $handle = $e->is('', 'UNCERTAIN') ? throw $e : null;
+        }
+        if ($handle !== null) {
+            $this->remember($this->copy = new Read($id, $handle, $user, $old->fields), isNew: true);
+            $this->copy->text = null;
+        }
+    }
+
+    /** PHP expects nothing under a new id that it has not written, as after session_abort(). */
+    public function discardCopy(): void
+    {
+        $this->copy && $this->destroy($this->copy->id);
+    }
+
+    /** Whether PHP's own comparison with the text that it has read could miss a change. */
+    public function needsWrite(string $id): bool
+    {
+        return isset($this->reads[$id]) && $this->reads[$id]->text === null;
     }
 
     public function touch(#[\SensitiveParameter] string $id): void
@@ -50,7 +98,8 @@ final class Request
             return;
         }
         $user = $records->userOf($fields = Fields::ofText($text, $read->fields ?? []), $data);
-        if ($read?->isRevoked && $user !== $read->user) {
+        $isCopy = $id === $this->copy?->id;
+        if ($read?->isRevoked && ($isCopy || $user !== $read->user)) {
             $read = new Read($id);
         }
         $mayLogIn = $read?->handle === null || $read->isNew || $user !== $read->user;
@@ -60,23 +109,36 @@ final class Request
         $relabels = $records->user !== null
             && ($read === null || ($user !== $read->user && $user !== $records->userOf($read->fields)));
         $replaces = $read === null || ($relabels && $read->user !== '');
-        $label = [];
+        $label = $isCopy && !$relabels ? Users::meta($records->meta) : [];
         if ($relabels) {
-            $began = isset($this->revoked[$user]) ? null : $this->began ?? $read?->time;
             // No browser has had the id of a new session, so strict-login need not refuse this login.
-            $label = [...$records->label($user, $began), ...($read?->isNew ? ['RESTART'] : [])];
+            $label = [...$records->label($user, $this->authAt($user, $read)), ...($read?->isNew ? ['RESTART'] : [])];
         }
         if ($replaces) {
             $records->oldKeys?->delete($id);
         }
+        // A copy and a logout send all keys, also those that others have changed meanwhile.
+        $source = $read?->handle === null && $user === $this->login?->user && $id === session_id()
+            ? $this->login
+            : null;
+        $sent = $source?->merged($fields) ?? $fields;
+        if ($read && $replaces && $user === '' && array_intersect_assoc($fields, $read->fields)) {
+            $sent = $records->hasEnded($read) ? $fields : array_intersect_key($read->merged($fields), $fields);
+        }
         try {
-            $handle = $records->save($id, [...$label, ...($read ?? new Read($id))->changesTo($fields, $replaces)]);
+            $handle = $records->save($id, [...$label, ...($read ?? new Read($id))->changesTo($sent, $replaces)]);
             // The data of two users never merge, and another one may have logged in meanwhile.
             if ($handle === null && $relabels && !$replaces) {
-                $handle = $records->save($id, [...$label, ...$read->changesTo($fields, true)]);
+                $handle = $records->save($id, [...$label, ...$read->changesTo($sent, true)]);
             }
         } catch (StoreException $e) {
             $handle = $e->is('REVOKED') ? null : throw $e;
+        }
+        $this->copy = $isCopy ? null : $this->copy;
+        // An update may have come just before the new session existed.
+        if ($handle !== null && $source && !$this->hasDestroyedLogin() && !$records->hasEnded($source)) {
+            $merged = $source->merged($fields);
+            $merged === $sent || $records->save($id, (new Read($id, $handle, $user, $sent))->changesTo($merged));
         }
         if ($handle !== null && $read !== null) {
             $saved = new Read($id, $handle, $relabels ? $user : $read->user, $fields);
@@ -92,6 +154,25 @@ final class Request
         }
         $this->records->destroy($id);
         unset($this->reads[$id]);
+        $this->copy = $id === $this->copy?->id ? null : $this->copy;
+    }
+
+    /** Returns how many sessions have the update. `$_SESSION` gets it even if its login is not stored yet. */
+    public function update(string $user, Update $update): int
+    {
+        $read = $this->reads[session_id()] ?? null;
+        // Such sessions have no user, so no list shows them.
+        Fields::isOpaque($read->fields ?? []) && throw Update::storedWhole("this request's has no readable keys");
+        $userOf = fn (array $data): string => $this->records->userOf([], Bags::join($data));
+        $own = $read && $user !== '' && $userOf($_SESSION ?? []) === $user;
+        $own && $update->changesFor($_SESSION, $userOf);
+        [$count, $changes] = $update->run($this->records->users(), $user, $userOf);
+        $own && Bags::update($changes);
+        if ($own && ($read = $this->login)?->user === $user) {
+            $set = array_map(serialize(...), array_intersect_key($_SESSION, $changes));
+            [$read->fields, $read->latest, $read->text] = [Changes::apply($read->fields, $set + $changes), null, null];
+        }
+        return $count;
     }
 
     /** @param list<string|int> $which the options of SESSION.REVOKE */
@@ -106,10 +187,18 @@ final class Request
         return $count;
     }
 
+    private function authAt(string $user, ?Read $read): ?int
+    {
+        return isset($this->revoked[$user]) ? null : $this->began ?? $read?->time;
+    }
+
     private function remember(Read $read, bool $isNew): void
     {
         [$read->isNew, $read->isSession] = [$isNew, $read->id === session_id()];
         $this->reads[$read->id] = $read;
+        if ($read->isSession && $read->handle !== null) {
+            $this->login = $read->user === '' ? null : $read;
+        }
         if (count($this->reads) > self::MAX_READS) {
             $this->reads = array_slice($this->reads, self::MAX_READS / 2, preserve_keys: true);
         }

@@ -77,6 +77,22 @@ final class Grace
         return array_diff($fields, ['']);
     }
 
+    /**
+     * @param array<?string> $changes of the session's fields
+     * @return array<string, string> the further changes with which the old ids see them too
+     */
+    public function changesToShow(array $changes): array
+    {
+        $shown = [];
+        foreach (array_keys($this->fields) as $name) {
+            $key = explode(':', $name, 2)[1] ?? null;
+            if ($key !== null && array_key_exists($key, $changes)) {
+                $shown[$name] = "#$changes[$key]";
+            }
+        }
+        return $shown;
+    }
+
     /** @return list<string> */
     private function liveNames(): array
     {

@@ -46,6 +46,8 @@ final class Session
     private ?string $userRead = null;
     /** The result of loginHasEnded(), once the server can no longer tell. */
     private ?bool $loginEnded = null;
+    /** @var array{string, array<string>, array<string>}|null at checkLogin(): the user, our fields and the server's */
+    private ?array $checked = null;
 
     /**
      * @param string|null $origin the id that came with the request
@@ -149,6 +151,19 @@ final class Session
         return $this->site->onlyOf($this->user, $data);
     }
 
+    /** @return array<string> the application's fields, as this request has last read or written them */
+    public function fields(): array
+    {
+        return $this->record->fields;
+    }
+
+    /** @param array<?string> $changes those that this request has made with SESSION.UPDATE */
+    public function afterUpdate(array $changes): void
+    {
+        $this->record->fields = Changes::apply($this->record->fields, $changes);
+        $this->version++;
+    }
+
     /** A new id in the slot of `$user`, or if anonymous in the slot that the session has. */
     public function makeId(string $user): string
     {
@@ -199,8 +214,7 @@ final class Session
     public function loginHasEnded(): bool
     {
         if ($this->loginEnded === null && $this->user !== '') {
-            $row = Connection::map($this->site->call('GET', $this->id, ['NODATA', 'NOTOUCH']) ?? []);
-            $this->loginEnded = ($row['user'] ?? '') === $this->user ? null : true;
+            $this->loginEnded = $this->checkLogin() ? null : true;
         }
         return $this->loginEnded || $this->first?->loginHasEnded();
     }
@@ -247,7 +261,7 @@ final class Session
             return;
         }
         try {
-            $this->create($id, $user, $data);
+            $this->createLogin($id, $user, $data);
         } finally {
             if ($old !== null && $this->id === $id) {
                 $this->site->destroy($old);
@@ -482,6 +496,33 @@ final class Session
         $this->adopt($id, $user, $twin->version, $twin->record);
         $this->commit($data);
         $this->prolong();
+    }
+
+    /**
+     * Logs in with a new session. If the request had one of this user, the data may be a copy, so the new session also
+     * gets what others have changed in that one.
+     *
+     * @param array<mixed> $data
+     */
+    private function createLogin(#[\SensitiveParameter] string $id, string $user, array $data): void
+    {
+        $source = $this->user === '' && $this->checked === null ? $this->first : clone $this;
+        // The new session may evict the old one, or else an update may come just before it exists.
+        $isLive = $source?->user === $user && $source->checkLogin();
+        $this->create($id, $user, $data);
+        $isLive && $source->checkLogin();
+        [[$owner, $read, $latest], $this->checked] = [$source->checked ?? ['', [], []], null];
+        if ($owner === $user && $missed = Changes::missed($read, $this->fields(), $latest)) {
+            $this->version = $this->write('SET', Changes::options($missed, $this->site->codec));
+        }
+    }
+
+    /** Returns whether the id still has this request's user. */
+    private function checkLogin(): bool
+    {
+        $isLive = ($now = new self($this->site))->open($this->id, ['NOTOUCH']) && $now->user === $this->user;
+        $this->checked = $isLive ? [$this->user, $this->fields(), $now->fields()] : $this->checked;
+        return $isLive;
     }
 
     /**

@@ -10,6 +10,10 @@ use Cloakroom\StoreException;
 final class Site
 {
     private const MAX_SECONDS = 315360000;
+    private const MAX_READS = 256;
+
+    /** @var array<string, array<string>> by the digest of the id: the fields of users' sessions that read() gave out */
+    private array $reads = [];
 
     /**
      * @param \Closure(array<mixed>): mixed $user finds the user in the data of a session
@@ -63,11 +67,19 @@ final class Site
     public function read(#[\SensitiveParameter] string $id): ?array
     {
         $session = new Session($this, $id);
-        return $session->open($id, ['NOTOUCH']) ? $session->data() : ($this->oldKeys?->read($id) ?: null);
+        if (!$session->open($id, ['NOTOUCH'])) {
+            return $this->oldKeys?->read($id) ?: null;
+        }
+        $data = $session->data();
+        if ($session->user !== '') {
+            $this->reads = array_slice([Ids::digest($id) => $session->fields()] + $this->reads, 0, self::MAX_READS);
+        }
+        return $data;
     }
 
     /**
      * Replaces the data of any session. It neither creates a session nor logs in, because both need a new cookie.
+     * In a user's session, it keeps what others have changed since read().
      *
      * @param array<mixed> $data
      */
@@ -76,12 +88,20 @@ final class Site
         $session = new Session($this, $id);
         $session->open($id) || $session->takeOver($id);
         $session->stored || throw new StoreException('NOSESSION no session has this id');
-        match ($this->userOf($data)) {
+        $user = $this->userOf($data);
+        if ($read = $user === '' ? null : $this->reads[Ids::digest($id)] ?? null) {
+            $own = $this->codec->encode($data);
+            $data = Changes::apply($data, Changes::missed($read, $own, $session->fields()), $this->codec);
+        }
+        match ($user) {
             $session->user => $session->commit($data),
             '' => $session->logout($data),
             default => throw new StoreException('NOCOOKIE a login needs a new id'),
         };
         $session->lost && throw new StoreException('NOSESSION the session has ended');
+        if ($read) {
+            $this->reads[Ids::digest($id)] = $own;
+        }
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void

@@ -11,6 +11,9 @@ use Cloakroom\RecentAddress;
 /** @internal The commands for all sessions of a user. An empty user has no sessions. */
 final class Users
 {
+    /** A session that is used between two pages of a list can be missed, so pages are large. */
+    private const PAGE = 1000;
+
     public function __construct(private readonly Connection $connection, private readonly string $namespace)
     {
     }
@@ -39,13 +42,32 @@ final class Users
     {
         [$devices, $cursor, $current] = [[], '0', $currentId === null ? [] : ['CURRENT', $currentId]];
         do {
-            [$cursor, $page] = $this->call('LIST', $user, ['CURSOR', $cursor, ...$current]) ?? ['0', []];
+            [$cursor, $page] = $this->call('LIST', $user, ['CURSOR', $cursor, 'COUNT', self::PAGE, ...$current])
+                ?? ['0', []];
             foreach (array_map(Connection::map(...), $page) as $row) {
                 $rest = [$row['created'], $row['seen'], $row['deadline'], ...self::deviceOf($row)];
                 $devices[] = new Device($row['handle'], (bool) $row['current'], ...$rest);
             }
         } while ($cursor !== '0');
         return $devices;
+    }
+
+    /** @return array<array<string>> the fields of each session, by handle */
+    public function fields(string $user): array
+    {
+        $sessions = [];
+        foreach ($this->devices($user, null) as $device) {
+            if ($reply = $this->call('READ', $user, [$device->handle])) {
+                $sessions[$device->handle] = Connection::map(Connection::map($reply)['fields']);
+            }
+        }
+        return $sessions;
+    }
+
+    /** @param list<string|int> $options of SESSION.UPDATE */
+    public function update(string $user, array $options): int
+    {
+        return $this->connection->callWithRetry(['SESSION.UPDATE', $this->namespace, $user, ...$options]);
     }
 
     /** @return list<Ended> */

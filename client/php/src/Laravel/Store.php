@@ -6,6 +6,7 @@ namespace Cloakroom\Laravel;
 
 use Cloakroom\Device;
 use Cloakroom\Devices;
+use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
@@ -73,6 +74,9 @@ final class Store extends \Illuminate\Session\Store
         // Feature tests fill the session before their request exists.
         if ($this->visit?->answered || ($this->isOfEarlierRequest() && !app()->runningUnitTests())) {
             $this->detach();
+        } elseif ($id === $this->visit?->session->id) {
+            // The middleware reads them again, unless they have been removed meanwhile.
+            $this->attributes = array_diff_key($this->attributes, $this->unchanged());
         }
         [$this->id, $this->visit, $this->owner, $this->serving] = [$id, null, null, true];
         $this->received = $id === $this->madeId ? null : $id;
@@ -255,8 +259,10 @@ final class Store extends \Illuminate\Session\Store
     protected function readFromHandler(): array
     {
         if ($this->id === $this->visit?->session->id) {
+            $unchanged = $this->unchanged();
             $this->visit->session->reopen();
-            $this->attributes = $this->visit->session->lost ? [] : $this->attributes;
+            $removed = array_diff_key($unchanged, $this->visit->session->fields());
+            $this->attributes = $this->visit->session->lost ? [] : array_diff_key($this->attributes, $removed);
             return $this->visit->attributes();
         }
         $first = $this->serving ? $this->visit?->session->first ?? $this->visit?->session : null;
@@ -269,6 +275,14 @@ final class Store extends \Illuminate\Session\Store
         [$this->visit, $this->id, $this->madeId] = [new Visit($session, $this->received), $session->id, null];
         $this->owner = $this->serving ? null : \WeakReference::create(request());
         return $this->visit->attributes();
+    }
+
+    /** @return array<string> the stored fields whose attributes this request has not changed */
+    private function unchanged(): array
+    {
+        $fields = $this->visit->session->fields();
+        $own = $this->site->codec->encode(array_intersect_key($this->attributes, $fields));
+        return array_intersect_assoc($fields, $own);
     }
 
     /** Stores a login or a renewal. A login that fails is taken out of the attributes. */
@@ -373,6 +387,16 @@ final class Store extends \Illuminate\Session\Store
     {
         $devices = $this->rememberMe->hasOtherGuards() ? $this->devices($user) : [];
         $this->rememberMe->forget($this->rememberMe->find($user), $devices, $this->visit?->session->user === $user);
+    }
+
+    private function sessionKeys(): SessionKeys
+    {
+        return new SessionKeys();
+    }
+
+    private function afterUpdate(array $changes): void
+    {
+        $this->attributes = Changes::apply($this->attributes, $changes, $this->site->codec);
     }
 
     private function clear(): void

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\Session;
 use Cloakroom\StoreException;
@@ -149,6 +150,14 @@ final class Visit
     {
         self::regenerate() || throw self::tooLate();
         $this->save(reauth: true);
+    }
+
+    /** @param array<?string> $changes those that the server already has */
+    public function afterUpdate(array $changes): void
+    {
+        $codec = $this->session->site->codec;
+        $this->undo = $this->undo === null ? null : Changes::apply($this->undo, $changes, $codec);
+        Bags::update($changes);
     }
 
     /** Continues with a new anonymous session after the session was revoked. */

@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace Cloakroom\Symfony;
 
+use Cloakroom\Internal\Changes;
+use Cloakroom\Internal\Codec;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
 use Cloakroom\StoreException;
@@ -98,6 +100,20 @@ final class Bags
     {
         $idle = time() - ($fields[self::METADATA]['u'] ?? time()) - self::LAST_USED_SECONDS;
         return isset($fields[self::REMEMBERED]) && $idle > $site->seconds(null);
+    }
+
+    /**
+     * Changes `$_SESSION`, and through their references Symfony's bags.
+     *
+     * @param array<?string> $changes by field
+     */
+    public static function update(array $changes): void
+    {
+        $changes = self::join($changes);
+        if ($attributes = $changes[self::ATTRIBUTES] ?? null) {
+            $_SESSION[self::ATTRIBUTES] = Changes::apply($_SESSION[self::ATTRIBUTES] ?? [], $attributes, new Codec());
+        }
+        $_SESSION = Changes::apply($_SESSION ?? [], array_diff_key($changes, [self::ATTRIBUTES => 0]), new Codec());
     }
 
     /** Empties `$_SESSION`, and keeps the references that Symfony's bags hold into it. */

@@ -1,0 +1,54 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+/** @internal Changes of a session: the encoded values by field, where null deletes the field. */
+final class Changes
+{
+    /**
+     * What others have changed since a request read a session, except in the fields that it has changed itself.
+     *
+     * @param array<string> $read
+     * @param array<string> $own
+     * @param array<string> $latest
+     * @return array<?string>
+     */
+    public static function missed(array $read, array $own, array $latest): array
+    {
+        return array_diff_key(self::between($read, $latest), self::between($read, $own));
+    }
+
+    /**
+     * @param array<mixed> $values fields, or with `$codec` their decoded values
+     * @param array<?string> $changes
+     * @return array<mixed>
+     */
+    public static function apply(array $values, array $changes, ?Codec $codec = null): array
+    {
+        $set = array_filter($changes, is_string(...));
+        return array_replace(array_diff_key($values, array_diff_key($changes, $set)), $codec?->decode($set) ?? $set);
+    }
+
+    /**
+     * @param array<?string> $changes
+     * @return list<string|int> the options DEL and FIELDS
+     */
+    public static function options(array $changes, Codec $codec): array
+    {
+        $gone = array_keys($changes, null, true);
+        $set = Connection::pairs('FIELDS', $codec->encrypted(array_filter($changes, is_string(...))));
+        return $gone ? ['DEL', count($gone), ...$gone, ...$set] : $set;
+    }
+
+    /**
+     * @param array<string> $before
+     * @param array<string> $after
+     * @return array<?string>
+     */
+    private static function between(array $before, array $after): array
+    {
+        return array_diff_assoc($after, $before) + array_fill_keys(array_keys(array_diff_key($before, $after)), null);
+    }
+}

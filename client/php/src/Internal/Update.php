@@ -1,0 +1,123 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+use Cloakroom\DropIn\Fields;
+use Cloakroom\StoreException;
+
+/** @internal One call of updateAllDevices(). */
+final class Update
+{
+    private const HIDDEN = '_cloakroom_';
+    private const MAX_ROUNDS = 4;
+
+    /** @var array<?string> the encoded values by key; null removes the key */
+    private readonly array $changes;
+
+    /**
+     * @param array<mixed> $set
+     * @param list<string|int> $remove
+     */
+    public function __construct(private readonly Keys $keys, private readonly Codec $codec, array $set, array $remove)
+    {
+        $changes = $codec->encode($set);
+        foreach ($remove as $at => $key) {
+            if (!is_int($at) || !(is_string($key) || is_int($key))) {
+                throw new \InvalidArgumentException('updateAllDevices() takes the keys to remove as a list of strings');
+            }
+            $changes[$key] = isset($changes[$key]) ? throw self::refusal($key, 'it is both set and removed') : null;
+        }
+        foreach (array_keys($changes) as $key) {
+            $reason = str_starts_with("$key", self::HIDDEN) ? 'it belongs to the store' : $keys->whyRefused($key);
+            $reason === null || throw self::refusal($key, $reason);
+        }
+        $this->changes = $changes;
+    }
+
+    /**
+     * @param \Closure(array<mixed>): string $userOf finds the user in decoded fields
+     * @return array{int, array<?string>} the number of sessions, and the changes by field
+     */
+    public function run(Users $users, string $user, \Closure $userOf): array
+    {
+        if ($user === '') {
+            return [0, []];
+        }
+        try {
+            [$sessions, $login, $changes, $round] = [$users->fields($user), $this->keys->login($user), [], 0];
+            // A session that appears or ends meanwhile may be part of a copy that was read before the update.
+            do {
+                foreach ($sessions as $handle => $fields) {
+                    Fields::isOpaque($fields) && throw self::storedWhole("the device $handle has no readable keys");
+                    $changes += $this->changesFor($this->dataOf($fields, $login), $userOf);
+                }
+                $changes = $changes ?: ($login ? $this->changesFor($login, $userOf) : $this->changes);
+                $count = $users->update($user, ['ALL', ...Changes::options($changes, $this->codec)]);
+                [$before, $sessions] = [$sessions, $users->fields($user)];
+                $isSettled = !array_diff_key($before, $sessions) && !array_diff_key($sessions, $before);
+            } while (!$isSettled && ++$round < self::MAX_ROUNDS);
+            foreach ($sessions as $handle => $fields) {
+                if ($shown = (new Grace($fields))->changesToShow($changes)) {
+                    $users->update($user, ['HANDLE', $handle, ...Changes::options($shown, $this->codec)]);
+                }
+            }
+            return [$count, $changes];
+        } catch (StoreException $e) {
+            $need = match (true) {
+                $e->is('NOPERM') => 'an account with +session.list +session.read +session.update',
+                str_starts_with($e->getMessage(), 'ERR unknown command') => 'version 0.5.0 on all nodes',
+                default => throw $e,
+            };
+            throw new StoreException("{$e->getMessage()}. updateAllDevices() needs $need", $e);
+        }
+    }
+
+    /**
+     * Tries the changes on a session, because nothing else shows from which keys a closure takes the user.
+     *
+     * @param array<mixed> $data
+     * @return array<?string> the changes by field
+     */
+    public function changesFor(array $data, \Closure $userOf): array
+    {
+        [$changes, $user, $after] = [[], $userOf($data), $data];
+        foreach ($this->changes as $key => $value) {
+            $changes += $change = [$this->keys->field($key, $data) => $value];
+            $after = Changes::apply($after, $change, $this->codec);
+            try {
+                $keepsUser = $userOf($after) === $user;
+            } catch (\Throwable) {
+                $keepsUser = false;
+            }
+            $keepsUser || throw self::refusal($key, Keys::HOLDS_USER);
+        }
+        return $changes;
+    }
+
+    public static function storedWhole(string $why): \LogicException
+    {
+        return new \LogicException("updateAllDevices() cannot change a session that is stored whole: $why");
+    }
+
+    /**
+     * Decoding runs the application's code, so if the user's key is known, the other keys only get a placeholder.
+     *
+     * @param array<string> $fields
+     * @param array<mixed> $login
+     * @return array<mixed>
+     */
+    private function dataOf(array $fields, array $login): array
+    {
+        $keys = array_filter(array_keys($fields), static fn ($name) => !str_starts_with("$name", self::HIDDEN));
+        $data = array_fill_keys($keys, []);
+        $needed = $this->codec->decrypted(array_intersect_key($fields, $login ?: $data));
+        return $this->codec->decode($needed) + ($login ? $data : []);
+    }
+
+    private static function refusal(string|int $key, string $reason): \InvalidArgumentException
+    {
+        return new \InvalidArgumentException("updateAllDevices() cannot change the key \"$key\": $reason");
+    }
+}

@@ -1,0 +1,30 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Laravel;
+
+use Cloakroom\Internal\Keys;
+
+/** @internal The keys of Laravel's session. */
+final class SessionKeys implements Keys
+{
+    public function whyRefused(string|int $key): ?string
+    {
+        return match (true) {
+            (bool) preg_match('/^login_.+_[0-9a-f]{40}$/D', "$key") => self::HOLDS_USER,
+            str_contains("$key", '.') => 'a top-level key is stored whole, so set or remove all of it',
+            default => null,
+        };
+    }
+
+    public function field(string|int $key, array $data): string|int
+    {
+        return $key;
+    }
+
+    public function login(string $user): array
+    {
+        return [];
+    }
+}

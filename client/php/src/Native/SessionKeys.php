@@ -1,0 +1,48 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Native;
+
+use Cloakroom\Internal\Keys;
+use Cloakroom\Internal\Update;
+use Cloakroom\Symfony\Bags;
+
+/** @internal The keys of `$_SESSION`. In a Symfony session, a key names an attribute unless `$_SESSION` has it. */
+final class SessionKeys implements Keys
+{
+    public function __construct(private readonly string|\Closure $user, private readonly bool $splitBags)
+    {
+    }
+
+    public function whyRefused(string|int $key): ?string
+    {
+        $fits = match ($format = ini_get('session.serialize_handler')) {
+            'php' => is_string($key) && !str_contains($key, '|'),
+            'php_binary' => is_string($key) && strlen($key) < 128,
+            default => true,
+        };
+        return match (true) {
+            !$fits => "the session.serialize_handler \"$format\" cannot store such a name",
+            str_starts_with("$key", '_security_') => self::HOLDS_USER,
+            (bool) preg_match('/^(_sf2_|_symfony_flashes)/', "$key") => 'it belongs to Symfony',
+            default => null,
+        };
+    }
+
+    public function field(string|int $key, array $data): string|int
+    {
+        $hasBags = isset($data[Bags::METADATA]) || isset($data[Bags::ATTRIBUTES]) || Bags::areSplit($data);
+        if (!$hasBags || array_key_exists($key, $data)) {
+            return $key;
+        }
+        return $this->splitBags && !isset($data[Bags::ATTRIBUTES])
+            ? Bags::ATTRIBUTES . "/$key"
+            : throw Update::storedWhole("Symfony's attributes are one field. Use SessionHandler with splitBags");
+    }
+
+    public function login(string $user): array
+    {
+        return is_string($this->user) ? [$this->user => $user] : [];
+    }
+}
