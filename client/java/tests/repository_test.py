@@ -6,7 +6,7 @@ import time
 from apps import NAMESPACE, Browser
 from cases import named
 from on_disk import wait_for
-from shop import PRINCIPAL, ShopCase, calls, id_of, sign_in, with_id
+from shop import CONTEXT, PRINCIPAL, ShopCase, calls, id_of, sign_in, with_id
 
 YEAR_MS = 365 * 86400 * 1000
 
@@ -106,18 +106,63 @@ class Repository(ShopCase):
             browser.copy().get("/logout")
         self.assertEqual(status, [500], "findById has returned the ended session")
 
-    def test_a_listed_session_is_a_stub_that_no_browser_can_use(self) -> None:
+    def test_a_listed_id_never_logs_in(self) -> None:
         self.name += " é/🧀"
         browser, other = self.login(), self.login()
-        listed = calls(browser, ["exists"], ["List", self.name])[1]
-        self.assertEqual(list(listed.values()), [[PRINCIPAL]] * 2)
-        stub, = listed.keys() - {id_of(browser)}
-        self.assertEqual(calls(browser, ["Find", stub]), [[PRINCIPAL]])
-        self.assertIn("can only be expired", calls(browser, ["SetCart", stub, "4"])[0])
-        thief = with_id(self.app, stub)
-        self.assertEqual(calls(thief, ["exists"], ["isNew"], ["names"], ["invalidate"]),
-                         [False, True, [], None])
+        listed, = calls(browser, ["exists"], ["List", self.name])[1].keys() - {id_of(browser)}
+        self.assertEqual(calls(browser, ["Find", listed]), [[CONTEXT, "cart"]])
+        self.assertIn("cannot get a new id", calls(browser, ["Renew", listed])[0])
+        self.assertIn("another principal name",
+                      calls(browser, ["SetOthers", self.name, {PRINCIPAL: "eve"}])[0])
+        for app in (self.app, self.other_app("lettuce+own-filter")):
+            self.assertEqual(calls(with_id(app, listed), ["exists"], ["names"], ["invalidate"]),
+                             [False, [], None])
         self.assertEqual(other.sees("cart"), (self.name, "3"))
+
+    def test_a_listed_session_gets_a_new_interval(self) -> None:
+        browser, admin = self.login(), Browser(self.app)
+        calls(admin, ["IntervalOfOthers", self.name, 900])
+        browser.get("/me")
+        stored = self.stored(browser)
+        self.assertEqual(stored["deadline"] - stored["seen"], 900_000)
+        calls(admin, ["IntervalOfOthers", self.name, 1])
+        wait_for(lambda: calls(admin, ["Count", self.name]) == [0])
+        self.assertIsNone(browser.user)
+
+    def test_update_all_devices_holds_against_running_requests(self) -> None:
+        for late in ([["assignAgain", "cart"], ["assignAgain", "lang"], ["set", "count", 1]],
+                     [["renew"]], [["login", self.name]], [["migrate"]], [["remove", CONTEXT]],
+                     [["EndAll", self.name], ["renew"]]):
+            browser = self.login()
+            calls(browser, ["setMap", "cart", 3], ["set", "lang", "pt"])
+            with browser.slow("/calls", calls=json.dumps([["wait"], *late])) as status:
+                calls(Browser(self.app),
+                      ["UpdateAll", self.name, {"cart": [4], "lang": None, "flash": "hi"}])
+            user, flash = (None, None) if late[0][0] == "remove" else (self.name, "hi")
+            self.assertEqual((status, browser.sees("cart", "lang", "flash")),
+                             ([200], (user, [4], None, flash)), late)
+
+    def test_update_all_devices_reaches_the_calling_request(self) -> None:
+        browser, other = self.login(), self.login()
+        self.assertEqual(calls(browser, ["set", "cart", "5"],
+                               ["UpdateAll", self.name, {"cart": "4"}], ["get", "cart"]),
+                         [None, 2, "4"])
+        for key in (CONTEXT, PRINCIPAL, ".interval"):
+            for value in ("x", None):
+                self.assertIn(f"cannot change {key}", calls(
+                    browser, ["UpdateAll", self.name, {"cart": "6", key: value}])[0])
+        self.assertEqual([each.sees("cart") for each in (browser, other)], [(self.name, "4")] * 2)
+
+    def test_attributes_are_serialized_after_the_view_of_a_login(self) -> None:
+        for browser in (Browser(self.app), self.visitor()):
+            self.assertEqual(browser.status("/login-with-view", user=self.name), 200)
+            self.assertEqual(browser.sees("cart"), (self.name, ["gift"]))
+
+    def test_unchanged_attributes_are_not_sent(self) -> None:
+        browser = self.login()
+        calls(browser, ["setMap", "cart", 3])
+        again = [["assignAgain", "cart"], ["assignAgain", CONTEXT], ["remove", "lang"]]
+        self.assertEqual(self.sent_by(browser, "/calls", calls=json.dumps(again)), [b"SESSION.GET"])
 
     def test_a_listed_session_can_be_expired_and_deleted(self) -> None:
         admin = Browser(self.app)

@@ -2,7 +2,7 @@
 
 from apps import NAMESPACE, Browser
 from on_disk import wait_for
-from shop import ShopCase, sign_in
+from shop import ShopCase, calls, id_of, sign_in
 
 FAILED = "/sign-in?error"
 
@@ -18,16 +18,34 @@ class Security(ShopCase):
         last_use = self.stored(second)["seen"]
         wait_for(lambda: first.user == self.name and self.stored(first)["seen"] > last_use)
         third = self.login()
+        self.assertIn(b"has been expired", second.receive(second.send("/me"))[1])
         self.assertEqual([each.user for each in (first, second, third)],
                          [self.name, None, self.name])
 
-    def test_a_third_login_is_prevented(self) -> None:
-        app = self.other_app("jedis+limit+prevent")
+    def test_a_third_login_is_prevented_even_with_stable_listed_ids(self) -> None:
+        app = self.other_app("jedis+limit+prevent",
+                             settings={"cloakroom.session.stable-listed-ids": True})
         first, second, third = self.login(app), self.login(app), self.visitor(app)
         self.assertEqual([sign_in(each, self.name) for each in (third, first)], [FAILED, "/"])
         self.assertEqual([each.user for each in (first, second, third)], [self.name] * 2 + [None])
+        self.assertEqual(calls(first, ["List", self.name]), calls(third, ["List", self.name]))
         second.status("/sign-out")
         self.assertEqual(sign_in(third, self.name), "/")
+
+    def test_expire_now_ends_the_login_whatever_a_running_request_saves(self) -> None:
+        browser = self.login()
+        self.place.call("SESSION.SET", id_of(browser), "DEL", 1, ".digest")  # as 0.4.0 stores it
+        with browser.slow("/calls", calls='[["wait"], ["role", "ADMIN"], ["renew"]]'):
+            calls(Browser(self.app), ["ExpireAll", self.name])
+        self.assertIsNone(self.place.call("SESSION.GET", id_of(browser)))
+        self.assertIn(b"has been expired", browser.receive(browser.send("/me"))[1])
+
+    def test_expire_now_lets_the_browser_log_in_again_at_once(self) -> None:
+        browser = self.login()
+        calls(Browser(self.app), ["ExpireAll", self.name])
+        old = browser.copy()
+        self.assertEqual(sign_in(browser, self.name), "/")
+        self.assertEqual((browser.sees("cart"), old.user), ((self.name, None), None))
 
     def test_the_limit_costs_a_page_no_command(self) -> None:
         self.assertEqual(self.sent_by(self.login(), "/me"), [b"SESSION.GET"])

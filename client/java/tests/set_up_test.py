@@ -11,7 +11,7 @@ from apps import NAMESPACE, Browser, Unexpected
 from cases import named
 from certificates import Authority
 from places import Place, Shards
-from shop import ShopCase, calls, id_of, sign_in, start, with_id
+from shop import PRINCIPAL, ShopCase, calls, id_of, sign_in, start, with_id
 from sockets_test import Stomp
 from tap import RESET
 
@@ -30,6 +30,8 @@ def use_all(case: unittest.TestCase, browser: Browser, user: str,
         browser.get("/renew")
         case.assertEqual(browser.sees("cart"), (user, "3"))
         case.assertEqual([each["current"] for each in browser.get("/devices")], [True])
+        case.assertEqual(calls(browser, ["UpdateAll", user, {"lang": "pt"}], ["Count", user]),
+                         [1, 1])
         case.assertEqual((browser.get("/end-others"), browser.get("/why")),
                          ({"ended": 0}, {"reason": None}))
         browser.copy().get("/end-all")
@@ -79,6 +81,21 @@ class Settings(ShopCase):
                         "spring.data.redis.port": self.place.port,
                         "cloakroom.session.check-every": "200ms"}) as app:
                 use_all(self, Browser(app), client)
+
+    def test_the_start_names_missing_rights_and_ignored_customizers(self) -> None:
+        self.place.call(*ACCOUNT, "-session.read", "-session.update")
+        logged = len(self.app.log())
+        app = self.other_app("lettuce+unindexed+customized", settings=AS_SHOP)
+        self.assertRegex(app.log()[logged:],
+                         r"(?s)are stubs.*ignores the SessionRepositoryCustomizer customizer")
+        browser, admin = self.login(app), Browser(app)
+        self.assertEqual(calls(browser, ["interval"]), [70 * 60])
+        (stub, names), = calls(admin, ["List", self.name])[0].items()
+        self.assertEqual(names, [PRINCIPAL])
+        for error in calls(admin, ["SetCart", stub, "4"], ["UpdateAll", self.name, {"cart": "4"}]):
+            self.assertIn("+session.update", error)
+        calls(admin, ["Expire", stub])
+        self.assertIsNone(browser.user)
 
     def test_each_client_works_in_the_protocol_that_is_not_its_default(self) -> None:
         for client, is_resp3 in (("lettuce+resp2", False), ("jedis+resp3", True)):

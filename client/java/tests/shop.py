@@ -10,9 +10,11 @@ import urllib.parse
 
 from apps import HERE, NAMESPACE, PATIENCE, App, Browser
 from cases import POLICY, named
+from on_disk import wait_for
 from places import Place
 
 PRINCIPAL = "org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME"
+CONTEXT = "SPRING_SECURITY_CONTEXT"
 
 
 def start(port: int, client: str = "lettuce", mode: str = "cloakroom",
@@ -35,6 +37,12 @@ def with_id(app: App, session_id: str) -> Browser:
 def calls(browser: Browser, *each: list[object]) -> list[typing.Any]:
     """The results of calls that shop/Calls.java knows."""
     return browser.get("/calls", calls=json.dumps(each))
+
+
+def ends_of(app: App, session_id: str) -> list[list[str]]:
+    """Waits for the end of this id, and returns the kind and the cart of each such event."""
+    return wait_for(lambda: [each for each in Browser(app).get("/events", id=session_id)
+                             if each[0] != "SessionCreatedEvent"])
 
 
 def sign_in(browser: Browser, user: str, more: str = "") -> str:

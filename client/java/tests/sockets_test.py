@@ -4,7 +4,7 @@ import typing
 
 from apps import NAMESPACE, App, Browser
 from on_disk import wait_for
-from shop import ShopCase, calls, id_of
+from shop import ShopCase, calls, ends_of, id_of, sign_in
 from socket_clients import WebSocket
 
 
@@ -29,7 +29,7 @@ class Sockets(ShopCase):
     holder_client = "lettuce"
 
     def holder(self, check_every: str = "1h") -> App:
-        return self.other_app(f"{self.holder_client}+sockets",
+        return self.other_app(f"{self.holder_client}+sockets+events",
                               settings={"cloakroom.session.check-every": check_every})
 
     def connect(self, app: App) -> tuple[Browser, Stomp, str]:
@@ -58,6 +58,7 @@ class Sockets(ShopCase):
                 ("Deleted", lambda browser, _: browser.copy(app).get("/logout")),
                 ("Deleted", lambda browser, _: [browser.get(p) for p in ("/renew", "/logout")]),
                 ("Deleted", lambda _, user: self.place.call("SESSION.BLOCK", NAMESPACE, user)),
+                ("Deleted", lambda _, user: calls(Browser(self.app), ["ExpireAll", user])),
                 ("Expired", lambda browser, _: calls(browser, ["setInterval", 1]))):
             (browser, socket, session_id), user = self.connect(app), self.name
             self.await_watch(app)
@@ -86,7 +87,32 @@ class SocketsWithJedis(Sockets):
     holder_client = "jedis"
 
 
-class LocalEvents(ShopCase):
+class Listeners(ShopCase):
+    client = "lettuce+events"
+
+    def test_other_processes_hear_of_a_revocation(self) -> None:
+        self.name += ' "\\\n\x01é'
+        app = self.other_app("jedis+events")
+        wait_for(lambda: self.place.call("PUBSUB", "NUMSUB", f"__sessions__:{NAMESPACE}")[1] == 2)
+        unseen, seen = self.visitor(), self.visitor()
+        unseen.get("/login", user=self.name)
+        listed, = calls(Browser(self.app), ["List", self.name])[0]
+        seen.copy(app).get("/me")
+        seen.get("/login", user=self.name)
+        seen.copy(app).get("/me")
+        self.place.call("SESSION.REVOKE", NAMESPACE, self.name, "ALL")
+        self.assertEqual(ends_of(app, id_of(seen)), [["SessionDeletedEvent", "3"]])
+        self.assertEqual(ends_of(app, listed), [["SessionDeletedEvent", "null"]])
+
+    def test_the_registry_in_memory_hears_of_an_end_without_the_channel(self) -> None:
+        app = self.other_app("lettuce+local-limit",
+                             settings={"cloakroom.session.check-every": "200ms"})
+        with app.tap.without_subscribers():
+            browser = self.login(app)
+            self.assertEqual(sign_in(Browser(app), self.name), "/sign-in?error")
+            calls(browser, ["setInterval", 1])
+            wait_for(lambda: sign_in(Browser(app), self.name) == "/")
+
     def test_the_process_that_creates_or_deletes_a_session_tells_its_listeners(self) -> None:
         browser = self.visitor()
         session_id = id_of(browser)

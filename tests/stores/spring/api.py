@@ -19,7 +19,15 @@ def draw_for_drop_in(rng: random.Random, users: list[str]) -> Calls:
             ["requested"], ["exists"], ["isNew"], ["interval"], ["invalidate"],
             ["setInterval", rng.choice([600, 2**31 - 1])], ["login", user], ["login", user],
             ["remove", "SPRING_SECURITY_CONTEXT"], ["set", PRINCIPAL, rng.choice([user, None])],
-            ["Count", user], ["Count", user]])
+            ["Count", user], ["Show", user], ["assignAgain", name], ["hasRole", "ADMIN"]])
+
+    if rng.random() < 0.2:
+        user = rng.choice(users)
+        return [rng.choice([
+            ["SetOthers", user, {rng.choice(NAMES): rng.choice(VALUES)}],
+            ["SetOthers", user, {"SPRING_SECURITY_CONTEXT": None}],
+            ["RoleOfOthers", user, rng.choice(["ADMIN", "GUEST"])],
+            ["IntervalOfOthers", user, 900]]), ["Show", user]]
 
     calls = [call() for _ in range(rng.randint(1, 4))]
     # Spring's repository leaves the session under its old id if a new one is unsaved.

@@ -1,51 +1,52 @@
 package shop;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.springframework.security.web.context.HttpSessionSecurityContextRepository.SPRING_SECURITY_CONTEXT_KEY;
 
 import cloakroom.spring.CloakroomSessionRepository;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
+import java.io.Serializable;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.json.JsonParserFactory;
-import org.springframework.context.event.EventListener;
+import org.springframework.dao.InvalidDataAccessApiUsageException;
+import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
+import org.springframework.security.core.Authentication;
+import org.springframework.security.core.authority.AuthorityUtils;
+import org.springframework.security.core.context.SecurityContext;
+import org.springframework.security.core.context.SecurityContextImpl;
+import org.springframework.security.web.authentication.session.SessionFixationProtectionStrategy;
 import org.springframework.session.FindByIndexNameSessionRepository;
 import org.springframework.session.Session;
-import org.springframework.session.events.AbstractSessionEvent;
 import org.springframework.session.security.SpringSessionBackedSessionRegistry;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
+import org.springframework.web.servlet.ModelAndView;
 
 /** Makes the calls of the servlet API and of the repository that a request names. */
 @RestController
 class Calls {
   private final ObjectProvider<FindByIndexNameSessionRepository<? extends Session>> repositories;
-  private final List<List<String>> events = new CopyOnWriteArrayList<>();
 
   Calls(ObjectProvider<FindByIndexNameSessionRepository<? extends Session>> repositories) {
     this.repositories = repositories;
   }
 
-  @EventListener
-  void note(AbstractSessionEvent event) {
-    events.add(List.of(event.getSessionId(), event.getClass().getSimpleName(),
-        String.valueOf(event.getSession().<Object>getAttribute("cart"))));
-  }
-
-  /** The kind of each event of this id, and the cart that it had. */
-  @GetMapping("/events")
-  Object events(String id) {
-    return events.stream().filter(each -> each.get(0).equals(id)).map(each -> each.subList(1, 3))
-        .toList();
+  /** A principal whose name is the {@code toString} of Object. */
+  static class Customer implements Serializable {
+    private static final long serialVersionUID = 1;
   }
 
   @GetMapping("/calls")
@@ -60,19 +61,43 @@ class Calls {
       Object second = call.size() > 2 ? call.get(2) : null;
       try {
         results.add(Character.isUpperCase(name.charAt(0))
-            ? onRepository(repositories.getObject(), name, first, second)
+            ? onRepository(repositories.getObject(), request, name, first, second)
             : onRequest(request, response, name, first, second));
-      } catch (IllegalStateException | IllegalArgumentException error) {
+      } catch (IllegalStateException | IllegalArgumentException
+          | InvalidDataAccessApiUsageException error) {
         results.add(error.getMessage());
       }
     }
     return results;
   }
 
+  /** Logs in, and fills the cart only while the view is rendered. */
+  @GetMapping("/login-with-view")
+  ModelAndView loginWithView(HttpServletRequest request, String user) {
+    List<Object> cart = new ArrayList<>();
+    Pages.logIn(request, user);
+    request.getSession().setAttribute("cart", cart);
+    request.getSession().setAttribute("unserializable", new Object());
+    return new ModelAndView((model, same, response) -> {
+      cart.add("gift");
+      request.getSession().removeAttribute("unserializable");
+    });
+  }
+
   /** An id as the cookie has it. */
   private static String marked(String id) {
     return "<id>" + (id == null ? "" : Base64.getEncoder().encodeToString(id.getBytes(UTF_8)))
         + "</id>";
+  }
+
+  private static SecurityContext contextOf(Object principal, String role) {
+    return new SecurityContextImpl(UsernamePasswordAuthenticationToken.authenticated(
+        principal, null, AuthorityUtils.createAuthorityList("ROLE_" + role)));
+  }
+
+  private static SecurityContext withRole(Object old, Object role) {
+    return old instanceof SecurityContext context
+        ? contextOf(context.getAuthentication().getPrincipal(), role.toString()) : null;
   }
 
   private static Object onRequest(HttpServletRequest request, HttpServletResponse response,
@@ -87,6 +112,19 @@ class Calls {
       }
       case "setInterval" -> request.getSession().setMaxInactiveInterval(Integer.parseInt(first));
       case "login" -> Pages.logIn(request, first);
+      case "loginCustomer" -> request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY,
+          contextOf(new Customer(), "USER"));
+      case "role" -> request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY,
+          withRole(request.getSession().getAttribute(SPRING_SECURITY_CONTEXT_KEY), first));
+      case "setMap" -> {
+        Map<String, Object> oversized = new HashMap<>(1000);
+        oversized.put("item", second);
+        request.getSession().setAttribute(first, oversized);
+      }
+      case "assignAgain" ->
+          request.getSession().setAttribute(first, request.getSession().getAttribute(first));
+      case "migrate" -> new SessionFixationProtectionStrategy()
+          .onAuthentication((Authentication) request.getUserPrincipal(), request, response);
       case "invalidate" -> request.getSession().invalidate();
       case "flush" -> response.flushBuffer();
       case "wait" -> Pages.waitAt(request, Integer.valueOf(request.getParameter("gate")));
@@ -106,6 +144,7 @@ class Calls {
       case "requested" ->
           List.of(marked(request.getRequestedSessionId()), request.isRequestedSessionIdValid());
       case "exists" -> request.getSession(false) != null;
+      case "hasRole" -> request.isUserInRole(first);
       case "isNew" -> request.getSession().isNew();
       case "interval" -> request.getSession().getMaxInactiveInterval();
       case "created" -> request.getSession().getCreationTime();
@@ -114,7 +153,16 @@ class Calls {
   }
 
   private static <S extends Session> Object onRepository(
-      FindByIndexNameSessionRepository<S> sessions, String name, String first, Object second) {
+      FindByIndexNameSessionRepository<S> sessions, HttpServletRequest request, String name,
+      String first, Object second) {
+    Consumer<Consumer<S>> changeOthers = step -> {
+      for (S session : sessions.findByPrincipalName(first).values()) {
+        if (!session.getId().equals(request.getRequestedSessionId())) {
+          step.accept(session);
+          sessions.save(session);
+        }
+      }
+    };
     Consumer<Consumer<S>> change = step -> {
       S session = sessions.findById(first);
       step.accept(session);
@@ -128,6 +176,28 @@ class Calls {
       case "Touch" -> change.accept(session -> session.setLastAccessedTime(Instant.now()));
       case "Backdate" -> change.accept(session -> session.setLastAccessedTime(Instant.EPOCH));
       case "EndAll" -> ((CloakroomSessionRepository) sessions).endAllDevices(first);
+      case "Renew" -> change.accept(Session::changeSessionId);
+      case "SetOthers" -> changeOthers.accept(session ->
+          ((Map<?, ?>) second).forEach((key, value) -> session.setAttribute((String) key, value)));
+      case "RoleOfOthers" -> changeOthers.accept(session -> session.setAttribute(
+          SPRING_SECURITY_CONTEXT_KEY,
+          withRole(session.getAttribute(SPRING_SECURITY_CONTEXT_KEY), second)));
+      case "IntervalOfOthers" -> changeOthers.accept(
+          session -> session.setMaxInactiveInterval(Duration.ofSeconds((Integer) second)));
+      case "ExpireAll" -> new SpringSessionBackedSessionRegistry<>(sessions)
+          .getAllSessions(first, false).forEach(each -> each.expireNow());
+      case "UpdateAll" -> {
+        Map<String, Object> set = new HashMap<>();
+        ((Map<?, ?>) second).forEach((key, value) -> set.put((String) key, value));
+        List<String> remove = set.keySet().stream().filter(key -> set.get(key) == null).toList();
+        remove.forEach(set::remove);
+        return ((CloakroomSessionRepository) sessions).updateAllDevices(first, set, remove);
+      }
+      case "Show" -> {
+        return sessions.findByPrincipalName(first).values().stream()
+            .map(each -> new TreeSet<>(each.getAttributeNames()) + " " + each.getAttribute("cart")
+                + " " + each.getMaxInactiveInterval()).sorted().toList();
+      }
       case "Find" -> {
         S session = sessions.findById(first);
         return session == null ? null : new TreeSet<>(session.getAttributeNames());
@@ -138,7 +208,7 @@ class Calls {
       case "List" -> {
         var listed = new TreeMap<String, Object>();
         sessions.findByPrincipalName(first)
-            .forEach((id, session) -> listed.put(id, session.getAttributeNames()));
+            .forEach((id, session) -> listed.put(id, new TreeSet<>(session.getAttributeNames())));
         return listed;
       }
       default -> throw new UnsupportedOperationException(name);

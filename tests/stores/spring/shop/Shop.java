@@ -1,5 +1,6 @@
 package shop;
 
+import cloakroom.spring.CloakroomSessionRepository;
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.protocol.ProtocolVersion;
 import java.time.Duration;
@@ -27,16 +28,23 @@ import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.core.userdetails.User;
 import org.springframework.security.core.userdetails.UserDetailsService;
 import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.session.HttpSessionEventPublisher;
 import org.springframework.session.FindByIndexNameSessionRepository;
+import org.springframework.session.SaveMode;
 import org.springframework.session.Session;
 import org.springframework.session.SessionIdGenerator;
+import org.springframework.session.config.SessionRepositoryCustomizer;
+import org.springframework.session.data.redis.RedisIndexedSessionRepository;
+import org.springframework.session.data.redis.RedisSessionMapper;
+import org.springframework.session.data.redis.RedisSessionRepository;
 import org.springframework.session.data.redis.config.annotation.web.http.EnableRedisHttpSession;
 import org.springframework.session.security.SpringSessionBackedSessionRegistry;
+import org.springframework.session.web.http.SessionRepositoryFilter;
 
 /** The application. Each property {@code shop.*} turns on something that a real one may have. */
 @SpringBootConfiguration(proxyBeanMethods = false)
 @EnableAutoConfiguration
-@Import({Pages.class, Calls.class, Sockets.class})
+@Import({Pages.class, Calls.class, Events.class, Sockets.class})
 class Shop {
   @Bean
   UserDetailsService users() {
@@ -57,7 +65,17 @@ class Shop {
           .maxSessionsPreventsLogin(settings.containsProperty("shop.prevent"))
           .sessionRegistry(new SpringSessionBackedSessionRegistry<>(repository.getObject())));
     }
+    if (settings.containsProperty("shop.local-limit")) {
+      http.sessionManagement(
+          sessions -> sessions.maximumSessions(1).maxSessionsPreventsLogin(true));
+    }
     return http.build();
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.local-limit")
+  HttpSessionEventPublisher publisher() {
+    return new HttpSessionEventPublisher();
   }
 
   @Bean
@@ -95,6 +113,30 @@ class Shop {
   @ConditionalOnProperty("shop.old-port")
   LettuceConnectionFactory oldSessionsConnectionFactory(@Value("${shop.old-port}") int port) {
     return new LettuceConnectionFactory("127.0.0.1", port);
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.customized")
+  SessionRepositoryCustomizer<RedisIndexedSessionRepository> customizer() {
+    return sessions -> {
+      sessions.setDefaultMaxInactiveInterval(Duration.ofMinutes(50));
+      sessions.setSaveMode(SaveMode.ON_GET_ATTRIBUTE);
+      sessions.setSessionIdGenerator(() -> "custom-" + UUID.randomUUID());
+      sessions.setRedisSessionMapper(new RedisSessionMapper());
+    };
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.customized")
+  SessionRepositoryCustomizer<RedisSessionRepository> unindexedCustomizer() {
+    return sessions -> sessions.setDefaultMaxInactiveInterval(Duration.ofMinutes(70));
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.own-filter")
+  SessionRepositoryFilter<Session> springSessionRepositoryFilter(
+      CloakroomSessionRepository sessions) {
+    return new SessionRepositoryFilter<>(sessions);
   }
 
   @Bean

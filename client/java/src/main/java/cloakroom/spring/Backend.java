@@ -1,37 +1,57 @@
 package cloakroom.spring;
 
-import java.time.Duration;
-import java.util.function.Function;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 import org.springframework.data.redis.serializer.RedisSerializer;
-import org.springframework.session.FlushMode;
-import org.springframework.session.SaveMode;
-import org.springframework.session.Session;
-import org.springframework.session.SessionIdGenerator;
+import org.springframework.util.ClassUtils;
 
-/**
- * The parts and settings that all sessions of an application share.
- *
- * @param userOf gives the principal name, which is empty for an anonymous session
- */
+/** The parts and settings that all sessions of an application share. */
 record Backend(
-    Records records, OldKeys oldKeys, SessionWatcher events, RedisSerializer<Object> serializer,
-    SessionIdGenerator ids, Function<Session, String> userOf, Duration timeout,
-    FlushMode flushMode, SaveMode saveMode) {
+    Records records, OldKeys oldKeys, SessionWatcher events, ExpiredSessions expired,
+    RedisSerializer<Object> serializer, Settings settings) {
+  static final boolean HAS_SECURITY =
+      Stream.of("jakarta.servlet.Filter", "org.springframework.security.web.SecurityFilterChain")
+          .allMatch(name -> ClassUtils.isPresent(name, Backend.class.getClassLoader()));
+
   /** Ends the session under the id that it has on the server, even if a new one is unsaved. */
   void delete(CloakroomSession session) {
     Visit visit = Visit.current();
     Stored stored = session.stored();
-    if (stored.handle() != null) {
+    ListedId listed = ListedId.parse(stored.id());
+    if (listed != null) {
+      events.deleting(session, listed.handle(), () -> revoke(listed));
+    } else if (stored.handle() != null) {
       oldKeys.delete(stored.id());
       boolean isOwn = visit.own != null && visit.own.stored().id().equals(stored.id());
       LongSupplier destroy = () -> records.destroy(stored.id());
-      events.deleting(session, isOwn ? () -> visit.endOwn(records, destroy) : destroy);
+      if (stored.isExpiredLogin()) {
+        destroy.getAsLong(); // its event was published by expireNow
+      } else {
+        events.deleting(
+            session, stored.handle(), isOwn ? () -> visit.endOwn(records, destroy) : destroy);
+      }
       if (isOwn) {
         visit.own.end(CloakroomSession.State.DELETED);
       }
     }
     session.end(CloakroomSession.State.DELETED);
     visit.deadIds.add(stored.id());
+  }
+
+  long revoke(ListedId listed) {
+    boolean endsOwn = listed.handle().equals(Visit.current().handleOf(listed.user()));
+    return revoke(endsOwn, listed.user(), "HANDLE", 1, listed.handle());
+  }
+
+  long revoke(boolean endsOwn, String user, Object... options) {
+    LongSupplier command = () -> records.revoke(user, options);
+    if (!endsOwn) {
+      return command.getAsLong();
+    }
+    Visit visit = Visit.current();
+    oldKeys.delete(visit.own.stored().id());
+    long count = visit.endOwn(records, command);
+    visit.own.end(CloakroomSession.State.REVOKED);
+    return count;
   }
 }

@@ -13,8 +13,8 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository)
   @Override
   public Session createSession() {
     Visit visit = Visit.current();
-    var session =
-        new CloakroomSession(backend, visit, Stored.unsaved(backend.ids().generate(), Map.of()));
+    Stored unsaved = Stored.unsaved(backend.settings().ids().generate(), Map.of());
+    var session = new CloakroomSession(backend, visit, unsaved);
     visit.own = session;
     session.flush();
     return session;
@@ -39,9 +39,14 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository)
       stored = backend.oldKeys().move(backend.records(), id, visit.meta());
     }
     if (stored == null) {
+      stored = backend.expired().takeNotice(id);
+    }
+    if (stored == null) {
       visit.deadIds.add(id);
       return null;
     }
+    backend.expired().prepare(stored);
+    backend.events().known().remember(stored);
     var session = new CloakroomSession(backend, visit, stored);
     visit.own = visit.own == null ? session : visit.own;
     return session;

@@ -6,25 +6,20 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.springframework.dao.DataAccessException;
-import org.springframework.security.authentication.LockedException;
-import org.springframework.security.core.context.SecurityContextHolder;
-import org.springframework.security.web.authentication.session.SessionAuthenticationException;
 import org.springframework.session.FlushMode;
 import org.springframework.session.SaveMode;
 import org.springframework.session.Session;
 import org.springframework.session.events.SessionCreatedEvent;
+import org.springframework.util.Assert;
 
 /** A session with its unsaved changes. They go only to the session that was read. */
 final class CloakroomSession implements Session {
-  private static final String SECURITY_CONTEXT = "SPRING_SECURITY_CONTEXT";
-
   /** Only a live session is saved. The last two states result from its own request's calls. */
   enum State { LIVE, ENDED, DELETED, REVOKED }
 
@@ -32,15 +27,14 @@ final class CloakroomSession implements Session {
   private final Visit visit;
   private final Instant created;
   private Stored stored;
+  private Attributes attributes;
   private State state = State.LIVE;
   private String id;
   private Duration interval;
   private Instant accessed;
 
-  /** The attributes that were deserialized or set, with null for one that was removed. */
-  private final Map<String, Object> values = new HashMap<>();
-
-  private final Set<String> assigned = new HashSet<>();
+  /** What {@code PRINCIPAL_NAME_INDEX_NAME} returns if it is not set, as it does in a stub. */
+  private String shownName;
 
   /** Whether this object has generated the id, so that nobody can have planted it. */
   private boolean hasFreshId;
@@ -58,6 +52,13 @@ final class CloakroomSession implements Session {
     discardChanges();
   }
 
+  /** A session for a listing or an event. */
+  static CloakroomSession named(Backend backend, Stored stored, String name) {
+    var session = new CloakroomSession(backend, Visit.current(), stored);
+    session.shownName = name.isEmpty() ? null : name;
+    return session;
+  }
+
   @Override
   public String getId() {
     return id;
@@ -65,7 +66,8 @@ final class CloakroomSession implements Session {
 
   @Override
   public String changeSessionId() {
-    id = backend.ids().generate();
+    Assert.state(!isListed(), "A listed session cannot get a new id: only its browser can");
+    id = backend.settings().ids().generate();
     hasFreshId = true;
     if (state == State.REVOKED) { // as after a change of the password
       stored = Stored.unsaved(id, stored.fields());
@@ -77,27 +79,18 @@ final class CloakroomSession implements Session {
   @Override
   @SuppressWarnings("unchecked")
   public <T> T getAttribute(String name) {
-    if (name != null && !values.containsKey(name)) {
-      byte[] bytes = stored.fields().get(Stored.fieldOf(name));
-      if (bytes != null) {
-        values.put(name, backend.serializer().deserialize(bytes));
-      }
-    }
-    return (T) values.get(name);
+    Object value = attributes.get(stored, name);
+    return (T) (value == null && PRINCIPAL_NAME_INDEX_NAME.equals(name) ? shownName : value);
   }
 
   @Override
   public Set<String> getAttributeNames() {
-    Set<String> names = new HashSet<>(values.keySet());
-    stored.fields().keySet().forEach(field -> names.add(Stored.attributeOf(field)));
-    names.removeIf(name -> name == null || values.getOrDefault(name, name) == null);
-    return names;
+    return attributes.names(stored);
   }
 
   @Override
   public void setAttribute(String name, Object value) {
-    values.put(Objects.requireNonNull(name, "an attribute needs a name"), value);
-    assigned.add(name);
+    attributes.set(name, value);
     flush();
   }
 
@@ -152,22 +145,50 @@ final class CloakroomSession implements Session {
     return state == State.DELETED || state == State.REVOKED;
   }
 
-  boolean hasUnsavedLogin() {
-    return !assigned.isEmpty() && !user(assigned).equals(stored.user());
+  private boolean isListed() {
+    return visit.own != this && ListedId.parse(stored.id()) != null;
+  }
+
+  /** Whether the login was removed by handle, so that the server still lists the session. */
+  boolean hasPendingLogout() {
+    return stored.fields().containsKey(Stored.PENDING) && resolveUser().isEmpty();
+  }
+
+  /** Takes over fields that were changed on the server. */
+  void accept(Map<String, byte[]> changes) {
+    stored = stored.with(stored.id(), stored.fieldsAfter(changes));
+    changes.keySet().forEach(attributes::forget);
   }
 
   void flush() {
-    if (backend.flushMode() == FlushMode.IMMEDIATE && interval.getSeconds() != 0) {
+    if (backend.settings().flushMode() == FlushMode.IMMEDIATE && interval.getSeconds() != 0) {
       save();
     }
   }
 
+  /** Saves a new user before Spring would. Spring's own save serializes the attributes again. */
+  void saveLogin() {
+    if (!attributes.assigned.isEmpty() && !user(attributes.assigned).equals(stored.user())) {
+      save(true);
+    }
+  }
+
   void save() {
+    save(false);
+  }
+
+  private void save(boolean isEarly) {
     if (state == State.LIVE && (interval.getSeconds() == 0 || isBackdated)) {
       backend.delete(this);
     }
+    if (state == State.LIVE && !stored.user().isEmpty()
+        && attributes.assigned.contains(ExpiredSessions.ATTRIBUTE)
+        && Boolean.TRUE.equals(getAttribute(ExpiredSessions.ATTRIBUTE))) {
+      backend.expired().leaveNotice(stored, interval);
+      backend.delete(this);
+    }
     try {
-      if (state == State.LIVE && !write()) {
+      if (state == State.LIVE && !(isListed() ? update() : write(isEarly))) {
         state = State.ENDED;
       }
     } catch (DataAccessException error) {
@@ -193,27 +214,59 @@ final class CloakroomSession implements Session {
       case "TOOBIG", "QUOTA" -> refusal = error;
       default -> throw error;
     }
-    boolean hasContext = visit.own == this && values.get(SECURITY_CONTEXT) != null;
+    boolean hasContext = visit.own == this && attributes.values.get(Security.CONTEXT) != null;
     discardChanges();
     throw hasContext && refusal != error ? Security.fail(refusal, visit.isInFilters) : refusal;
   }
 
   private void discardChanges() {
     id = stored.id();
-    interval = Duration.ofSeconds(stored.number(Stored.INTERVAL, backend.timeout().getSeconds()));
-    values.clear();
-    assigned.clear();
+    interval = stored.interval(backend.settings().timeout());
+    attributes = new Attributes(backend.serializer());
+  }
+
+  /** Saves a listed session by its handle. Returns false if it has ended. */
+  private boolean update() {
+    Map<String, byte[]> changes = changes(false);
+    String user = user(changes.keySet());
+    Assert.isTrue(user.isEmpty() || user.equals(stored.user()),
+        "A listed session cannot get another principal name: delete the session instead");
+    if (changes.containsKey(Stored.INTERVAL)) {
+      Instant deadline = accessed.plusSeconds(Records.secondsOf(interval));
+      changes.put(Stored.PENDING, Stored.digits(deadline.toEpochMilli()));
+    } else if (user.isEmpty() && !stored.fields().containsKey(Stored.PENDING)) {
+      changes.put(Stored.PENDING, Stored.digits(Long.MAX_VALUE));
+    }
+    Records records = backend.records();
+    if (!changes.isEmpty()
+        && records.update(stored.user(), List.of("HANDLE", stored.handle()), changes) == 0) {
+      return false;
+    }
+    if (needsTouch) {
+      records.commands().inNamespace("CHECK", "TOUCH", "USERS", 1, stored.user(), stored.handle());
+    }
+    stored = stored.with(id, stored.fieldsAfter(changes));
+    markSaved(false);
+    return true;
   }
 
   /** Returns false if the write is dropped. After an error, it can be repeated. */
-  private boolean write() {
-    Map<String, byte[]> changes = changes();
+  private boolean write(boolean isEarly) {
+    Map<String, byte[]> changes = changes(isEarly);
+    if (stored.fields().containsKey(Stored.PENDING)) {
+      changes.put(Stored.PENDING, null);
+      changes.put(Stored.INTERVAL, Stored.digits(interval.getSeconds()));
+    }
     String user = user(changes.keySet());
+    if (!user.isEmpty() && stored.isExpiredLogin() && !hasFreshId) {
+      changeSessionId(); // the expired id must never log in again
+    }
     boolean isNew = stored.handle() == null;
     boolean relabels = isNew || !user.equals(stored.user());
     boolean endsLogin = relabels && !stored.user().isEmpty();
     boolean renews = !isNew && !id.equals(stored.id());
     if (!relabels && !renews && !needsTouch && changes.isEmpty()) {
+      markSaved(isEarly);
       return true;
     }
     if (relabels && !user.isEmpty() && visit.hasLostLogin) {
@@ -222,6 +275,60 @@ final class CloakroomSession implements Session {
     if (renews || endsLogin) {
       backend.oldKeys().delete(stored.id());
     }
+    if (endsLogin) {
+      catchUp(changes, stored, backend.records().reread(stored), user);
+    } else if (visit.own == this && visit.ended != null) {
+      catchUp(changes, visit.ended.read(), visit.ended.last(), user);
+    }
+    if (!user.isEmpty() && (relabels || renews)) {
+      changes.putAll(backend.expired().fieldsFor(id));
+    }
+    if (!user.isEmpty() && relabels && getAttribute(ExpiredSessions.ATTRIBUTE) != null) {
+      attributes.forget(ExpiredSessions.ATTRIBUTE);
+      Stream.of(ExpiredSessions.ATTRIBUTE, Stored.LOST_USER, Stored.LOST_CONTEXT)
+          .forEach(field -> changes.put(field, null));
+    }
+    if (!send(changes, user, relabels, renews)) {
+      return false;
+    }
+    markSaved(isEarly);
+    if (isNew) {
+      backend.events().publish(new SessionCreatedEvent(backend.events(), this));
+      return isEarly || write(false); // what the listeners have changed
+    }
+    return true;
+  }
+
+  private void markSaved(boolean isEarly) {
+    needsTouch = false;
+    if (!isEarly) {
+      attributes.assigned.clear();
+    }
+  }
+
+  /**
+   * Keeps a copy of the session {@code read} from undoing what others have changed since. Fields
+   * that they have added go only to the same user.
+   */
+  private void catchUp(Map<String, byte[]> changes, Stored read, Stored last, String user) {
+    if (last == null) {
+      return;
+    }
+    Map<String, byte[]> copy = stored.fieldsAfter(changes);
+    for (String field : read.fieldsAfter(last.fields()).keySet()) {
+      byte[] old = read.fields().get(field);
+      byte[] current = last.fields().get(field);
+      if (!Arrays.equals(old, current) && (old != null || user.equals(read.user()))
+          && Stored.attributeOf(field) != null && attributes.isSame(copy.get(field), old)) {
+        changes.put(field, current);
+        attributes.forget(field);
+      }
+    }
+  }
+
+  private boolean send(Map<String, byte[]> changes, String user, boolean relabels, boolean renews) {
+    boolean isNew = stored.handle() == null;
+    boolean endsLogin = relabels && !stored.user().isEmpty();
     Map<String, byte[]> fields = stored.fieldsAfter(changes);
     boolean replaces = isNew || endsLogin; // the data of two users never merge
     List<Object> options = new ArrayList<>(Records.changing(replaces ? fields : changes));
@@ -246,13 +353,11 @@ final class CloakroomSession implements Session {
     if (handle == null) {
       return false;
     }
-    stored = new Stored(id, handle, user, stored.version(), accessed, fields);
-    assigned.clear();
-    needsTouch = false;
-    if (isNew) {
-      backend.events().publish(new SessionCreatedEvent(backend.events(), this));
-      return write(); // what the listeners have changed
+    if (!isNew && !handle.equals(stored.handle())) {
+      backend.events().known().end(stored.handle()); // for Spring, the session goes on
     }
+    stored = new Stored(id, handle, user, stored.version(), accessed, fields);
+    backend.events().known().remember(stored);
     return true;
   }
 
@@ -261,54 +366,52 @@ final class CloakroomSession implements Session {
       return false;
     }
     visit.deadIds.add(stored.id());
-    stored = new Stored(
-        id, stored.handle(), stored.user(), stored.version(), accessed, stored.fields());
+    stored = stored.with(id, stored.fields());
+    backend.events().known().remember(stored);
     return true;
   }
 
   /** By field, with null for one to delete. */
-  private Map<String, byte[]> changes() {
-    Map<String, byte[]> changes = new HashMap<>();
+  private Map<String, byte[]> changes(boolean isEarly) {
     boolean isNew = stored.handle() == null;
-    boolean savesReads = isNew || backend.saveMode() != SaveMode.ON_SET_ATTRIBUTE;
-    for (String name : savesReads ? values.keySet() : assigned) {
-      Object value = values.get(name);
-      byte[] bytes = value == null ? null : backend.serializer().serialize(value);
-      String field = Stored.fieldOf(name);
-      if (assigned.contains(name) || !Arrays.equals(bytes, stored.fields().get(field))) {
-        changes.put(field, bytes);
-      }
-    }
+    boolean savesReads = isNew || backend.settings().saveMode() != SaveMode.ON_SET_ATTRIBUTE;
+    Map<String, byte[]> changes = attributes.changes(stored, savesReads, isEarly);
     if (isNew) {
       changes.put(Stored.CREATED, Stored.digits(created.toEpochMilli()));
     }
     long seconds = interval.getSeconds();
-    if (isNew || seconds != stored.number(Stored.INTERVAL, backend.timeout().getSeconds())) {
+    if (isNew || seconds != stored.interval(backend.settings().timeout()).getSeconds()) {
       changes.put(Stored.INTERVAL, Stored.digits(seconds));
     }
     return changes;
   }
 
-  /** The user after a change of these attributes. Spring updates its index on the same two. */
+  /** The user after a change of these fields. Spring updates its index on the same attributes. */
   private String user(Set<String> changed) {
-    boolean mayDiffer = stored.handle() == null
-        || changed.contains(SECURITY_CONTEXT) || changed.contains(PRINCIPAL_NAME_INDEX_NAME);
-    return mayDiffer ? backend.userOf().apply(this) : stored.user();
+    boolean mayDiffer = stored.handle() == null || changed.contains(Stored.PENDING);
+    for (String name : List.of(Security.CONTEXT, PRINCIPAL_NAME_INDEX_NAME)) {
+      mayDiffer |= changed.contains(name) || attributes.assigned.contains(name);
+    }
+    String user = mayDiffer ? resolveUser() : stored.user();
+    boolean onlyNameDiffers = !user.equals(stored.user()) && !user.isEmpty()
+        && !stored.user().isEmpty() && !changed.contains(PRINCIPAL_NAME_INDEX_NAME)
+        && (!changed.contains(Security.CONTEXT) || attributes.hasSamePrincipal());
+    return onlyNameDiffers && hasUnstableName() ? stored.user() : user;
   }
 
-  /** Is loaded only if the application has Spring Security. */
-  private static final class Security {
-    /** Its filters pass an AuthenticationException to their failure handler. */
-    static RuntimeException fail(RuntimeException refusal, boolean isInFilters) {
-      SecurityContextHolder.clearContext();
-      if (!isInFilters) {
-        return refusal;
-      }
-      RuntimeException failure = refusal instanceof UserBlockedException
-          ? new LockedException(refusal.getMessage())
-          : new SessionAuthenticationException(refusal.getMessage());
-      failure.initCause(refusal);
-      return failure;
+  /** A principal with the {@code toString} of Object has another name each time that it is read. */
+  private boolean hasUnstableName() {
+    Supplier<String> read = () -> new CloakroomSession(backend, visit, stored).resolveUser();
+    return !read.get().equals(read.get());
+  }
+
+  private String resolveUser() {
+    String shown = shownName;
+    shownName = null;
+    try {
+      return Records.userOf(backend.settings().nameOf(this));
+    } finally {
+      shownName = shown;
     }
   }
 }

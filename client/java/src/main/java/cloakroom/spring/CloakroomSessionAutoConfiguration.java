@@ -1,14 +1,14 @@
 package cloakroom.spring;
 
-import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
-
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Objects;
 import java.util.Set;
-import java.util.function.Function;
+import java.util.stream.Stream;
+import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.annotation.Qualifier;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
@@ -19,6 +19,7 @@ import org.springframework.boot.convert.DurationStyle;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
+import org.springframework.context.support.AbstractApplicationContext;
 import org.springframework.dao.DataAccessException;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 import org.springframework.data.redis.core.RedisTemplate;
@@ -32,8 +33,10 @@ import org.springframework.session.Session;
 import org.springframework.session.SessionIdGenerator;
 import org.springframework.session.SessionRepository;
 import org.springframework.session.UuidSessionIdGenerator;
+import org.springframework.session.data.redis.RedisSessionExpirationStore;
 import org.springframework.session.data.redis.config.annotation.SpringSessionRedisConnectionFactory;
 import org.springframework.util.Assert;
+import org.springframework.util.ClassUtils;
 
 /**
  * Takes the place of Spring Boot's session repository if {@code cloakroom.session.namespace} is
@@ -48,11 +51,14 @@ import org.springframework.util.Assert;
 @EnableConfigurationProperties(CloakroomSessionProperties.class)
 @Import(ServletConfiguration.class)
 public final class CloakroomSessionAutoConfiguration {
+  private static final Log LOG = LogFactory.getLog(CloakroomSessionAutoConfiguration.class);
+
   private final ApplicationContext context;
   private final CloakroomSessionProperties properties;
   private final Binder binder;
   private final RedisConnectionFactory factory;
   private final Records records;
+  private volatile boolean hasAuthorizationServer;
 
   CloakroomSessionAutoConfiguration(
       ApplicationContext context, CloakroomSessionProperties properties,
@@ -76,6 +82,11 @@ public final class CloakroomSessionAutoConfiguration {
   private void checkServer() {
     try {
       records.commands().inNamespace("LOAD", "startup-check");
+      checkListing();
+    } catch (UnsupportedOperationException error) {
+      throw new IllegalStateException(factory.getClass().getName() + " cannot send Cloakroom's "
+          + "commands: add a factory of Lettuce or Jedis with "
+          + "@SpringSessionRedisConnectionFactory");
     } catch (DataAccessException error) {
       String reason = Commands.messageOf(error);
       if (Set.of("ERR", "NOPERM", "NOAUTH", "WRONGPASS").contains(Commands.codeOf(error))) {
@@ -83,8 +94,43 @@ public final class CloakroomSessionAutoConfiguration {
             + "later, and an account with +@session ns:" + properties.namespace()
             + ". The check has failed with: " + reason);
       }
-      LogFactory.getLog(getClass()).warn("Cannot reach Cloakroom yet: " + reason);
+      LOG.warn("Cannot reach Cloakroom yet with " + factory.getClass().getName() + ": " + reason);
     }
+  }
+
+  /** No session has this handle, so nothing changes. */
+  private void checkListing() {
+    try {
+      records.commands().inNamespace("READ", "startup-check", "none");
+      records.commands().inNamespace("UPDATE", "startup-check", "HANDLE", "none", "DEL", 1, "none");
+    } catch (DataAccessException error) {
+      LOG.warn(Records.isUnavailable(error)
+          ? "Listed sessions are stubs without SESSION.READ, and cannot be changed without "
+              + "SESSION.UPDATE. The store " + Records.NEEDS_UPDATE + " for that"
+          : "Cannot check SESSION.READ and SESSION.UPDATE: " + Commands.messageOf(error));
+    }
+  }
+
+  /** Filters and listeners may depend on the repository, so they are looked at last. */
+  @Bean
+  SmartInitializingSingleton cloakroomSessionSetUp(Backend backend) {
+    return () -> {
+      if (Backend.HAS_SECURITY) {
+        hasAuthorizationServer = Security.hasAuthorizationServer(context);
+        Security.connect(context, backend.expired());
+      }
+      if (context instanceof AbstractApplicationContext own && KnownSessions.areNeededBy(own)) {
+        backend.events().known().enable(backend);
+      }
+      String store = "org.springframework.session.data.redis.RedisSessionExpirationStore";
+      if (ClassUtils.isPresent(store, context.getClassLoader())
+          && context.getBeanNamesForType(RedisSessionExpirationStore.class).length > 0) {
+        LOG.warn("Cloakroom ignores the RedisSessionExpirationStore: the server expires sessions");
+      }
+      Stream.of("springSessionRedisTaskExecutor", "springSessionRedisSubscriptionExecutor")
+          .filter(context::containsBean)
+          .forEach(name -> LOG.warn("Cloakroom ignores the bean " + name));
+    };
   }
 
   @Bean
@@ -100,7 +146,8 @@ public final class CloakroomSessionAutoConfiguration {
 
   @Bean
   CloakroomSessionRepository cloakroomSessionRepository(Backend backend) {
-    return new CloakroomSessionRepository(backend);
+    return new CloakroomSessionRepository(backend,
+        () -> Objects.requireNonNullElse(properties.stableListedIds(), hasAuthorizationServer));
   }
 
   @Bean
@@ -112,16 +159,18 @@ public final class CloakroomSessionAutoConfiguration {
       @Qualifier("oldSessionsConnectionFactory") ObjectProvider<RedisConnectionFactory> old) {
     var serializer =
         serializers.getIfAvailable(() -> RedisSerializer.java(context.getClassLoader()));
-    var indexes = indexResolvers.getIfAvailable(PrincipalNameIndexResolver::new);
-    Function<Session, String> userOf = session ->
-        Objects.toString(indexes.resolveIndexesFor(session).get(PRINCIPAL_NAME_INDEX_NAME), "");
-    OldKeys oldKeys = new OldKeys(properties.takeOver(), bytes(old.getIfAvailable(() -> factory)),
-        redisProperty("namespace", String.class, "spring:session").trim() + ":", serializer,
-        userOf);
-    return new Backend(records, oldKeys, watcher, serializer,
-        ids.getIfAvailable(UuidSessionIdGenerator::getInstance), userOf, timeout(),
+    var given = new Settings(timeout(),
         redisProperty("flush-mode", FlushMode.class, FlushMode.ON_SAVE),
-        redisProperty("save-mode", SaveMode.class, SaveMode.ON_SET_ATTRIBUTE));
+        redisProperty("save-mode", SaveMode.class, SaveMode.ON_SET_ATTRIBUTE),
+        redisProperty("namespace", String.class, "spring:session").trim() + ":",
+        ids.getIfAvailable(UuidSessionIdGenerator::getInstance),
+        indexResolvers.getIfAvailable(PrincipalNameIndexResolver::new));
+    Settings settings = new Customizers(context, factory)
+        .applyTo(given, redisProperty("repository-type", String.class, ""));
+    OldKeys oldKeys = new OldKeys(properties.takeOver(), bytes(old.getIfAvailable(() -> factory)),
+        settings.keyPrefix(), serializer, settings::nameOf);
+    return new Backend(
+        records, oldKeys, watcher, new ExpiredSessions(records, serializer), serializer, settings);
   }
 
   private static RedisTemplate<String, byte[]> bytes(RedisConnectionFactory factory) {

@@ -15,12 +15,14 @@ import org.springframework.util.StringUtils;
  *
  * @param namespace the application's name on the server
  * @param takeOver the stage of the switch from Spring's Redis repositories
- * @param checkEvery how often the sessions of sockets are checked
+ * @param checkEvery how often the sessions of sockets and listeners are checked
+ * @param stableListedIds whether a request's own session has a listed id too, or null to choose
  */
 @ConfigurationProperties(prefix = "cloakroom.session", ignoreUnknownFields = false)
 record CloakroomSessionProperties(
     String namespace, @DefaultValue("off") TakeOver takeOver,
-    @DefaultValue("10") @DurationUnit(ChronoUnit.SECONDS) Duration checkEvery) {
+    @DefaultValue("10") @DurationUnit(ChronoUnit.SECONDS) Duration checkEvery,
+    Boolean stableListedIds) {
   /** Whether old keys are read, and then kept for old workers or deleted. */
   enum TakeOver { OFF, KEEP, MOVE }
 

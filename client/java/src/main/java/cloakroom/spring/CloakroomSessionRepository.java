@@ -1,12 +1,22 @@
 package cloakroom.spring;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
+
 import java.time.Duration;
+import java.util.Collection;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.LongSupplier;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiFunction;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.dao.DataAccessException;
 import org.springframework.session.FindByIndexNameSessionRepository;
 import org.springframework.session.MapSession;
 import org.springframework.session.Session;
@@ -18,29 +28,36 @@ import org.springframework.util.StringUtils;
  * name. An error of the server or the connection is a {@code DataAccessException}.
  */
 public class CloakroomSessionRepository implements FindByIndexNameSessionRepository<Session> {
-  /** The attribute by which Spring Security's session registry expires a session. */
-  private static final String EXPIRED =
-      "org.springframework.session.security.SpringSessionBackedSessionInformation.EXPIRED";
+  /** Reads the session of a cookie. An application may give that filter this repository. */
+  private static final String COOKIE_LOOKUP = "org.springframework.session.web.http."
+      + "SessionRepositoryFilter$SessionRepositoryRequestWrapper.getRequestedSession";
+
+  /** Recognizes a browser that logs in again only by its real id. */
+  private static final String SESSION_LIMIT = "org.springframework.security.web.authentication."
+      + "session.ConcurrentSessionControlAuthenticationStrategy.onAuthentication";
 
   private final Backend backend;
   private final Records records;
+  private final BooleanSupplier hasStableIds;
+  private final AtomicBoolean hasWarned = new AtomicBoolean();
 
-  CloakroomSessionRepository(Backend backend) {
+  CloakroomSessionRepository(Backend backend, BooleanSupplier hasStableIds) {
+    this.hasStableIds = hasStableIds;
     this.backend = backend;
     records = backend.records();
   }
 
   @Override
   public Session createSession() {
-    Stored unsaved = Stored.unsaved(backend.ids().generate(), Map.of());
+    Stored unsaved = Stored.unsaved(backend.settings().ids().generate(), Map.of());
     var session = new CloakroomSession(backend, Visit.current(), unsaved);
     session.flush();
     return session;
   }
 
   /**
-   * Stores the changes, and extends the session. They are dropped if the session has ended. A
-   * listed session can only be expired, which ends it.
+   * Stores the changes, and extends the session unless it is a listed one. They are dropped if the
+   * session has ended. A stub can only be expired, which ends it.
    *
    * @throws LoginRefusedException if the session may not get its new user
    */
@@ -48,32 +65,44 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   public void save(Session session) {
     if (session instanceof CloakroomSession own) {
       own.save();
-    } else if (Boolean.TRUE.equals(session.getAttribute(EXPIRED)) || session.isExpired()) {
+    } else if (Boolean.TRUE.equals(session.getAttribute(ExpiredSessions.ATTRIBUTE))
+        || session.isExpired()) {
       deleteById(session.getId());
     } else {
       Assert.isTrue(session.getAttributeNames().equals(Set.of(PRINCIPAL_NAME_INDEX_NAME)),
-          "A listed session has no attributes to save: it can only be expired or deleted");
+          "A stub can only be expired or deleted. Saving it " + Records.NEEDS_UPDATE);
     }
   }
 
-  /** Reads a session without extending it. For a listed id, it returns the stub. */
+  /** Reads a session without extending it. A listed id is no secret, so it proves no login. */
   @Override
   public Session findById(String id) {
     if (id == null) {
       return null;
     }
     ListedId listed = ListedId.parse(id);
-    if (listed != null) {
-      return records.list(listed.user(), listed.handle()).stream().filter(Device::current)
-          .findAny().map(device -> stub(id, listed.user(), device)).orElse(null);
-    }
     Visit visit = Visit.current();
+    if (listed != null) {
+      if (isCalledBy(COOKIE_LOOKUP)) {
+        return null;
+      }
+      Supplier<Session> stub = () -> records.list(listed.user(), listed.handle()).stream()
+          .filter(Device::current).findAny().map(device -> stub(id, listed.user(), device))
+          .orElse(null);
+      // A filter may be authenticating the request by an id that the client has sent.
+      return visit.isInFilters && !visit.listedUsers.contains(listed.user())
+          ? stub.get() : orStubs(() -> read(listed, id, listed.user()), stub);
+    }
     // Spring Security's filter for concurrent sessions looks up the one that was just read.
     boolean isRead = visit.isInFilters && visit.own != null && !visit.deadIds.contains(id)
         && visit.own.stored().handle() != null && visit.own.stored().id().equals(id);
     Stored stored = isRead ? visit.own.stored() : records.peek(id);
     if (stored == null) {
       stored = backend.oldKeys().move(records, id, List.of());
+    }
+    if (stored != null && stored.isExpiredLogin() && isRead) {
+      String name = new String(stored.fields().get(Stored.LOST_USER), UTF_8);
+      return CloakroomSession.named(backend, stored, name);
     }
     return stored == null ? null : new CloakroomSession(backend, visit, stored);
   }
@@ -87,25 +116,63 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       backend.delete(found);
     } else if (session != null) {
       ListedId listed = ListedId.parse(id);
-      backend.events().deleting(session, () -> endDevice(listed.user(), listed.handle()) ? 1 : 0);
+      backend.events().deleting(session, listed.handle(), () -> backend.revoke(listed));
     }
   }
 
   /**
-   * Lists a user's sessions as stubs, whose only attribute is the principal name. The request's own
-   * session has its real id. The others have ids that no browser can use.
+   * Lists a user's sessions under ids that no browser can use. The request's own session has its
+   * real id, unless {@code cloakroom.session.stable-listed-ids} is on.
    */
   @Override
-  public Map<String, Session> findByIndexNameAndIndexValue(String indexName, String user) {
+  public Map<String, Session> findByIndexNameAndIndexValue(String indexName, String name) {
+    if (!PRINCIPAL_NAME_INDEX_NAME.equals(indexName) || !StringUtils.hasLength(name)) {
+      return new LinkedHashMap<>();
+    }
+    String user = userOf(name);
+    Visit.current().listedUsers.add(user);
+    List<Device> devices = devices(name);
+    return orStubs(
+        () -> byId(user, devices, (id, each) -> read(new ListedId(user, each.handle()), id, name)),
+        () -> byId(user, devices, (id, each) -> stub(id, name, each)));
+  }
+
+  private Map<String, Session> byId(
+      String user, List<Device> devices, BiFunction<String, Device, Session> sessionOf) {
     Map<String, Session> sessions = new LinkedHashMap<>();
-    if (PRINCIPAL_NAME_INDEX_NAME.equals(indexName) && StringUtils.hasLength(user)) {
-      for (Device device : devices(user)) {
-        String id = device.current()
-            ? Visit.current().own.stored().id() : new ListedId(user, device.handle()).toString();
-        sessions.put(id, stub(id, user, device));
-      }
+    for (Device device : devices) {
+      String id = device.current() && (!hasStableIds.getAsBoolean() || isCalledBy(SESSION_LIMIT))
+          ? Visit.current().own.stored().id() : new ListedId(user, device.handle()).toString();
+      sessions.computeIfAbsent(id, same -> sessionOf.apply(id, device));
     }
     return sessions;
+  }
+
+  private static boolean isCalledBy(String method) {
+    return StackWalker.getInstance().walk(frames -> frames.anyMatch(frame ->
+        method.startsWith(frame.getClassName()) && method.endsWith(frame.getMethodName())));
+  }
+
+  private Session read(ListedId listed, String id, String name) {
+    Stored stored = records.read(listed, id);
+    var session = stored == null ? null : CloakroomSession.named(backend, stored, name);
+    return session == null || session.hasPendingLogout() ? null : session;
+  }
+
+  /** Each call asks the server anew, so that an upgrade or a new right needs no restart. */
+  private <T> T orStubs(Supplier<T> sessions, Supplier<T> stubs) {
+    try {
+      return sessions.get();
+    } catch (DataAccessException error) {
+      if (!Records.isUnavailable(error)) {
+        throw error;
+      }
+      if (!hasWarned.getAndSet(true)) {
+        LogFactory.getLog(getClass())
+            .warn("Sessions are listed as stubs. Reading their attributes " + Records.NEEDS_UPDATE);
+      }
+      return stubs.get();
+    }
   }
 
   private static Session stub(String id, String user, Device device) {
@@ -119,21 +186,54 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
 
   /** Lists the user's sessions, the most recently used first. */
   public List<Device> devices(String user) {
-    backend.oldKeys().idsOf(checked(user)).forEach(this::findById);
-    return records.list(user, Visit.current().handleOf(user));
+    String handle = Visit.current().handleOf(userOf(user));
+    backend.oldKeys().idsOf(user).forEach(this::findById);
+    return records.list(userOf(user), handle);
+  }
+
+  /**
+   * Sets and removes attributes in all of the user's sessions, and returns how many sessions have
+   * the change. A null value removes its attribute. After an error, repeat the call.
+   *
+   * @throws IllegalArgumentException for an attribute that names the user or belongs to the store
+   */
+  public long updateAllDevices(String user, Map<String, ?> set, Collection<String> remove) {
+    Assert.isTrue(set != null && remove != null, "The attributes must not be null");
+    Visit.current().saveLogin();
+    final boolean changesOwn = Visit.current().handleOf(userOf(user)) != null;
+    Map<String, Object> values = new HashMap<>(set);
+    remove.forEach(name -> Assert.isNull(values.put(name, null), name + " is set and removed"));
+    Assert.notEmpty(values, "updateAllDevices needs an attribute to set or remove");
+    Set<Object> userAttributes = backend.settings().userAttributes();
+    Map<String, byte[]> changes = new HashMap<>();
+    values.forEach((name, value) -> {
+      Assert.notNull(name, "An attribute needs a name");
+      Assert.isTrue(!userAttributes.contains(name), "updateAllDevices cannot change " + name
+          + ", which names the user: change and save each session of findByPrincipalName");
+      Assert.isTrue(!Stored.OWN_FIELDS.contains(name) && !name.equals(ExpiredSessions.ATTRIBUTE),
+          "updateAllDevices cannot change " + name + ", which belongs to the store");
+      byte[] bytes = value == null ? null : backend.serializer().serialize(value);
+      changes.put(Stored.fieldOf(name), bytes);
+    });
+    backend.oldKeys().idsOf(user).forEach(this::findById);
+    long count = records.update(userOf(user), List.of("ALL"), changes);
+    if (changesOwn) {
+      Visit.current().own.accept(changes);
+    }
+    return count;
   }
 
   /** Logs out one device of the user, and returns whether it was logged in. */
   public boolean endDevice(String user, String handle) {
     Assert.notNull(handle, "The handle must not be null");
-    return revoke(handle.equals(Visit.current().handleOf(user)), user, "HANDLE", 1, handle) > 0;
+    return backend.revoke(new ListedId(userOf(user), handle)) > 0;
   }
 
   /** Logs out the user's devices except that of this request, and returns how many. */
   public long endOtherDevices(String user) {
     Visit visit = Visit.current();
     Assert.state(visit.own != null, "endOtherDevices needs a request that has used its session");
-    String handle = visit.handleOf(user);
+    String handle = visit.handleOf(userOf(user));
     return revokeAll(false, user, handle == null ? List.of() : List.of("EXCEPTHANDLE", handle));
   }
 
@@ -142,33 +242,21 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * browser logged in, call {@code changeSessionId} afterwards.
    */
   public long endAllDevices(String user) {
-    return revokeAll(Visit.current().handleOf(user) != null, user, List.of());
+    return revokeAll(Visit.current().handleOf(userOf(user)) != null, user, List.of());
   }
 
   private long revokeAll(boolean endsOwn, String user, List<String> exception) {
-    long count = revoke(endsOwn, user, "ALL", exception);
-    Visit.current().revokedUsers.add(user);
+    long count = backend.revoke(endsOwn, userOf(user), "ALL", exception);
+    Visit.current().revokedUsers.add(userOf(user));
     String ownId = Visit.current().own == null ? null : Visit.current().own.stored().id();
     backend.oldKeys().idsOf(user).stream().filter(id -> !id.equals(ownId))
         .forEach(backend.oldKeys()::delete); // for the workers that still read them
     return count;
   }
 
-  private long revoke(boolean endsOwn, String user, Object... options) {
-    LongSupplier command = () -> records.revoke(checked(user), options);
-    if (!endsOwn) {
-      return command.getAsLong();
-    }
-    Visit visit = Visit.current();
-    backend.oldKeys().delete(visit.own.stored().id());
-    long count = visit.endOwn(records, command);
-    visit.own.end(CloakroomSession.State.REVOKED);
-    return count;
-  }
-
   /** Lists the user's ended sessions, the newest first. The namespace needs a history. */
   public List<EndedDevice> endedDevices(String user) {
-    Reply reply = records.commands().inNamespace("ENDED", checked(user));
+    Reply reply = records.commands().inNamespace("ENDED", userOf(user));
     return reply.list().stream().map(EndedDevice::of).toList();
   }
 
@@ -183,8 +271,8 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
         .filter(reply -> !reply.isNil()).map(EndedDevice::of);
   }
 
-  private static String checked(String user) {
-    Assert.hasLength(user, "The user must not be null or empty");
-    return user;
+  private static String userOf(String name) {
+    Assert.hasLength(name, "The user must not be null or empty");
+    return Records.userOf(name);
   }
 }

@@ -3,27 +3,38 @@ package cloakroom.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.util.Base64;
+import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** The id of a listed session. The server has no real ids, so it names the user and the handle. */
+/**
+ * The id of a listed session. The server has no real ids, so it names the user and the handle.
+ * Pages show the end of an id, so that differs between sessions, and no id is shorter than a UUID.
+ */
 record ListedId(String user, String handle) {
-  private static final Pattern FORM =
-      Pattern.compile("listed-([\\w-]{16})((?:[\\w-]{4})*+(?:[\\w-]{2,3})?)");
+  private static final String PREFIX = "listed-session-of-";
+  private static final String USER = "(?<user>[\\w-]+)";
+  private static final String HANDLE = "(?<handle>[\\w-]{16})";
+
+  /** The second form is that of version 0.4.0. */
+  private static final List<Pattern> FORMS =
+      List.of(Pattern.compile(PREFIX + USER + HANDLE), Pattern.compile("listed-" + HANDLE + USER));
 
   /** Null for any other id. */
   static ListedId parse(String id) {
-    Matcher parts = FORM.matcher(id);
-    if (!parts.matches() || parts.group(2).isEmpty()) {
-      return null;
+    for (Pattern form : FORMS) {
+      Matcher parts = form.matcher(id);
+      if (parts.matches() && parts.group("user").length() % 4 != 1) {
+        String user = new String(Base64.getUrlDecoder().decode(parts.group("user")), UTF_8);
+        return new ListedId(Records.userOf(user), parts.group("handle"));
+      }
     }
-    return new ListedId(new String(Base64.getUrlDecoder().decode(parts.group(2)), UTF_8),
-        parts.group(1));
+    return null;
   }
 
   @Override
   public String toString() {
-    return "listed-" + handle
-        + Base64.getUrlEncoder().withoutPadding().encodeToString(user.getBytes(UTF_8));
+    return PREFIX + Base64.getUrlEncoder().withoutPadding().encodeToString(user.getBytes(UTF_8))
+        + handle;
   }
 }

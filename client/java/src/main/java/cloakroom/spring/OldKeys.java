@@ -1,11 +1,8 @@
 package cloakroom.spring;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
 
 import cloakroom.spring.CloakroomSessionProperties.TakeOver;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashMap;
@@ -28,7 +25,7 @@ import org.springframework.session.Session;
  */
 record OldKeys(
     TakeOver stage, RedisTemplate<String, byte[]> redis, String prefix,
-    RedisSerializer<Object> serializer, Function<Session, String> userOf) {
+    RedisSerializer<Object> serializer, Function<Session, String> nameOf) {
   private static final String ATTRIBUTE = "sessionAttr:";
 
   /** Old workers extend a kept key, so its mark lives this much longer. */
@@ -70,7 +67,7 @@ record OldKeys(
     for (String name : old.getAttributeNames()) {
       fields.put(Stored.fieldOf(name), hash.get(ATTRIBUTE + name));
     }
-    String user = userOf.apply(old);
+    String user = Records.userOf(nameOf.apply(old));
     try {
       records.save(old.getId(), "NX", "AUTHAT", createdMs, Records.changing(fields),
           "IDLE", Records.secondsOf(old.getMaxInactiveInterval()),
@@ -98,7 +95,7 @@ record OldKeys(
     redis.delete(prefix + "sessions:expires:" + id);
     redis.delete(keyOf(id));
     if (old != null) {
-      redis.opsForSet().remove(indexOf(userOf.apply(old)), (Object) serializer.serialize(id));
+      redis.opsForSet().remove(indexOf(nameOf.apply(old)), (Object) serializer.serialize(id));
     }
   }
 
@@ -136,11 +133,6 @@ record OldKeys(
 
   /** Old workers can write a key again after a logout, so its mark is a key of its own. */
   private String markOf(String id) {
-    try {
-      byte[] digest = MessageDigest.getInstance("SHA-256").digest(id.getBytes(UTF_8));
-      return prefix + "moved:" + HexFormat.of().formatHex(digest);
-    } catch (NoSuchAlgorithmException impossible) {
-      throw new IllegalStateException(impossible);
-    }
+    return prefix + "moved:" + HexFormat.of().formatHex(Records.sha256(id));
   }
 }

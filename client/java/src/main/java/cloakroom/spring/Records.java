@@ -1,12 +1,18 @@
 package cloakroom.spring;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import org.springframework.dao.DataAccessException;
+import org.springframework.dao.InvalidDataAccessApiUsageException;
 
 /** The sessions of one namespace on the server. Nothing about a request is kept here. */
 record Records(Commands commands) {
@@ -18,6 +24,30 @@ record Records(Commands commands) {
 
   static final int TOKEN_LENGTH_MIN = 22;
   private static final int ROTATIONS_MAX = 50;
+  private static final int USER_BYTES_MAX = 1024;
+
+  static final String NEEDS_UPDATE =
+      "needs Cloakroom 0.5.0 or later, and an account with +session.read +session.update";
+
+  /** Whether the server is too old for the command, or the account may not run it. */
+  static boolean isUnavailable(DataAccessException error) {
+    return Commands.messageOf(error)
+        .matches("(?s)NOPERM .*|.*(unknown command|has no SESSION|needs version).*");
+  }
+
+  static byte[] sha256(String text) {
+    try {
+      return MessageDigest.getInstance("SHA-256").digest(text.getBytes(UTF_8));
+    } catch (NoSuchAlgorithmException impossible) {
+      throw new IllegalStateException(impossible);
+    }
+  }
+
+  /** The server's user for a principal name, which can be any object's {@code toString}. */
+  static String userOf(String name) {
+    return name.getBytes(UTF_8).length <= USER_BYTES_MAX
+        ? name : "sha256:" + HexFormat.of().formatHex(sha256(name));
+  }
 
   static String tokenOf(String id) {
     return id.length() < TOKEN_LENGTH_MIN ? PADDING + id : id;
@@ -44,31 +74,59 @@ record Records(Commands commands) {
 
   /** Reads the session that a browser presents, and extends it. Null if there is none. */
   Stored use(String id) {
-    return get(id, List.of());
+    return parse(id, commands.onToken("GET", tokenOf(id)));
   }
 
   /** Reads a session without extending it. Null if there is none. */
   Stored peek(String id) {
+    return peek(id, null);
+  }
+
+  /** The same, with the result for a session that has another id by now. */
+  Stored peek(String id, Stored ifRenewed) {
     try {
-      return get(id, List.of("NOTOUCH", "NOREUSE"));
+      return parse(id, commands.onToken("GET", tokenOf(id), "NOTOUCH", "NOREUSE"));
     } catch (DataAccessException error) {
       if (Commands.codeOf(error).equals("REPLACED")) {
-        return null;
+        return ifRenewed;
       }
       throw error;
     }
   }
 
-  private Stored get(String id, List<String> options) {
-    Reply reply = commands.onToken("GET", tokenOf(id), options);
+  /** Reads a session by its handle, and gives it this id. Null if there is none. */
+  Stored read(ListedId listed, String id) {
+    return parse(id, commands.inNamespace("READ", listed.user(), listed.handle()));
+  }
+
+  /** Changes the user's sessions that {@code which} selects, and returns how many. */
+  long update(String user, List<String> which, Map<String, byte[]> changes) {
+    try {
+      return commands.inNamespace("UPDATE", user, which, changing(changes)).number();
+    } catch (DataAccessException error) {
+      throw isUnavailable(error) ? new InvalidDataAccessApiUsageException(
+          "Changing a user's other sessions " + NEEDS_UPDATE, error) : error;
+    }
+  }
+
+  private Stored parse(String id, Reply reply) {
     if (reply.isNil()) {
       return null;
     }
     Map<String, Reply> named = reply.map();
     Map<String, byte[]> fields = new HashMap<>();
     named.get("fields").map().forEach((name, value) -> fields.put(name, value.bytes()));
-    return new Stored(id, named.get("handle").text(), named.get("user").text(),
+    var stored = new Stored(id, named.get("handle").text(), named.get("user").text(),
         named.get("version").number(), named.get("seen").time(), fields);
+    if (stored.isOverdue()) {
+      if (stored.user().isEmpty()) {
+        destroy(id);
+      } else {
+        revoke(stored.user(), "HANDLE", 1, stored.handle());
+      }
+      return null;
+    }
+    return stored;
   }
 
   /** Reads a session again. Null if it has ended, or got another id or user. */

@@ -1,7 +1,9 @@
 package cloakroom.spring;
 
+import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
+
 import java.time.Duration;
-import java.util.ArrayList;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -12,6 +14,8 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -20,7 +24,6 @@ import org.apache.commons.logging.LogFactory;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
-import org.springframework.session.FindByIndexNameSessionRepository;
 import org.springframework.session.MapSession;
 import org.springframework.session.Session;
 import org.springframework.session.events.AbstractSessionEvent;
@@ -29,12 +32,13 @@ import org.springframework.session.events.SessionDestroyedEvent;
 import org.springframework.session.events.SessionExpiredEvent;
 
 /**
- * Publishes Spring Session's events. It learns of the end of a watched session from the session
- * channel, or else from a periodic check. One thread handles both, in order.
+ * Publishes Spring Session's events. It learns of the end of a session from the session channel,
+ * or else from a periodic check. One thread handles both, in order.
  */
 public class SessionWatcher implements SmartLifecycle {
   private static final Log LOG = LogFactory.getLog(SessionWatcher.class);
   private static final int CHECKS_MAX = 1000;
+  private static final long TICK_MS = 1000;
   private static final SimpleAsyncTaskExecutor THREADS = new SimpleAsyncTaskExecutor("cloakroom-");
 
   static {
@@ -42,9 +46,13 @@ public class SessionWatcher implements SmartLifecycle {
   }
 
   /** Quotes in a user's name are escaped, so the name cannot imitate a member. */
-  private static final Pattern END =
-      Pattern.compile("\"event\":\"end\".*\"handle\":\"([\\w-]+)\".*\"reason\":\"(\\w+)\"",
-          Pattern.DOTALL);
+  private static final Pattern END = Pattern.compile(
+      "\"event\":\"end\".*?\"user\":\"((?:[^\"\\\\]++|\\\\.)*+)\""
+      + ".*\"handle\":\"([\\w-]+)\".*\"reason\":\"(\\w+)\"", Pattern.DOTALL);
+
+  private static final Pattern ESCAPE = Pattern.compile("\\\\(?:u(....)|(.))");
+
+  private interface Kind extends BiFunction<Object, Session, AbstractSessionEvent> {}
 
   /** The sockets of one id. A session keeps its handle when it gets another id. */
   private static final class Watch {
@@ -57,9 +65,11 @@ public class SessionWatcher implements SmartLifecycle {
   private final ApplicationEventPublisher publisher;
   private final Duration checkEvery;
   private final Map<String, Watch> watches = new ConcurrentHashMap<>();
+  private final KnownSessions known = new KnownSessions();
   private volatile CompletableFuture<Void> channelClosed = CompletableFuture.completedFuture(null);
   private volatile ScheduledThreadPoolExecutor thread = newThread();
   private volatile boolean isRunning;
+  private volatile String lastWarning;
 
   SessionWatcher(Records records, ApplicationEventPublisher publisher, Duration checkEvery) {
     this.records = records;
@@ -80,13 +90,26 @@ public class SessionWatcher implements SmartLifecycle {
     });
   }
 
+  KnownSessions known() {
+    return known;
+  }
+
   /** Runs a command that deletes the session, and publishes the event if its count is positive. */
-  void deleting(Session session, LongSupplier command) {
-    Watch watch = watches.remove(session.getId()); // or the channel would cause a second event
+  void deleting(Session given, String handle, LongSupplier command) {
+    KnownSessions.Known last = known.get(handle);
+    Session session = last == null || ListedId.parse(given.getId()) == null ? given
+        : known.ended(given instanceof CloakroomSession read
+            ? read.stored().with(last.stored().id(), read.stored().fields()) : last.stored());
+    // Without these two steps, the channel would cause a second event.
+    Watch watch = watches.remove(session.getId());
+    boolean isFirst = known.end(handle);
     long count;
     try {
       count = command.getAsLong();
     } catch (RuntimeException error) {
+      if (isFirst) {
+        known.restore(handle, last);
+      }
       if (watch != null) {
         watch.sockets.forEach(isOpen -> watch(session.getId(), isOpen));
       }
@@ -94,23 +117,73 @@ public class SessionWatcher implements SmartLifecycle {
     }
     if (count > 0 || watch != null) {
       publish(new SessionDeletedEvent(this, session));
+    } else if (isFirst) {
+      known.restore(handle, last); // a check tells whether it has ended or has another id
     }
   }
 
   void publish(AbstractSessionEvent event) {
     try {
       publisher.publishEvent(event);
-    } catch (RuntimeException error) {
+    } catch (Throwable error) {
       LOG.error("A listener of " + event.getClass().getSimpleName() + " has failed", error);
     }
   }
 
-  private void end(String id, Watch watch, BiFunction<Object, Session, AbstractSessionEvent> kind) {
+  private static Session stub(String id, String user) {
+    Session stub = new MapSession(id);
+    stub.setAttribute(PRINCIPAL_NAME_INDEX_NAME, user.isEmpty() ? null : user);
+    return stub;
+  }
+
+  private void end(String id, Watch watch, Kind kind) {
     if (watches.remove(id, watch)) {
-      Session stub = new MapSession(id);
-      stub.setAttribute(FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME,
-          watch.user.isEmpty() ? null : watch.user);
-      publish(kind.apply(this, stub));
+      KnownSessions.Known last = known.get(watch.handle);
+      boolean isKnown = last != null && last.stored().id().equals(id) && known.end(watch.handle);
+      publish(kind.apply(this, isKnown ? known.ended(last.stored()) : stub(id, watch.user)));
+    }
+  }
+
+  /** If the id lives on as {@code next}, only a login has ended, which is no event for Spring. */
+  private void end(Stored stored, Stored next, boolean hasExpired) {
+    if (!known.end(stored.handle())) {
+      return;
+    }
+    if (next != null && !next.isExpiredLogin()) {
+      known.remember(next);
+    } else {
+      watches.remove(stored.id());
+      publish(kindOf(hasExpired).apply(this, known.ended(stored)));
+    }
+  }
+
+  private static Kind kindOf(boolean hasExpired) {
+    return hasExpired ? SessionExpiredEvent::new : SessionDeletedEvent::new;
+  }
+
+  /** Reads sessions that are about to expire: other processes may have used or changed them. */
+  private void refreshDue() {
+    long nowMs = System.currentTimeMillis();
+    known.all().filter(last -> last.leftMs(nowMs) < 2 * TICK_MS).forEach(this::refresh);
+  }
+
+  private void refresh(KnownSessions.Known last) {
+    Stored old = last.stored();
+    Stored now = records.peek(old.id(), old);
+    if (known.get(old.handle()) != last) {
+      return; // a request has used it meanwhile
+    }
+    boolean isRenewed = now == old;
+    if (now != null && !isRenewed && now.handle().equals(old.handle())) {
+      known.remember(now);
+    } else if (!old.user().isEmpty()
+        && !marks(List.of(List.of(old.user(), old.handle()))).get(0).isNil()) {
+      known.remember(
+          new Stored(old.id(), old.handle(), old.user(), 0, Instant.now(), old.fields()));
+    } else if (isRenewed) {
+      known.forget(old.handle());
+    } else {
+      end(old, now, last.mayHaveExpired());
     }
   }
 
@@ -130,28 +203,35 @@ public class SessionWatcher implements SmartLifecycle {
   private void checkAll() {
     watches.values().forEach(watch -> watch.sockets.removeIf(isOpen -> !isOpen.getAsBoolean()));
     watches.values().removeIf(watch -> watch.sockets.isEmpty());
-    if (watches.isEmpty()) {
+    if (watches.isEmpty() && !known.isEnabled()) {
       return;
     }
-    List<Map.Entry<String, Watch>> known = new ArrayList<>(watches.entrySet());
-    known.removeIf(each -> each.getValue().user.isEmpty());
-    for (int at = 0; at < known.size(); at += CHECKS_MAX) {
-      var batch = known.subList(at, Math.min(at + CHECKS_MAX, known.size()));
-      attempt(() -> check(batch));
-    }
+    check(watches.entrySet().stream().filter(each -> !each.getValue().user.isEmpty()).toList(),
+        each -> List.of(each.getValue().user, each.getValue().handle),
+        each -> end(each.getKey(), each.getValue(), SessionDestroyedEvent::new));
     attempt(() -> watches.forEach(this::lookUp));
+    check(known.all().filter(last -> !last.stored().user().isEmpty()).toList(),
+        last -> List.of(last.stored().user(), last.stored().handle()),
+        last -> end(last.stored(), records.peek(last.stored().id()), last.mayHaveExpired()));
     subscribe();
   }
 
-  private void check(List<Map.Entry<String, Watch>> batch) {
-    var pairs = batch.stream().map(each -> List.of(each.getValue().user, each.getValue().handle));
-    List<Reply> marks = records.commands()
-        .inNamespace("CHECK", "PARTIAL", "USERS", batch.size(), pairs.toList()).list();
-    for (int at = 0; at < batch.size(); at++) {
-      if (marks.get(at).isNil()) {
-        end(batch.get(at).getKey(), batch.get(at).getValue(), SessionDestroyedEvent::new);
-      }
+  private <T> void check(List<T> all, Function<T, List<String>> userAndHandle, Consumer<T> onEnd) {
+    for (int from = 0; from < all.size(); from += CHECKS_MAX) {
+      List<T> batch = all.subList(from, Math.min(from + CHECKS_MAX, all.size()));
+      attempt(() -> {
+        List<Reply> marks = marks(batch.stream().map(userAndHandle).toList());
+        for (int at = 0; at < batch.size(); at++) {
+          if (marks.get(at).isNil()) {
+            onEnd.accept(batch.get(at));
+          }
+        }
+      });
     }
+  }
+
+  private List<Reply> marks(List<List<String>> pairs) {
+    return records.commands().inNamespace("CHECK", "PARTIAL", "USERS", pairs.size(), pairs).list();
   }
 
   /** A subscription that has failed is made again by the next check. */
@@ -173,8 +253,10 @@ public class SessionWatcher implements SmartLifecycle {
     try {
       step.run();
     } catch (RuntimeException error) {
-      if (isRunning) {
-        LOG.warn("Cannot watch the sessions of sockets: " + Commands.messageOf(error));
+      String warning = "Cannot watch sessions: " + Commands.messageOf(error);
+      if (isRunning && !warning.equals(lastWarning)) {
+        lastWarning = warning;
+        LOG.warn(warning);
       }
     }
   }
@@ -182,17 +264,35 @@ public class SessionWatcher implements SmartLifecycle {
   private void receive(String message) {
     Matcher end = END.matcher(message);
     if (end.find()) {
-      String handle = end.group(1);
-      boolean hasExpired = Set.of("idle", "absolute").contains(end.group(2));
-      for (Map.Entry<String, Watch> each : watches.entrySet()) {
-        if (handle.equals(each.getValue().handle)) {
-          end(each.getKey(), each.getValue(),
-              hasExpired ? SessionExpiredEvent::new : SessionDeletedEvent::new);
-        }
-      }
+      attempt(() -> receiveEnd(unescape(end.group(1)), end.group(2), end.group(3)));
     } else if (message.contains("\"event\":\"check\"")) {
       attempt(this::checkAll);
+      attempt(() -> known.all().forEach(this::refresh));
     }
+  }
+
+  private void receiveEnd(String user, String handle, String reason) {
+    boolean hasExpired = Set.of("idle", "absolute").contains(reason);
+    watches.forEach((id, watch) -> {
+      if (handle.equals(watch.handle)) {
+        end(id, watch, kindOf(hasExpired));
+      }
+    });
+    KnownSessions.Known last = known.get(handle);
+    if (last != null) {
+      Stored old = last.stored(); // it may have logged in at another process
+      end(new Stored(old.id(), handle, user, 0, old.seen(), old.fields()),
+          reason.equals("logout") ? records.peek(old.id()) : null, hasExpired);
+    } else if (known.isEnabled() && !known.hasEnded(handle)) {
+      publish(kindOf(hasExpired).apply(this, stub(new ListedId(user, handle).toString(), user)));
+    }
+  }
+
+  /** Decodes the inside of a JSON string. The application need not have a JSON library. */
+  private static String unescape(String text) {
+    return ESCAPE.matcher(text).replaceAll(escape -> Matcher.quoteReplacement(
+        escape.group(1) == null ? escape.group().translateEscapes()
+            : Character.toString(Integer.parseInt(escape.group(1), 16))));
   }
 
   private static ScheduledThreadPoolExecutor newThread() {
@@ -205,6 +305,11 @@ public class SessionWatcher implements SmartLifecycle {
     long ms = checkEvery.toMillis();
     thread.scheduleWithFixedDelay(() -> attempt(this::checkAll), ms, ms, TimeUnit.MILLISECONDS);
     isRunning = true;
+    if (known.isEnabled()) {
+      thread.execute(this::subscribe);
+      thread.scheduleWithFixedDelay(
+          () -> attempt(this::refreshDue), TICK_MS, TICK_MS, TimeUnit.MILLISECONDS);
+    }
   }
 
   @Override

@@ -2,13 +2,15 @@ package cloakroom.spring;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
+import java.time.Duration;
 import java.time.Instant;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Set;
 
 /**
- * A session as it was last read or written. Each attribute is a field of its name. Two more fields
- * begin with a dot, so an attribute that does gets a second one.
+ * A session as it was last read or written. Each attribute is a field of its name. The store's own
+ * fields begin with a dot, so an attribute that does gets a second one.
  *
  * @param handle null until the session is stored
  * @param user empty for an anonymous session
@@ -21,6 +23,20 @@ record Stored(
 
   /** The field with the maximum inactive interval, in seconds. */
   static final String INTERVAL = ".interval";
+
+  /**
+   * Marks a logout or a new interval that was saved by handle, and that only the browser's next
+   * request can tell the server. Its value is the deadline for that request, in Unix milliseconds.
+   */
+  static final String PENDING = ".pending";
+
+  // The fields of ExpiredSessions.
+  static final String DIGEST = ".digest";
+  static final String LOST_USER = ".lost-user";
+  static final String LOST_CONTEXT = ".lost-context";
+
+  static final Set<String> OWN_FIELDS =
+      Set.of(CREATED, INTERVAL, PENDING, DIGEST, LOST_USER, LOST_CONTEXT);
 
   static Stored unsaved(String id, Map<String, byte[]> fields) {
     return new Stored(id, null, "", 0, Instant.now(), fields);
@@ -42,6 +58,23 @@ record Stored(
   long number(String field, long otherwise) {
     byte[] digits = fields.get(field);
     return digits == null ? otherwise : Long.parseLong(new String(digits, US_ASCII));
+  }
+
+  Duration interval(Duration otherwise) {
+    return Duration.ofSeconds(number(INTERVAL, otherwise.getSeconds()));
+  }
+
+  boolean isOverdue() {
+    return number(PENDING, Long.MAX_VALUE) <= System.currentTimeMillis();
+  }
+
+  /** Whether this is what {@code expireNow} has left of a user's session. */
+  boolean isExpiredLogin() {
+    return user.isEmpty() && fields.containsKey(LOST_USER);
+  }
+
+  Stored with(String id, Map<String, byte[]> fields) {
+    return new Stored(id, handle, user, version, seen, fields);
   }
 
   /** The fields after these changes, in which null deletes a field. */

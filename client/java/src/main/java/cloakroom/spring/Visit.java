@@ -28,6 +28,15 @@ final class Visit {
   /** The users whom this request has logged out everywhere. */
   final Set<String> revokedUsers = new HashSet<>();
 
+  /** The users whose sessions this request has listed. */
+  final Set<String> listedUsers = new HashSet<>();
+
+  /** A session as a request knew it, and as the server had it when that request ended its login. */
+  record Ended(Stored read, Stored last) {}
+
+  /** The login that this request has ended, or null. It may copy its data into a new session. */
+  Ended ended;
+
   /** Whether somebody else had ended the request's login before the request did. */
   boolean hasLostLogin;
 
@@ -77,8 +86,8 @@ final class Visit {
 
   /** Saves the request's session now if its user has changed. */
   void saveLogin() {
-    if (own != null && own.hasUnsavedLogin()) {
-      own.save();
+    if (own != null) {
+      own.saveLogin();
     }
   }
 
@@ -115,7 +124,9 @@ final class Visit {
     boolean hasLogin = !read.user().isEmpty() && !own.wasEndedByItsRequest();
     boolean wasLive = false;
     try {
-      wasLive = hasLogin && records.reread(read) != null;
+      Stored last = hasLogin ? records.reread(read) : null;
+      wasLive = last != null;
+      ended = wasLive ? new Ended(read, last) : ended;
     } catch (DataAccessException unknown) {
       // The logout must still be tried: the browser is about to lose its cookie.
     }

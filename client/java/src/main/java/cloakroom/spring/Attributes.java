@@ -1,0 +1,98 @@
+package cloakroom.spring;
+
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import org.springframework.data.redis.serializer.RedisSerializer;
+import org.springframework.data.redis.serializer.SerializationException;
+
+/** A session's attributes as objects, on top of its stored fields. */
+final class Attributes {
+  private final RedisSerializer<Object> serializer;
+
+  /** The attributes that were deserialized or set, with null for one that was removed. */
+  final Map<String, Object> values = new HashMap<>();
+
+  /** The names that were set or removed since Spring last saved the session. */
+  final Set<String> assigned = new HashSet<>();
+
+  /** The principal object of the security context as it was deserialized. */
+  private Object principal;
+
+  Attributes(RedisSerializer<Object> serializer) {
+    this.serializer = serializer;
+  }
+
+  Object get(Stored stored, String name) {
+    if (name != null && !values.containsKey(name)) {
+      byte[] bytes = stored.fields().get(Stored.fieldOf(name));
+      if (bytes != null) {
+        values.put(name, serializer.deserialize(bytes));
+        if (Backend.HAS_SECURITY && name.equals(Security.CONTEXT)) {
+          principal = Security.principalOf(values.get(name));
+        }
+      }
+    }
+    return values.get(name);
+  }
+
+  Set<String> names(Stored stored) {
+    Set<String> names = new HashSet<>(values.keySet());
+    stored.fields().keySet().forEach(field -> names.add(Stored.attributeOf(field)));
+    names.removeIf(name -> name == null || values.getOrDefault(name, name) == null);
+    return names;
+  }
+
+  void set(String name, Object value) {
+    values.put(Objects.requireNonNull(name, "an attribute needs a name"), value);
+    assigned.add(name);
+  }
+
+  /** The attribute of this field is read from the stored bytes again. */
+  void forget(String field) {
+    values.remove(Stored.attributeOf(field));
+    assigned.remove(Stored.attributeOf(field));
+  }
+
+  boolean hasSamePrincipal() {
+    return principal != null && principal == Security.principalOf(values.get(Security.CONTEXT));
+  }
+
+  /**
+   * The fields that differ from the stored ones, with null for one to delete.
+   *
+   * @param isEarly whether Spring has yet to save, so that a value need not be serializable yet
+   */
+  Map<String, byte[]> changes(Stored stored, boolean includesReads, boolean isEarly) {
+    Map<String, byte[]> changes = new HashMap<>();
+    for (String name : includesReads ? values.keySet() : assigned) {
+      Object value = values.get(name);
+      byte[] old = stored.fields().get(Stored.fieldOf(name));
+      try {
+        byte[] bytes = value == null ? null : serializer.serialize(value);
+        boolean isScalar = value instanceof String || value instanceof Number;
+        if (!(isScalar ? Arrays.equals(bytes, old) : isSame(bytes, old))) {
+          changes.put(Stored.fieldOf(name), bytes);
+        }
+      } catch (SerializationException error) {
+        if (!isEarly || name.equals(Security.CONTEXT)) {
+          throw error;
+        }
+      }
+    }
+    return changes;
+  }
+
+  /** Deserializing alone can change an object's bytes, such as the capacity of a HashMap. */
+  boolean isSame(byte[] bytes, byte[] old) {
+    try {
+      return Arrays.equals(bytes, old) || (bytes != null && old != null
+          && Arrays.equals(bytes, serializer.serialize(serializer.deserialize(old))));
+    } catch (SerializationException unreadable) {
+      return false;
+    }
+  }
+}

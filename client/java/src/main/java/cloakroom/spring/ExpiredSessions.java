@@ -1,0 +1,106 @@
+package cloakroom.spring;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Base64;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.dao.DataAccessException;
+import org.springframework.data.redis.serializer.RedisSerializer;
+
+/**
+ * Tells a browser that {@code expireNow} has ended its session. The caller does not know the id, so
+ * each login stores a digest of it, and the caller leaves a notice under that digest. The browser's
+ * next request turns the notice into an anonymous session that Spring Security sees as expired.
+ */
+final class ExpiredSessions {
+  /** The attribute by which Spring Security's session registry expires a session. */
+  static final String ATTRIBUTE =
+      "org.springframework.session.security.SpringSessionBackedSessionInformation.EXPIRED";
+
+  private static final Log LOG = LogFactory.getLog(ExpiredSessions.class);
+
+  private final Records records;
+  private final RedisSerializer<Object> serializer;
+  private volatile boolean isEnabled;
+
+  ExpiredSessions(Records records, RedisSerializer<Object> serializer) {
+    this.records = records;
+    this.serializer = serializer;
+  }
+
+  /** Only an application that handles expired sessions stores digests and looks for notices. */
+  void enable() {
+    isEnabled = true;
+  }
+
+  /** It is shorter than a token, so no cookie can name the notice. */
+  private static String digestOf(String id) {
+    return Base64.getUrlEncoder().encodeToString(Records.sha256("expired:" + id))
+        .substring(0, Records.TOKEN_LENGTH_MIN - 1);
+  }
+
+  /** The fields that a user's session with this id needs. */
+  Map<String, byte[]> fieldsFor(String id) {
+    return isEnabled ? Map.of(Stored.DIGEST, digestOf(id).getBytes(UTF_8)) : Map.of();
+  }
+
+  /** Adds the digest to a session that has migrated, or got its id from an older store. */
+  void prepare(Stored read) {
+    Map<String, byte[]> fields = read.user().isEmpty() ? Map.of() : fieldsFor(read.id());
+    if (!fields.isEmpty()
+        && !Arrays.equals(fields.get(Stored.DIGEST), read.fields().get(Stored.DIGEST))) {
+      attempt(() -> records.save(read.id(), "IFHANDLE", read.handle(), Records.changing(fields)));
+    }
+  }
+
+  /** Any attribute might authenticate. Only the CSRF token stays, as its filter comes first. */
+  void leaveNotice(Stored session, Duration life) {
+    byte[] digest = session.fields().get(Stored.DIGEST);
+    if (digest != null) {
+      Map<String, byte[]> fields = new HashMap<>(session.fields());
+      fields.keySet().removeIf(field -> !field.endsWith(".CSRF_TOKEN"));
+      fields.put(ATTRIBUTE, serializer.serialize(true));
+      fields.put(Stored.LOST_USER, session.user().getBytes(UTF_8));
+      fields.put(Stored.LOST_CONTEXT, session.fields().get(Security.CONTEXT));
+      attempt(() -> records.commands().inNamespace("SAVE", new String(digest, UTF_8),
+          "IDLE", Records.secondsOf(life), Records.changing(fields)));
+    }
+  }
+
+  /** The expired session of an id that the server does not know, or null. */
+  Stored takeNotice(String id) {
+    Reply notice = isEnabled ? records.commands().inNamespace("LOAD", digestOf(id)) : null;
+    if (notice == null || notice.isNil()) {
+      return null;
+    }
+    List<Object> words = notice.list().stream().map(Reply::value).toList();
+    List<Object> pairs = words.subList(5, words.size());
+    attempt(() -> {
+      records.save(id, "IDLE", words.get(1), "FIELDS", pairs.size() / 2, pairs);
+      records.commands().onToken("DESTROY", digestOf(id));
+    });
+    return records.peek(id);
+  }
+
+  /** The security context that this request's session had until it was expired, or null. */
+  Object lostContext() {
+    CloakroomSession own = Visit.current().own;
+    byte[] bytes = own == null ? null : own.stored().fields().get(Stored.LOST_CONTEXT);
+    return bytes == null ? null : serializer.deserialize(bytes);
+  }
+
+  /** A full server must stop neither a logout nor a page that only reads. */
+  private static void attempt(Runnable write) {
+    try {
+      write.run();
+    } catch (DataAccessException error) {
+      LOG.warn("A browser may not learn of expireNow: " + Commands.messageOf(error));
+    }
+  }
+}

@@ -1,0 +1,145 @@
+package cloakroom.spring;
+
+import jakarta.servlet.http.HttpSessionListener;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
+import org.springframework.context.ApplicationListener;
+import org.springframework.context.event.ApplicationListenerMethodAdapter;
+import org.springframework.context.event.GenericApplicationListenerAdapter;
+import org.springframework.context.support.AbstractApplicationContext;
+import org.springframework.session.Session;
+import org.springframework.session.events.AbstractSessionEvent;
+import org.springframework.session.events.SessionDeletedEvent;
+import org.springframework.session.events.SessionDestroyedEvent;
+import org.springframework.session.events.SessionExpiredEvent;
+import org.springframework.session.web.http.SessionEventHttpSessionListenerAdapter;
+
+/**
+ * The sessions that this process has used, by handle. The server has neither the id nor the
+ * attributes of an ended session, and listeners need both.
+ */
+final class KnownSessions {
+  private static final long BYTES_MAX = Runtime.getRuntime().maxMemory() / 16;
+  private static final int ENTRY_BYTES = 400;
+  private static final int FIELD_BYTES = 120;
+  private static final int ENDED_MAX = 10_000;
+
+  /** A session as it was last seen, with its idle timeout and estimated size. */
+  record Known(Stored stored, long idleMs, long bytes) {
+    long leftMs(long nowMs) {
+      return stored.seen().toEpochMilli() + idleMs - nowMs;
+    }
+
+    /** The server may expire a session up to 5% early. */
+    boolean mayHaveExpired() {
+      return leftMs(System.currentTimeMillis()) <= idleMs / 20;
+    }
+  }
+
+  private final Map<String, Known> byHandle = new ConcurrentHashMap<>();
+
+  /** The latest handles whose end needs no further event. */
+  private final Set<String> ended = new LinkedHashSet<>();
+
+  private long bytes;
+
+  /** Null unless the application has listeners. */
+  private volatile Backend backend;
+
+  /** Whether the application listens for the ends of sessions. */
+  static boolean areNeededBy(AbstractApplicationContext context) {
+    var beans = context.getBeanFactory();
+    // Only its bean definition has the event type of a lambda.
+    boolean hasBean = Stream.of(beans.getBeanNamesForType(ApplicationListener.class, true, false))
+        .filter(beans::containsBeanDefinition)
+        .map(name -> beans.getMergedBeanDefinition(name).getResolvableType())
+        .filter(type -> type.toClass() != SessionEventHttpSessionListenerAdapter.class)
+        .map(type -> type.as(ApplicationListener.class).getGeneric().toClass())
+        .anyMatch(event -> event == AbstractSessionEvent.class
+            || SessionDestroyedEvent.class.isAssignableFrom(event));
+    return hasBean || context.getApplicationListeners().stream().anyMatch(KnownSessions::hearsEnds)
+        || (context.containsBean("sessionEventHttpSessionListenerAdapter")
+            && beans.getBeanNamesForType(HttpSessionListener.class, true, false).length > 0);
+  }
+
+  /** Many of Spring's own listeners accept every event. */
+  private static boolean hearsEnds(ApplicationListener<?> listener) {
+    boolean isApplications = listener instanceof ApplicationListenerMethodAdapter
+        || !listener.getClass().getName().matches("(org\\.springframework|cloakroom)\\..*");
+    var adapter = new GenericApplicationListenerAdapter(listener);
+    return isApplications && (adapter.supportsEventType(SessionExpiredEvent.class)
+        || adapter.supportsEventType(SessionDeletedEvent.class));
+  }
+
+  void enable(Backend backend) {
+    this.backend = backend;
+  }
+
+  boolean isEnabled() {
+    return backend != null;
+  }
+
+  /** Beyond the memory limit, it keeps only users' sessions, and these without attributes. */
+  void remember(Stored stored) {
+    if (!isEnabled() || stored.isExpiredLogin()) {
+      return;
+    }
+    long idleMs = 1000 * Records.secondsOf(stored.interval(backend.settings().timeout()));
+    long size = ENTRY_BYTES
+        + stored.fields().values().stream().mapToLong(value -> FIELD_BYTES + value.length).sum();
+    synchronized (this) {
+      forget(stored.handle());
+      boolean fits = bytes + size <= BYTES_MAX;
+      if (!ended.contains(stored.handle()) && (fits || !stored.user().isEmpty())) {
+        var known = fits ? new Known(stored, idleMs, size)
+            : new Known(stored.with(stored.id(), Map.of()), idleMs, ENTRY_BYTES);
+        byHandle.put(stored.handle(), known);
+        bytes += known.bytes();
+      }
+    }
+  }
+
+  synchronized Known get(String handle) {
+    return handle == null ? null : byHandle.get(handle);
+  }
+
+  Stream<Known> all() {
+    return byHandle.values().stream();
+  }
+
+  synchronized void forget(String handle) {
+    Known known = byHandle.remove(handle);
+    bytes -= known == null ? 0 : known.bytes();
+  }
+
+  /** Forgets a session for good. Returns true to the first caller, who publishes the event. */
+  synchronized boolean end(String handle) {
+    forget(handle);
+    if (ended.size() >= ENDED_MAX) {
+      ended.remove(ended.iterator().next());
+    }
+    return isEnabled() && ended.add(handle);
+  }
+
+  synchronized boolean hasEnded(String handle) {
+    return ended.contains(handle);
+  }
+
+  /** Undoes {@link #end}. {@code known} may be null. */
+  synchronized void restore(String handle, Known known) {
+    ended.remove(handle);
+    if (known != null) {
+      remember(known.stored());
+    }
+  }
+
+  /** The session for an event. */
+  Session ended(Stored stored) {
+    var session = CloakroomSession.named(backend, stored, stored.user());
+    session.end(CloakroomSession.State.ENDED);
+    return session;
+  }
+}

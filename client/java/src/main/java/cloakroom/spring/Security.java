@@ -1,0 +1,75 @@
+package cloakroom.spring;
+
+import jakarta.servlet.Filter;
+import java.util.List;
+import java.util.stream.Stream;
+import org.springframework.beans.DirectFieldAccessor;
+import org.springframework.context.ApplicationContext;
+import org.springframework.security.authentication.LockedException;
+import org.springframework.security.core.Authentication;
+import org.springframework.security.core.context.SecurityContext;
+import org.springframework.security.core.context.SecurityContextHolder;
+import org.springframework.security.core.session.SessionRegistryImpl;
+import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.authentication.logout.LogoutHandler;
+import org.springframework.security.web.authentication.session.SessionAuthenticationException;
+import org.springframework.security.web.session.ConcurrentSessionFilter;
+
+/** Everything that needs Spring Security's classes. Call it only if the application has them. */
+final class Security {
+  static final String CONTEXT = "SPRING_SECURITY_CONTEXT";
+
+  private Security() {}
+
+  /** Its filters pass an AuthenticationException to their failure handler. */
+  static RuntimeException fail(RuntimeException refusal, boolean isInFilters) {
+    SecurityContextHolder.clearContext();
+    if (!isInFilters) {
+      return refusal;
+    }
+    RuntimeException failure = refusal instanceof UserBlockedException
+        ? new LockedException(refusal.getMessage())
+        : new SessionAuthenticationException(refusal.getMessage());
+    failure.initCause(refusal);
+    return failure;
+  }
+
+  /** Null unless the value is a context with a login. */
+  static Object principalOf(Object context) {
+    Authentication login = loginOf(context);
+    return login == null ? null : login.getPrincipal();
+  }
+
+  private static Authentication loginOf(Object value) {
+    return value instanceof SecurityContext context ? context.getAuthentication() : null;
+  }
+
+  static boolean hasAuthorizationServer(ApplicationContext context) {
+    return filters(context).anyMatch(filter -> filter.getClass().getName()
+        .startsWith("org.springframework.security.oauth2.server.authorization."));
+  }
+
+  /**
+   * Finds the filters that handle expired sessions. Such a session has lost its login, but their
+   * logout handlers need it, for example to delete the tokens of "remember me".
+   */
+  static void connect(ApplicationContext context, ExpiredSessions expired) {
+    for (Filter each : filters(context).toList()) {
+      var fields = new DirectFieldAccessor(each);
+      if (each instanceof ConcurrentSessionFilter filter
+          && !(fields.getPropertyValue("sessionRegistry") instanceof SessionRegistryImpl)) {
+        expired.enable();
+        if (fields.getPropertyValue("handlers") instanceof LogoutHandler handlers) {
+          filter.setLogoutHandlers(List.of((request, response, login) -> handlers.logout(
+              request, response, login == null ? loginOf(expired.lostContext()) : login)));
+        }
+      }
+    }
+  }
+
+  private static Stream<Filter> filters(ApplicationContext context) {
+    return Stream.concat(context.getBeanProvider(ConcurrentSessionFilter.class).stream(),
+        context.getBeanProvider(SecurityFilterChain.class).stream()
+            .flatMap(chain -> chain.getFilters().stream())).distinct();
+  }
+}
