@@ -176,6 +176,16 @@ class TakeOver(ShopCase):
                          [])
         self.assertEqual(self.place.call("SESSION.LIST", NAMESPACE, self.name)[1], [])
 
+    def test_an_error_about_an_old_key_hides_its_id(self) -> None:
+        app = self.other_app("lettuce", "move")
+        for browser in (with_id(app, "an-id-that-has-not-migrated"), self.login(app)):
+            secret, logged = id_of(browser), len(app.log())
+            error = f"-NOPERM no access to 'spring:session:sessions:{secret}'\r\n".encode()
+            with app.tap.calling({b"HGETALL": error}.get):
+                self.assertEqual(browser.status("/logout"), 500)
+            self.assertIn("sessions:(redacted)", app.log()[logged:])
+            self.assertNotIn(secret, app.log())
+
     def test_a_logout_of_other_devices_holds_for_old_workers(self) -> None:
         old, app = self.other_app("lettuce", "plain"), self.other_app("lettuce", "keep")
         browser, other = self.login(old), self.login(old)

@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.function.Function;
 import org.springframework.dao.DataAccessException;
+import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.data.redis.core.RedisTemplate;
 import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.session.MapSession;
@@ -40,9 +41,21 @@ record OldKeys(
    * what the id has now, which another worker may have moved.
    */
   Stored move(Records records, String id, List<Object> meta) {
-    if (isOff()) {
-      return null;
+    try {
+      return isOff() ? null : migrate(records, id, meta);
+    } catch (DataAccessException error) {
+      throw withoutId(error, id);
     }
+  }
+
+  /** An error such as NOPERM quotes its key, which holds the id. So do its causes. */
+  private static DataAccessException withoutId(DataAccessException error, String id) {
+    String message = Commands.messageOf(error);
+    return id.isEmpty() || !message.contains(id) ? error
+        : new InvalidDataAccessApiUsageException(message.replace(id, "(redacted)"));
+  }
+
+  private Stored migrate(Records records, String id, List<Object> meta) {
     Map<String, byte[]> hash = redis.<String, byte[]>opsForHash().entries(keyOf(id));
     Session old = sessionOf(id, hash);
     if (old != null && !old.isExpired() && !redis.hasKey(markOf(id))) {
@@ -87,7 +100,11 @@ record OldKeys(
 
   void delete(String id) {
     if (!isOff()) {
-      delete(id, sessionOf(id, redis.<String, byte[]>opsForHash().entries(keyOf(id))));
+      try {
+        delete(id, sessionOf(id, redis.<String, byte[]>opsForHash().entries(keyOf(id))));
+      } catch (DataAccessException error) {
+        throw withoutId(error, id);
+      }
     }
   }
 
