@@ -312,6 +312,35 @@ test('an update can shorten another session, but not extend it or change its use
   assert.deepEqual([theme, expiresAt], ['light', sooner.toISOString()]);
 });
 
+test('a session limit does not count a shortened session after its end', async (t) => {
+  const client = await connect(t);
+  const { auth, browser } = await application(client);
+  await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1', 'on-limit', 'reject']);
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  await browser('a').login('ana');
+  await (await auth.$context).adapter.updateMany({ model: 'session', where: [is('userId', 'ana')],
+    update: { expiresAt: new Date(Date.now() + DAY_MS) } });
+  assert.equal((await browser('b').login('ana')).status, 403);
+  t.mock.timers.tick(DAY_MS);
+  assert.equal((await browser('b').login('ana')).status, 200);
+});
+
+test('conditions treat NULL as SQL does', async (t) => {
+  const { auth, browser } = await application(await connect(t));
+  const [{ adapter }, root] = [await auth.$context, browser('a')];
+  await root.login('root');
+  await root('/admin/impersonate-user', { userId: 'ana' });
+  for (const [operator, value, users] of [
+    ['ne', 'root', ''], ['ne', 'bob', 'ana'], ['ne', null, 'ana'], ['eq', null, 'root'],
+    ['not_in', ['bob'], 'ana'], ['not_in', ['bob', null], ''], ['not_in', [], 'ana,root'],
+    ['in', ['root', null], 'ana'],
+  ]) {
+    const where = [is('impersonatedBy', value, operator)];
+    const rows = await adapter.findMany({ model: 'session', where });
+    assert.equal(rows.map(({ userId }) => userId).sort().join(), users, JSON.stringify(where));
+  }
+});
+
 test("an impersonation does not count toward the customer's limit", async (t) => {
   const client = await connect(t);
   const { browser } = await application(client);

@@ -19,10 +19,11 @@ const assertFails = (promise, message) => assert.rejects(promise, (error) => {
 for (const kind of Object.keys(CLIENTS)) {
   test(`errors say that Redis is not a Cloakroom server with ${kind}`, async (t) => {
     const client = await connect(t, kind, { program: 'redis-server' });
-    const options = { client, namespace: 'shop' };
+    const options = { client, namespace: 'shop', user: (data) => data.user };
     const session = await new Sessions(options).open();
     const calls = [new CloakroomStore(options), new DropInStore(options)].flatMap((store) => (
-      [store.get(ID), store.set(ID, { cart: 1 }), store.destroy(ID), store.length()]));
+      [store.get(ID), store.set(ID, { cart: 1 }), store.destroy(ID), store.length(),
+        store.updateAllDevices(1, { cart: 1 })]));
     await Promise.all([...calls, session.login('ana'), new Users(client, 'shop').get(1)]
       .map((call) => assertFails(call, /is not a Cloakroom server/)));
   });

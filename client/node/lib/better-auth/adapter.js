@@ -1,7 +1,7 @@
 // Answers the queries of a database adapter that concern the model `session`.
 'use strict';
 const { CloakroomError, hasCode } = require('../link');
-const { USER_SINCE, checkChanges, parseReference } = require('./rows');
+const { USER_SINCE, checkChanges, hasExpired, parseReference } = require('./rows');
 const { matcher, unsupported, valuesOf } = require('./where');
 
 /** @import { Row, Rows } from './rows' */
@@ -97,7 +97,9 @@ class SessionModel {
         const bound = { ...data, [USER_SINCE]: sinceOf(await findUser(data.userId)) };
         const retry = async (/** @type {unknown} */ error) => {
           if (!hasCode(error, 'SESSLIMIT')) throw error;
-          await find({ where: [{ field: 'userId', value: data.userId }] }); // ends outdated rows
+          // `find` ends outdated rows. A row that was shortened without its token outlives its end.
+          const found = await find({ where: [{ field: 'userId', value: data.userId }] });
+          await remove(found.filter(hasExpired));
           return rows.create(bound);
         };
         return selected(await rows.create(bound).catch(retry).catch(explainRefusal), select);

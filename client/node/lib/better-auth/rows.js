@@ -256,4 +256,4 @@ class Rows {
   }
 }
 
-module.exports = { Rows, UNLIMITED, USER_SINCE, checkChanges, parseReference };
+module.exports = { Rows, UNLIMITED, USER_SINCE, checkChanges, hasExpired, parseReference };

@@ -20,14 +20,14 @@ const OPERATORS = {
   eq: equal,
   ne: (value, wanted) => !equal(value, wanted),
   in: (value, wanted) => wanted.some((/** @type {any} */ each) => equal(value, each)),
-  not_in: (value, wanted) => !OPERATORS.in?.(value, wanted),
-  lt: (value, wanted) => value !== null && value < wanted,
-  lte: (value, wanted) => value !== null && value <= wanted,
-  gt: (value, wanted) => value !== null && value > wanted,
-  gte: (value, wanted) => value !== null && value >= wanted,
-  contains: (value, wanted) => value !== null && String(value).includes(wanted),
-  starts_with: (value, wanted) => value !== null && String(value).startsWith(wanted),
-  ends_with: (value, wanted) => value !== null && String(value).endsWith(wanted),
+  not_in: (value, wanted) => !wanted.includes(null) && !OPERATORS.in?.(value, wanted),
+  lt: (value, wanted) => value < wanted,
+  lte: (value, wanted) => value <= wanted,
+  gt: (value, wanted) => value > wanted,
+  gte: (value, wanted) => value >= wanted,
+  contains: (value, wanted) => String(value).includes(wanted),
+  starts_with: (value, wanted) => String(value).startsWith(wanted),
+  ends_with: (value, wanted) => String(value).endsWith(wanted),
 };
 
 /** @param {string} what */
@@ -37,7 +37,10 @@ const unsupported = (what) => new Error(`cloakroom-session cannot ${what} for se
 function testOf({ field, value, operator = 'eq', mode }) {
   const holds = OPERATORS[operator];
   if (!holds) throw unsupported(`use ${operator}`);
-  return (row) => holds(plain(row[field], mode), plain(value, mode));
+  // No comparison with NULL holds, but `eq null` and `ne null` mean IS NULL and IS NOT NULL.
+  if (value === null) return (row) => operator === (row[field] === null ? 'eq' : 'ne');
+  if (operator === 'not_in' && value.length === 0) return () => true;
+  return (row) => row[field] !== null && holds(plain(row[field], mode), plain(value, mode));
 }
 
 /** A row must meet one of the clauses with OR, and all others.
