@@ -33,7 +33,7 @@ class _Worker:
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any, request: Any) -> Iterator[None]:
         with (contextlib.nullcontext() if fixturedef.scope == "function"
-              else self.server._shared_setup(request.addfinalizer)):
+              else self.server._setups.recording(request.addfinalizer)):
             yield
 
 

@@ -41,6 +41,19 @@ class Live(LiveServerTestCase):
         self.assertEqual(urllib.request.urlopen(page).read(), b"Hello, bob")
 """
 
+UNREPEATABLE_SETUP = """
+import unittest
+from cloakroom import testing
+
+class Shared(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        testing.server().client.pipeline().set("unrecorded", 1).execute()
+        testing.server().client.rename("unrecorded", "other")
+
+    test_first = test_second = test_third = lambda self: None
+"""
+
 
 class ProjectCase(unittest.TestCase):
     @classmethod
@@ -70,6 +83,11 @@ class RunnerTest(ProjectCase):
 
     def test_runner_restores_a_shared_setup(self):
         self.assert_prints("Ran 3 tests", "python manage.py test shared_setup")
+
+    def test_runner_reports_a_failed_restore_as_the_error_of_a_test(self):
+        (self.project / "unrepeatable.py").write_text(UNREPEATABLE_SETUP)
+        self.assertRegex(self.manual.shell("! python manage.py test unrepeatable shared_setup"),
+                         r"(?s)RENAME failed.*Ran 6 tests.*\(errors=2\)")
 
     def test_runner_takes_urls_with_each_start_method(self):
         since = {"fork": (3, 2), "spawn": (4, 1), "forkserver": (6, 0)}

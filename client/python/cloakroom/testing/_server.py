@@ -4,7 +4,7 @@ import contextlib
 import math
 import os
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 from datetime import timedelta
 from typing import Any
 
@@ -13,8 +13,7 @@ import redis.asyncio
 
 from .. import _clock, _wire
 from . import _claims, _process
-
-Command = Sequence[Any]
+from ._setups import Command, Setups
 
 _active: list["Server"] = []  # the stores use the last one
 
@@ -24,17 +23,9 @@ class _Client(redis.Redis):  # type: ignore[misc]
 
     def execute_command(self, name: Any, *words: Any, **options: Any) -> Any:
         reply = super().execute_command(name, *words, **options)
-        self.on_reply([name.upper(), *words], reply)
+        first, *rest = name.split()  # as redis-py does
+        self.on_reply([first.upper(), *rest, *words], reply)
         return reply
-
-
-def _repeatable(command: Command, reply: Any) -> Command:
-    """A form of the command that stores the same token each time."""
-    if command[0] not in ("SESSION.ANON", "SESSION.CREATE"):
-        return command
-    created = reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
-    return ["SESSION.PUT", command[1], created.get("token") or created[b"token"],
-            *([""] if command[0] == "SESSION.ANON" else []), *command[2:]]
 
 
 class Server:
@@ -50,8 +41,7 @@ class Server:
         self._lock = threading.RLock()  # a live server's threads share this object
         self._cleanup = contextlib.ExitStack()
         self._clients: dict[tuple[bool, bool], Any] = {}
-        self._setups: dict[object, list[Command]] = {}  # what several tests share
-        self._recording: list[Command] | None = None
+        self._setups = Setups()
 
     def __enter__(self) -> "Server":
         return self._activate()
@@ -73,10 +63,7 @@ class Server:
         self._connect()
         self._claim.execute_command("TEST.RESET")
         _clock.advanced_s = 0
-        for commands in self._setups.values():
-            for command in commands:
-                self._claim.execute_command(*command)
-                self._follow_time(command)
+        self._setups.repeat(self._send)
 
     def advance(self, duration: timedelta | float) -> None:
         """Makes all that is stored older, by a timedelta or a number of seconds."""
@@ -154,22 +141,16 @@ class Server:
                     self._cleanup.callback(client.connection_pool.disconnect)
             return self._clients[kind]
 
-    @contextlib.contextmanager
-    def _shared_setup(self, at_end: Callable[[Callable[[], object]], object]) -> Iterator[None]:
-        """Records a set-up for `reset`. `at_end` registers a cleanup for when its tests end."""
-        outer, key = self._recording, object()
-        self._recording = commands = list[Command]()
-        at_end(lambda: self._setups.pop(key, None))
-        try:
-            yield
-            self._setups[key] = commands
-        finally:
-            self._recording = outer
+    def _send(self, *command: Any) -> Any:
+        """Sends a command without recording it."""
+        with self._lock:
+            reply = self._claim.execute_command(*command)
+        self._follow_time(command)
+        return reply
 
     def _on_reply(self, command: Command, reply: Any) -> None:
         self._follow_time(command)
-        if self._recording is not None:
-            self._recording.append(_repeatable(command, reply))
+        self._setups.record(command, reply, self._send)
 
     @staticmethod
     def _follow_time(command: Command) -> None:

@@ -4,6 +4,7 @@ this module before it has settings."""
 import multiprocessing.util
 import unittest
 from typing import Any
+from unittest import mock
 
 from django.core.management import CommandError
 from django.test import runner
@@ -23,9 +24,12 @@ class _Suite(unittest.TestSuite):
 
     def _handleClassSetUp(self, test: unittest.TestCase, result: Any) -> None:
         """unittest calls this before each test, after the previous class is torn down."""
-        server().reset()
+        try:
+            server().reset()
+        except Exception as error:  # raised from here, it would end the whole run
+            vars(test)["setUp"] = mock.Mock(side_effect=error)
         if type(test) is not getattr(result, "_previousTestClass", None):
-            with server()._shared_setup(test.addClassCleanup):
+            with server()._setups.recording(test.addClassCleanup):
                 super()._handleClassSetUp(test, result)  # type: ignore[misc]
 
 

@@ -25,6 +25,7 @@ from fastapi.testclient import TestClient
 from flask_site import User
 
 from cloakroom import Cloakroom, testing
+from cloakroom._replies import named
 from cloakroom.asgi import SessionMiddleware
 from cloakroom.flask import CloakroomInterface
 
@@ -101,6 +102,37 @@ class LoginTest(WithServer):
             self.assertRaisesRegex(TypeError, words, testing.login, client, "ana")
         self.server.close()
         self.assertRaisesRegex(RuntimeError, "--cloakroom", testing.login, None, "ana")
+
+
+class SharedSetupTest(WithServer):
+    room = Cloakroom(redis.from_url(NOWHERE), "shop")
+
+    def shared(self):
+        return self.server._setups.recording(self.addCleanup)
+
+    def test_reset_follows_handles_across_scopes(self):
+        with self.shared():
+            tokens = [self.room.login(user) for user in range(3)]
+            self.room.end_device(0, self.room.devices(0)[0].handle)
+        self.server.reset()
+        with self.shared():
+            self.server.client.execute_command(
+                f"session.revoke shop 1 HANDLE 1 {self.room.devices(1)[0].handle}")
+        self.server.reset()
+        self.assertEqual([*filter(self.room.get_session, tokens)], tokens[2:])
+
+    def test_reset_keeps_the_order_and_age_of_password_checks(self):
+        with self.shared():
+            self.room.create_user(1, {"name": "ana"})
+            self.room.end_all_devices(1)
+            revoked_by = self.room.get_user(1).at
+            while (now := self.room.get_user(1).at) <= revoked_by + 1:
+                pass
+            token = self.room.login(1, auth_at=now)
+            older = self.room.login(2, auth_at=now - 3_600_000)
+        self.server.reset()
+        self.assertTrue(self.room.get_session(token))
+        self.assertTrue(named(self.room.send("SESSION.GET", older, "MAXAUTHAGE", 3500))["reauth"])
 
 
 class ClocksTest(WithServer):

@@ -1,0 +1,105 @@
+"""Records the commands of set-ups that several tests share, and repeats them after a reset."""
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import redis
+
+from .._replies import text
+
+Command = Sequence[Any]
+Send = Callable[..., Any]
+
+_CREATIONS = "SESSION.ANON", "SESSION.CREATE"
+_ISSUES = *_CREATIONS, "SESSION.PUT", "SESSION.ROTATE"
+_REVOCATIONS = "SESSION.BLOCK", "SESSION.REVOKE", "SESSION.REVOKEALL", "USER.DELETE"
+
+
+@dataclass
+class _Step:
+    command: Command
+    issued: list[str]  # the token and the handle of the session that it has stored
+    at_ms: int
+
+
+def _text(word: Any) -> str:
+    return text(word) if isinstance(word, bytes) else str(word)
+
+
+def _issued(command: Command, reply: Any, send: Send) -> list[str]:
+    tokens = []
+    if command[0] == "SESSION.PUT":  # its reply has no token or handle
+        tokens, reply = [_text(command[2])], send("SESSION.GET", command[2], "NODATA", "NOTOUCH")
+    if command[0] not in _ISSUES or not reply:
+        return []
+    pairs = reply.items() if isinstance(reply, dict) else zip(reply[::2], reply[1::2])
+    return tokens + [_text(value) for name, value in pairs if _text(name) in ("token", "handle")]
+
+
+def _renamed(words: Command, names: dict[str, str]) -> list[Any]:
+    return [names.get(_text(word), word) for word in words]
+
+
+def _now_ms(send: Send) -> int:
+    """By the server's clock, since a test may have set that of this process."""
+    seconds, microseconds = send("TIME")
+    return int(seconds * 1000 + microseconds // 1000)
+
+
+def _auth_at_index(command: Command) -> int | None:
+    return next((at for at in range(3, len(command)) if command[0].startswith("SESSION.")
+                 and _text(command[at - 1]).upper() == "AUTHAT" and _text(command[at]).isdigit()),
+                None)
+
+
+class Setups:
+    def __init__(self) -> None:
+        self._steps: dict[object, list[_Step]] = {}
+        self._recording: list[_Step] | None = None
+        self._current: dict[str, str] = {}  # tokens and handles, by those that were recorded
+
+    @contextlib.contextmanager
+    def recording(self, at_end: Callable[[Callable[[], object]], object]) -> Iterator[None]:
+        """`at_end` registers a cleanup for when the tests of this set-up end."""
+        outer, key = self._recording, object()
+        self._recording = steps = list[_Step]()
+        at_end(lambda: self._steps.pop(key, None))
+        try:
+            yield
+            self._steps[key] = steps
+        finally:
+            self._recording = outer
+
+    def record(self, command: Command, reply: Any, send: Send) -> None:
+        if self._recording is None:
+            return
+        issued = _issued(command, reply, send)
+        if command[0] in _CREATIONS:  # PUT stores the same token each time
+            command = ["SESSION.PUT", command[1], issued[0],
+                       *([""] if command[0] == "SESSION.ANON" else []), *command[2:]]
+        recorded = {now: first for first, now in self._current.items()}  # of a wider scope
+        self._recording.append(
+            _Step(_renamed(command, recorded), _renamed(issued, recorded), _now_ms(send)))
+
+    def repeat(self, send: Send) -> None:
+        self._current = {}
+        revoked: dict[int, int] = {}  # the new time of each revocation, by the recorded one
+        for step in (step for steps in self._steps.values() for step in steps):
+            command = _renamed(step.command, self._current)
+            if index := _auth_at_index(command):
+                # The password check keeps its age, but stays after the revocations before it.
+                auth_at = int(command[index])
+                command[index] = max([auth_at + _now_ms(send) - step.at_ms,
+                                      *(new + 1 for old, new in revoked.items() if old <= auth_at)])
+                time.sleep(0.002)  # so that this millisecond is not in the server's future
+            try:
+                reply = send(*command)
+            except redis.ResponseError as error:
+                raise RuntimeError(f"Cannot restore the shared set-up, because {command[0]} failed "
+                                   f"with: {error}. Move it to the set-up of each test.") from None
+            self._current.update(zip(step.issued, _issued(command, reply, send)))
+            if command[0] in _REVOCATIONS:
+                revoked[step.at_ms] = _now_ms(send)
