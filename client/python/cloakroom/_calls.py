@@ -41,6 +41,8 @@ class _Sessions(Sender):
     def set_session(self, token: str, fields: Fields | None = None, *,
                     delete: Collection[str] = (), if_version: int | None = None) -> Plan[int]:
         """Returns the new version. Raises NoSession or VersionConflict."""
+        if (fields or delete) and not isinstance(delete, str) and not self._rules.reads_prolong():
+            delete = [*delete, read.VALID_UNTIL]  # the server's timeout applies until the next save
         return int((yield ["SESSION.SET", token, *option("IFVER", if_version),
                            *listed("DEL", delete), *paired("FIELDS", fields),
                            "NS", self.namespace]))

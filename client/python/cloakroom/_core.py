@@ -264,7 +264,8 @@ class RequestSession:
         notes = {REPLACED: b" ".join(replaced)} if grace else {}
         try:
             how: list[Word] = ["REAUTH"] if is_reauth and self.user else ["GRACE", grace]
-            yield from self._rotate(self.user, new, notes, *how, *_limits(new.lifetime))
+            how += self._idle(self.user, new.lifetime)
+            yield from self._rotate(self.user, new, notes, *how)
         except NoSession:
             if grace:  # this succeeds only if another request has renewed the token first
                 return (yield from self._set(new))
@@ -318,6 +319,8 @@ class RequestSession:
         """Needs a committed session."""
         if self.refused:
             return by
+        if self.user and not self._reads_prolong:  # INCR cannot move VALID_UNTIL
+            yield from self._set(self._saved)
         value: int = yield from self._on("INCR", key, by, resend=False)
         self._saved.fields[key] = self.store.codec.encode(value)
         self._saved.prints.pop(key, None)
@@ -360,8 +363,14 @@ class RequestSession:
         data = self.store.data(fields, user)
         end, noted_at = data.pop(VALID_UNTIL, (0, None))
         lifetime = self._lifetime_of(data)
-        if self._reads_prolong or noted_at != version:
+        if self._reads_prolong or noted_at is None:
             end = _end(lifetime)
+        elif noted_at != version:
+            # SESSION.UPDATE must not extend a session, but it reaches no anonymous one.
+            is_outdated = not user or isinstance(lifetime, datetime) or (
+                end <= _clock.now() and isinstance(noted_at, float)
+                and (yield from self._was_saved_since(token, fields[VALID_UNTIL], lifetime)))
+            end = _end(lifetime) if is_outdated else min(end, _end(lifetime))
         if end <= _clock.now():
             with contextlib.suppress(NoSession, VersionConflict):
                 yield from (self.hold or self.store).on("SET", token, "IFVER", version, "ABS", 1)
@@ -376,15 +385,39 @@ class RequestSession:
                                 self.store.user_of(data), lifetime)
         return data
 
+    def _was_saved_since(self, token: str, note: bytes, lifetime: Lifetime) -> Plan[bool]:
+        """Whether a worker that does not write VALID_UNTIL has saved the session after `note`: one
+        of version 0.2.0, or one whose reads prolong. Its save removes the second that `_idle` adds.
+        If the absolute end or a preset hides that second, the answer is no."""
+        try:
+            reply = yield from (self.hold or self.store).on(
+                "GET", token, "NOTOUCH", "FIELDS", 1, VALID_UNTIL)
+        except NoSession:
+            return False
+        if not (found := named(reply or ())):
+            return False
+        if named(found["fields"]).get(VALID_UNTIL) != note:  # by a concurrent request
+            return True
+        if not found["seen"] + _seconds(lifetime) * 1000 == found["deadline"] < found["abs"]:
+            return False
+        policy = named((yield from send("SESSION.POLICY", self.store.namespace)))
+        return text(policy["preset"]) == "none" or _seconds(lifetime) < int(policy["idle"])
+
+    def _idle(self, user: str, lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
+        """Where VALID_UNTIL ends a login, adds a second for `_was_saved_since`."""
+        if user and not self._reads_prolong and isinstance(lifetime, int):
+            lifetime += 1
+        return _limits(lifetime, absolute)
+
     def _set(self, new: _Snapshot, in_place: Sequence[str] = (), /, **meta: str) -> Plan[None]:
         assert self.token is not None
         if self.user and not self._reads_prolong:
             meta[VALID_UNTIL] = f"{_end(new.lifetime):.3f}"
         changes = paired("META", meta) + self._changes(new, {})
         expected, lifetime = self._version + bool(changes), self._saved.lifetime
-        version = yield from (
-            self._merge(new, in_place, *_limits(new.lifetime), *paired("META", meta)) if in_place
-            else self._write("SET", *_limits(new.lifetime), *changes))
+        idle = self._idle(self.user, new.lifetime)
+        version = yield from (self._merge(new, in_place, *idle, *paired("META", meta)) if in_place
+                              else self._write("SET", *idle, *changes))
         yield from self._wrote(self.token, self.user, new, version)
         may_need_cookie = self.can_send_cookie or not self.hold
         if self.user and not self.unconfirmed and version != expected and may_need_cookie:
@@ -484,12 +517,14 @@ class RequestSession:
                                                     *paired("FIELDS", note))
 
     def _valid_until(self, lifetime: Lifetime, version: int) -> Fields:
+        """Workers of 0.3.0 and 0.4.0 heed the end only at this version. They write the version as
+        an integer, so a float shows that the timeout is from `_idle`."""
         if self._reads_prolong:
             return {}
         end, codec = _end(lifetime), self.store.codec
         if codec.loads_array:  # JSON, which a serializer takes many times as long to write
-            return {VALID_UNTIL: b"[%.3f,%d]" % (end, version)}
-        return {VALID_UNTIL: codec.encode([round(end, 3), version])}
+            return {VALID_UNTIL: b"[%.3f,%d.0]" % (end, version)}
+        return {VALID_UNTIL: codec.encode([round(end, 3), float(version)])}
 
     def _changes(self, new: _Snapshot, notes: Fields) -> list[Word]:
         old = self._saved.fields
@@ -500,7 +535,7 @@ class RequestSession:
     def _terms(self, user: str, lifetime: Lifetime, auth_at: int | None = None) -> list[Word]:
         """Lifetimes and meta at the beginning. Only a login has the policy's absolute end."""
         end = _seconds(lifetime) if isinstance(lifetime, datetime) else None if user else LONGEST_S
-        return [*_limits(lifetime, end), *paired("META", self.meta),
+        return [*self._idle(user, lifetime, end), *paired("META", self.meta),
                 *option("AUTHAT", (auth_at or self.auth_at) if user else None)]
 
     def _on(self, command: str, *words: Word, resend: bool = True) -> Plan[Any]:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from . import _clock
 from ._codec import Data, Fields
 from ._core import EXPIRES, MAX_AGE, REPLACED
-from ._errors import Error, VersionConflict
+from ._errors import Error
 from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
 from ._replies import VALID_UNTIL, named
 from ._store import Store, id_in, send
@@ -74,8 +74,9 @@ class Update:
         if callable(store.user):
             for _, stored in (yield from self._read_all()).values():
                 self._check_user(store, store.codec.data(stored))
-        count = yield from (self._update(fields) if self._rules.reads_prolong()
-                            else self._update_without_extending(store, fields))
+        if not self._rules.reads_prolong():
+            yield from self._end_expired(store)
+        count = yield from self._update(fields)
         for own in request_sessions(str(self._user)):
             if (own._room.client is self._plans.client and own._room.namespace == store.namespace
                     and (data := own._users_data()) is not None):
@@ -115,30 +116,16 @@ class Update:
     def _update(self, fields: Fields) -> Plan[int]:
         return self._send("UPDATE", "ALL", *listed("DEL", self._remove), *paired("FIELDS", fields))
 
-    def _update_without_extending(self, store: Store, fields: Fields) -> Plan[int]:
-        """A new version voids VALID_UNTIL. So this first ends the sessions that have expired by it,
-        and afterwards renews it in the others."""
-        now, sessions = _clock.now(), (yield from self._read_all())
-        for handle, (version, stored) in sessions.items():
+    def _end_expired(self, store: Store) -> Plan[None]:
+        """Workers of 0.3.0 and 0.4.0 would accept these sessions again at a new version."""
+        now, expired = _clock.now(), []
+        for handle, (version, stored) in (yield from self._read_all()).items():
             end, noted_at = _valid_until(store, stored)
             if noted_at == version and end <= now:
-                yield from self._plans.end_device(self._user, handle)
-        try:
-            count = yield from self._update(fields)
-        except Error:  # some sessions may have the change
-            yield from self._keep_ends(store, sessions, now)
-            raise
-        yield from self._keep_ends(store, sessions, now)
-        return count
-
-    def _keep_ends(self, store: Store, handles: Collection[str], now: float) -> Plan[None]:
-        for handle in handles:
-            version, stored = yield from self._read(handle)
-            end, noted_at = _valid_until(store, stored)
-            if noted_at != version and end > now:
-                with contextlib.suppress(VersionConflict):  # the last writer renews it
-                    yield from self._send("UPDATE", "HANDLE", handle, "IFVER", version, "FIELDS", 1,
-                                          VALID_UNTIL, store.codec.encode([end, version + 1]))
+                expired.append(handle)
+        if expired:
+            yield from send("SESSION.REVOKE", self._plans.namespace, self._user,
+                            *listed("HANDLE", expired))
 
     def _read_all(self) -> Plan[dict[str, tuple[int, Fields]]]:
         found = {}
@@ -160,6 +147,8 @@ class Update:
             if isinstance(error, NO_PERMISSION):
                 advice = "Grant the account +session.read +session.update"
             elif _OLD_SERVER.search(str(error)):
+                # Every Cloakroom has this command, so it raises the error for a plain Redis.
+                yield from send("SESSION.LIST", self._plans.namespace, self._user, "COUNT", 1)
                 advice = "Upgrade all nodes to Cloakroom 0.5.0 or later"
             else:
                 raise

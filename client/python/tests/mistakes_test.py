@@ -32,7 +32,8 @@ class ErrorsTest(unittest.IsolatedAsyncioTestCase):
             client = kind.connect(port)
             room = (AsyncCloakroom if kind.asynchronous else Cloakroom)(client, "shop")
             for call in (lambda: room.get_session(TOKEN), room.next_id, lambda: room.get_user(1),
-                         lambda: AsyncSessions(client, "shop").open(TOKEN)):
+                         lambda: AsyncSessions(client, "shop").open(TOKEN),
+                         lambda: AsyncSessions(client, "shop").cloakroom.update_all_devices(1)):
                 self.assertIn("is not a Cloakroom server", await self.failure(call))
             await self.failure(lambda: room.send("SESSION.BIND", "x" * 110, TOKEN))  # cut short
             await self.failure(lambda: room.send("CLIENT", TOKEN.encode()))
@@ -44,7 +45,9 @@ class ErrorsTest(unittest.IsolatedAsyncioTestCase):
         with redis.Redis("127.0.0.1", port) as node:
             node.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         room = Cloakroom(self.enterContext(redis.RedisCluster("127.0.0.1", port)), "shop")
-        self.assertIn("is not a Cloakroom server", await self.failure(lambda: room.logout(TOKEN)))
+        for call in (lambda: room.logout(TOKEN),
+                     lambda: AsyncSessions(room.client, "shop").cloakroom.update_all_devices(1)):
+            self.assertIn("is not a Cloakroom server", await self.failure(call))
 
     async def test_cloakroom_without_a_newer_command_is_not_taken_for_redis(self):
         server = self.enterContext(servers.cloakroom("--rename-command", "USER.COUNT", "other"))

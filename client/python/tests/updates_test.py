@@ -3,6 +3,7 @@
 import contextvars
 import itertools
 import pickle
+import time
 import unittest
 
 import asgi_test
@@ -153,6 +154,40 @@ class DjangoTest(DjangoCase):
             self.assertEqual((stored(expired), rights(stored(live))), ({}, GUEST))
         with later(3001):
             self.assertEqual(stored(live), {})
+
+    def test_update_writes_once_for_all_sessions(self):
+        for age in (1000, 3000) * 3:
+            saved(_auth_user_id="1", _session_expiry=age)
+        commands = []
+        with later(2000), self.tap.calling(commands.append):
+            self.assertEqual(demote(cloakroom(), 1), 3)
+        self.assertEqual([*map(commands.count, (b"SESSION.REVOKE", b"SESSION.UPDATE"))], [1, 1])
+
+    def test_update_command_revives_no_session(self):
+        room = cloakroom()
+        for preset, is_from_0_4_0 in (("none", False), ("none", True), ("aal3", False)):
+            self.policy("preset", preset)
+            key = saved(_auth_user_id="1", _session_expiry=900).session_key
+            if is_from_0_4_0:
+                room.send("SESSION.SET", key, "IDLE", 900,
+                          "FIELDS", 1, "_valid_until", f"[{time.time() + 900},2]")
+            room.send("SESSION.UPDATE", room.namespace, 1, "ALL", "META", 1, "note", "x")
+            self.assertTrue(stored(key))
+            with later(901):
+                self.assertEqual(stored(key), {}, (preset, is_from_0_4_0))
+
+    def test_update_keeps_the_extension_by_other_writes(self):
+        def save_as_0_2_0():
+            cloakroom().send("SESSION.SET", key, "IDLE", 1000, "FIELDS", 1, "cart", 1)
+
+        for write in (save_as_0_2_0, lambda: SessionStore(key).increment("cart"),
+                      lambda: cloakroom().set_session(key, {"cart": 1})):
+            key = saved(_auth_user_id="1", _session_expiry=1000).session_key
+            with later(800):
+                write()
+            with later(1600):
+                demote(cloakroom(), 1)
+                self.assertEqual(stored(key).get("cart"), 1)
 
     async def test_update_reaches_its_own_request(self):
         session = SessionStore(saved(_auth_user_id="1", **ADMIN).session_key)

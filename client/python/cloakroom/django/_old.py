@@ -75,7 +75,7 @@ class OldEngines:
         if not cookie.isalnum():
             return None
         if row := self._row(cookie):
-            return storable(row.get_decoded()) | {VALID_UNTIL: [row.expire_date.timestamp(), 1]}
+            return storable(row.get_decoded()) | {VALID_UNTIL: [row.expire_date.timestamp(), 1.0]}
         found = self._cache.get(cache.KEY_PREFIX + cookie)
         return storable(found) if isinstance(found, dict) else None
 
