@@ -260,7 +260,7 @@ class CiTest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as name:
             folder = pathlib.Path(name)
             shutil.copytree(ROOT / ".ci", folder / ".ci")
-            os.symlink(ROOT / ".dev", folder / ".dev")
+            shutil.copytree(ROOT / ".dev", folder / ".dev")
             (folder / ".ci/expected_skips").write_text(expected)
             (folder / "CTestTestfile.cmake").write_text("".join(
                 f"add_test(t{at} sh -c [=[{script}]=])\n"
@@ -268,7 +268,7 @@ class CiTest(unittest.TestCase):
                 for at, script in enumerate(scripts)))
             (folder / "dev").write_text(
                 '#!/bin/sh\n[ "$1" = test ] || exit 0\nctest && awk -f '
-                f"'{ROOT}/.dev/skipped_cases.awk' Testing/Temporary/LastTest.log")
+                ".dev/skipped_cases.awk Testing/Temporary/LastTest.log")
             (folder / "dev").chmod(0o755)
             done = subprocess.run([folder / ".ci/run"], capture_output=True, text=True, timeout=60)
             return done.returncode, done.stdout.splitlines()[line]

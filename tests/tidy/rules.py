@@ -155,7 +155,7 @@ MAY_INCLUDE = {
                             "store/cluster/rows", "store/shard", "store/env",
                             "store/keyspace/restore_mark.h"],
     "redis_compat": ["redis_compat/config/settings.h", "store/uv/line_writer.h",
-                     "store/uv/uv_clock.h"],
+                     "store/uv/uv_clock.h", "store/env/scheduler.h"],
     "client": [],
     "client/cli": ["client", "client/cli/table", "store/cluster/ring", "redis_compat/resp",
                    "client/cli/copy_in", "client/cli/shell", "client/cli/format",
