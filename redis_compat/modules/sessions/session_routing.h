@@ -36,8 +36,14 @@ inline constexpr Routing kListRouting{.is_scattered = SessionsAreScattered,
 /// The slot of the option CURSOR, or that of the option USER.
 template <typename Options>
 [[nodiscard]] std::optional<uint32_t> LocateCursorOption(Args args) {
-  const opt::Values<opt::User, opt::Cursor> options = Options::Parse(args).value_or(Options());
-  return options.user ? SlotOf(*options.user) : SlotOfCursor(CursorOf(options));
+  if (const auto parsed = Options::Parse(args)) {
+    const opt::Values<opt::User, opt::Cursor> options = *parsed;
+    return options.user ? SlotOf(*options.user) : SlotOfCursor(CursorOf(options));
+  }
+  // The console tests its rights with an invalid later page, which must not be audited as a first.
+  for (size_t i = 2; i + 1 < args.size(); ++i)
+    if (args.Is(i, "CURSOR")) return SlotOfCursor(args[i + 1]);
+  return 0;
 }
 [[nodiscard]] bool ScanIsScattered(const Topology& topology, Args args);
 [[nodiscard]] bool ScansAllShards(Args args);

@@ -281,7 +281,7 @@ class Pages(ShardsCase):
         page.sees("End 25 sessions?")
         self.check_looks("end-matches")
         self.press(Keys.ENTER)  # Cancel
-        self.assertEqual(audit.read_text(), before, "looking is no administrative action")
+        self.assertEqual(audit.read_text().removeprefix(before), "", "looking is not audited")
 
         revoke, missed = packed("SESSION.REVOKEMATCH"), [packed("0"), 0]
         page.execute_script(FAKE_REPLIES, revoke, [missed] * 3)
