@@ -45,9 +45,10 @@ class Saves final : public PersistenceControl {
   /// Runs a slice of each digest and dump file in progress. Returns whether more work is ready.
   ///   served  whether this iteration has served requests
   [[nodiscard]] bool Step(UpkeepSlices& slices, bool served);
-  /// The memory of the dump files and cluster backups that are being written.
+  /// The memory of the digest, the dump files and the cluster backups that are in progress.
   [[nodiscard]] size_t BufferBytes() const {
-    return dump_saves_.BufferBytes() + dump_transfers_.BufferBytes() + backups_.BufferBytes();
+    return dump_saves_.BufferBytes() + dump_transfers_.BufferBytes() + backups_.BufferBytes() +
+           digest_.BufferBytes();
   }
 
   // PersistenceControl

@@ -2,20 +2,22 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <deque>
+#include <map>
 #include <string_view>
+#include <tuple>
 #include <unordered_map>
 #include <utility>
 
-#include <map>
-#include <vector>
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/hash.h"
 #include "store/collections/value_types.h"
 #include "store/keyspace/keyspace_capture.h"
+#include "store/op/session_history_op.h"
 #include "store/op/session_op.h"
 #include "store/sessions/capture_sink.h"
-#include "store/sessions/ended_sessions.h"
 
 namespace cloakroom {
 namespace {
@@ -71,19 +73,44 @@ class Fingerprint {
   std::string bytes_;
 };
 
+/// The history of a namespace. Which of a user's records count is known only when all have come.
+struct DigestedHistory {
+  struct Record {
+    uint64_t user_hash;
+    decltype(std::declval<EndedSession>().order()) order;
+    Sum sum;
+    bool is_gap;
+  };
+
+  /// Covers the records that KeepNewest leaves of each user. Gaps do not count, because older
+  /// versions have none.
+  [[nodiscard]] Sum SumOfNewest(size_t records_max) {
+    std::ranges::sort(records, std::greater(),
+                      [](const Record& each) { return std::tie(each.user_hash, each.order); });
+    Sum all;
+    for (size_t i = 0, left = 0; i < records.size(); ++i) {
+      if (i == 0 || records[i].user_hash != records[i - 1].user_hash) left = records_max;
+      if (records[i].is_gap) left = 0;
+      if (left == 0) continue;
+      all += records[i].sum;
+      --left;
+    }
+    return all;
+  }
+
+  std::deque<Record> records;
+  bool has_loss = false;
+};
+
 class DigestSink final : public CaptureSink {
  public:
   [[nodiscard]] Sum sum() {
     Sum all = sum_;
-    for (auto& [user, records] : ended_) {
-      if (ended_.contains({"", user.first})) continue;  // see EndedSession::is_loss
-      KeepNewest(records, HistoryMaxOf(user.first));
-      for (const std::string& record : records)
-        if (!ViewEnded(record).is_gap())  // older versions have no gaps
-          all += Fingerprint().Begin(Part::kEnded).Text(record).sum();
-    }
+    for (auto& [ns, history] : histories_)
+      if (!history.has_loss) all += history.SumOfNewest(HistoryMaxOf(ns));
     return all;
   }
+  [[nodiscard]] size_t memory_bytes() const { return records_ * sizeof(DigestedHistory::Record); }
 
   void OnSerial(uint64_t /*serial*/) override {}
   void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override {
@@ -111,9 +138,12 @@ class DigestSink final : public CaptureSink {
   }
   void OnEnded(std::string_view record) override {
     const EndedSession read = ViewEnded(record);
-    std::vector<std::string>& records = ended_[{std::string(read.ns), std::string(read.user)}];
-    records.emplace_back(record);
-    if (records.size() > size_t{2} * kHistoryMaxLimit) KeepNewest(records, kHistoryMaxLimit);
+    DigestedHistory& history = histories_[std::string(read.is_loss() ? read.user : read.ns)];
+    history.has_loss = history.has_loss || read.is_loss();
+    if (history.has_loss) return;
+    history.records.push_back({HashBytes(read.user, 0), read.order(),
+                               fingerprint_.Begin(Part::kEnded).Text(record).sum(), read.is_gap()});
+    ++records_;
   }
   void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override {
     sum_ +=
@@ -188,8 +218,8 @@ class DigestSink final : public CaptureSink {
   std::unordered_map<uint32_t, std::string> names_;         // of namespaces
   std::unordered_map<uint64_t, Large> large_;               // by their numbers
   std::map<std::string, size_t, std::less<>> history_max_;  // of the namespaces with a policy
-  // By namespace and user. Which records count is known only when all have come.
-  std::map<std::pair<std::string, std::string>, std::vector<std::string>> ended_;
+  std::map<std::string, DigestedHistory> histories_;        // by namespace
+  size_t records_ = 0;                                      // in all histories
 };
 
 void DigestSink::OnSession(const CapturedSession& session) {
@@ -245,6 +275,10 @@ bool KeyspaceDigest::Step(size_t budget) {
   Impl& impl = *impl_;
   if (!impl.done) impl.done = impl.capture.Step(budget);
   return impl.done;
+}
+
+size_t KeyspaceDigest::memory_bytes() const {
+  return impl_->sink.memory_bytes() + impl_->capture.memory_bytes();
 }
 
 std::string KeyspaceDigest::Text() const {

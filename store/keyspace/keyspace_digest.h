@@ -23,6 +23,8 @@ class KeyspaceDigest {
 
   /// Processes about `budget` entries or elements, under 1 us each. Returns true when done.
   [[nodiscard]] bool Step(size_t budget);
+  /// The approximate memory of the work in progress. It grows with the number of history records.
+  [[nodiscard]] size_t memory_bytes() const;
   /// The digest as 32 hex digits.
   ///   precondition  Step has returned true
   [[nodiscard]] std::string Text() const;

@@ -34,6 +34,7 @@ class DigestJob {
   }
 
   [[nodiscard]] bool idle() const { return taken_ == asked_; }
+  [[nodiscard]] size_t BufferBytes() const { return digest_ ? digest_->memory_bytes() : 0; }
   /// Processes about `budget` entries. Call between iterations. Returns false if there is no work.
   bool Step(size_t budget);
   /// Cancels all requests.

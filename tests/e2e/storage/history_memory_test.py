@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Sessions and their history stay within maxmemory, and fit again wherever they are loaded."""
 
+import contextlib
 import subprocess
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import servers
 from clusters import ShardsCase, shard_of
@@ -116,6 +118,16 @@ class OneShard(InFolder):
             self.assertTrue(is_cut(client))
             self.assertFalse(is_cut(client, ns="blog"))
             self.assertIsNotNone(client.call("SESSION.GET", replies[-1][1]))
+
+    def test_a_digest_displaces_no_history(self):
+        overflow_with_logouts(self.client, [self.client])
+        before = int(info(self.client)["used_memory_history"])
+        with contextlib.closing(self.server.connect()) as other, ThreadPoolExecutor() as pool:
+            digests = pool.submit(send_all, other, 5 * [("DEBUG", "DIGEST")])
+            while not digests.done():
+                info(self.client)  # measures the memory
+            self.assertEqual(len(set(digests.result())), 1)
+        self.assertGreater(int(info(self.client)["used_memory_history"]), 0.9 * before)
 
     @slow
     def test_a_smaller_replica_keeps_logins_and_revocations(self):
