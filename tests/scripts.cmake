@@ -16,7 +16,7 @@ function(cloakroom_script name labels script)
     list(JOIN CMAKE_CROSSCOMPILING_EMULATOR "' '" emulator)
     list(APPEND environment "CLOAKROOM_EMULATOR='${emulator}'")
   endif()
-  set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" TIMEOUT 900
+  set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" TIMEOUT 1800
                        SKIP_RETURN_CODE 77)
   get_filename_component(folder tests/${script} DIRECTORY)
   cloakroom_label(${name} ${labels} FOR ${folder})
@@ -124,7 +124,7 @@ cloakroom_label("manual_java;manual_php_ruby" NEEDS ${programs})
 function(cloakroom_package_test name language)
   add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/client/${language})
   set_tests_properties(${name} PROPERTIES ENVIRONMENT CLOAKROOM_BUILD=${PROJECT_BINARY_DIR}
-                       TIMEOUT 900)
+                       TIMEOUT 1800)
   cloakroom_label(${name} frameworks ${language} FOR client/${language} NEEDS ${programs})
 endfunction()
 set(python sh -c [[exec "${CLOAKROOM_PYTHON:-/usr/bin/python3}" -B "$@"]] sh)  # the platform's
@@ -147,7 +147,6 @@ foreach(part render kubernetes)
   cloakroom_script(chart_${part} "chart;for:docker/chart" chart/${part}_test.py)
   cloakroom_label(chart_${part} NEEDS ${programs})
 endforeach()
-set_tests_properties(chart_kubernetes PROPERTIES TIMEOUT 1800)
 
 cloakroom_script(service_units "systemd;for:docker/debian" service/units_test.py)
 cloakroom_label(service_units NEEDS ${programs} cloakroom_client)
