@@ -15,8 +15,8 @@ require __DIR__ . '/calls.php';
 Route::middleware('web')->get('/{path}', static function (Request $request, string $path) use ($mode): mixed {
     $session = $request->session();
     $user = Auth::id();
-    if ($request->has('gate')) {
-        stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $request->query('gate')));
+    if ($gate = $request->query('gate') ?? $request->query('early')) {
+        stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $gate));
     }
     if ($mode === 'plain' && in_array($path, ['incr', 'devices', 'end', 'end-others', 'end-all', 'why'], true)) {
         return new Illuminate\Http\Response('', 501);
@@ -25,18 +25,25 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
         case 'calls':
             return array_map(static fn (array $call) => call(...$call), json_decode($request->query('calls'), true));
         case 'me':
-            $keys = ['cart', 'lang', 'flash', 'count'];
+            $keys = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];
             return ['user' => $user] + $session->only($keys) + array_fill_keys($keys, null);
         case 'devices':
             $row = static fn ($d): array => ['handle' => $d->handle, 'current' => $d->current] + $d->meta;
             return array_map($row, $session->devices());
         case 'why':
             return ['reason' => $session->whyEnded()?->reason];
+        case 'renew':
+            $session->regenerate(true);
+            $request->has('key') && $session->put($request->query('key'), $request->query('value'));
+            break;
+        case 'reset':
+            $session->endAllDevices($request->query('user'));
+            // no break
         case 'login':
             try {
                 Auth::loginUsingId($request->query('user'));
             } catch (Cloakroom\StoreException $e) {
-                return $e->is('SESSLIMIT', 'BLOCKED') ? new Illuminate\Http\Response('{}', 409) : throw $e;
+                return $e->is('SESSLIMIT', 'BLOCKED', 'REVOKED') ? new Illuminate\Http\Response('{}', 409) : throw $e;
             }
             $session->regenerate();
             if ($seconds = (int) $request->query('remember')) {
@@ -57,7 +64,8 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
                 'set' => $session->put($request->query('key'), $request->query('value')),
                 'unset' => $session->forget($request->query('key')),
                 'incr' => $session->increment('count'),
-                'renew' => $session->regenerate(true),
+                'update-all' => $session
+                    ->updateAllDevices([$request['key'] => $request['value']], [], $request['user']),
                 'end' => $session->endDevice($request->query('handle')),
                 'end-others' => $session->endOtherDevices(),
                 'end-all' => $session->endAllDevices(),

@@ -47,6 +47,9 @@ if ($mode === 'plain' || $mode === 'usual') {
     $store = new $handler(connect($client, $port), getenv('STORE_NAMESPACE'), 'user', $takeover);
     session_set_save_handler($store, false);
 }
+if (isset($_GET['early'])) {
+    stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $_GET['early']));
+}
 session_start();
 
 if (isset($_GET['gate'])) {
@@ -61,7 +64,7 @@ switch ($path) {
         $answer = array_map(static fn (array $call): mixed => call(...$call), json_decode($_GET['calls'], true));
         exit(json_encode($answer, JSON_PRESERVE_ZERO_FRACTION));
     case '/me':
-        foreach (['user', 'cart', 'lang', 'flash', 'count'] as $key) {
+        foreach (['user', 'cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'] as $key) {
             $answer->$key = $_SESSION[$key] ?? null;
         }
         break;
@@ -71,6 +74,9 @@ switch ($path) {
     case '/unset':
         unset($_SESSION[$_GET['key']]);
         break;
+    case '/reset':
+        $store->endAllDevices($_GET['user']);
+        // no break
     case '/login':
         $_SESSION['user'] = $_GET['user'];
         session_regenerate_id(true);
@@ -83,6 +89,7 @@ switch ($path) {
         break;
     case '/renew':
         session_regenerate_id(true);
+        isset($_GET['key']) && $_SESSION[$_GET['key']] = $_GET['value'];
         break;
     case '/logout':
         session_destroy();
@@ -101,6 +108,7 @@ switch ($path) {
             '/end' => $store->endDevice($_GET['handle']),
             '/end-others' => $store->endOtherDevices(),
             '/end-all' => $store->endAllDevices(),
+            '/update-all' => $store->updateAllDevices([$_GET['key'] => $_GET['value']], user: $_GET['user']),
             '/why' => $answer->reason = $store->whyEnded()?->reason,
         };
 }
@@ -108,7 +116,7 @@ switch ($path) {
 try {
     session_write_close();
 } catch (Cloakroom\StoreException $e) {
-    $e->is('SESSLIMIT', 'BLOCKED') ? http_response_code(409) : throw $e;
+    $e->is('SESSLIMIT', 'BLOCKED', 'REVOKED') ? http_response_code(409) : throw $e;
 }
 header('Content-Type: application/json');
 echo json_encode($answer);

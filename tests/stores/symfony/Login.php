@@ -27,6 +27,9 @@ final class Login extends AbstractAuthenticator implements UserProviderInterface
 
     public function authenticate(Request $request): Passport
     {
+        if ($request->query->has('early')) {
+            stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $request->query->getInt('early')));
+        }
         return new SelfValidatingPassport(new UserBadge($request->query->get('user')), [new RememberMeBadge()]);
     }
 

@@ -33,13 +33,16 @@ final class Pages
             stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $query['gate']));
         }
         match ($page) {
-            'me' => $answer = $me + $session->all() + array_fill_keys(['cart', 'lang', 'count'], null),
+            'me' => $answer = $me + $session->all()
+                + array_fill_keys(['cart', 'lang', 'count', 'role', 'factor', 'sudo'], null),
             'calls' => $answer = array_map($call, json_decode($query['calls'], true)),
             'set' => $session->set($query['key'], $query['value']),
             'unset' => $session->remove($query['key']),
             'incr' => $this->store->increment('count'),
             'login' => isset($query['remember']) && $this->store->rememberFor((int) $query['remember']),
-            'renew' => $session->migrate(true),
+            'reset' => [$this->store->endAllDevices($query['user']), $call(['login', $query['user']])],
+            'renew' => $session->migrate(true) && isset($query['key']) && $session->set($query['key'], $query['value']),
+            'update-all' => $call(['update', [$query['key'] => $query['value']], [], $query['user']]),
             'logout' => array_map($call, [['invalidate'], ['leave']]),
             'leave' => array_map($call, [['leave'], ['flash', 'add', 'notice', 'bye']]),
             'devices' => $answer = array_map($row, $this->store->devices()),
@@ -53,7 +56,7 @@ final class Pages
 
     public static function error(\Throwable $exception): JsonResponse
     {
-        $isRefused = $exception instanceof StoreException && $exception->is('SESSLIMIT', 'BLOCKED');
+        $isRefused = $exception instanceof StoreException && $exception->is('SESSLIMIT', 'BLOCKED', 'REVOKED');
         $isRefused || error_log((string) $exception);
         return new JsonResponse(null, $isRefused ? 409 : 500);
     }
