@@ -26,9 +26,11 @@ function storeOf(client) {
   return new CloakroomStore({ client, namespace: STORE_NAMESPACE, takeOver, ...sockets });
 }
 
+const KEYS = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];
+
 const PAGES = {
-  me({ user = null, session: { cart = null, lang = null, flash = null, count = null } }) {
-    return { user, cart, lang, flash, count };
+  me({ user = null, session: data }) {
+    return { user, ...Object.fromEntries(KEYS.map((key) => [key, data[key] ?? null])) };
   },
   set(req) {
     req.session[req.query.key] = req.query.value;
@@ -47,6 +49,7 @@ const PAGES = {
     const before = req.session;
     await call(before, 'regenerate');
     Object.assign(req.session, before);
+    if (req.query.key) PAGES.set(req);
   },
   async logout(req) {
     await call(req.session, 'destroy');
@@ -63,6 +66,10 @@ const STORE_PAGES = {
   end: async (req) => void await req.sessionStore.endDevice(req, req.query.handle),
   'end-others': async (req) => void await req.sessionStore.endOthers(req),
   'end-all': async (req) => void await req.sessionStore.endAll(req),
+  reset: (req) => req.sessionStore.endAll(req.query.user).then(() => PAGES.login(req)),
+  async 'update-all'({ sessionStore, query: { user, key, value } }) {
+    await sessionStore.updateAllDevices(user, { [key]: value });
+  },
   why: async (req) => ({ reason: (await req.sessionStore.why(req))?.reason ?? null }),
 };
 
@@ -81,7 +88,8 @@ connect().then((client) => {
   });
   app.use(sessions, passport.session());
   app.use(async (req, res, next) => {
-    if (req.query.gate) await once(net.connect(req.query.gate, '127.0.0.1').resume(), 'close');
+    const gate = req.query.gate ?? req.query.early;
+    if (gate) await once(net.connect(gate, '127.0.0.1').resume(), 'close');
     next();
   });
   for (const [name, page] of Object.entries({ ...PAGES, ...STORE_PAGES })) {
@@ -92,7 +100,7 @@ connect().then((client) => {
   }
   app.get('/calls', makeCalls);
   app.use((error, req, res, next) => {
-    const isRefused = ['SESSLIMIT', 'BLOCKED'].includes(error.code);
+    const isRefused = ['SESSLIMIT', 'BLOCKED', 'REVOKED'].includes(error.code);
     if (!isRefused) console.error(error);
     if (res.headersSent) next(error);
     else res.status(isRefused ? 409 : 503).json({ error: error.message });

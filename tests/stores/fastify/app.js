@@ -11,6 +11,7 @@ connect().then((client) => {
   app.setErrorHandler((error, request, reply) => {
     reply.code(report(error)).send({ error: error.message });
   });
-  app.get('/:page', ({ params, session, query }) => answer(params.page, session, query));
+  app.get('/:page', ({ params, session, query }) => (
+    answer(params.page, session, query, app.sessions)));
   return app.listen({ host: '127.0.0.1', port: Number(process.env.PORT) });
 });

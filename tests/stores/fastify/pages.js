@@ -5,9 +5,11 @@ const net = require('node:net');
 
 const OPTIONS = { namespace: process.env.STORE_NAMESPACE, maxAge: 14 * 86400 };
 
+const KEYS = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];
+
 const PAGES = {
-  me({ user, data: { cart = null, lang = null, flash = null, count = null } }) {
-    return { user, cart, lang, flash, count };
+  me({ user, data }) {
+    return { user, ...Object.fromEntries(KEYS.map((key) => [key, data[key] ?? null])) };
   },
   set(session, { key, value }) {
     session.data[key] = value;
@@ -17,7 +19,10 @@ const PAGES = {
   },
   incr: async (session) => void await session.increment('count'),
   login: (session, { user, remember }) => session.login(user, { maxAge: remember && +remember }),
-  renew: (session) => session.renew(),
+  async renew(session, query) {
+    await session.renew();
+    if (query.key) PAGES.set(session, query);
+  },
   logout: (session) => session.logout(),
   async leave(session) {
     await session.logout({ keepData: true });
@@ -27,17 +32,25 @@ const PAGES = {
   end: async (session, { handle }) => void await session.endDevice(handle),
   'end-others': async (session) => void await session.endOthers(),
   'end-all': async (session) => void await session.endAll(),
+  async reset(session, query, sessions) {
+    await sessions.endAll(query.user);
+    await PAGES.login(session, query);
+  },
+  async 'update-all'(_, { user, key, value }, sessions) {
+    await sessions.updateAllDevices(user, { [key]: value });
+  },
   why: async (session) => ({ reason: (await session.why())?.reason ?? null }),
 };
 
-async function answer(page, session, query) {
-  if (query.gate) await once(net.connect(query.gate, '127.0.0.1').resume(), 'close');
-  return await PAGES[page](session, query) ?? {};
+async function answer(page, session, query, sessions) {
+  const gate = query.gate ?? query.early;
+  if (gate) await once(net.connect(gate, '127.0.0.1').resume(), 'close');
+  return await PAGES[page](session, query, sessions) ?? {};
 }
 
 /** Logs an error, unless it is a refused login, and returns the response's status. */
 function report(error) {
-  if (['SESSLIMIT', 'BLOCKED'].includes(error.code)) return 409;
+  if (['SESSLIMIT', 'BLOCKED', 'REVOKED'].includes(error.code)) return 409;
   console.error(error);
   return 503;
 }

@@ -11,6 +11,6 @@ connect().then((client) => {
   app.use(cloakroom({ client, ...OPTIONS }));
   app.onError((error, c) => c.json({ error: error.message }, report(error)));
   app.get('/:page', async (c) => (
-    c.json(await answer(c.req.param('page'), c.var.session, c.req.query()))));
+    c.json(await answer(c.req.param('page'), c.var.session, c.req.query(), c.var.sessions))));
   serve({ fetch: app.fetch, hostname: '127.0.0.1', port: Number(process.env.PORT) });
 });
