@@ -8,7 +8,8 @@ libraries=(libuv1-dev libhiredis-dev libjemalloc-dev libfmt-dev libcli11-dev
 server_packages=(g++ cmake ninja-build pkg-config mold "${libraries[@]}")
 # What compiling the tests and the benchmarks needs besides.
 check_packages=(libgtest-dev libgmock-dev libbenchmark-dev)
-test_packages=(redis-server redis-tools python3 curl git iproute2 openssl sqlite3 restic haproxy)
+test_packages=(redis-server redis-tools python3 curl git iproute2 openssl sqlite3 restic haproxy
+  faketime)
 user_packages=(php-cli php-redis python3-redis python3-django-redis prometheus
   prometheus-redis-exporter ruby-sidekiq python3-kombu python3-channels-redis mediawiki
   apache2 php-sqlite3)
@@ -20,12 +21,12 @@ site_packages=(python3-redis python3-flask python3-flaskext.wtf python3-argon2 p
   python3-ua-parser openssl)
 soak_packages=(prometheus python3-matplotlib python3-yaml python3-hiredis "${site_packages[@]}"
   "${test_packages[@]}")
-browser_packages=(chromium chromium-driver python3-selenium "${site_packages[@]}")
+browser_packages=(chromium chromium-driver python3-selenium nginx-light "${site_packages[@]}")
 framework_packages=(php-cli php-redis php-predis php-laravel-framework php-igbinary php-msgpack
   ruby ruby-redis ruby-rack ruby-warden ruby-webrick ruby-connection-pool ruby-redis-rack
   ruby-railties ruby-actionpack ruby-redis-actionpack ruby-bundler ruby-devise ruby-activerecord
   ruby-sqlite3 ruby-actioncable puma php-symfony-framework-bundle php-symfony-security-bundle
-  apache2 dokuwiki simplesamlphp phpunit ruby-rack-test)
+  apache2 dokuwiki simplesamlphp phpunit ruby-rack-test php-fpm)
 pack_packages=(python3-pip python3-setuptools python3-wheel composer php-zip ruby)
 lint_packages=(clang-format flake8 mypy git python3 python3-flask python3-asgiref php-codesniffer
   php-xml rubocop shellcheck)
@@ -52,10 +53,10 @@ need() {
   locked apt "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq \
     --no-install-recommends "${missing[@]}" >&2 || return
   # The tests start servers of their own; the packaged services would only hold their ports.
-  for package in redis-server prometheus prometheus-redis-exporter apache2 haproxy; do
+  for package in redis-server prometheus prometheus-redis-exporter apache2 haproxy nginx-light; do
     [[ " ${missing[*]} " == *" $package "* ]] || continue
-    "${sudo[@]}" systemctl disable --now "$package" >/dev/null 2>&1 ||
-      "${sudo[@]}" service "$package" stop >/dev/null 2>&1 || true
+    "${sudo[@]}" systemctl disable --now "${package%-light}" >/dev/null 2>&1 ||
+      "${sudo[@]}" service "${package%-light}" stop >/dev/null 2>&1 || true
   done
 }
 
