@@ -15,6 +15,19 @@ function withHeaders(response, headers) {
   return copy;
 }
 
+/** The response that a thrown value stands for: `redirect()`, `notFound()` and the like of Next.js,
+ * or `redirect()` of SvelteKit. @param {any} thrown */
+function responseFor(thrown) {
+  const digest = /^NEXT_(?:REDIRECT;\w+;(?<location>.*)|HTTP_ERROR_FALLBACK);(?<status>\d{3});?$/
+    .exec(thrown?.digest)?.groups;
+  const { status, location } = digest ?? Object(thrown);
+  const isRedirect = status >= 300 && status <= 308 && typeof location === 'string';
+  if (!digest && !isRedirect) return undefined;
+  const headers = new Headers();
+  if (location !== undefined) headers.set('location', location.replace(/[^ -~]+/gu, encodeURI));
+  return new Response(null, { status: Number(status), headers });
+}
+
 /** @param {api.Options} options @returns {api.WithSession} */
 function cloakroom(options) {
   const { sessions, binding, open, warn } = exchangesFor(options);
@@ -52,6 +65,9 @@ function cloakroom(options) {
       return await (async () => handler(session))().then(respond, async (thrown) => {
         // Some frameworks throw their redirects. Bun and Deno would make an error page of that.
         if (thrown instanceof Response) return respond(thrown);
+        const meant = responseFor(thrown);
+        const response = meant && await respond(meant);
+        if (response && added().length) return response; // the framework's own would lack these
         if (session.id) await finish(() => ({}))?.catch(() => {});
         throw thrown;
       });
@@ -66,4 +82,4 @@ function cloakroom(options) {
   return Object.assign(withSession, { sessions });
 }
 
-module.exports = { cloakroom };
+module.exports = { cloakroom, responseFor };

@@ -1,0 +1,35 @@
+// The values that frameworks throw through the Fetch wrapper in place of a response.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { cloakroom } from 'cloakroom-session/fetch';
+import { connect } from './server.js';
+
+const ofNext = (digest) => Object.assign(new Error(), { digest });
+
+test('Fetch: redirect() and notFound() keep a new cookie, and otherwise pass', async (t) => {
+  const withSession = cloakroom({ client: await connect(t), namespace: 'shop' });
+  for (const [thrown, status, location] of [
+    [ofNext('NEXT_REDIRECT;replace;/a;b?c=%20€;307;'), 307, '/a;b?c=%20%E2%82%AC'],
+    [ofNext('NEXT_HTTP_ERROR_FALLBACK;404'), 404, null],
+    [{ status: 303, location: '/home' }, 303, '/home'],
+  ]) {
+    const visit = (change, headers) => withSession(new Request('http://localhost/', { headers }),
+      async (session) => {
+        await change(session);
+        throw thrown;
+      });
+    let cookie = '';
+    for (const change of [(session) => session.set('cart', 1), (session) => session.login('ana')]) {
+      const response = await visit(change, { cookie });
+      assert.deepEqual([response.status, response.headers.get('location')], [status, location]);
+      [cookie] = response.headers.get('set-cookie').split(';');
+    }
+    await assert.rejects(visit((session) => session.set('lang', 'pt'), { cookie }),
+      (error) => error === thrown);
+    await assert.rejects(visit((session) => session.set('lang', 1n), { cookie }), TypeError);
+    const { user, data } = await withSession.sessions.open(cookie.slice('sid='.length));
+    assert.deepEqual([user, data], ['ana', { cart: 1, lang: 'pt' }]);
+    const { headers } = await visit((session) => session.logout(), { cookie });
+    assert.match(headers.get('set-cookie'), /^sid=; Max-Age=0/);
+  }
+});
