@@ -4,6 +4,7 @@ import json
 import os
 import socket
 from datetime import datetime, timezone
+from importlib import import_module
 
 import calls
 import django
@@ -16,8 +17,9 @@ from django.http import HttpResponse, JsonResponse
 from django.urls import path
 from redis_options import CLIENT
 
-from cloakroom import Blocked, SessionLimit
+from cloakroom import Blocked, Revoked, SessionLimit
 
+KEYS = "cart", "lang", "flash", "count", "role", "factor", "sudo"
 MODE = os.environ["STORE_MODE"]
 ENGINES = {"plain": "django.contrib.sessions.backends.cache",
            "usual": "django.contrib.sessions.backends.db"}
@@ -56,20 +58,22 @@ def page(name, needs_cloakroom=False):
                 return HttpResponse(status=501)
             if "gate" in request.GET:
                 bool(request.user)  # loads the session and its user
-                with socket.create_connection(("127.0.0.1", request.GET["gate"])) as gate:
+            if port := request.GET.get("gate") or request.GET.get("early"):
+                with socket.create_connection(("127.0.0.1", port)) as gate:
                     gate.recv(1)
             try:
                 found = answer(request)
-            except (SessionLimit, Blocked):
+            except (SessionLimit, Blocked, Revoked):
                 return JsonResponse({}, status=409)
             return JsonResponse({} if found is None else found, safe=False)
         urlpatterns.append(path(name, view))
+        return answer
     return add
 
 
 @page("me")
 def me(request):
-    keys = {key: request.session.get(key) for key in ("cart", "lang", "flash", "count")}
+    keys = {key: request.session.get(key) for key in KEYS}
     return {"user": request.user.pk, **keys}
 
 
@@ -93,6 +97,20 @@ def login(request):
 @page("renew")
 def renew(request):
     request.session.cycle_key()
+    if "key" in request.GET:
+        set_key(request)
+
+
+@page("reset", needs_cloakroom=True)
+def reset(request):
+    import_module(settings.SESSION_ENGINE).cloakroom().end_all_devices(request.GET["user"])
+    login(request)
+
+
+@page("update-all", needs_cloakroom=True)
+def update_all(request):
+    import_module(settings.SESSION_ENGINE).cloakroom().update_all_devices(
+        request.GET["user"], {request.GET["key"]: request.GET["value"]})
 
 
 @page("logout")

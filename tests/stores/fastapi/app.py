@@ -10,6 +10,7 @@ from fastapi.responses import JSONResponse
 
 import cloakroom
 
+KEYS = "cart", "lang", "flash", "count", "role", "factor", "sudo"
 env = os.environ.get
 client = {"asyncio": redis.asyncio, "blocking": redis}[env("STORE_CLIENT")].from_url(
     f"redis://127.0.0.1:{env('STORE_PORT')}", socket_timeout=int(env("STORE_TIMEOUT_MS")) / 1000)
@@ -19,14 +20,14 @@ app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,
                    check_every=int(env("CHECK_EVERY_MS", 10_000)) / 1000,
                    max_outage=int(env("MAX_OUTAGE_MS", 30_000)) / 1000)
-for refusal in (cloakroom.SessionLimit, cloakroom.Blocked):
+for refusal in (cloakroom.SessionLimit, cloakroom.Blocked, cloakroom.Revoked):
     app.add_exception_handler(refusal, lambda *_: JSONResponse({}, 409))
 
 
 @Depends
-async def gated(request: Request, gate: int = 0):
-    if gate:
-        reader, writer = await asyncio.open_connection("127.0.0.1", gate)
+async def gated(request: Request, gate: int = 0, early: int = 0):
+    if port := gate or early:
+        reader, writer = await asyncio.open_connection("127.0.0.1", port)
         await reader.read()
         writer.close()
     return request.session
@@ -34,8 +35,7 @@ async def gated(request: Request, gate: int = 0):
 
 @app.get("/me")
 async def me(session=gated):
-    return {"user": session.user} | {
-        key: session.get(key) for key in ("cart", "lang", "flash", "count")}
+    return {"user": session.user} | {key: session.get(key) for key in KEYS}
 
 
 @app.get("/devices")
@@ -64,6 +64,13 @@ async def act(action: str, key: str = "", value: str = "", user: str = "", handl
             await session.login(user, max_age=remember)
         case "renew":
             await session.renew()
+            if key:
+                session[key] = value
+        case "reset":
+            await cloakroom.AsyncCloakroom(client, env("STORE_NAMESPACE")).end_all_devices(user)
+            await session.login(user)
+        case "update-all":
+            await session.cloakroom.update_all_devices(user, {key: value})
         case "logout":
             await session.logout()
         case "leave":

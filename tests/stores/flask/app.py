@@ -12,9 +12,10 @@ import redis
 from flask import Flask, jsonify, request, session
 from redis_options import CLIENT
 
-from cloakroom import Blocked, SessionLimit
+from cloakroom import Blocked, Revoked, SessionLimit
 from cloakroom.flask import CloakroomInterface
 
+KEYS = "cart", "lang", "flash", "count", "role", "factor", "sudo"
 MODE = os.environ["STORE_MODE"]
 client = redis.from_url(f"redis://127.0.0.1:{os.environ['STORE_PORT']}", **CLIENT)
 app = Flask(__name__)
@@ -42,11 +43,12 @@ def page(name, needs_cloakroom=False):
                 session.permanent = True
             if "gate" in request.args:
                 flask_login.current_user.get_id()  # loads the user
-                with socket.create_connection(("127.0.0.1", request.args["gate"])) as gate:
+            if port := request.args.get("gate") or request.args.get("early"):
+                with socket.create_connection(("127.0.0.1", port)) as gate:
                     gate.recv(1)
             try:
                 found = answer()
-            except (SessionLimit, Blocked):
+            except (SessionLimit, Blocked, Revoked):
                 return {}, 409
             return jsonify({} if found is None else found)
         app.add_url_rule(f"/{name}", name, view)
@@ -56,7 +58,7 @@ def page(name, needs_cloakroom=False):
 
 @page("me")
 def me():
-    keys = {key: session.get(key) for key in ("cart", "lang", "flash", "count")}
+    keys = {key: session.get(key) for key in KEYS}
     return {"user": flask_login.current_user.get_id(), **keys}
 
 
@@ -84,6 +86,20 @@ def login():
 @page("renew")
 def renew():
     calls.regenerate()
+    if "key" in request.args:
+        set_key()
+
+
+@page("reset", needs_cloakroom=True)
+def reset():
+    app.session_interface.cloakroom.end_all_devices(request.args["user"])
+    login()
+
+
+@page("update-all", needs_cloakroom=True)
+def update_all():
+    app.session_interface.cloakroom.update_all_devices(
+        request.args["user"], {request.args["key"]: request.args["value"]})
 
 
 @page("logout")
