@@ -21,8 +21,9 @@ class Site
   def respond
     return json(Calls.new(@request).run) if @request.path == "/calls"
 
+    wait_at("early")
     user = @warden.user
-    TCPSocket.open("127.0.0.1", params["gate"], &:read) if params["gate"]
+    wait_at("gate")
     return json(me(user)) if @request.path == "/me"
 
     change(@request.path) || own(@request.path)
@@ -34,16 +35,18 @@ class Site
 
   def session = @request.session
 
+  def wait_at(gate) = params[gate] && TCPSocket.open("127.0.0.1", params[gate], &:read)
+
   def json(value, status = 200) = [status, { "content-type" => "application/json" }, [JSON.generate(value)]]
 
-  def me(user) = %w[cart lang flash count].to_h { |key| [key, session[key]] }.merge(user: user)
+  def me(user) = %w[cart lang flash count role factor sudo].to_h { |key| [key, session[key]] }.merge(user: user)
 
   def change(path)
     case path
     when "/login" then return log_in
     when "/set" then session[params["key"]] = params["value"]
     when "/unset" then session.delete(params["key"])
-    when "/renew" then session.options[:renew] = true
+    when "/renew" then renew
     when "/logout" then session.destroy
     when "/leave" then leave
     else return
@@ -56,8 +59,13 @@ class Site
     session.options[:expire_after] = Integer(params["remember"]) if params["remember"]
     @cloakroom&.save
     json({})
-  rescue Cloakroom::Session::LimitReached, Cloakroom::Session::Blocked
+  rescue Cloakroom::Session::LimitReached, Cloakroom::Session::Blocked, Cloakroom::Session::Gone
     json({}, 409)
+  end
+
+  def renew
+    session.options[:renew] = true
+    change("/set") if params["key"]
   end
 
   def leave
@@ -70,6 +78,7 @@ class Site
 
     case path
     when "/devices" then json(@cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
+    when "/reset" then @cloakroom.client.end_all(params["user"]).then { log_in }
     when "/why" then json({ reason: @cloakroom.why&.reason })
     else json({}, act(path) ? 200 : 404)
     end
@@ -81,6 +90,8 @@ class Site
     when "/end" then @cloakroom.end_device(params["handle"])
     when "/end-others" then @cloakroom.end_others
     when "/end-all" then @cloakroom.end_all
+    when "/update-all"
+      @cloakroom.client.update_all_devices(params["user"], set: { params["key"] => params["value"] })
     else return false
     end
     true

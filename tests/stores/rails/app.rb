@@ -60,6 +60,7 @@ Shop.initialize!
 # Waits at the gate. An action that renders nothing answers {}.
 class ApplicationController < ActionController::Base
   before_action do
+    TCPSocket.open("127.0.0.1", params[:early], &:read) if params[:early]
     warden.user
     TCPSocket.open("127.0.0.1", params[:gate], &:read) if params[:gate]
   end
@@ -73,10 +74,11 @@ class ApplicationController < ActionController::Base
   def cloakroom = request.env["cloakroom"]
 end
 
-# What works with any store. Rails answers a login that the cap or a block refuses with 409.
+# What works with any store. Rails answers a refused login with 409.
 class SessionsController < ApplicationController
   def me
-    render json: { user: warden.user, flash: flash[:notice], **%i[cart lang count].index_with { |key| session[key] } }
+    values = %i[cart lang count role factor sudo].index_with { |key| session[key] }
+    render json: { user: warden.user, flash: flash[:notice], **values }
     flash.keep
   end
 
@@ -89,7 +91,10 @@ class SessionsController < ApplicationController
     request.session_options[:expire_after] = Integer(params[:remember]) if params[:remember]
   end
 
-  def renew = request.session_options[:renew] = true
+  def renew
+    request.session_options[:renew] = true
+    set if params[:key]
+  end
 
   def logout = reset_session
 
@@ -113,6 +118,10 @@ class DevicesController < ApplicationController
 
   def end_all = cloakroom.end_all
 
+  def reset = cloakroom.client.end_all(params[:user]).then { warden.set_user(params[:user]) }
+
+  def update_all = cloakroom.client.update_all_devices(params[:user], set: { params[:key] => params[:value] })
+
   def why = render(json: { reason: cloakroom.why&.reason })
 end
 
@@ -124,7 +133,9 @@ end
 Shop.routes.draw do
   get "calls", to: "calls#run"
   %w[me set unset login renew logout leave].each { |path| get path, to: "sessions##{path}" }
-  %w[incr devices end end-others end-all why].each { |path| get path, to: "devices##{path.tr("-", "_")}" }
+  %w[incr devices end end-others end-all reset update-all why].each do |path|
+    get path, to: "devices##{path.tr("-", "_")}"
+  end
 end
 
 require_relative "cable" if defined?(ActionCable) # serves until the process is killed

@@ -44,14 +44,21 @@ class Pages {
   static void waitAt(HttpServletRequest request, Integer gate) throws IOException {
     if (gate != null) {
       request.getUserPrincipal();
-      try (Socket socket = new Socket("127.0.0.1", gate)) {
-        socket.getInputStream().readAllBytes();
-      }
+      waitAt(gate);
+    }
+  }
+
+  private static void waitAt(int port) throws IOException {
+    try (Socket socket = new Socket("127.0.0.1", port)) {
+      socket.getInputStream().readAllBytes();
     }
   }
 
   @ModelAttribute
-  void gate(HttpServletRequest request, Integer gate) throws IOException {
+  void gate(HttpServletRequest request, Integer early, Integer gate) throws IOException {
+    if (early != null) {
+      waitAt(early);
+    }
     waitAt(request, gate);
   }
 
@@ -65,7 +72,7 @@ class Pages {
     Map<String, Object> me = new HashMap<>();
     me.put("user", user == null ? null : user.getName());
     HttpSession session = request.getSession(false);
-    for (String key : List.of("cart", "lang", "flash", "count")) {
+    for (String key : List.of("cart", "lang", "flash", "count", "role", "factor", "sudo")) {
       me.put(key, session == null ? null : session.getAttribute(key));
     }
     return me;
@@ -87,8 +94,20 @@ class Pages {
   }
 
   @GetMapping("/renew")
-  Object renew(HttpServletRequest request) {
+  Object renew(HttpServletRequest request, String key, String value) {
     request.changeSessionId();
+    return key == null ? Map.of() : set(request, key, value);
+  }
+
+  @GetMapping("/reset")
+  Object reset(HttpServletRequest request, String user) {
+    sessions.getObject().endAllDevices(user);
+    return login(request, user, null);
+  }
+
+  @GetMapping("/update-all")
+  Object updateAll(String user, String key, String value) {
+    sessions.getObject().updateAllDevices(user, Map.of(key, value), List.of());
     return Map.of();
   }
 
