@@ -60,13 +60,13 @@ class App(contextlib.ExitStack):
     """The process of an application. It starts when made, and serves when entered, so that several
     can start at once. With `installed`, these variables replace those that lead to the checkout.
     `worker` asks for one long-lived worker, and `sockets` for sockets, with these variables.
-    `more` has variables that only this application knows."""
+    `more` has variables that only this application knows. The command `under` runs it."""
 
     def __init__(self, folder: pathlib.Path, store_port: int, mode: str, client: str = "",
                  installed: dict[str, str] | None = None, *, worker: bool = False,
                  timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT,
                  sockets: dict[str, str] | None = None, kind: str = "managed",
-                 more: dict[str, str] | None = None) -> None:
+                 more: dict[str, str] | None = None, under: tuple[str, ...] = ()) -> None:
         super().__init__()
         self.about = description(folder)
         if worker:
@@ -92,7 +92,7 @@ class App(contextlib.ExitStack):
             "STORE_NAMESPACE": NAMESPACE, "STORE_MODE": mode, "STORE_TIMEOUT_MS": str(timeout_ms),
             "STORE_CLIENT": client or self.about["clients"][0], "STORE_KIND": kind,
             "SWITCHED_AT": str(time.time_ns() // 10**6)} | (more or {})
-        command = list(map(filled, self.about["command"]))
+        command = [*under, *map(filled, self.about["command"])]
         if self.about.get("hosted"):
             self._start_in(Host(*command), variables)
             return
@@ -145,6 +145,7 @@ class Browser:
         self.sent_at = 0.0  # a cookie that ends later was not deleted, however late it arrives
         self.other_cookies: dict[str, str] = {}
         self.headers: list[tuple[str, str]] = []  # of the last response
+        self.got_cookie = False  # whether that has set or deleted the session's cookie
 
     def copy(self, app: App | None = None) -> "Browser":
         """Somebody who has the present cookie, and shows it to this or to another application."""
@@ -163,7 +164,7 @@ class Browser:
 
     def receive(self, connection: http.client.HTTPConnection) -> tuple[int, bytes]:
         with contextlib.closing(connection), connection.getresponse() as response:
-            self.headers = response.getheaders()
+            self.headers, self.got_cookie = response.getheaders(), False
             for line in response.headers.get_all("Set-Cookie", []):
                 self._keep(line)
             return response.status, response.read()
@@ -179,7 +180,7 @@ class Browser:
         name, _, value = cookie.partition("=")
         kept = cookie if value and end > now else ""
         if name == self.app.about.get("cookie", name):
-            self.cookie, self.cookie_end = kept, end
+            self.cookie, self.cookie_end, self.got_cookie = kept, end, True
         else:
             self.other_cookies[name] = kept
 
@@ -207,13 +208,14 @@ class Browser:
         return self.sees()[0]
 
     @contextlib.contextmanager
-    def slow(self, path: str, **query: object) -> Iterator[list[int]]:
+    def slow(self, path: str, at: str = "gate", **query: object) -> Iterator[list[int]]:
         """A request that loads its session before the block, and goes on after it. Then the list
-        has its status."""
+        has its status. At the gate `early`, it has only begun."""
         status: list[int] = []
         with socket.create_server(("127.0.0.1", 0)) as gate:
             gate.settimeout(PATIENCE)
-            with contextlib.closing(self.send(path, gate=gate.getsockname()[1], **query)) as sent:
+            query[at] = gate.getsockname()[1]
+            with contextlib.closing(self.send(path, **query)) as sent:
                 with gate.accept()[0]:
                     yield status
                 status.append(self.receive(sent)[0])

@@ -20,6 +20,7 @@ import places  # noqa: E402
 import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
+from contract import logins, pairs  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
 
@@ -64,6 +65,12 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             name: measured(case) for name, case in vars(cases.Cases).items() if name[:4] == "test"}
     is_managed = about.get("managed", True)
     found = {name: (cases.Cases, members) for name, members in kinds.items() if is_managed}
+    stores = {"": {"kind": "managed"}} if is_managed else {}
+    if "drop-in" in about:
+        stores["DropIn"] = {"kind": "drop-in", "client": about["drop-in"]["faults"][0]}
+    for prefix, store in stores.items():
+        for base in (pairs.Pairs, logins.Logins):
+            found[prefix + base.__name__] = base, ours | store
     if is_managed and (folder / "api.py").exists():
         found["Differential"] = differential.Differential, ours
     for release, applications in released.APPLICATIONS.items():

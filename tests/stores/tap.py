@@ -19,6 +19,7 @@ from resp import Connection, encode
 # What clients send by themselves when they connect.
 GREETINGS = (b"HELLO", b"CLIENT", b"SELECT", b"INFO", b"PING", b"ECHO", b"QUIT")
 TOKEN = re.compile(rb"[\w,-]{22,}")
+UNKNOWN_OPTION = b"-ERR unknown option '%s', must be one of: IDLE, ABS, AUTHAT\r\n"
 RESET = b""  # in place of a reply: the connection is reset, as when its server is killed
 
 
@@ -76,6 +77,7 @@ class Tap(socketserver.ThreadingTCPServer):
         self.last: dict[bytes, list[bytes]] = {}  # the latest command of each name
         self.tokens: list[bytes] = []  # those that commands have named
         self.allows_subscribers = True
+        self.unknown_option = b""  # the store refuses it, as an older version does
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def finish_request(self, request: typing.Any, client_address: typing.Any) -> None:
@@ -99,6 +101,8 @@ class Tap(socketserver.ThreadingTCPServer):
                 if reply == RESET:
                     request.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                     return request.close()
+                if self.unknown_option and self.unknown_option in words:
+                    reply = UNKNOWN_OPTION % self.unknown_option
                 if reply is None:
                     store.send_bytes(encode(words))
                     reply = store.read_raw()

@@ -1,0 +1,57 @@
+"""The permitted differences. docs/stores.md names the stores that have each, and the reason."""
+
+import dataclasses
+
+import servers
+
+PAGE = servers.ROOT / "docs" / "stores.md"
+# The page's names for several stores. Any other name is an application's folder.
+GROUPS = {
+    "node": {"express", "fastify", "hono", "next"},
+    "python": {"django", "flask", "fastapi"},
+    "php": {"php", "laravel", "symfony"},
+    "plain php": {"php"},
+    "ruby": {"rack", "rails"},
+    "drop-in stores": {"express drop-in", "php drop-in", "spring drop-in"},
+    "spring": {"spring drop-in"},
+    "next.js": {"next"},
+    "the recipe": {"recipe"},
+}
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class Difference:
+    title: str  # how its row in the page begins
+    cells: dict[tuple[str, str], str] = dataclasses.field(default_factory=dict)  # of the table
+
+
+# The model asks for those that have a name.
+ALL = [
+    RUNNING_ONLY := Difference("A superseded id opens no session"),
+    Difference("A renewal has no grace period", {("renewal", "logged_in"): "move:10"}),
+    Difference("An ended login cannot log in again", {
+        (action, "ended"): "restart_unless_login_ended:13"
+        for action in ("login", "switch", "reset")}),
+    Difference("The same user's login is a renewal", {
+        ("login", "logged_in"): "renew:10", ("login", "superseded"): "hide:11"}),
+    Difference("An ended anonymous session is renewed as a copy",
+               {("renewal", "ended"): "copy_if_anonymous:13"}),
+    ONE_ID := Difference("An unknown outcome can lose the session"),
+    COPY := Difference("Each new id is a new session"),
+    LATE_COOKIE := Difference("A late response can replace the cookie"),
+    REFUSAL := Difference("A refused login can lose"),
+]
+
+
+def documented() -> dict[str, set[str]]:
+    """The stores of each row in the page, by the row's bold title."""
+    section = PAGE.read_text("utf-8").split("### Permitted differences")[1].split("\n#")[0]
+    rows = [line.split("|")[1:3] for line in section.splitlines() if line.startswith("| **")]
+    return {text.split("**")[1].rstrip("."): {
+        store for name in names.strip().lower().split(", ") for store in GROUPS.get(name, [name])}
+        for text, names in rows}
+
+
+def of(store: str) -> list[Difference]:
+    stores = documented()
+    return [each for each in ALL if store in stores[each.title]]

@@ -1,0 +1,80 @@
+"""Rules 14 and 15 of docs/stores.md with a wrong clock at the web server, and an older server."""
+
+import glob
+import itertools
+import pathlib
+import tempfile
+import time
+import unittest
+
+from apps import NAMESPACE, App, Browser
+from places import Place
+
+from .driver import HEAD_STARTS
+
+
+def frozen(seconds: int) -> str:
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(time.time() + seconds))
+
+
+class Logins(unittest.TestCase):
+    folder: pathlib.Path
+    kind: str
+    client: str
+
+    def setUp(self) -> None:
+        libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+        self.assertTrue(libraries, "install the package faketime")
+        scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        library = scratch / "faketime.so"  # other platforms hide this machine's /usr
+        library.write_bytes(pathlib.Path(libraries[0]).read_bytes())
+        self.clock = scratch / "clock"
+        self.set_clock("+0")
+        under = ("env", f"LD_PRELOAD={library}", f"FAKETIME_TIMESTAMP_FILE={self.clock}",
+                 "FAKETIME_NO_CACHE=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1",
+                 "FAKETIME_FORCE_MONOTONIC_FIX=0")
+        self.place = self.enterContext(Place())
+        self.app = self.enterContext(App(self.folder, self.place.port, "cloakroom", self.client,
+                                         kind=self.kind, under=under))
+
+    def set_clock(self, setting: str) -> None:
+        draft = self.clock.with_suffix(".new")
+        draft.write_text(setting)
+        draft.replace(self.clock)
+
+    def browser(self, has_session: bool) -> Browser:
+        browser = Browser(self.app)
+        if has_session:
+            browser.get("/set", key="cart", value="3")
+        return browser
+
+    def outlives_revocation(self, has_session: bool, gate: str, head_start: float) -> bool:
+        user, browser = self.place.new_user(), self.browser(has_session)
+        with browser.slow("/login", gate, user=user):
+            time.sleep(head_start)
+            self.place.call("SESSION.REVOKE", NAMESPACE, user, "ALL")
+        return bool(browser.user or self.place.call("SESSION.LIST", NAMESPACE, user)[1])
+
+    def check_logins(self, has_session: bool) -> None:
+        for gate in ("gate", "early"):
+            self.assertFalse(
+                all(self.outlives_revocation(has_session, gate, each) for each in HEAD_STARTS),
+                f"rule 14: a login that waited at `{gate}` has outlived a revocation")
+        user, first, second = self.place.new_user(), *map(self.browser, [has_session] * 2)
+        self.place.call("SESSION.REVOKE", NAMESPACE, user, "ALL")
+        first.status("/login", user=user)
+        self.assertEqual(first.user, user, "rule 15: a login after a revocation")
+        for _ in ("without a login", "logged in"):
+            second.status("/reset", user=user)
+            self.assertEqual((first.user, second.user), (None, user), "rule 15: a password reset")
+            first = second.copy()
+
+    def test_revocation_refuses_only_earlier_logins_with_any_clock(self) -> None:
+        """The older server comes last, because a store may remember it."""
+        clocks = ("+0", "-10m", "+10m", frozen(-600), frozen(600))
+        options = (b"", b"AUTHAGE") if "package" in self.app.about else (b"",)
+        for option, clock, has_session in itertools.product(options, clocks, (False, True)):
+            with self.subTest(server_lacks=option, clock=clock, has_session=has_session):
+                self.app.tap.unknown_option = option
+                self.set_clock(clock)
+                self.check_logins(has_session)

@@ -1,0 +1,75 @@
+"""Runs every pair of overlapping events, in each order and from each state, against one store.
+CLOAKROOM_PAIRS selects cases by patterns for STATE/SLOW/FAST, such as `logged_in/*/renewal`."""
+
+import contextlib
+import fnmatch
+import os
+import pathlib
+import unittest
+
+import servers
+from apps import App
+
+from . import differences
+from .differences import Difference
+from .driver import HEAD_STARTS, Driver, Facts
+from .model import Impossible, Model
+from .table import CASES, EVENTS, Case
+
+
+def violations(case: Case, permitted: list[Difference], facts: Facts) -> list[str]:
+    try:
+        expected = Model(permitted).expect(case)
+    except Impossible:
+        return []
+    return [f"rule {rule}: {', '.join(fact)}: {facts[fact]!r} instead of "
+            + " or ".join(sorted(map(repr, values)))
+            for fact, (values, rule) in expected.items()
+            if fact in facts and facts[fact] not in values]
+
+
+class Pairs(unittest.TestCase):
+    folder: pathlib.Path
+    kind: str
+    client: str
+    root = servers.ROOT  # has the package
+
+    def observe(self, cases: list[Case], permitted: list[Difference]) -> dict[Case, Facts]:
+        server = self.enterContext(servers.cloakroom("--test-mode", "yes"))
+        client = self.enterContext(contextlib.closing(server.connect()))
+        app = self.enterContext(App(self.folder, server.port, "cloakroom", self.client,
+                                    kind=self.kind, root=self.root))
+        observed = {}
+        for case in cases:
+            with self.subTest(str(case)), contextlib.suppress(Impossible):
+                expected = Model(permitted).expect(case)
+                past_grace = ("old cookie", "user after the grace period") in expected
+                is_race = (EVENTS[case.slow].action == "login"
+                           and case.fast in ("revocation", "reset"))
+                for head_start in HEAD_STARTS if is_race else [0]:
+                    facts = Driver(app, client).observe(case, past_grace, head_start)
+                    if not violations(case, permitted, facts):
+                        break
+                self.assertFalse(expected.keys() - facts.keys(), "/me lacks keys")
+                observed[case] = facts
+        return observed
+
+    def test_overlapping_requests_follow_the_rules(self) -> None:
+        store = self.folder.name + (" drop-in" if self.kind == "drop-in" else "")
+        permitted = differences.of(store)
+        patterns = os.environ.get("CLOAKROOM_PAIRS", "*").split()
+        cases = [case for case in CASES
+                 if any(fnmatch.fnmatchcase(str(case), each) for each in patterns)]
+        observed = self.observe(cases, permitted)
+        self.assertTrue(observed, "no case has run")
+        failures = [f"{case}: in the state {case.state}, a slow {case.slow} reads before a fast "
+                    f"{case.fast} and acts after it\n    " + "\n    ".join(found)
+                    for case, facts in observed.items()
+                    if (found := violations(case, permitted, facts))]
+        if failures:
+            self.fail("\n".join([f"{store} breaks the rules of docs/stores.md in {len(failures)} "
+                                 f"of {len(observed)} cases:", *failures]))
+        for difference in permitted if cases == CASES else ():
+            others = [each for each in permitted if each is not difference]
+            self.assertTrue(any(violations(case, others, each) for case, each in observed.items()),
+                            f"{store} no longer needs the difference '{difference.title}'")

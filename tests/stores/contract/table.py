@@ -1,0 +1,82 @@
+"""The states and events of "Overlapping requests" in docs/stores.md."""
+
+import dataclasses
+
+# What an action does, by the state of its request at the time when it acts. A cell names a method
+# of model.Model and the rule that demands it. No page does what has a dash. A request that comes
+# with the cookie of an `unknown` outcome is in the state of the valid id.
+TABLE = """
+            new         anonymous    logged_in    superseded   ended
+read        keep:8      keep:8       keep:8       keep:17      keep:17
+save        create:8    merge:8      merge:8      merge:11     drop:13
+login       restart:9   log_in:9     log_in:9     restart:11   restart:13
+switch      -           -            restart:9    restart:11   restart:13
+reset       restart:15  log_in:15    restart:15   restart:15   restart:15
+renewal     -           move:10      renew:10     hide:11      drop:13
+logout      forget:12   destroy:12   destroy:12   destroy:11   forget:13
+leave       -           -            leave:12     leave:11     go_on:13
+revocation  revoke:12   revoke:12    revoke:12    revoke:12    -
+block       block:12    block:12     block:12     block:12     -
+update      -           update:16    update:16    update:16    -
+expiry      -           expire:12    expire:12    expire:12    -
+"""
+_COLUMNS, *_ROWS = map(str.split, TABLE.strip().splitlines())
+CELLS = {(action, state): cell for action, *cells in _ROWS
+         for state, cell in zip(_COLUMNS, cells, strict=True)}
+
+
+@dataclasses.dataclass(frozen=True)
+class Event:
+    action: str  # a row of the table
+    sends: str  # a request, or a command for the server
+    is_outside: bool = False  # it does not come from the browser, and takes no time
+    loses: str = ""  # "reply": that of its first write; "server": all from that one on
+
+
+LOGIN, RENEWAL = "/login?user={user}", "/renew?key={privilege}&value=1"
+EVENTS = {
+    "read": Event("read", "/me"),
+    "save": Event("save", "/set?key={key}&value=1"),
+    "login": Event("login", LOGIN),
+    "switch": Event("switch", "/login?user={other}"),
+    "reset": Event("reset", "/reset?user={user}"),
+    "renewal": Event("renewal", RENEWAL),
+    "logout": Event("logout", "/logout"),
+    "leave": Event("leave", "/leave"),
+    "lost_login": Event("login", LOGIN, loses="reply"),
+    "lost_renewal": Event("renewal", RENEWAL, loses="reply"),
+    "revocation": Event("revocation", "SESSION.REVOKE {namespace} {user} ALL", is_outside=True),
+    "block": Event("block", "SESSION.BLOCK {namespace} {user}", is_outside=True),
+    "update": Event("update", "/update-all?user={user}&key=role&value=guest", is_outside=True),
+    "expiry": Event("expiry", f"TEST.ADVANCE {15 * 86400_000}", is_outside=True),
+}
+
+# How a cookie gets into each state: the events of its browser, and then those of a tab whose
+# response has not arrived yet.
+_LOGGED_IN = [EVENTS["save"], EVENTS["login"]]
+STATES = {
+    "new": ([], []),
+    "anonymous": ([EVENTS["save"]], []),
+    "logged_in": (_LOGGED_IN, []),
+    "superseded": (_LOGGED_IN, [EVENTS["renewal"]]),
+    "ended": ([EVENTS["login"]], [EVENTS["revocation"]]),
+    "unknown": ([EVENTS["save"], Event("login", LOGIN, loses="server")], []),
+}
+
+# The key that each request saves, and the one that it sets when it renews the id.
+KEYS = {"earlier": ("role", "count"), "slow": ("cart", "sudo"), "fast": ("lang", "factor")}
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    """Both events have the same cookie. `slow` reads its session before `fast`, and acts after."""
+    state: str
+    slow: str
+    fast: str
+
+    def __str__(self) -> str:
+        return f"{self.state}/{self.slow}/{self.fast}"
+
+
+CASES = [Case(state, slow, fast) for state in STATES
+         for slow, event in EVENTS.items() if not event.is_outside for fast in EVENTS]
