@@ -32,14 +32,16 @@ ALL = [
     Difference("An ended login cannot log in again", {
         (action, "ended"): "restart_unless_login_ended:13"
         for action in ("login", "switch", "reset")}),
-    Difference("The same user's login is a renewal", {
-        ("login", "logged_in"): "renew:10", ("login", "superseded"): "hide:11"}),
+    Difference("The same user's login goes unnoticed", {
+        ("login", "logged_in"): "renew:10", ("login", "superseded"): "hide:11",
+        ("login", "ended"): "restart_unless_login_ended:13"}),
+    Difference("The same user's login keeps the id", {("login", "logged_in"): "keep:9"}),
     Difference("An ended anonymous session is renewed as a copy",
                {("renewal", "ended"): "copy_if_anonymous:13"}),
     ONE_ID := Difference("An unknown outcome can lose the session"),
     COPY := Difference("Each new id is a new session"),
     LATE_COOKIE := Difference("A late response can replace the cookie"),
-    REFUSAL := Difference("A refused login can lose"),
+    REFUSAL := Difference("A refused login can lose the anonymous session"),
 ]
 
 

@@ -97,7 +97,9 @@ class Driver:
         def before(command: bytes) -> bytes | None:
             if plan.command:
                 return b"-ERR out of order\r\n" if what == "server" else None
-            plan.spared = 0 if what and command in WRITES else 1
+            names_user = self.users["user"].encode() in self.app.tap.last[command]
+            is_lost = command in WRITES and (what == "reply" or (what == "server" and names_user))
+            plan.spared = 0 if is_lost else 1
             return None
 
         with self.app.tap.spoiling(Fault.DROPPED, 1, 0) as plan, self.app.tap.calling(before):

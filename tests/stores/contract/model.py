@@ -186,8 +186,11 @@ class Model:
     def refuse(self, request: Request) -> None:
         request.status = 409 if self.is_blocked and request.state != "ended" else None
         request.sent.rule = request.rule
-        if permitted.REFUSAL in self.differences and request.state == "anonymous":
-            request.id.session.data = optional(request.rule, request.id.view())
+        if request.state == "anonymous":  # the framework may have replaced the id already
+            data = request.id.session.data = optional(request.rule, request.latest)
+            if permitted.REFUSAL not in self.differences:
+                data = {key: request.latest[key]._replace(rule=request.rule) for key in ALL_KEYS}
+            self.issue(request, Session(None, data, request.rule))
 
     def create(self, request: Request) -> None:
         self.issue(request, Session(None, {request.key: Allowed({"1"}, 8)}, request.rule))

@@ -30,7 +30,7 @@ class Event:
     action: str  # a row of the table
     sends: str  # a request, or a command for the server
     is_outside: bool = False  # it does not come from the browser, and takes no time
-    loses: str = ""  # "reply": that of its first write; "server": all from that one on
+    loses: str = ""  # "reply": that of its first write; "server": all from that of its login on
 
 
 LOGIN, RENEWAL = "/login?user={user}", "/renew?key={privilege}&value=1"
