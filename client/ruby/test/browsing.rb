@@ -76,6 +76,22 @@ module Browsing
 
   def later(seconds, &block) = Time.stub(:now, Time.now + seconds, &block)
 
+  # During the block, a command that has one of these words gets its error.
+  def refusing(errors, &block)
+    real = @redis.method(:call)
+    picky = lambda do |*words|
+      error = errors.values_at(*words).compact.first
+      error ? raise(Redis::CommandError, error) : real.call(*words)
+    end
+    @redis.stub(:call, picky, &block)
+  end
+
+  def warnings
+    @env = { "rack.logger" => Logger.new(log = StringIO.new) }
+    yield
+    log.string
+  end
+
   def renew_by_reset(session)
     kept = session.to_hash.except("cart")
     session.destroy

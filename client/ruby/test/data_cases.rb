@@ -25,28 +25,6 @@ module DataCases
     assert_equal({ "n" => 5 }, data)
   end
 
-  def test_odd_cookies_are_no_session
-    @options[:take_over] = true
-    private_id = Rack::Session::SessionId.new(id = SecureRandom.hex(16)).private_id
-    @redis.set("rack:session:#{private_id}", Marshal.dump("cart" => 1))
-    ["", "x", "%FF" * 30, "a" * 2000, private_id].each { |cookie| assert_empty data(cookie) }
-    assert_equal({ "cart" => 1 }, data(id))
-  end
-
-  def test_a_key_of_an_early_redis_rack_without_prefix_and_end
-    @options[:take_over] = { prefix: nil }
-    @redis.set(id = SecureRandom.hex(16), Marshal.dump(USER => 7))
-    assert_equal [{ USER => 7 }, 1, nil], [data(id), handles.size, @redis.get(id)]
-  end
-
-  def test_a_remembered_key_keeps_its_lifetime
-    @options.update(take_over: true, expire_after: 1000)
-    @redis.set("rack:session:#{@cookie = SecureRandom.hex(16)}", Marshal.dump(USER => 7), ex: 90_000)
-    data
-    later(5000) { data }
-    assert_in_delta Time.now + 90_000, @client.devices(7).first.deadline, 60
-  end
-
   def test_an_active_visitor_outlives_the_absolute_end
     @options[:expire_after] = 1000
     assert_operator Cloakroom::Session::Client.pairs(@client.call("SESSION.GET", fill_cart))["abs"], :>,

@@ -30,6 +30,23 @@ module DeviseUserCases
     assert_equal([[false, nil]] * 3, browsers.map { |each| [each.in?, each.cookies["remember_user_token"].presence] })
   end
 
+  def test_revokeall_and_flushdb_leave_no_remembered_device
+    browsers = [@laptop.restart, remembered_elsewhere]
+    @client.call("SESSION.REVOKEALL", "site")
+    @client.call("FLUSHDB")
+    assert_equal [false, false], browsers.map(&:in?)
+  ensure
+    @client.call("FLUSHALL") # the other cases have cookies from before the revocation
+  end
+
+  def test_a_login_with_an_old_id_keeps_the_device_remembered
+    old = @laptop.cookies["sid"]
+    @laptop.run { request.session_options[:renew] = true }
+    @laptop.restart.cookies["sid"] = old
+    @laptop.run { request.session_options[:reauth] = true }
+    assert_equal [1, true], [handles.size, @laptop.restart.in?]
+  end
+
   def test_update_all_devices_keeps_devise_s_logins
     phone = device.log_in(@user)
     assert_equal(2, phone.run { |cloakroom| current_user && cloakroom.update_all_devices(set: { role: "guest" }) })

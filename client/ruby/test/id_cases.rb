@@ -66,16 +66,6 @@ module IdCases
     assert_equal [[{}, {}], ["otp"]], [cookies.map { |old| data(old) }, data["factors"]]
   end
 
-  def test_an_id_in_its_grace_is_not_sent_again
-    old = log_in && @cookie
-    visit { |session| session.options[:renew] = true }
-    visit(old) { |session| session.options[:expire_after] = 9000 }
-    assert_match(/sid=#{@cookie};.*expires=/, @sent)
-    visit { |session| session.options[:renew] = true }
-    visit(old) { |session| session.options[:expire_after] = 8000 }
-    assert_includes [nil, @cookie], @sent.to_s[/sid=([^;]*)/, 1]
-  end
-
   def test_a_new_password_salt_is_not_for_the_old_cookie
     old = log_in && @cookie
     visit { |session| session[USER] = [[7], "pepper"] }

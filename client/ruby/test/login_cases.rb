@@ -4,15 +4,6 @@
 module LoginCases
   include Browsing
 
-  def test_a_login_form_is_sent_twice
-    fill_cart
-    visit do |session|
-      session[USER] = 7
-      visit(@cookie) { |first| first[USER] = 7 }
-    end
-    assert_equal({ "cart" => 1, USER => 7 }, data)
-  end
-
   def test_a_login_follows_log_out_everywhere_in_one_request
     log_in("cart" => 1)
     visit { |session, cloakroom| session[USER] = 7 if cloakroom.end_all == 1 }
@@ -24,14 +15,6 @@ module LoginCases
       visit { |_, _, warden| warden.user.then { @client.end_all(7) } && warden.set_user(7) }
       assert_equal [7, 1], [visit { |_, _, warden| warden.user }, handles.size]
     end
-  end
-
-  def test_a_login_that_somebody_else_has_revoked_raises
-    fill_cart
-    Cloakroom::Session::Lifetime.stub(:real_time, Time.now.to_f - 10) do
-      assert_raises(Cloakroom::Session::Gone) { visit { |_, _, warden| revoke && warden.set_user(7) } }
-    end
-    assert_equal({ "cart" => 1 }, data)
   end
 
   def test_a_logout_and_a_login_in_one_request_share_nothing

@@ -32,28 +32,6 @@ module LogoutCases
     assert_empty handles
   end
 
-  def test_two_renewals_at_once_keep_both_writes
-    old = log_in && @cookie
-    visit do |slow|
-      slow[:a] = slow.options[:renew] = true
-      visit(old) { |fast| fast[:b] = fast.options[:renew] = true }
-    end
-    refute_equal old, @cookie
-    assert_equal [%w[a b], 1], [data.except(USER).keys.sort, handles.size]
-  end
-
-  def test_a_logout_wins_against_a_renewal
-    [->(session) { session.destroy }, ->(session) { session[:flash] = session.delete(USER) && "bye" }].each do |out|
-      @cookie = nil
-      log_in
-      visit do |slow|
-        visit(@cookie) { |fast| fast.options[:renew] = true } if slow[USER]
-        out.call(slow)
-      end
-      assert_empty handles
-    end
-  end
-
   def test_logouts_act_at_once
     [->(session) { session.destroy }, ->(session) { session.delete(USER) }].each do |out|
       log_in

@@ -2,14 +2,17 @@
 
 require_relative "browsing"
 require_relative "address_cases"
+require_relative "auth_age_cases"
 require_relative "by_id_cases"
 require_relative "data_cases"
 require_relative "fault_cases"
+require_relative "grace_cases"
 require_relative "id_cases"
 require_relative "late_cases"
 require_relative "lifetime_cases"
 require_relative "login_cases"
 require_relative "logout_cases"
+require_relative "migration_cases"
 require_relative "nesting_cases"
 require_relative "read_cases"
 require_relative "response_cases"
@@ -20,8 +23,9 @@ require_relative "user_cases"
 require_relative "devise_test"
 require_relative "cable_test"
 
-CASES = [AddressCases, ByIdCases, DataCases, FaultCases, IdCases, LateCases, LifetimeCases, LoginCases, LogoutCases,
-         NestingCases, ReadCases, ResponseCases, ScopeCases, UpdateCases, UpdateRaceCases, UserCases].freeze
+CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, FaultCases, GraceCases, IdCases, LateCases, LifetimeCases,
+         LoginCases, LogoutCases, MigrationCases, NestingCases, ReadCases, ResponseCases, ScopeCases, UpdateCases,
+         UpdateRaceCases, UserCases].freeze
 
 # The store of Rack.
 class RackTest < Minitest::Test

@@ -19,7 +19,7 @@ module UpdateRaceCases
   def rights = data.slice(*ADMIN.keys)
 
   # Runs the block in a request that has loaded its session before the update, and writes again after the response.
-  def overtaken(&block)
+  def during_update(&block)
     @cookie = nil
     log_in(ADMIN)
     session = visit { |each, *rest| each.tap { each[USER] && demote && instance_exec(each, *rest, &block) } }
@@ -42,19 +42,19 @@ module UpdateRaceCases
     define_method("test_update_outlasts_#{name}") do
       [Marshal, JSON, Salted].each do |serializer|
         @options[:serializer] = serializer
-        overtaken(&step)
+        during_update(&step)
         assert_equal [GUEST, 1], [rights, data["late"]], serializer
       end
     end
   end
 
   def test_update_leaves_another_user_what_the_login_has_assigned
-    overtaken { |session| session.update(USER => 8, role: "admin") && (session[:sudo] = true) }
+    during_update { |session| session.update(USER => 8, role: "admin") && (session[:sudo] = true) }
     assert_equal ADMIN, rights
   end
 
   def test_update_is_not_undone_by_a_login_that_is_sent_twice
-    overtaken do |session|
+    during_update do |session|
       visit(@cookie) { |fast| fast.options[:reauth] = true }
       session.options[:renew] = session[USER] = 7
     end

@@ -65,7 +65,7 @@ module Cloakroom
 
       def take_over(token, browser)
         seconds = nil
-        record = @takeover&.move(token) do |data, ttl|
+        record = @takeover&.move(token, browser) do |data, ttl|
           seconds = [ttl, lifetime].max.clamp(0, Lifetime::LONGEST).nonzero?
           [*import(data.transform_keys(&:to_s).compact, seconds), *Record.counted("META", browser.meta)]
         end
@@ -78,7 +78,7 @@ module Cloakroom
         cookie = Lifetime.new(lifetime)
         stamp = lifetime.positive? && cookie.choose(seconds) ? cookie.stamp : {}
         [users.names(data).first, *(["IDLE", seconds] if seconds),
-         *Record.counted("FIELDS", codec.dump(data).merge(stamp))]
+         *Record.counted("FIELDS", Takeover.converting { codec.dump(data) }.merge(stamp))]
       end
     end
   end

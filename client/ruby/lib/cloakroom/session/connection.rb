@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "redis"
+require_relative "auth_age"
 require_relative "low_level_client"
 
 module Cloakroom
@@ -36,6 +37,7 @@ module Cloakroom
 
       def initialize(redis)
         @redis = redis
+        @auth_age = AuthAge.new
       end
 
       # For an idempotent command, which the Redis client may resend.
@@ -50,13 +52,13 @@ module Cloakroom
       end
 
       # For an idempotent command whose outcome decides which cookie is valid. Resends it after a lost reply, and
-      # after the errors in +despite+.
-      def insist(*words, despite: %w[UNCERTAIN])
-        call(*words)
+      # after the errors in +despite+. A login passes +began+, the AuthAge.now at the start of its request.
+      def insist(*words, despite: %w[UNCERTAIN], began: nil)
+        began ? call_with_age(words, began) : call(*words)
       rescue Redis::BaseConnectionError, Redis::CommandError => e
         raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*despite)
 
-        now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+        now = AuthAge.now / 1000
         raise if now > (deadline ||= now + PATIENCE)
 
         sleep(0.05)
@@ -67,6 +69,13 @@ module Cloakroom
       def new_redis = borrow(&:dup)
 
       private
+
+      # The Redis client must not resend the command, because the age would be out of date.
+      def call_with_age(words, began)
+        deliver(words) do |redis, bytes|
+          redis.without_reconnect { @auth_age.with_option(redis, began) { |option| redis.call(*bytes, *option) } }
+        end
+      end
 
       # The words go as bytes, because redis-rb 4 cannot join text with binary strings.
       def binary(words) = words.map { |word| (text = word.to_s).ascii_only? ? text : text.b }

@@ -6,6 +6,7 @@ require_relative "config"
 require_relative "ids"
 require_relative "inheritance"
 require_relative "lifetime"
+require_relative "login"
 require_relative "record"
 require_relative "sockets/held_record"
 require_relative "sockets/watcher"
@@ -26,8 +27,6 @@ module Cloakroom
     # #logout, #reset and #destroy need no cookie, and act at once. #login and #renew settle the next #id, and #commit
     # replaces the stored one: a request that fails in between sends no cookie, so the browser's must stay valid.
     class Core
-      Login = Struct.new(:user, :auth_at, :fresh, :capped, :written)
-
       attr_reader :loaded_mark
 
       # +browser+ has its +cookie+, +meta+ for the list of devices, and +warn+, which logs a line.
@@ -72,7 +71,7 @@ module Cloakroom
 
       # The id that the browser has after #commit.
       def id
-        return record.token if record.token && !parked? && !new_id?
+        return record.token if record.token && !parked? && (!new_id? || (record.superseded? && !@login))
 
         @ids[next_user] ||= Ids.generate(next_user || record.token)
       end
@@ -80,12 +79,12 @@ module Cloakroom
       def id?(token) = token == record.token || @ids.value?(token)
 
       # Logs in with a new id and no grace, also if +user+ is logged in already.
-      #   auth_at  unix milliseconds; a later "log out everywhere" refuses the login
+      #   began    the AuthAge.now at the start of the request; a later "log out everywhere" refuses the login
       #   fresh    false if the login rests on this session, and must fail if that has ended
       #   capped   false if the login replaces another session of the user
       #   written  the keys that the request has assigned, even with the value that they had
-      def login(user, auth_at: nil, fresh: true, capped: true, written: [])
-        @login = Login.new(user, auth_at, fresh, capped, written)
+      def login(user, began: nil, fresh: true, capped: true, written: [])
+        @login = Login.new(user, began, fresh, capped, written)
       end
 
       # Replaces the id. The old one works for +grace+ more seconds.
@@ -204,8 +203,10 @@ module Cloakroom
 
       def create(fields) = settle { @storage.create(id, fields, @login) }
 
-      # With a grace, the server chooses the id, unless the application has already seen the next one.
-      def rotate(fields, grace) = settle { @storage.renew(grace.positive? ? @ids[user] : id, fields, grace) }
+      # A move to another shard has no grace period, so the id keeps its slot unless the application has seen the next.
+      def rotate(fields, grace)
+        settle { @storage.renew(@ids[user] || Ids.generate((user if grace.zero?) || record.token), fields, grace) }
+      end
 
       # Runs a write after which no login or renewal is pending.
       def settle

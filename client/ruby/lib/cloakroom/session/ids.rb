@@ -8,22 +8,25 @@ module Cloakroom
     module Ids
       FORMAT = /\A[\w-]{22,1024}\z/
 
+      CRC = Array.new(256) { |byte| 8.times.reduce(byte << 8) { |bits, _| (bits << 1) ^ (bits[15] * 0x11021) } }.freeze
+
       # The CRC16 of a name or of its {hash tag}, cut to 14 bits.
       def self.slot(name)
         (name.b[/\A[^{]*\{([^}]+)\}/, 1] || name).each_byte.reduce(0) do |crc, byte|
-          8.times.reduce(crc ^ (byte << 8)) { |bits, _| (bits << 1) ^ (bits[15] * 0x11021) }
+          ((crc & 0xff) << 8) ^ CRC[(crc >> 8) ^ byte]
         end & 0x3fff
       end
 
       # The CRC is linear, so each suffix flips the same bits of the slot in every id.
       SUFFIXES = [*"0".."9", *"A".."Z", *"a".."z"].repeated_permutation(2).to_h { |two| [slot(two.join), two.join] }
-      private_constant :SUFFIXES
+      private_constant :CRC, :SUFFIXES
 
       # An id with more than 192 random bits, in the slot of +home+ if that is given.
       def self.generate(home = nil)
+        wanted = home && slot(home)
         loop do
           id = SecureRandom.urlsafe_base64(27)
-          suffix = home ? SUFFIXES[slot("#{id}\0\0") ^ slot(home)] : ""
+          suffix = home ? SUFFIXES[slot("#{id}\0\0") ^ wanted] : ""
           return id + suffix if suffix
         end
       end

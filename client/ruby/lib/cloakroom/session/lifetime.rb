@@ -1,7 +1,5 @@
 # frozen_string_literal: true
 
-require "digest/sha2"
-
 module Cloakroom
   module Session
     # How long the cookie lasts, and when it is sent again.
@@ -10,8 +8,7 @@ module Cloakroom
     # Here a field says when the cookie is due, and only the request that moves this time sends it. The field also keeps
     # a lifetime that a request has chosen, as for "remember me". The lifetime 0 is that of the browser's session.
     #
-    # The field is "due[:digest ...] [chosen]". The digests are those of tokens that may be in their grace, which the
-    # server does not tell from the current one. Version 0.2.0 reads only the number before them.
+    # The field is "due [chosen]". On the server, it also holds the Grace.
     class Lifetime
       FIELD = "cloakroom.cookie"
       LONGEST = 315_360_000
@@ -28,8 +25,7 @@ module Cloakroom
 
       def initialize(default, field = nil)
         @default = default
-        head, chosen = field&.split
-        @due, *@retired = head&.split(":")
+        @due, chosen = field&.split
         @chosen = chosen&.to_i
       end
 
@@ -51,22 +47,13 @@ module Cloakroom
         seconds && Time.now.to_i >= @due.to_i
       end
 
-      # The server remembers 8 old tokens of a session.
-      def retire(token) = @retired = (@retired | [digest(token)]).last(8)
-
-      def retired?(token) = @retired.include?(digest(token))
-
       # The field for a cookie that is sent now. It is not due during +grace+, when requests may have the old token.
       def stamp(grace = 0)
         return {} unless seconds || @chosen || grace.positive?
 
         @due = Time.now.to_i + [seconds.to_i / 20, grace.ceil + 1].max
-        { FIELD => [[@due, *@retired].join(":"), *@chosen].join(" ") }
+        { FIELD => [@due, *@chosen].join(" ") }
       end
-
-      private
-
-      def digest(token) = Digest::SHA256.hexdigest(token)[0, 8]
     end
   end
 end

@@ -28,10 +28,11 @@ module Cloakroom
         read_named(token, options)
       end
 
-      # The fields of a user's session, or nil. This does not extend the session, and needs version 0.5.0.
-      def fields_by_handle(user, handle)
+      # The Revision of a user's session, or nil. This does not extend the session, and needs version 0.5.0.
+      def by_handle(user, handle)
         reply = @connection.call("SESSION.READ", @namespace, user, handle) or return
-        Client.pairs(Client.pairs(reply)["fields"]).to_h { |name, bytes| [Client.text(name), bytes.b] }
+        version, fields = Client.pairs(reply).values_at("version", "fields")
+        Revision.new(version, Client.pairs(fields).to_h { |name, bytes| [Client.text(name), bytes.b] })
       end
 
       # Whether the server lacks JOINED, and so the options for sockets too.

@@ -1,13 +1,18 @@
 # frozen_string_literal: true
 
+require_relative "record_writes"
+require_relative "revision"
+require_relative "state"
+
 module Cloakroom
   module Session
     # One session in the server, as far as this request knows it. +token+ is nil until it is stored, and +user+ is nil
-    # if it is anonymous. Writes take all fields as they shall be, and send the difference. They raise Gone if the
-    # session has ended. Each is safe to resend, except for #increment, which is never resent.
+    # if it is anonymous. +fields+ are those that the token sees.
     class Record
+      include RecordWrites
+
       attr_reader :token, :user, :handle, :notes
-      attr_accessor :fields
+      attr_accessor :fields, :state
 
       def self.find(client, token, from = nil) = new(client, token).reload(from)
 
@@ -22,6 +27,15 @@ module Cloakroom
         hash.empty? ? [] : [keyword, hash.size, *hash.flatten]
       end
 
+      # The arguments that set fields, and delete those whose value is nil.
+      def self.changing(changes)
+        values = changes.compact
+        words = counted("FIELDS", values)
+        return words if values.size == changes.size
+
+        ["DEL", changes.size - values.size, *(changes.keys - values.keys), *words]
+      end
+
       def initialize(client, token = nil, user = nil)
         @client = client
         @connection = client.connection
@@ -29,18 +43,32 @@ module Cloakroom
         @user = user
         @fields = {}
         @notes = {}
+        @revision = Revision::NONE
+        @state = State::NEW
       end
 
       # Returns nil if the session has ended. The session records the address +from+.
       def reload(from = nil)
         elements = read(from) or return
-        user, @version, handle, meta_size = elements.shift(4)
-        @user = (user.force_encoding(Encoding::UTF_8) unless user.empty?)
-        @handle = handle.force_encoding(Encoding::UTF_8)
-        @notes = named(elements.shift(2 * meta_size.to_i)).slice(*Client::NOTES)
-        @fields = named(elements)
-        self
+        revision = Revision.parse(elements)
+        old = revision.grace.state_of(id = viewer)
+        return if old == State::ENDED
+
+        @state = old || State.of(revision.user)
+        @fields = revision.view(id)
+        adopt(revision)
       end
+
+      # The Revision that the server has now. Raises Gone if the session or its login has ended.
+      def latest
+        revision = read(nil)&.then { |elements| Revision.parse(elements) }
+        raise Gone, "the session has ended" unless revision && [nil, revision.handle].include?(handle)
+
+        @state = State::SUPERSEDED if revision.grace.state_of(viewer)
+        revision
+      end
+
+      def superseded? = @state == State::SUPERSEDED
 
       # The session as the server has it now, or nil.
       def current = Record.find(@client, token)
@@ -48,56 +76,6 @@ module Cloakroom
       def held? = false
 
       def inspect = "#<#{self.class} #{handle}>"
-
-      # The id is random, so a reply of nil means that an earlier attempt has stored the session.
-      def create(id, user, fields, *options)
-        reply = @connection.insist("SESSION.PUT", @client.namespace, id, user, "NX", *options, *difference(fields))
-        stored({ "token" => id, "version" => 1 }.merge(Client.pairs(reply || [])), user, fields)
-      rescue Redis::CommandError => e
-        Record.new(@client, id).destroy if e.message.start_with?("NOREPLICAS") # it is stored in spite of the error
-        raise
-      end
-
-      def rotate(user, fields, *options)
-        reply = versioned(options + difference(fields)) do |words|
-          @connection.insist(*command("ROTATE", *words), despite: %w[UNCERTAIN NOREPLICAS])
-        end
-        stored(Client.pairs(reply), user, fields)
-      end
-
-      # Returns whether nobody else has changed the session since it was loaded.
-      def update(fields, *options)
-        known = @version.to_i
-        @version = versioned(options + difference(fields)) { |words| call("SET", *words) }
-        @fields = fields
-        @deadline = nil
-        @version <= known + 1
-      end
-
-      # Like #update, but disregards what others have changed in any field except +name+.
-      def update_watching(name, fields, *options)
-        @version = call("SET", "SINCE", @version, "UNCHANGED", 1, name, *options, *difference(fields))
-        @fields = fields
-        @deadline = nil
-        true
-      rescue Redis::CommandError => e
-        e.message.start_with?("VERCONFLICT") ? update(fields, *options) : raise
-      end
-
-      def log_out(fields, *options)
-        begin
-          @version = call("SET", "LOGOUT", *options, *difference(fields))
-        rescue Redis::CommandError => e
-          # An earlier attempt or another request has logged out already.
-          @version = Integer(e.message[/\AVERCONFLICT (\d+)/, 1] || raise)
-        end
-        @fields = fields
-        @user = @handle = nil
-      end
-
-      def increment(name, step)
-        @connection.once(*command("INCR", name, step)).tap { |value| @fields = fields.merge(name => value.to_s) }
-      end
 
       # Returns whether the session was live. The handle reaches it even if other requests have replaced the token.
       def destroy
@@ -121,7 +99,9 @@ module Cloakroom
         return true if @deadline && @deadline >= (Lifetime.real_time * 1000) + enough
 
         times = head
-        update(fields, "ABS", age(times) + seconds) if times && times["deadline"] == times["abs"]
+        if times && times["deadline"] == times["abs"]
+          versioned(["ABS", age(times) + seconds]) { |words| call("SET", *words) }
+        end
         call("TOUCH") >= enough
       end
 
@@ -131,11 +111,16 @@ module Cloakroom
 
       def read(from) = @client.reader.read(token, from: from)
 
-      # Makes a hash of names and values, and uses up +elements+.
-      def named(elements)
-        hash = {}
-        hash[elements.shift.force_encoding(Encoding::UTF_8).freeze] = elements.shift until elements.empty?
-        hash
+      # The id whose view of the Grace applies, or nil.
+      def viewer = token
+
+      def adopt(revision)
+        @revision = revision
+        @version = revision.version
+        @user = revision.user
+        @handle = revision.handle
+        @notes = revision.notes
+        self
       end
 
       # Seconds from the login to the last use.
@@ -146,28 +131,17 @@ module Cloakroom
       def stored(reply, user, fields)
         @token, @handle, @version, @deadline = reply.values_at("token", "handle", "version", "deadline")
         @user = user
-        @fields = fields
+        @revision = Revision.new(@version, @fields = fields)
+        @state = State.of(user)
         self
       end
 
-      def deleted(wanted) = fields.keys - wanted.keys
-
-      def changed(wanted) = wanted.reject { |name, value| @fields[name] == value }
-
-      def difference(wanted)
-        names = deleted(wanted)
-        words = Record.counted("FIELDS", changed(wanted))
-        names.empty? ? words : ["DEL", names.size, *names, *words]
-      end
-
-      # A session that has been logged out takes only the writes of requests that have loaded it afterwards.
-      def versioned(words, retried: false, &block)
-        yield words
-      rescue Redis::CommandError => e
-        raise unless e.message.start_with?("VERCONFLICT")
-        raise Gone, "the session has been logged out" if retried
-
-        versioned([*words, "IFVER", @version], retried: true, &block)
+      # Notes the replaced values, because the request may still renew the id.
+      def written(fields, changes)
+        @earlier ||= {}
+        changes.each_key { |name| @earlier[name] = @fields[name] unless @earlier.key?(name) }
+        @fields = fields
+        @deadline = nil
       end
 
       def head = call("GET", "NODATA")&.then { |reply| Client.pairs(reply) }

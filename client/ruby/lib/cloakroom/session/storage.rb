@@ -36,8 +36,8 @@ module Cloakroom
         found = record.current
         return insist && raise(Gone, "the session has another id") if !found && record.device?
 
-        @ended_elsewhere = true unless found
         start(found)
+        record.state = State::ENDED unless found
         true
       end
 
@@ -46,7 +46,7 @@ module Cloakroom
       def create(id, wanted, login, replace: true)
         raise Gone, "the session has ended" if login && !login.fresh && ended?
 
-        inherited = Inheritance.new(@config.client, record).fields(wanted, login, reachable: !@ended_elsewhere)
+        inherited = Inheritance.new(@config.client, record).fields(wanted, login)
         successor = put(id, stamped(inherited), login)
         @replaced << record if replace && record.token
         terms.cover(@record = successor)
@@ -61,28 +61,28 @@ module Cloakroom
       # Also stores the terms. Returns false if another request may have replaced the token, which changes the
       # field of the Lifetime.
       def prolong(wanted)
-        record.update_watching(Lifetime::FIELD, stamped(wanted), *terms.options(record.user)) && !retired?
+        record.update(stamped(wanted), *terms.options(record.user)) && !record.superseded?
       end
 
-      # Without +id+, the server derives the same token for every attempt and for concurrent renewals. With it, one
-      # renewal wins, and the others only write.
+      # Of concurrent renewals, one wins. The others only write, and do not learn the new id.
       def renew(id, wanted, grace)
         @config.forget(record.token)
-        terms.lifetime.retire(record.token) if grace.positive?
-        user = record.user
-        record.rotate(user, stamped(wanted, grace), *(["TO", id] if id), "GRACE", (grace * 1000).ceil,
-                      *terms.options_for_new_id(user))
+        change = [stamped(wanted, grace), *terms.options_for_new_id(record.user)]
+        grace.positive? ? record.renew(id, grace, *change) : record.rotate(id, record.user, *change, "GRACE", 0)
       rescue Gone
-        grace.positive? ? update(wanted) : raise
+        grace.positive? ? record.update(*change, grace: grace) : raise
       end
 
       def log_in(id, wanted, login)
         @config.forget(record.token)
-        terms.cover(promote(record, id, stamped(wanted), login))
-      rescue Gone
+        return if !record.superseded? && log_in_in_place(id, wanted, login)
         # The session has ended, as when a form is sent twice. A revoked login is refused again.
-        @ended_elsewhere = true
-        create(id, wanted, login, replace: parked?)
+        return create(id, wanted, login, replace: parked?) unless record.superseded?
+
+        # The session holds what the old id must not see, so a new one takes its place.
+        terms.resend_notes
+        login.capped &&= login.user != record.user
+        create(id, wanted, login)
       end
 
       def log_in_copy(id, wanted, login)
@@ -107,7 +107,7 @@ module Cloakroom
       def park
         end_predecessors
         @before_reset = baseline
-        @parked = record.rotate(record.user, record.fields, "TO", Ids.generate(record.token), "GRACE", 0).token
+        @parked = record.rotate(Ids.generate(record.token), record.user, record.fields, "GRACE", 0).token
         record.fields = {}
       end
 
@@ -120,15 +120,16 @@ module Cloakroom
 
       def destroy
         end_replaced
-        @ended_elsewhere = true if record.token && !finish(record)
+        ended = record.token ? !finish(record) : record.state == State::ENDED
         start(nil)
+        record.state = State::ENDED if ended
       end
 
       # The response is about to leave. Returns whether the browser needs the token.
       def deliver
         end_replaced
         @delivered = record.token
-        !@delivered.nil? && @delivered != @browser.cookie && !retired?
+        !@delivered.nil? && @delivered != @browser.cookie && !record.superseded?
       end
 
       def close
@@ -151,22 +152,21 @@ module Cloakroom
 
       def stamped(wanted, grace = 0) = wanted.except(Lifetime::FIELD).merge(terms.lifetime.stamp(grace))
 
-      # PUT always applies the cap, so a login without one begins as an anonymous session.
       def put(id, wanted, login)
         blank = Record.new(@config.client)
-        return blank.create(id, nil, wanted, *terms.options_for_new_id(nil)) unless login
-        return blank.create(id, login.user, wanted, *terms.options_for_login(login)) if login.capped
-
-        promote(blank.create(Ids.generate(login.user), nil, {}), id, wanted, login)
+        login ? login.create(blank, id, wanted, terms) : blank.create(id, nil, wanted, *terms.options_for_new_id(nil))
       end
 
-      def promote(target, id, wanted, login)
-        target.rotate(login.user, wanted, "TO", id, "USER", login.user, *terms.options_for_login(login))
+      # Returns false if the id is no longer the session's.
+      def log_in_in_place(id, wanted, login)
+        terms.cover(login.promote(record, id, stamped(wanted), terms))
+        true
+      rescue Gone
+        record.state = record.current&.superseded? ? State::SUPERSEDED : State::ENDED
+        false
       end
 
-      def retired? = terms.lifetime.retired?(record.token)
-
-      def ended? = @ended_elsewhere || (record.token && !record.live?)
+      def ended? = State.lost?(record.state) || (record.token && !record.live?)
 
       def end_predecessors = end_replaced.then { @config.forget(record.token) }
 

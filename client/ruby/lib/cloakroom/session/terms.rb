@@ -38,6 +38,9 @@ module Cloakroom
         true
       end
 
+      # For a new session that continues this one.
+      def resend_notes = @changes = @notes.dup
+
       def notes_changed? = @changes.any?
 
       # The seconds for which the session lives without use, or nil for those of the policy.
@@ -52,11 +55,6 @@ module Cloakroom
       end
 
       def options_for_new_id(user) = options(user, @browser.meta)
-
-      def options_for_login(login)
-        [*(["AUTHAT", login.auth_at] if login.auth_at), *(%w[MAX 0 EVICT] unless login.capped),
-         *options_for_new_id(login.user)]
-      end
 
       # Moves the absolute end of +record+ if that would cut the lifetime.
       def cover(record) = @config.cover(record, idle(record.user), @browser)

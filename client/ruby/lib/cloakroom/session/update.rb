@@ -21,8 +21,9 @@ module Cloakroom
       def run
         check_keys
         shared = shared_sessions
-        check_sessions([user].product(@client.meta_by_handle(user).keys) + shared)
-        store(user, "ALL") + shared.sum { |owner, handle| store(owner, "HANDLE", handle) }
+        devices = [user].product(@client.meta_by_handle(user).keys) + shared
+        check_sessions(devices)
+        store_in_all(shared).tap { devices.each { |device| show_to_old_ids(*device) } }
       rescue Redis::CommandError => e
         raise e.exception([e.message, *advice(e.message)].join(". ")), cause: nil
       end
@@ -65,7 +66,7 @@ module Cloakroom
       # Only the stored data show which keys a callable reads, and whether the client has the store's options.
       def check_sessions(devices)
         devices.each do |owner, handle|
-          fields = @client.reader.fields_by_handle(owner, handle).to_h.except(Lifetime::FIELD)
+          fields = @client.reader.by_handle(owner, handle)&.fields.to_h.except(Lifetime::FIELD)
           check_user(decode(fields, owner, handle)) if fields.any?
         end
       end
@@ -98,10 +99,23 @@ module Cloakroom
         raise ArgumentError, "update_all_devices cannot change #{names.map(&:inspect).join(", ")}: #{reason}"
       end
 
-      def store(owner, *which)
-        @client.connection.call("SESSION.UPDATE", @client.namespace, owner, *which,
-                                *(["DEL", @removed.size, *@removed] if @removed.any?),
-                                *Record.counted("FIELDS", @fields))
+      def changes = @removed.to_h { |name| [name, nil] }.merge(@fields)
+
+      def store_in_all(shared)
+        store(changes, user, "ALL") + shared.sum { |owner, handle| store(changes, owner, "HANDLE", handle) }
+      end
+
+      # An id in its grace period may see an earlier value instead of the stored one.
+      def show_to_old_ids(owner, handle)
+        GuardedWrite.retrying do
+          stored = @client.reader.by_handle(owner, handle) or next
+          change = stored.with_grace({}, stored.grace.show(changes))
+          store(change, owner, "HANDLE", handle, "IFVER", stored.version) if change.any?
+        end
+      end
+
+      def store(changes, owner, *which)
+        @client.connection.call("SESSION.UPDATE", @client.namespace, owner, *which, *Record.changing(changes))
       end
 
       def advice(message)

@@ -30,7 +30,7 @@ module Cloakroom
       # Notes that the cookie's id was replaced so many seconds ago.
       def replaced(seconds) = @awaits_cookie = seconds < COOKIE_IN_TRANSIT
 
-      # Whether a handshake has overtaken the response with the new cookie.
+      # Whether a handshake has arrived before the response with the new cookie.
       def awaits_cookie? = @awaits_cookie == true
 
       # Whether both have the same cookie for the same namespace.

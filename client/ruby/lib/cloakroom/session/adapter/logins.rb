@@ -15,7 +15,7 @@ module Cloakroom
         @contents = exchange.contents
         @config = config
         @users = config.users
-        @began = (Lifetime.real_time * 1000).ceil
+        @began = AuthAge.now
         @revoked = []
         stored({})
       end
@@ -113,7 +113,7 @@ module Cloakroom
       def options = @contents.options
 
       def log_in(owner)
-        core.login(owner, auth_at: (@began unless @revoked.include?(owner)), capped: owner != @resumed,
+        core.login(owner, began: (@began unless @revoked.include?(owner)), capped: owner != @resumed,
                           fresh: carried.empty?, written: @written)
       end
 
@@ -134,7 +134,7 @@ module Cloakroom
         @users.names(options[:renew] ? data.except(*@assigned) : data) & @names
       end
 
-      # The grace of the old id, or nil if the id stays. The old id leads to the new one during a grace, so there is
+      # The grace of the old id, or nil if the id stays. An old id can still write, so there is
       # none if an anonymous session's keys change: that may be a login which the option +user+ does not describe.
       def grace(owner, data, made)
         return owner && 0 if core.parked?

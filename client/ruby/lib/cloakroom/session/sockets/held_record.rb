@@ -24,6 +24,9 @@ module Cloakroom
 
       private
 
+      # A socket sees what later renewals store, unless its id was already an old one at the handshake.
+      def viewer = (token if @version.nil? || superseded?)
+
       def read(from) = @client.reader.read(token, @version ? "FOLLOW" : "NOREUSE", from: from)
     end
   end

@@ -1,0 +1,47 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # Tells the server when a login's request began, so that a later "log out everywhere" refuses the login.
+    class AuthAge
+      # Timecop and stubs replace only the module's own copy of this method.
+      CLOCK = Process.instance_method(:clock_gettime).bind(Process)
+      # Milliseconds until a server that has refused AUTHAGE is asked again, because it may have been upgraded.
+      PAUSE = 60_000
+      private_constant :CLOCK, :PAUSE
+
+      # Monotonic milliseconds.
+      def self.now = CLOCK.call(Process::CLOCK_MONOTONIC, :float_millisecond)
+
+      # Yields the option for a request that began at +began+. Yields again if the server lacks AUTHAGE.
+      def with_option(redis, began)
+        return yield auth_at(redis, began) if @refused_at && AuthAge.now < @refused_at + PAUSE
+
+        begin
+          yield ["AUTHAGE", (AuthAge.now - began).floor]
+        rescue Redis::CommandError => e
+          raise unless e.message.b.match?(/\AERR (?:unknown option|(?!unknown command).*AUTHAGE)/)
+
+          @refused_at = AuthAge.now
+          yield auth_at(redis, began)
+        end
+      end
+
+      private
+
+      # A revocation in the request's first millisecond counts as earlier than the request.
+      def auth_at(redis, began)
+        age = (AuthAge.now - began).floor
+        ["AUTHAT", server_time(redis) - age + 1]
+      end
+
+      # Falls back to this machine's clock if the account may not run TIME.
+      def server_time(redis)
+        seconds, microseconds = redis.call("TIME").map(&:to_i)
+        (seconds * 1000) + (microseconds / 1000)
+      rescue Redis::CommandError => e
+        e.message.start_with?("NOPERM", "ERR") ? CLOCK.call(Process::CLOCK_REALTIME, :millisecond) : raise
+      end
+    end
+  end
+end

@@ -1,0 +1,57 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # A write that keeps the Grace up to date. It is conditional, and is repeated if the session changes concurrently.
+    class GuardedWrite
+      ATTEMPTS = 50
+      private_constant :ATTEMPTS
+
+      # The version that the write has changed.
+      attr_reader :base
+
+      # Runs the block again while it fails with VERCONFLICT, and tells it whether it is a retry.
+      def self.retrying
+        1.step do |attempt|
+          return yield attempt > 1
+        rescue Redis::CommandError => e
+          raise unless e.message.start_with?("VERCONFLICT") && attempt < ATTEMPTS
+
+          sleep(rand * attempt / 500) if attempt > 1
+        end
+      end
+
+      # +changes+ has nil for a field to delete. The block gets a Revision, and returns its Grace after the write.
+      def initialize(record, base, changes, &grace)
+        @record = record
+        @base = base
+        @changes = changes
+        @grace = grace
+      end
+
+      # Yields the version on which the write depends and the arguments for its fields, and returns the reply.
+      def run(&block)
+        GuardedWrite.retrying do |again|
+          @base = @record.latest if again
+          attempt(@grace.call(base).expire, &block)
+        end
+      end
+
+      # The Revision after the write. If others have written too, it is the base, so that the next write reads again.
+      def result(version) = version > base.version + 1 ? base : Revision.new(version, base.fields.merge(@sent).compact)
+
+      private
+
+      # If the session has no room for the earlier values, the old ids lose their grace period.
+      def attempt(grace)
+        @sent = base.with_grace(@changes, grace)
+        yield base.version, Record.changing(@sent)
+      rescue Redis::CommandError => e
+        raise unless grace.views? && e.message.start_with?("TOOBIG", "QUOTA", "OOM")
+
+        grace = grace.expire(Float::INFINITY)
+        retry
+      end
+    end
+  end
+end

@@ -1,0 +1,136 @@
+# frozen_string_literal: true
+
+require_relative "guarded_write"
+
+module Cloakroom
+  module Session
+    # The writes of a Record. They take all fields as they shall be, and send the difference. They raise Gone if the
+    # session has ended. Each is safe to resend, except for #increment, which is never resent.
+    module RecordWrites
+      # The id is random, so a reply of nil means that an earlier attempt has stored the session.
+      def create(id, user, fields, *options, began: nil)
+        reply = @connection.insist("SESSION.PUT", @client.namespace, id, user, "NX", *options,
+                                   *Record.counted("FIELDS", fields), began: began)
+        stored({ "token" => id, "version" => 1 }.merge(Client.pairs(reply || [])), user, fields)
+      rescue Redis::CommandError => e
+        Record.new(@client, id).destroy if e.message.start_with?("NOREPLICAS") # it is stored in spite of the error
+        raise
+      end
+
+      # Replaces the id, and ends all earlier ones.
+      def rotate(id, user, fields, *options, began: nil)
+        stored(versioned(options + without_grace(fields)) { |words| rotate_to(id, words, began) }, user, fields)
+      end
+
+      # Replaces the id. The old one keeps the earlier data for +seconds+.
+      def renew(id, seconds, fields, *options)
+        write = guarded(changes(fields), seconds)
+        reply = write.run do |version, words|
+          rotate_to(id, ["GRACE", (seconds * 1000).ceil, "IFVER", version, *options, *words])
+        end
+        stored(reply, user, fields)
+        @revision = write.result(@version)
+      end
+
+      # Returns false if the write has met another request's change of the Lifetime. A request that has tried to renew
+      # an old id passes its +grace+, because that id must not see the changes.
+      def update(fields, *options, grace: nil)
+        changes = changes(fields)
+        if grace || @revision.grace.views? || options.any? || changes.key?(Lifetime::FIELD)
+          base = set(guarded(changes, grace), changes.keys, options)
+        else
+          @version = versioned(Record.changing(changes)) { |words| call("SET", *words) }
+        end
+        alone = base.nil? || [@fields, fields].any? { |each| each[Lifetime::FIELD] == base.stamp }
+        written(fields, changes)
+        alone
+      end
+
+      def log_out(fields, *options)
+        begin
+          @version = call("SET", "LOGOUT", *options, *without_grace(fields))
+        rescue Redis::CommandError => e
+          # An earlier attempt or another request has logged out already.
+          @version = Integer(e.message[/\AVERCONFLICT (\d+)/, 1] || raise)
+        end
+        @revision = Revision.new(@version, @fields = fields)
+        @user = @handle = @earlier = nil
+        @state = State::ANONYMOUS unless superseded?
+      end
+
+      def increment(name, step)
+        seen = prepare_increment(name, step) if @revision.grace.views?
+        total = @connection.once(*command("INCR", name, step))
+        change = { name => (seen || total).to_s }
+        written(fields.merge(change), change)
+        seen || total
+      end
+
+      private
+
+      # With nil for a field to delete.
+      def changes(wanted)
+        changes = wanted.reject { |name, value| @fields[name] == value }
+        (@fields.keys - wanted.keys).each { |name| changes[name] = nil }
+        changes
+      end
+
+      def without_grace(wanted) = Record.changing(@revision.with_grace(changes(wanted), Grace::NONE))
+
+      # An old id sees only the logouts of scopes, and those of its own writes that are no renewal.
+      def guarded(changes, seconds)
+        logouts = changes.select { |name, value| value.nil? && @client.users.key?(name) }
+        writer = viewer unless seconds
+        GuardedWrite.new(self, @revision, changes) do |base|
+          grace = seconds ? base.grace.add(token, seconds, replaced_values) : base.grace
+          grace = grace.show(changes, only: writer) if writer
+          grace.keep(base.values(changes.keys), except: writer).show(logouts)
+        end
+      end
+
+      # What this request has already overwritten. A scope that has logged out stays so.
+      def replaced_values = @earlier.to_h.reject { |name, _| name == Lifetime::FIELD || @client.users.key?(name) }
+
+      # Keeps the counter's value for old ids. If this id sees an earlier value, it returns that plus +step+.
+      def prepare_increment(name, step)
+        seen = nil
+        write = GuardedWrite.new(self, @revision, {}) do |base|
+          grace = base.grace.keep(base.values([name]), except: viewer)
+          earlier = grace.earlier(viewer)
+          seen = (earlier[name].to_i + step if earlier.key?(name))
+          seen ? grace.show({ name => seen.to_s }, only: viewer) : grace
+        end
+        set(write, [], [])
+        seen
+      end
+
+      # Returns the Revision that it has changed.
+      def set(write, names, options)
+        names |= [Lifetime::FIELD]
+        @version = write.run do |version, words|
+          call("SET", "SINCE", version, "UNCHANGED", names.size, *names, *options, *words)
+        end
+        @revision = write.result(@version)
+        write.base
+      end
+
+      def rotate_to(id, words, began = nil)
+        words = command("ROTATE", "TO", id, *words)
+        Client.pairs(@connection.insist(*words, despite: %w[UNCERTAIN NOREPLICAS], began: began))
+      rescue Redis::BaseConnectionError
+        @state = State::UNKNOWN
+        raise
+      end
+
+      # A session that has been logged out takes only the writes of requests that have loaded it afterwards.
+      def versioned(words, retried: false, &block)
+        yield words
+      rescue Redis::CommandError => e
+        raise unless e.message.start_with?("VERCONFLICT")
+        raise Gone, "the session has been logged out" if retried
+
+        versioned([*words, "IFVER", @version], retried: true, &block)
+      end
+    end
+  end
+end

@@ -1,0 +1,53 @@
+# frozen_string_literal: true
+
+require_relative "grace"
+
+module Cloakroom
+  module Session
+    # One version of a session as the server has it, including what is hidden from old ids.
+    class Revision
+      attr_reader :version, :fields, :grace, :user, :handle, :notes
+
+      # Uses up the +elements+ of Reader#read.
+      def self.parse(elements)
+        user, version, handle, meta_size = elements.shift(4)
+        notes = named(elements.shift(2 * meta_size.to_i)).slice(*Client::NOTES)
+        new(version.to_i, named(elements), (user.force_encoding(Encoding::UTF_8) unless user.empty?),
+            handle.force_encoding(Encoding::UTF_8), notes)
+      end
+
+      def self.named(elements)
+        hash = {}
+        hash[elements.shift.force_encoding(Encoding::UTF_8).freeze] = elements.shift until elements.empty?
+        hash
+      end
+      private_class_method :named
+
+      def initialize(version, fields, user = nil, handle = nil, notes = nil)
+        @version = version
+        @fields = fields
+        @user = user
+        @handle = handle
+        @notes = notes
+        @grace = Grace.parse(fields[Lifetime::FIELD])
+      end
+
+      NONE = new(0, {}.freeze).freeze
+
+      # The field of the Lifetime, without the Grace.
+      def stamp = Grace.strip(fields[Lifetime::FIELD])
+
+      # The fields as +token+ sees them.
+      def view(token) = grace.none? ? fields : fields.merge(grace.earlier(token), { Lifetime::FIELD => stamp }).compact
+
+      # The application's values of these names, with nil for an absent key.
+      def values(names) = (names - [Lifetime::FIELD]).to_h { |name| [name, fields[name]] }
+
+      # Returns +changes+, and the change that stores +grace+.
+      def with_grace(changes, grace)
+        field = grace.dump(changes.fetch(Lifetime::FIELD, stamp))
+        field == fields[Lifetime::FIELD] ? changes.except(Lifetime::FIELD) : changes.merge(Lifetime::FIELD => field)
+      end
+    end
+  end
+end

@@ -1,0 +1,75 @@
+# frozen_string_literal: true
+
+# The option take_over.
+module MigrationCases
+  include Browsing
+
+  def old_key(value, id = SecureRandom.hex(16))
+    @options[:take_over] ||= true
+    @redis.set("rack:session:#{@cookie = id}", value.is_a?(String) ? value : Marshal.dump(value))
+  end
+
+  def test_odd_cookies_are_no_session
+    @options[:take_over] = true
+    private_id = Rack::Session::SessionId.new(id = SecureRandom.hex(16)).private_id
+    @redis.set("rack:session:#{private_id}", Marshal.dump("cart" => 1))
+    ["", "x", "%FF" * 30, "a" * 2000, private_id].each { |cookie| assert_empty data(cookie) }
+    assert_equal({ "cart" => 1 }, data(id))
+  end
+
+  def test_a_key_of_an_early_redis_rack_without_prefix_and_end
+    @options[:take_over] = { prefix: nil }
+    @redis.set(id = SecureRandom.hex(16), Marshal.dump(USER => 7))
+    assert_equal [{ USER => 7 }, 1, nil], [data(id), handles.size, @redis.get(id)]
+  end
+
+  def test_a_remembered_key_keeps_its_lifetime
+    @options.update(take_over: true, expire_after: 1000)
+    @redis.set("rack:session:#{@cookie = SecureRandom.hex(16)}", Marshal.dump(USER => 7), ex: 90_000)
+    data
+    later(5000) { data }
+    assert_in_delta Time.now + 90_000, @client.devices(7).first.deadline, 60
+  end
+
+  def test_migration_that_cannot_succeed_begins_a_new_session
+    @client.call("SESSION.BLOCK", @client.namespace, 8)
+    [{ "a" => "x" * 1_200_000 }, "garbage", [1], { USER => { a: 1 } }, { USER => "x" * 2000 },
+     { USER => 8 }].each do |value|
+      old_key(value)
+      assert_match(/cannot migrate/, warnings { assert_empty data })
+      assert_equal [USER], log_in && data.keys
+    end
+  end
+
+  def test_migration_over_a_quota_begins_a_new_session
+    log_in && policy("max-sessions", 1)
+    old_key({ USER => 8 })
+    assert_match(/QUOTA/, warnings { assert_empty data })
+  end
+
+  def test_migration_loses_nothing_after_a_temporary_error
+    old_key({ USER => 7 })
+    refusing("SESSION.PUT" => "OOM memory is full") { assert_raises(Redis::CommandError) { data } }
+    assert_equal [USER], data.keys
+  end
+
+  def test_migration_is_not_repeated_after_flushdb
+    policy("tombstone", 0)
+    @options[:take_over] = { keep: true }
+    old_key({ USER => 7 })
+    @client.end_device(7, data && handles.first)
+    @redis.flushdb
+    old_key({ USER => 7 }, @cookie) # as by a slow request of an old worker
+    assert_empty data
+  end
+
+  def test_migration_ends_with_revokeall_even_if_the_user_is_unknown
+    @client.call("SESSION.REVOKEALL", @client.namespace)
+    [USER, "account"].each { |key| assert_empty old_key({ key => 7 }) && data }
+  end
+
+  def test_migration_works_without_session_save
+    old_key({ "cart" => 1 })
+    refusing("SESSION.SAVE" => "ERR unknown command 'SESSION.SAVE'") { assert_equal({ "cart" => 1 }, data) }
+  end
+end
