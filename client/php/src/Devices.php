@@ -101,10 +101,10 @@ trait Devices
         }
         $this->beforeRevoking($user);
         if (!$exceptOwn && $user === $session->user) {
-            $session->beforeOwnEnd();
+            $session->login()->beforeOwnEnd();
         }
         $count = self::usersOf($session)->revoke($user, $exceptOwn ? [...$which, 'EXCEPT', $session->id] : $which);
-        if (!$session->survivesRevocation($user)) {
+        if (!$session->login()->survivesRevocation($user)) {
             $this->clear();
         }
         return $count;

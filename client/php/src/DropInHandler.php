@@ -5,13 +5,18 @@ declare(strict_types=1);
 namespace Cloakroom;
 
 use Cloakroom\DropIn\Fields;
+use Cloakroom\DropIn\Lock;
 use Cloakroom\DropIn\Records;
 use Cloakroom\DropIn\Request;
+use Cloakroom\DropIn\SavePath;
+use Cloakroom\DropIn\Settings;
 use Cloakroom\Internal\Codec;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\OldKeys;
+use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Update;
 use Cloakroom\Native\AfterDestructors;
+use Cloakroom\Native\Caller;
 use Cloakroom\Native\SessionKeys;
 
 /**
@@ -20,45 +25,73 @@ use Cloakroom\Native\SessionKeys;
  */
 final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTimestampHandlerInterface
 {
-    private readonly Records $records;
-    private Request $request;
-    private mixed $requestTime;
-    /** Whether REQUEST_TIME_FLOAT changes with each request. A command-line worker need not set it. */
-    private bool $isMarked = PHP_SAPI !== 'cli';
+    private const FATAL_ERRORS = E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR;
+
+    private static ?self $ofSavePath = null;
+
+    /** The handler of fromSavePath() has none before the first call of request(). */
+    private Records $records;
+    private ?SavePath $path = null;
+    private ?Request $request = null;
+    private readonly ?RequestStart $processStart;
+    private ?RequestStart $start = null;
+    private ?Lock $lock = null;
+    private bool $unlocksAtShutdown = false;
     /** @var array<string, StoreException> by id: the error of validateId(), which read() throws */
     private array $failure = [];
     private AfterDestructors $lastWrite;
+    private bool $awaitsLastWrite = false;
 
     /**
+     * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
      * @param string|(\Closure(array<mixed>): (string|int|null))|null $user the key of the user's id in `$_SESSION`, or
      *     a function that finds it
      * @param Takeover|null $takeOver moves the running sessions of phpredis
      * @param (\Closure(): array<string, string>)|null $meta adds to or replaces `agent` and `ip`
      */
     public function __construct(
-        \Redis|\Predis\Client $redis,
+        \Redis|\Predis\Client|\Closure $redis,
         string $namespace,
         string|\Closure|null $user = null,
         ?Takeover $takeOver = null,
         ?\Closure $meta = null,
     ) {
-        $oldKeys = $takeOver
-            ? new OldKeys($takeOver, new Connection(static fn () => $takeOver->redis ?? $redis), Fields::ofText(...))
-            : null;
-        $this->records = new Records(new Connection(static fn () => $redis), $namespace, $user, $meta, $oldKeys);
+        $this->processStart = RequestStart::ofProcess();
+        \class_exists(Connection::class, false) || self::loadClasses();
+        $connection = Connection::to($redis);
+        $oldKeys = $takeOver === null ? null : new OldKeys(
+            $takeOver,
+            $takeOver->redis ? Connection::to($takeOver->redis) : $connection,
+            Fields::ofText(...),
+            $connection,
+            $namespace,
+            error_log(...),
+        );
+        $this->records = new Records($connection, $namespace, $user, $meta, $oldKeys);
     }
 
-    public function open(string $path, string $name): bool
+    /** The handler that prepend.php registers. It takes its arguments from `session.save_path` when it is used. */
+    public static function fromSavePath(): self
+    {
+        if (self::$ofSavePath === null) {
+            self::$ofSavePath = (new \ReflectionClass(self::class))->newInstanceWithoutConstructor();
+            self::$ofSavePath->processStart = RequestStart::ofProcess();
+        }
+        return self::$ofSavePath;
+    }
+
+    public function open(#[\SensitiveParameter] string $path, string $name): bool
     {
         $this->request()->discardCopy();
-        if (!$this->isMarked && !self::isRegenerating()) {
-            $this->request = new Request($this->records, (int) ceil(microtime(true) * 1000));
+        if ($this->start === null && !self::isRegenerating()) {
+            $this->request = new Request($this->records, new RequestStart(hrtime(true)));
         }
         return true;
     }
 
     public function validateId(#[\SensitiveParameter] string $id): bool
     {
+        $this->request();
         try {
             return $this->records->load($id)->handle !== null;
         } catch (StoreException $e) {
@@ -68,41 +101,74 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         }
     }
 
-    public function read(#[\SensitiveParameter] string $id): string
+    public function read(#[\SensitiveParameter] string $id): string|false
     {
         [$failure, $this->failure] = [$this->failure[$id] ?? null, []];
-        $text = $failure ? throw $failure : $this->request()->read($id);
-        if ($text !== '' && ini_get('redis.session.early_refresh')) {
-            $this->request->touch($id);
-        } elseif ($text === '' && $this->request->hasDestroyedLogin() && self::isRegenerating()) {
-            $this->request->copyLogin($id);
+        $request = $failure ? throw $failure : $this->request();
+        try {
+            if ((int) Settings::get('locking_enabled') && !$this->acquireLock($id)) {
+                return false;
+            }
+            $text = $request->read($id);
+            if ($text !== '' && (int) Settings::get('early_refresh')) {
+                $request->touch($id);
+            } elseif ($request->mayExpireEarly($id) && self::staysOpen()) {
+                // Unlike phpredis, a write does not bring back a session that has expired during the request.
+                $request->extend($id);
+            } elseif ($text === '' && $request->hasDestroyedLogin() && self::isRegenerating()) {
+                $request->copyLogin($id);
+            } elseif ($text === '') {
+                Settings::logIgnored($this->path);
+            }
+            return $text;
+        } catch (\Throwable $e) {
+            $this->fail($id, $e);
         }
-        return $text;
     }
 
     public function write(#[\SensitiveParameter] string $id, string $data): bool
     {
-        $this->request()->write($id, $data, $this->isCalledByPhp($id, $data) ? $_SESSION : null);
-        return true;
+        try {
+            if ($this->lock?->id === $id && !$this->lock->allowsWrite()) {
+                return false;
+            }
+            $this->request()->write($id, $data, $this->isCalledByPhp($id, $data) ? $_SESSION : null);
+            return true;
+        } catch (\Throwable $e) {
+            $this->fail($id, $e);
+        }
     }
 
     public function updateTimestamp(#[\SensitiveParameter] string $id, string $data): bool
     {
-        $this->isCalledByPhp($id, $data) && $this->request()->needsWrite($id)
-            ? $this->request->write($id, $data, $_SESSION)
-            : $this->request()->touch($id);
-        return true;
+        $request = $this->request();
+        try {
+            $this->isCalledByPhp($id, $data) && $request->needsWrite($id)
+                ? $request->write($id, $data, $_SESSION)
+                : $request->touch($id);
+            return true;
+        } catch (\Throwable $e) {
+            $this->fail($id, $e);
+        }
     }
 
     public function destroy(#[\SensitiveParameter] string $id): bool
     {
-        $this->request()->destroy($id);
-        return true;
+        try {
+            $this->request()->destroy($id);
+            return true;
+        } catch (\Throwable $e) {
+            $this->fail($id, $e);
+        }
     }
 
     public function close(): bool
     {
-        $this->request()->discardCopy();
+        // After a fatal error no destructor runs, and so no last write.
+        if ($this->lock && (!$this->awaitsLastWrite || (error_get_last()['type'] ?? 0) & self::FATAL_ERRORS)) {
+            $this->releaseLock();
+        }
+        $this->request?->discardCopy();
         return true;
     }
 
@@ -118,7 +184,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
      */
     public function devices(string|int|null $user = null): array
     {
-        return $this->records->users()->devices($this->named($user), $this->records->storedId(session_id()));
+        $user = $this->named($user);
+        return $this->records->users()->devices($user, $this->records->storedId(session_id()));
     }
 
     /** Returns whether the user had a device with this handle. */
@@ -155,25 +222,59 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** @return list<Ended> the newest first */
     public function endedDevices(string|int|null $user = null): array
     {
-        return $this->records->users()->ended($this->named($user));
+        $user = $this->named($user);
+        return $this->records->users()->ended($user);
     }
 
     private function named(string|int|null $user): string
     {
+        $this->request();
         $this->records->user ?? throw new \LogicException('The calls for devices need the option "user"');
         return (string) ($user ?? $this->records->userOf([], $_SESSION ?? []));
     }
 
-    /** A worker that serves many requests may keep its handler. */
+    /** A worker that serves many requests may keep its handler, and a page may change `session.save_path`. */
     private function request(): Request
     {
-        $time = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
-        if (!isset($this->request) || $time !== $this->requestTime) {
-            $this->isMarked = $time !== null && ($this->isMarked || isset($this->request));
-            $this->request = new Request($this->records, $this->isMarked ? (int) ceil($time * 1000) : null);
-            $this->requestTime = $time;
+        if ($this === self::$ofSavePath && $this->path?->text !== session_save_path()) {
+            $path = new SavePath(session_save_path());
+            $this->records = (new self($path->connect(...), $path->namespace, $path->user, $path->takeOver))->records;
+            [$this->path, $this->request] = [$path, null];
+        }
+        $start = RequestStart::current($this->processStart);
+        if ($this->request === null || $start !== $this->start) {
+            $this->request = new Request($this->records, $this->start = $start);
         }
         return $this->request;
+    }
+
+    /** Returns whether the session may be read. The application's own calls take no lock. */
+    private function acquireLock(#[\SensitiveParameter] string $id): bool
+    {
+        $caller = Caller::find();
+        if (!($caller->starts() || $caller->regenerates()) || ($caller === Caller::Reset && $this->lock)) {
+            return true;
+        }
+        if (!$this->unlocksAtShutdown) {
+            // PHP does not call close() after an exception in the encoding or decoding of a session.
+            register_shutdown_function(fn () => session_status() === PHP_SESSION_ACTIVE || $this->releaseLock());
+            $this->unlocksAtShutdown = true;
+        }
+        $this->releaseLock();
+        return ($this->lock = new Lock($this->records, $id))->acquire();
+    }
+
+    private function releaseLock(): void
+    {
+        $this->lock?->release();
+        $this->lock = null;
+    }
+
+    /** PHP does not call close() after an exception of the handler. */
+    private function fail(#[\SensitiveParameter] string $id, \Throwable $error): never
+    {
+        $this->lock?->id === $id && $this->releaseLock();
+        throw $error;
     }
 
     /**
@@ -189,15 +290,50 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             return false;
         }
         if ($caller !== null && $caller['function'] === 'session_write_close' && !isset($caller['file'])) {
-            $this->lastWrite = new AfterDestructors(function () use ($id, $data): void {
-                $isOpen = session_id() === $id && is_array($_SESSION ?? null);
-                // A __sleep() that changes its object expects to run once, and gives another text each time.
-                if ($isOpen && ($text = (string) @session_encode()) !== $data && $text === (string) @session_encode()) {
-                    $this->request->write($id, $text, $_SESSION);
-                }
-            });
+            $this->lastWrite = new AfterDestructors(fn () => $this->writeLast($id, $data));
+            $this->awaitsLastWrite = true;
         }
         return $caller === null || str_starts_with($caller['function'], 'session_');
+    }
+
+    /** @param string $written what PHP has saved before the destructors */
+    private function writeLast(#[\SensitiveParameter] string $id, string $written): void
+    {
+        $this->awaitsLastWrite = false;
+        try {
+            $isOpen = session_id() === $id && \is_array($_SESSION ?? null);
+            // A __sleep() that changes its object expects to run once, and gives another text each time.
+            if ($isOpen && ($text = (string) @session_encode()) !== $written && $text === (string) @session_encode()) {
+                $this->lock?->allowsWrite() === false || $this->request->write($id, $text, $_SESSION);
+            }
+        } finally {
+            $this->lock && $this->releaseLock();
+        }
+    }
+
+    /** Every session needs these classes, and autoloading them is slower. */
+    private static function loadClasses(): void
+    {
+        require_once __DIR__ . '/DropIn/Fields.php';
+        require_once __DIR__ . '/DropIn/Read.php';
+        require_once __DIR__ . '/DropIn/Records.php';
+        require_once __DIR__ . '/DropIn/Request.php';
+        require_once __DIR__ . '/DropIn/Settings.php';
+        require_once __DIR__ . '/Internal/Connection.php';
+        require_once __DIR__ . '/Internal/PhpRedis.php';
+        require_once __DIR__ . '/Internal/PhpRedisSettings.php';
+        require_once __DIR__ . '/Native/Format.php';
+    }
+
+    /** Whether session_start() is running, without `read_and_close`. Pages poll with that to let a session idle out. */
+    private static function staysOpen(): bool
+    {
+        foreach (debug_backtrace(0, 16) as $frame) {
+            if ($frame['function'] === 'session_start' && !isset($frame['class'])) {
+                return empty($frame['args'][0]['read_and_close']);
+            }
+        }
+        return false;
     }
 
     /** PHP opens the handler again within session_regenerate_id(). */

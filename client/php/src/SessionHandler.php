@@ -7,6 +7,7 @@ namespace Cloakroom;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\OldKeys;
+use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
 use Cloakroom\Native\AfterDestructors;
@@ -32,6 +33,7 @@ require_once __DIR__ . '/Internal/PhpRedisSettings.php';
 require_once __DIR__ . '/Internal/Record.php';
 require_once __DIR__ . '/Internal/Session.php';
 require_once __DIR__ . '/Internal/Site.php';
+require_once __DIR__ . '/Internal/State.php';
 require_once __DIR__ . '/Native/AfterDestructors.php';
 require_once __DIR__ . '/Native/Caller.php';
 require_once __DIR__ . '/Native/Cookie.php';
@@ -39,6 +41,8 @@ require_once __DIR__ . '/Native/Request.php';
 require_once __DIR__ . '/Native/Visit.php';
 require_once __DIR__ . '/Symfony/Bags.php';
 require_once __DIR__ . '/Symfony/HandlerBase.php';
+// The prepend file of another copy of the package may have loaded it.
+\class_exists(RequestStart::class, false) || require __DIR__ . '/Internal/RequestStart.php';
 
 /**
  * Keeps `$_SESSION` in Cloakroom: `session_set_save_handler(new SessionHandler($redis, 'shop'))`.
@@ -60,12 +64,16 @@ final class SessionHandler extends HandlerBase implements
 
     /** @internal Set by Symfony\SecurityListener. */
     public ?\Closure $beforeDeviceCall = null;
+    /** @internal Set by Symfony\SecurityListener during a request, whose start a worker does not tell PHP. */
+    public ?RequestStart $requestStart = null;
 
     private readonly Site $site;
     private readonly AfterDestructors $lastSave;
+    private readonly ?RequestStart $processStart;
     private Request $request;
 
     /**
+     * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
      * @param string|\Closure(array<mixed>): mixed $user the key of the user in `$_SESSION`, or a function that finds it
      * @param Takeover|null $takeover the name of `$takeOver` in version 0.3.0
      * @param (\Closure(): array<string, string>)|null $meta adds to or replaces `agent` and `ip`
@@ -78,7 +86,7 @@ final class SessionHandler extends HandlerBase implements
      * @param Takeover|null $takeOver moves the running sessions of phpredis
      */
     public function __construct(
-        \Redis|\Predis\Client $redis,
+        \Redis|\Predis\Client|\Closure $redis,
         string $namespace,
         private readonly string|\Closure $user = 'user',
         ?Takeover $takeover = null,
@@ -92,16 +100,21 @@ final class SessionHandler extends HandlerBase implements
         ?Takeover $takeOver = null,
     ) {
         parent::__construct();
+        $this->processStart = RequestStart::ofProcess();
         $takeOver ??= $takeover;
+        $connection = Connection::to($redis);
         $oldKeys = $takeOver === null ? null : new OldKeys(
             $takeOver,
-            new Connection(static fn () => $takeOver->redis ?? $redis),
-            $splitBags ? static fn (string $text) => Bags::split(Format::decode($text)) : Format::decode(...),
+            $takeOver->redis ? Connection::to($takeOver->redis) : $connection,
+            static fn (string $text) => ($data = Format::decode($text)) && $splitBags ? Bags::split($data) : $data,
+            $connection,
+            $namespace,
+            error_log(...),
         );
         $device = static fn (): array => ($meta ? $meta() : [])
             + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
         $this->site = new Site(
-            new Connection(static fn () => $redis),
+            $connection,
             $namespace,
             static fn (array $fields): mixed => is_string($user)
                 ? $fields[$user] ?? Tokens::user($fields, $firewall)
@@ -212,8 +225,10 @@ final class SessionHandler extends HandlerBase implements
         }
         [$madeByPhp, $request->givenId] = [$id !== $request->givenId, null];
         $visit = $request->visit ??= $madeByPhp ? $this->newVisit(null) : $this->find($id);
-        if ($madeByPhp && !$visit->session->stored) {
+        if ($madeByPhp && !$visit->session->isStored()) {
             $visit->session->id = $id;
+            ini_get('redis.session.locking_enabled')
+                && error_log('Cloakroom: redis.session.locking_enabled is ignored: only DropInHandler takes locks');
         }
         try {
             $visit->start($id, $request->headers);
@@ -256,7 +271,7 @@ final class SessionHandler extends HandlerBase implements
     {
         $visit = $id === session_id() ? $this->request->visits[$id] ?? null : null;
         if ($visit === null && $id === $this->request->firstLogin?->id) {
-            $this->request->firstLogin->beforeOwnEnd();
+            $this->request->firstLogin->login()->beforeOwnEnd();
         }
         match (true) {
             $visit === null => $this->site->destroy($id),
@@ -276,6 +291,8 @@ final class SessionHandler extends HandlerBase implements
             if ($this->request->visit?->open) {
                 $this->request->visit->abort();
             }
+            $this->request->releaseOutput();
+        } elseif ($caller === Caller::Destroy && !ob_get_length()) {
             $this->request->releaseOutput();
         }
         return true;
@@ -367,7 +384,8 @@ final class SessionHandler extends HandlerBase implements
 
     private function newVisit(?string $origin): Visit
     {
-        $session = new Session($this->site, $origin, $this->request->firstLogin);
+        $start = $this->requestStart ?? $this->request->start;
+        $session = new Session($this->site, $origin, $this->request->firstLogin, $start);
         $bySymfony = $this->request->bySymfony;
         return new Visit($session, $this->chooseIds && !$bySymfony, $bySymfony, $this->splitBags);
     }
@@ -392,7 +410,7 @@ final class SessionHandler extends HandlerBase implements
     protected function request(): Request
     {
         if (!isset($this->request) || $this->request->isOver()) {
-            $this->request = new Request();
+            $this->request = new Request(RequestStart::current($this->processStart));
             if (PHP_SAPI !== 'cli' && !headers_sent()) {
                 header_register_callback($this->request->beforeHeaders(...));
             }

@@ -11,13 +11,13 @@ final class Takeover
      * @param int $since when the switch began, in unix milliseconds; the same in all workers
      * @param bool $keep leave the old keys for workers that still have the old store
      * @param string $prefix all that stands before the id in an old key
-     * @param \Redis|\Predis\Client|null $redis the connection to the old keys, if it is another one
+     * @param \Redis|\Predis\Client|\Closure|null $redis the connection to the old keys, if it is another one
      */
     public function __construct(
         public readonly int $since,
         public readonly bool $keep = false,
         public readonly string $prefix = 'PHPREDIS_SESSION:',
-        public readonly \Redis|\Predis\Client|null $redis = null,
+        public readonly \Redis|\Predis\Client|\Closure|null $redis = null,
     ) {
         if ($since < 10 ** 12) {
             throw new \InvalidArgumentException('The time of the switch must be in unix milliseconds');

@@ -96,6 +96,23 @@ class Cookies(Pages):
                          "12")
         self.assertEqual(self.page("start(); session_commit(); return ob_get_level();"), 0)
 
+    def test_output_streams_once_the_session_is_closed(self) -> None:
+        """ob_start() with a size is what `output_buffering` does."""
+        usual, close = "ob_start(null, 4096);", "session_write_close();"
+        for code in (f"{usual} start(); {close}", f"{usual} start(); echo ' '; {close}",
+                     f"{usual} start(); session_abort();", f"{usual} start(); session_destroy();",
+                     f"{usual} start(); {close} session_start(['read_and_close' => true]);",
+                     f"start(); echo ' '; ob_flush(); echo ' '; {close}",
+                     f"start(); ob_start(); echo 'x'; {close} ob_get_clean() === 'x' || exit;"):
+            self.assertEqual(self.page(
+                f"{code} echo str_pad('', 8192); exit(json_encode((int) ob_get_length()));"),
+                0, code)
+
+    def test_output_is_held_again_when_the_session_is_reopened(self) -> None:
+        self.assertEqual(self.page("""ob_start(null, 4096); start(); echo '[1,'; session_commit();
+            session_start(); echo str_pad('', 8192), json_encode(headers_sent()), ']';"""),
+                         [1, False])
+
     def test_an_old_cookie_has_its_grace_but_no_second_factor(self) -> None:
         for code in (RENEW + FACTOR, FACTOR + RENEW, RENEW + FLUSH + FACTOR,
                      "session_regenerate_id();" + FACTOR):

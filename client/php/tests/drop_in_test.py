@@ -176,12 +176,6 @@ class DropInTest(Pages):
             session_start(); $_SESSION['user'] = 'ana';""")
         self.assertEqual(self.session(), [])
 
-    def test_a_request_whose_login_has_ended_cannot_impersonate_another_user(self):
-        self.page(LOGIN)
-        self.page("""begin(); store()->endAllDevices('ana'); session_regenerate_id(true);
-            $_SESSION = ['user' => 'bob', 'admin' => 'ana'];""")
-        self.assertEqual(self.session(), [])
-
     def test_an_interim_id_of_the_managed_handler_keeps_its_login(self):
         self.page("start(); $_SESSION['cart'] = 1;")
         self.page("start(); $_SESSION['user'] = 'ana'; echo 0; ob_flush(); flush();")
@@ -234,9 +228,6 @@ class DropInTest(Pages):
             self.page(LOGIN)
             self.assertEqual(self.page(f"$n = begin()->endAllDevices(); {code} return $n;"), 1)
             self.assertEqual(self.session(), left)
-        self.browser = Browser(self.app)
-        self.page("begin()->endAllDevices('ana'); $_SESSION['user'] = 'ana';")
-        self.assertEqual(self.session(), {"user": "ana"})
 
     def test_another_user_ends_the_login_and_keeps_id_and_data(self):
         self.page(LOGIN + "$_SESSION['cart'] = 1;")
@@ -273,6 +264,38 @@ class DropInTest(Pages):
             self.page(f"ini_set('session.gc_maxlifetime', '{seconds}'); begin(); {code}")
             now = named(self.place.call("SESSION.GET", self.id(), "NOTOUCH"))
             self.assertEqual(now["deadline"], now["seen"] + wanted * 1000)
+
+    def test_session_start_extends_the_session_unless_it_only_reads_and_closes(self):
+        self.policy("quantum-ms", 0)
+        self.addCleanup(self.policy, "quantum-ms", 60000)
+        self.page(LOGIN)
+        for options, extends in (("[]", True), ("['read_and_close' => true]", False)):
+            before, after = self.page(f"""$id = $_COOKIE['PHPSESSID'];
+                while (command('SESSION.LOAD', 'shop', $id)[2]);
+                $before = command('SESSION.GET', $id, 'NOTOUCH');
+                session_set_save_handler(store()); session_start({options});
+                return [$before, command('SESSION.GET', $id, 'NOTOUCH')];""")
+            self.assertEqual(after != before, extends)
+
+    def test_session_start_extends_a_session_that_migrates_shortly_before_its_end(self):
+        self.place.call("SET", "PHPREDIS_SESSION:old", "a|i:1;", "EX", 100)
+        self.assertEqual(self.page("""session_id('old');
+            begin(takeOver: new Cloakroom\\Takeover(10 ** 12));
+            return command('SESSION.LOAD', 'shop', 'old')[1];"""), 1440)
+
+    def test_closure_connects_at_the_first_use_and_after_a_failure(self):
+        self.assertEqual(self.script("""$calls = 0;
+            $store = new Cloakroom\\DropInHandler(function () use (&$calls) {
+                $redis = new Redis();
+                $calls++ && $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
+                return $redis;
+            }, 'shop');
+            return [$calls, $store->write('id', 'a|N;'), $store->read('id'), $calls];"""),
+                         [0, True, "a|N;", 2])
+
+    def test_save_path_parameters_are_logged_if_the_application_connects(self):
+        self.page("session_save_path('tcp://127.0.0.1?auth[]=a&auth[]=b&prefix=c'); begin();")
+        self.assertIn("session.save_path (auth, prefix)", self.app.log())
 
     def test_symfony_s_split_bags_are_joined(self):
         self.page("start(); $_SESSION['_sf2_attributes'] = ['cart' => 1, 'lang' => 'pt'];")

@@ -260,6 +260,21 @@ class Laravel(Pages):
             self.assertEqual(self.page("return Auth::id();", config=config), "ana")
             self.assertEqual(self.place.call("KEYS", "*"), [])
 
+    def test_migration_that_is_revoked_also_drops_the_guard_s_cookie(self) -> None:
+        config = json.dumps({"session.cloakroom.take_over.since": 10**12})
+        self.page(self.REMEMBER, config=json.dumps({"session.driver": "redis"}))
+        self.place.call("SESSION.REVOKEALL", NAMESPACE)
+        for _ in range(2):
+            self.assertIsNone(self.page("return Auth::id();", config=config))
+
+    def test_migration_of_a_large_session_gives_a_new_one(self) -> None:
+        config = json.dumps({"session.cloakroom.take_over.since": 10**12})
+        self.page("session(['a' => str_pad('', 2 << 20)]);",
+                  config=json.dumps({"session.driver": "redis"}))
+        self.page(self.LOGIN, config=config)
+        self.assertEqual(self.page("return [Auth::id(), session('a')];", config=config),
+                         ["ana", None])
+
     def test_the_handler_destroys_by_id(self) -> None:
         token = self.page("Auth::loginUsingId('ana'); return session()->getId();")
         self.page(f"session()->getHandler()->destroy('{token}');", Browser(self.app))

@@ -42,6 +42,11 @@ function start(...$options) {
     session_start();
     return $store;
 }
+function command(...$words) {
+    $redis = new Redis();
+    $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
+    return $redis->rawCommand(...$words);
+}
 ini_set('session.use_strict_mode', $_GET['strict']);
 $answer = require $_GET['page'];
 session_write_close();

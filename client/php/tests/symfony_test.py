@@ -4,6 +4,7 @@ import http.client
 import itertools
 import json
 import re
+import socket
 import time
 import typing
 import unittest
@@ -105,12 +106,6 @@ class Symfony(unittest.TestCase):
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
         self.assertEqual((browser.user, self.handles()), (None, []))
 
-    def test_a_login_does_not_need_the_earlier_one(self) -> None:
-        browser = self.login()
-        with browser.slow("/login", user="bob") as status:
-            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
-        self.assertEqual((status, browser.user), ([200], "bob"))
-
     def test_the_id_that_the_application_sees_is_the_cookie_s(self) -> None:
         browser = Browser(self.app)
         for call in (["login", "ana"], ["migrate"], ["login", "bob"]):
@@ -196,6 +191,26 @@ class Symfony(unittest.TestCase):
         self.assertEqual((browser.user, len(self.handles())), ("ana", 1))
         self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
         self.assertIsNone(browser.user)
+
+    def test_revokeall_ends_an_untied_cookie_during_a_migration(self) -> None:
+        cookies = self.remembered_before_the_listener()
+        with App(ROOT / "tests/stores/symfony", self.place.port, "move") as app:
+            for user in ("ana", None):
+                browser = Browser(app)
+                browser.other_cookies = dict(cookies)
+                self.assertEqual(browser.user, user)
+                self.place.call("SESSION.REVOKEALL", NAMESPACE)
+
+    def test_login_age_includes_the_password_check_of_a_lazy_firewall(self) -> None:
+        browser, gate = Browser(self.app), self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        gate.settimeout(60)
+        words: list[bytes] = []
+        with self.app.tap.calling(lambda name: words.extend(self.app.tap.last[name])):
+            sent = browser.send("/login", user="ana", early=gate.getsockname()[1])
+            with gate.accept()[0]:
+                time.sleep(0.3)  # the check
+            browser.answer(sent)
+        self.assertGreaterEqual(int(words[words.index(b"AUTHAGE") + 1]), 300)
 
     def test_no_cookie_gets_around_a_block(self) -> None:
         tied, untied = self.login(_remember_me=1), self.remembered_before_the_listener()

@@ -10,8 +10,8 @@ use Cloakroom\Internal\Connection;
 /** @internal What a request knows of the session of one id, since it has read or written it. */
 final class Read
 {
-    /** Unix milliseconds. */
-    public readonly int $time;
+    /** Of hrtime(). */
+    public readonly int|float $time;
     /** Null if the fields are not those of the text that PHP was given. */
     public ?string $text = '';
     /** @var array<string>|null the fields on the server, when the request last checked that the session is live */
@@ -35,10 +35,10 @@ final class Read
         public readonly ?string $handle = null,
         public readonly string $user = '',
         public array $fields = [],
-        private readonly int $idle = 0,
-        private readonly int $quietMs = 0,
+        public int $idle = 0,
+        public int $quietMs = 0,
     ) {
-        $this->time = (int) ceil(microtime(true) * 1000);
+        $this->time = \hrtime(true);
     }
 
     /**
@@ -52,7 +52,7 @@ final class Read
 
     public function needsTouch(int $idle): bool
     {
-        return $idle !== $this->idle || microtime(true) * 1000 + 1 >= $this->time + $this->quietMs;
+        return $idle !== $this->idle || (\hrtime(true) - $this->time) / 1e6 + 1 >= $this->quietMs;
     }
 
     /**

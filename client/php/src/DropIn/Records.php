@@ -7,6 +7,7 @@ namespace Cloakroom\DropIn;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\OldKeys;
+use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
 
@@ -22,7 +23,7 @@ final class Records
         public readonly ?\Closure $meta,
         public readonly ?OldKeys $oldKeys,
     ) {
-        if ($namespace === '' || strlen($namespace) > 255) {
+        if ($namespace === '' || \strlen($namespace) > 255) {
             throw new \InvalidArgumentException('The namespace must be 1 to 255 bytes long');
         }
     }
@@ -62,6 +63,21 @@ final class Records
         return $this->call('SESSION.SAVE', $this->storedId($id), $words)[1] ?? null;
     }
 
+    /**
+     * Saves a session with `$user` as its label. The arguments and the result are those of save().
+     *
+     * @param list<string|int> $options
+     */
+    public function saveAs(
+        string $user,
+        ?RequestStart $start,
+        #[\SensitiveParameter] string $id,
+        array $options,
+    ): ?string {
+        $words = ['IDLE', self::lifetime(), ...$this->label($user), ...$options];
+        return $this->call('SESSION.SAVE', $this->storedId($id), $words, $start, $user)[1] ?? null;
+    }
+
     public function destroy(#[\SensitiveParameter] string $id): void
     {
         $this->oldKeys?->delete($id);
@@ -84,31 +100,30 @@ final class Records
     public function userOf(array $fields, ?array $data = null): string
     {
         $data = $this->user === null ? [] : $data ?? Fields::data($fields);
-        $user = $data ? (is_string($this->user) ? $data[$this->user] ?? null : ($this->user)($data)) : null;
-        if ($user !== null && !is_string($user) && !is_int($user)) {
+        $user = $data ? (\is_string($this->user) ? $data[$this->user] ?? null : ($this->user)($data)) : null;
+        if ($user !== null && !\is_string($user) && !\is_int($user)) {
             $type = get_debug_type($user);
             throw new \UnexpectedValueException("The option \"user\" must give a string, an int or null, not $type");
         }
         return (string) $user;
     }
 
-    /** @return list<string|int> the options of SESSION.SAVE that label a session with `$user` */
-    public function label(string $user, ?int $authAt): array
-    {
-        $words = $user === '' ? ['LOGOUT'] : ['USER', $user, ...Users::meta($this->meta)];
-        return $authAt === null ? $words : [...$words, 'AUTHAT', $authAt];
-    }
-
     /** The managed handler may have left an interim id in a cookie, and moved its session on. */
     public function storedId(string $id): string
     {
-        $successor = strlen($id) === 47 ? Ids::successor($id) : null;
+        $successor = \strlen($id) === 47 ? Ids::successor($id) : null;
         return $successor === null || $this->call('SESSION.LOAD', $id, []) ? $id : $successor;
     }
 
     public function users(): Users
     {
         return new Users($this->connection, $this->namespace);
+    }
+
+    /** @return list<string|int> the options of SESSION.SAVE that label a session with `$user` */
+    private function label(string $user): array
+    {
+        return $user === '' ? ['LOGOUT'] : ['USER', $user, ...Users::meta($this->meta)];
     }
 
     private function find(#[\SensitiveParameter] string $id): Read
@@ -130,14 +145,14 @@ final class Records
     {
         $left = $old->secondsLeft($id);
         $idle = $left < 0 ? self::lifetime() : max(1, min($left, self::MAX_SECONDS));
-        $words = $this->label($this->userOf($fields), $old->takeover->since);
-        array_push($words, ...(new Read($id))->changesTo($fields));
         try {
+            $words = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
+            array_push($words, ...(new Read($id))->changesTo($fields));
             $isSettled = $this->save($id, ['NX', ...$words], $idle) || $this->find($id)->handle;
             // A logout deletes the old key first. While that is there, a tombstone belongs to another namespace.
             $isSettled || !$old->read($id) || $this->save($id, $words, $idle);
-        } catch (StoreException $e) {
-            $e->is('REVOKED', 'SESSLIMIT', 'BLOCKED') || throw $e;
+        } catch (\Throwable $e) {
+            $old->giveUp($e);
         }
         $old->moved($id, $idle);
     }
@@ -146,17 +161,25 @@ final class Records
      * @param list<string|int> $options
      * @return list<string>|null the elements of the reply, of which the id is the first
      */
-    private function call(string $command, string $id, array $options): ?array
-    {
+    private function call(
+        string $command,
+        string $id,
+        array $options,
+        ?RequestStart $start = null,
+        string $user = '',
+    ): ?array {
         $expected = static function (mixed $reply) use ($id, &$elements): ?bool {
-            $elements = is_string($reply) && $reply !== '' ? explode($reply[0], substr($reply, 1)) : $reply;
-            if (!is_array($elements) || ($elements[0] ?? null) !== $id) {
+            $elements = \is_string($reply) && $reply !== '' ? explode($reply[0], substr($reply, 1)) : $reply;
+            if (!\is_array($elements) || ($elements[0] ?? null) !== $id) {
                 return $reply === null ? null : false;
             }
             // phpredis returns false for the elements that it has not received.
-            return is_string(end($elements)) || throw new StoreException('The reply is incomplete');
+            return \is_string(end($elements)) || throw new StoreException('The reply is incomplete');
         };
-        $this->connection->callWithRetry([$command, $this->namespace, $id, ...$options], $expected);
+        $words = [$command, $this->namespace, $id, ...$options];
+        $start && $user !== ''
+            ? $start->send($this->connection, $words, $user, $expected)
+            : $this->connection->callWithRetry($words, $expected);
         return $elements;
     }
 }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\DropIn;
 
 use Cloakroom\Internal\Changes;
+use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
@@ -15,20 +16,20 @@ final class Request
 {
     /** A process that never starts a session is one long request. It forgets its oldest reads. */
     private const MAX_READS = 10000;
+    /** No preset cuts an idle timeout to fewer seconds. */
+    private const SHORTEST_PRESET = 900;
 
     /** @var array<string, Read> by id */
     private array $reads = [];
     /** @var list<Read> sessions that somebody else had ended before this request destroyed them */
     private array $lost = [];
-    /** @var array<string, true> the users whom this request has logged out everywhere */
-    private array $revoked = [];
     /** PHP's latest stored session, if it has a user. A new session of that user is a copy of it. */
     private ?Read $login = null;
     /** The session of copyLogin(), until PHP writes it. */
     private ?Read $copy = null;
 
-    /** @param int|null $began in unix milliseconds, if it is known */
-    public function __construct(private readonly Records $records, private readonly ?int $began)
+    /** @param RequestStart|null $start if it is unknown, the read of each session counts */
+    public function __construct(private readonly Records $records, private readonly ?RequestStart $start)
     {
     }
 
@@ -58,7 +59,7 @@ final class Request
         }
         $fields = (new Read($id))->changesTo($old->merged($old->fields));
         try {
-            $handle = $records->save($id, [...$records->label($user, $this->authAt($user, $old)), ...$fields]);
+            $handle = $records->saveAs($user, $this->startOf($old), $id, $fields);
         } catch (StoreException $e) {
             // The write reports a refusal.
             $handle = $e->is('', 'UNCERTAIN') ? throw $e : null;
@@ -79,6 +80,24 @@ final class Request
     public function needsWrite(string $id): bool
     {
         return isset($this->reads[$id]) && $this->reads[$id]->text === null;
+    }
+
+    /** Whether the session that was just read has noticeably less than a lifetime left. */
+    public function mayExpireEarly(string $id): bool
+    {
+        $read = $this->reads[$id];
+        return $read->handle !== null
+            && ($read->quietMs === 0 || ($read->idle < self::SHORTEST_PRESET && $read->idle < Records::lifetime()));
+    }
+
+    /** Extends the session that was just read. A quick page then needs no touch when it closes the session. */
+    public function extend(#[\SensitiveParameter] string $id): void
+    {
+        $read = $this->reads[$id];
+        $idle = max($read->idle, Records::lifetime());
+        $this->records->save($id, ['IFHANDLE', $read->handle], $idle);
+        // The server's precision is at most a twentieth of the idle timeout.
+        [$read->idle, $read->quietMs] = [$idle, min(5000, $idle * 50)];
     }
 
     public function touch(#[\SensitiveParameter] string $id): void
@@ -109,10 +128,10 @@ final class Request
         $relabels = $records->user !== null
             && ($read === null || ($user !== $read->user && $user !== $records->userOf($read->fields)));
         $replaces = $read === null || ($relabels && $read->user !== '');
-        $label = $isCopy && !$relabels ? Users::meta($records->meta) : [];
+        $options = $isCopy && !$relabels ? Users::meta($records->meta) : [];
         if ($relabels) {
             // No browser has had the id of a new session, so strict-login need not refuse this login.
-            $label = [...$records->label($user, $this->authAt($user, $read)), ...($read?->isNew ? ['RESTART'] : [])];
+            $options = $read?->isNew ? ['RESTART'] : [];
         }
         if ($replaces) {
             $records->oldKeys?->delete($id);
@@ -126,10 +145,12 @@ final class Request
             $sent = $records->hasEnded($read) ? $fields : array_intersect_key($read->merged($fields), $fields);
         }
         try {
-            $handle = $records->save($id, [...$label, ...($read ?? new Read($id))->changesTo($sent, $replaces)]);
+            $words = [...$options, ...($read ?? new Read($id))->changesTo($sent, $replaces)];
+            $start = $relabels ? $this->startOf($read) : null;
+            $handle = $relabels ? $records->saveAs($user, $start, $id, $words) : $records->save($id, $words);
             // The data of two users never merge, and another one may have logged in meanwhile.
             if ($handle === null && $relabels && !$replaces) {
-                $handle = $records->save($id, [...$label, ...$read->changesTo($sent, true)]);
+                $handle = $records->saveAs($user, $start, $id, [...$options, ...$read->changesTo($sent, true)]);
             }
         } catch (StoreException $e) {
             $handle = $e->is('REVOKED') ? null : throw $e;
@@ -180,16 +201,15 @@ final class Request
     {
         $own = array_filter($this->reads, fn (Read $read) => $read->user === $user && !$this->isLost($read));
         $count = $this->records->users()->revoke($user, $which);
-        $this->revoked += $which[0] === 'ALL' ? [$user => true] : [];
         foreach ($own as $read) {
             $read->isRevoked = $this->records->hasEnded($read);
         }
         return $count;
     }
 
-    private function authAt(string $user, ?Read $read): ?int
+    private function startOf(?Read $read): ?RequestStart
     {
-        return isset($this->revoked[$user]) ? null : $this->began ?? $read?->time;
+        return $this->start ?? ($read ? new RequestStart($read->time) : null);
     }
 
     private function remember(Read $read, bool $isNew): void

@@ -30,7 +30,7 @@ final class Codec
         $fields = [];
         foreach ($data as $key => $value) {
             $value = $this->classes === null ? $value : $this->reduce($value, JSON_THROW_ON_ERROR);
-            $fields[$key] = is_int($value) ? "$value" : serialize($value);
+            $fields[$key] = \is_int($value) ? "$value" : serialize($value);
         }
         return $fields;
     }
@@ -74,7 +74,7 @@ final class Codec
 
     private function reduce(mixed $value, int $flags): mixed
     {
-        $keep = is_object($value) && in_array($value::class, $this->classes, true);
+        $keep = is_object($value) && \in_array($value::class, $this->classes, true);
         return $keep ? $value : json_decode(json_encode($value, $flags), true);
     }
 }

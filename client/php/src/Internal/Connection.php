@@ -23,6 +23,17 @@ final class Connection
         self::$afterNil ??= new \WeakMap();
     }
 
+    /** A closure makes the client at the first command, and again after a failure. */
+    public static function to(\Redis|\Predis\Client|\Closure $redis): self
+    {
+        if (!$redis instanceof \Closure) {
+            return new self(static fn () => $redis);
+        }
+        $made = (object) ['client' => null];
+        $connect = static fn (): \Redis|\Predis\Client => $made->client ??= $redis();
+        return new self($connect, static fn () => $made->client = null);
+    }
+
     /**
      * Returns null for nil, and throws for every error.
      *
@@ -56,15 +67,15 @@ final class Connection
     /**
      * Sends an idempotent command, and sends it again if its outcome is unknown.
      *
-     * @param list<string|int> $words
+     * @param list<string|int>|\Closure $words a closure gives them for each attempt
      * @param (\Closure(mixed): ?bool)|null $expected as for call()
      */
-    public function callWithRetry(array $words, ?\Closure $expected = null): mixed
+    public function callWithRetry(array|\Closure $words, ?\Closure $expected = null): mixed
     {
         try {
-            return $this->call($words, $expected);
+            return $this->call(\is_array($words) ? $words : $words(), $expected);
         } catch (StoreException $e) {
-            return $e->is('', 'UNCERTAIN') ? $this->call($words, $expected) : throw $e;
+            return $e->is('', 'UNCERTAIN') ? $this->call(\is_array($words) ? $words : $words(), $expected) : throw $e;
         }
     }
 
@@ -74,7 +85,7 @@ final class Connection
      */
     public static function map(array $flat): array
     {
-        for ($map = [], $at = 1, $count = count($flat); $at < $count; $at += 2) {
+        for ($map = [], $at = 1, $count = \count($flat); $at < $count; $at += 2) {
             $map[$flat[$at - 1]] = $flat[$at];
         }
         return $map;
@@ -88,7 +99,7 @@ final class Connection
      */
     public static function pairs(string $option, array $pairs): array
     {
-        $words = $pairs ? [$option, count($pairs)] : [];
+        $words = $pairs ? [$option, \count($pairs)] : [];
         foreach ($pairs as $name => $value) {
             array_push($words, $name, $value);
         }
@@ -103,7 +114,7 @@ final class Connection
     private static function withoutIds(StoreException $error, array $words): StoreException
     {
         $reply = $error->getMessage();
-        $secrets = array_filter($words, static fn ($word): bool => strlen("$word") >= self::TOKEN_BYTES_MIN);
+        $secrets = array_filter($words, static fn ($word): bool => \strlen("$word") >= self::TOKEN_BYTES_MIN);
         $message = str_replace($secrets, '(redacted)', explode(', with args', $reply)[0]);
         if (preg_match('/^ERR unknown command .SESSION\./i', $reply)) {
             $message = str_contains($reply, 'with: (redacted)')

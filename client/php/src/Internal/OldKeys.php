@@ -4,19 +4,33 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\StoreException;
 use Cloakroom\Takeover;
 
-/** @internal The plain keys of the store that the application has had before. */
+/**
+ * @internal The plain keys of the store that the application has had before.
+ *
+ * A kept key must not migrate twice, so it gets two marks. One is an empty session, which outlasts FLUSHDB and the
+ * eviction of keys. The other is a key, which outlasts the eviction of sessions, and which version 0.4.0 reads.
+ */
 final class OldKeys
 {
     /** Old workers prolong a kept key, so its mark must last as long as the stage with both stores can. */
     private const STAGE_SECONDS = 30 * 86400;
 
-    /** @param \Closure(string): array<mixed> $decode */
+    /**
+     * @param Connection $connection to the old keys
+     * @param \Closure(string): ?array<mixed> $decode
+     * @param Connection $store to the sessions
+     * @param \Closure(string): mixed $log
+     */
     public function __construct(
         public readonly Takeover $takeover,
         private readonly Connection $connection,
         private readonly \Closure $decode,
+        private readonly Connection $store,
+        private readonly string $namespace,
+        private readonly \Closure $log,
     ) {
     }
 
@@ -28,8 +42,28 @@ final class OldKeys
     /** @return array<mixed> the data, if the session has not been moved yet */
     public function read(#[\SensitiveParameter] string $id): array
     {
-        $text = $this->connection->call(['GET', $this->takeover->prefix . $id]);
-        return !$text || $this->connection->call(['EXISTS', $this->mark($id)]) ? [] : ($this->decode)($text);
+        try {
+            $text = $this->connection->call(['GET', $this->takeover->prefix . $id]);
+            $data = !$text || $this->hasMoved($id) ? [] : ($this->decode)($text);
+            return $data ?? throw new \UnexpectedValueException('Its data cannot be decoded');
+        } catch (\Throwable $e) {
+            $this->giveUp($e);
+            return [];
+        }
+    }
+
+    /** Logs why a session cannot migrate. Throws the error instead if a later request may succeed. */
+    public function giveUp(\Throwable $error): void
+    {
+        if ($error instanceof StoreException) {
+            if ($error->is('NOSESSION', 'REVOKED')) {
+                return;
+            }
+            $isFinal = $error->is('TOOBIG', 'QUOTA', 'SESSLIMIT', 'BLOCKED', 'USERMISMATCH', 'WRONGTYPE');
+            $isFinal || str_starts_with($error->getMessage(), 'ERR user has ') || throw $error;
+        }
+        ($this->log)("Cloakroom: a session of \"$this->namespace\" cannot migrate, so its browser gets a new one: "
+            . $error->getMessage());
     }
 
     /** The seconds that the old key has left, or a negative number. */
@@ -40,16 +74,35 @@ final class OldKeys
 
     public function moved(string $id, int $lifetime): void
     {
-        if ($this->takeover->keep) {
-            $this->connection->call(['SET', $this->mark($id), 1, 'EX', $lifetime + self::STAGE_SECONDS]);
-        } else {
+        if (!$this->takeover->keep) {
             $this->delete($id);
+            return;
+        }
+        $seconds = min($lifetime + self::STAGE_SECONDS, Site::MAX_SECONDS);
+        $this->connection->call(['SET', $this->mark($id), 1, 'EX', $seconds]);
+        $words = ['SESSION.PUT', $this->namespace, $this->markId($id), '', 'NX', 'IDLE', $seconds, 'ABS', $seconds];
+        try {
+            $this->store->callWithRetry($words);
+        } catch (StoreException $e) {
+            $e->is('QUOTA', 'NOSESSION') ? $this->delete($id) : throw $e;
         }
     }
 
     public function delete(string $id): void
     {
         $this->connection->call(['DEL', $this->takeover->prefix . $id]);
+    }
+
+    private function hasMoved(string $id): bool
+    {
+        return $this->connection->call(['EXISTS', $this->mark($id)])
+            || $this->store->call(['SESSION.GET', $this->markId($id), 'NODATA', 'NS', $this->namespace]);
+    }
+
+    /** PHP and Laravel accept no id with a space, so no browser can open this session and end it. */
+    private function markId(string $id): string
+    {
+        return "$this->namespace {$this->mark($id)}";
     }
 
     private function mark(string $id): string

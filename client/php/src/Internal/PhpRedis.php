@@ -12,7 +12,7 @@ final class PhpRedis
     /** The commands whose replies contain strings. All of them are idempotent. */
     private const WITH_STRINGS = [
         'SESSION.GET', 'SESSION.LOAD', 'SESSION.SAVE', 'SESSION.PUT', 'SESSION.ROTATE', 'SESSION.LIST', 'SESSION.WHY',
-        'SESSION.ENDED', 'GET', 'ECHO',
+        'SESSION.ENDED', 'GET', 'SET', 'ECHO', 'TIME',
     ];
 
     /** @var \WeakMap<\Redis, PhpRedisSettings> */
@@ -39,8 +39,8 @@ final class PhpRedis
             $this->settings = self::$known[$this->redis] = new PhpRedisSettings($this->redis);
         }
         // phpredis 5 reconnects in the middle of a reply, and then waits forever for the rest of a string.
-        $mayHang = in_array($words[0], self::WITH_STRINGS, true) && (int) phpversion('redis') < 6;
-        if (!$mayHang || !$this->settings?->complete || !defined('Redis::OPT_MAX_RETRIES')) {
+        $mayHang = \in_array($words[0], self::WITH_STRINGS, true) && (int) phpversion('redis') < 6;
+        if (!$mayHang || !$this->settings?->complete || !\defined('Redis::OPT_MAX_RETRIES')) {
             return $this->exchange($words);
         }
         try {

@@ -17,6 +17,9 @@ final class Record
     /** Version 0.2.0 would take split bags for a logout. It throws on this value, before it can write anything. */
     private const FORMAT_GUARD = ['_cloakroom_format' => 'O:7:"Closure":0:{}'];
 
+    /** `$fields` lacks a field that this process cannot decode. */
+    public bool $isPartial = false;
+
     /**
      * @param array<string> $fields
      * @param int|null $lifetime the seconds that were chosen for this session
@@ -32,8 +35,13 @@ final class Record
     /** Returns null unless `$fields` is a complete list of names and values. */
     public static function parse(mixed $fields, Codec $codec): ?self
     {
-        if (!is_array($fields) || count($fields) % 2 || array_filter($fields, 'is_string') !== $fields) {
+        if (!\is_array($fields) || \count($fields) % 2) {
             return null;
+        }
+        foreach ($fields as $word) {
+            if (!\is_string($word)) {
+                return null;
+            }
         }
         $all = $codec->decrypted(Connection::map($fields));
         $grace = str_contains(implode(' ', array_keys($all)), self::GRACE) ? new Grace($all) : null;
@@ -63,7 +71,7 @@ final class Record
         [$before, $after] = [$old->all(), $this->all()];
         $gone = array_keys(array_diff_key($before, $after));
         $changed = Connection::pairs('FIELDS', $codec->encrypted(array_diff_assoc($after, $before)));
-        return $gone ? ['DEL', count($gone), ...$gone, ...$changed] : $changed;
+        return $gone ? ['DEL', \count($gone), ...$gone, ...$changed] : $changed;
     }
 
     /** @return array<string> */

@@ -9,7 +9,7 @@ use Cloakroom\StoreException;
 /** @internal What all sessions of one application have in common. */
 final class Site
 {
-    private const MAX_SECONDS = 315360000;
+    public const MAX_SECONDS = 315360000;
     private const MAX_READS = 256;
 
     /** @var array<string, array<string>> by the digest of the id: the fields of users' sessions that read() gave out */
@@ -37,7 +37,7 @@ final class Site
         public readonly array $housekeeping = [],
         private readonly ?\Closure $address = null,
     ) {
-        if ($namespace === '' || strlen($namespace) > 255) {
+        if ($namespace === '' || \strlen($namespace) > 255) {
             throw new \InvalidArgumentException('The namespace must be 1 to 255 bytes long');
         }
         if ($grace < 0 || $grace > 86400) {
@@ -54,9 +54,22 @@ final class Site
     public function call(string $command, string $id, array $options = [], ?\Closure $expected = null): mixed
     {
         $words = ["SESSION.$command", $id, ...$options, 'NS', $this->namespace];
-        return $command === 'ROTATE' || $command === 'DESTROY'
+        return $command === 'DESTROY'
             ? $this->connection->callWithRetry($words)
             : $this->connection->call($words, $expected);
+    }
+
+    /**
+     * Sends PUT or ROTATE, which fails with REVOKED if `$user` was logged out everywhere after `$since`.
+     *
+     * @param list<string|int> $words
+     * @param RequestStart|int|null $since an integer is in unix milliseconds
+     */
+    public function callAsLogin(array $words, string $user, RequestStart|int|null $since): mixed
+    {
+        return $since instanceof RequestStart
+            ? $since->send($this->connection, $words, $user)
+            : $this->connection->callWithRetry($since === null ? $words : [...$words, 'AUTHAT', $since]);
     }
 
     /**
@@ -86,8 +99,8 @@ final class Site
     public function write(#[\SensitiveParameter] string $id, array $data): void
     {
         $session = new Session($this, $id);
-        $session->open($id) || $session->takeOver($id);
-        $session->stored || throw new StoreException('NOSESSION no session has this id');
+        $session->open($id) || Migration::run($session, $id);
+        $session->isStored() || throw new StoreException('NOSESSION no session has this id');
         $user = $this->userOf($data);
         if ($read = $user === '' ? null : $this->reads[Ids::digest($id)] ?? null) {
             $own = $this->codec->encode($data);
@@ -98,7 +111,7 @@ final class Site
             '' => $session->logout($data),
             default => throw new StoreException('NOCOOKIE a login needs a new id'),
         };
-        $session->lost && throw new StoreException('NOSESSION the session has ended');
+        $session->state === State::Ended && throw new StoreException('NOSESSION the session has ended');
         if ($read) {
             $this->reads[Ids::digest($id)] = $own;
         }
@@ -120,12 +133,12 @@ final class Site
         $user = $data ? ($this->user)($data) : null;
         $id = match (true) {
             !$user && $user !== 0 && $user !== '0' => '',
-            is_array($user), $user instanceof \__PHP_Incomplete_Class => self::idIn((array) $user),
+            \is_array($user), $user instanceof \__PHP_Incomplete_Class => self::idIn((array) $user),
             is_object($user) => $user->id ?? self::idIn((array) $user),
             default => $user,
         };
         // The id itself may be an object, such as a UUID.
-        if (!is_string($id) && !is_int($id) && !$id instanceof \Stringable) {
+        if (!\is_string($id) && !\is_int($id) && !$id instanceof \Stringable) {
             throw new \UnexpectedValueException('The user of the session has no id: set the option "user"');
         }
         return (string) $id;

@@ -79,7 +79,11 @@ final class Users
     /** @param list<string|int> $which the options of SESSION.REVOKE */
     public function revoke(string $user, array $which): int
     {
-        return $this->call('REVOKE', $user, $which) ?? 0;
+        try {
+            return $this->call('REVOKE', $user, $which) ?? 0;
+        } finally {
+            $user !== '' && $which[0] === 'ALL' && RequestStart::restartFor($user);
+        }
     }
 
     /**

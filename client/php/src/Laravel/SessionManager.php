@@ -33,16 +33,19 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $rememberMe = new RememberMe($this->guard);
         // Jobs and commands have a request without cookies, whose address is made up.
         $address = static fn (): ?string => request()->cookies->has($config['cookie']) ? request()->ip() : null;
+        $store = $this->connection($options['connection'] ?? $config['connection'] ?? null);
+        $namespace = $options['namespace'] ?? (Str::slug($this->config['app.name'] ?? '') ?: 'laravel');
+        $log = fn (string $line) => $this->container['log']->warning($line);
         $site = new Site(
-            $this->connection($options['connection'] ?? $config['connection'] ?? null),
-            $options['namespace'] ?? (Str::slug($this->config['app.name'] ?? '') ?: 'laravel'),
+            $store,
+            $namespace,
             isset($options['user']) ? $options['user'](...) : $this->userOfGuard(...),
             fn (): int => (int) ($this->config['session.lifetime'] * 60),
             fn (): array => ['agent' => request()->userAgent(), 'ip' => request()->ip()]
                 + $rememberMe->meta($this->driver('cloakroom')->all()),
-            fn (string $line) => $this->container['log']->warning($line),
+            $log,
             (int) ($options['grace'] ?? 30),
-            $takeOver === null ? null : $this->oldKeys($takeOver),
+            $takeOver === null ? null : $this->oldKeys($takeOver, $store, $namespace, $log),
             new Codec(
                 $encrypted ? $this->container['encrypter']->encryptString(...) : null,
                 $encrypted ? fn (string $text): ?string => $this->decrypt($text, false) : null,
@@ -76,7 +79,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
     }
 
     /** @param array{since: int|string, keep?: bool} $options */
-    private function oldKeys(array $options): OldKeys
+    private function oldKeys(array $options, Connection $store, string $namespace, \Closure $log): OldKeys
     {
         $cache = $this->createRedisDriver()->getHandler()->getCache()->getStore();
         $redis = $cache->connection()->client();
@@ -84,19 +87,19 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $prefix .= $cache->getPrefix();
         $takeover = new Takeover((int) $options['since'], (bool) ($options['keep'] ?? false), $prefix);
         $connection = $this->connection($this->config['session.connection']);
-        return new OldKeys($takeover, $connection, function (string $value) use ($redis): array {
+        return new OldKeys($takeover, $connection, function (string $value) use ($redis): ?array {
             // The client, the cache and the session each wrap the data. A newer cache does not if the client does.
             $text = $redis instanceof \Redis ? $redis->_unpack($value) : $value;
             $text = is_string($text) && str_starts_with($text, 's:') ? @unserialize($text) : $text;
             $text = is_string($text) && $this->config['session.encrypt'] ? $this->decrypt($text, true) : $text;
             if (!is_string($text)) {
-                return [];
+                return null;
             }
             $json = $this->usesJson();
             $data = $json ? json_decode($text, true) : @unserialize($text);
             // JSON does not bring back the object with the errors of a form.
-            return is_array($data) ? array_diff_key($data, ['_previous' => 0] + ($json ? ['errors' => 0] : [])) : [];
-        });
+            return is_array($data) ? array_diff_key($data, ['_previous' => 0] + ($json ? ['errors' => 0] : [])) : null;
+        }, $store, $namespace, $log);
     }
 
     /** Laravel 8 ignores the setting. */

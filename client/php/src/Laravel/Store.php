@@ -8,8 +8,11 @@ use Cloakroom\Device;
 use Cloakroom\Devices;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Ids;
+use Cloakroom\Internal\Migration;
+use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
+use Cloakroom\Internal\State;
 use Cloakroom\StoreException;
 use Illuminate\Contracts\Auth\Authenticatable;
 use Illuminate\Http\Request;
@@ -129,7 +132,7 @@ final class Store extends \Illuminate\Session\Store
     {
         $visit = $this->visit();
         if ($visit?->logins) {
-            $isOwner && $visit->session->allowLogin();
+            $isOwner && $visit->session->login()->allow();
             $this->changeId($visit);
         }
         // A device that the cap has ended must not return by "remember me".
@@ -152,7 +155,7 @@ final class Store extends \Illuminate\Session\Store
         $this->attributes = array_replace($this->attributes, $stored);
         isset($this->attributes['_token']) || $this->regenerateToken();
         $session = $this->visit->session;
-        $cookieIsDead = !$session->stored && $session->origin === request()->cookies->get($this->name);
+        $cookieIsDead = !$session->isStored() && $session->origin === request()->cookies->get($this->name);
         if ($cookieIsDead && $this->rememberMe->names()) {
             if (in_array($this->whyEnded()?->reason, ['revoked', 'blocked', 'cap'], true)) {
                 $this->rememberMe->forgetThisDevice();
@@ -215,7 +218,7 @@ final class Store extends \Illuminate\Session\Store
         }
         $this->ageFlashData();
         $this->saveLogout($visit);
-        if ($this->current()->stored) {
+        if ($this->current()->isStored()) {
             $visit->commit($this->attributes);
         } elseif ($visit->isWorthStoring($this->attributes)) {
             $this->unanswered()->commit($this->attributes);
@@ -236,7 +239,7 @@ final class Store extends \Illuminate\Session\Store
         } elseif (!$this->attributes && ($visit->answered || !($this->serving || $this->started))) {
             // Long-lived workers call flush() and regenerate() between requests.
             $this->detach();
-        } elseif ($visit->logins && $visit->session->loginHasEnded()) {
+        } elseif ($visit->logins && $visit->session->login()->hasEnded()) {
             // Only a guard's event tells a new login from a copy of the ended one, see afterLogin().
             return false;
         } else {
@@ -262,15 +265,17 @@ final class Store extends \Illuminate\Session\Store
             $unchanged = $this->unchanged();
             $this->visit->session->reopen();
             $removed = array_diff_key($unchanged, $this->visit->session->fields());
-            $this->attributes = $this->visit->session->lost ? [] : array_diff_key($this->attributes, $removed);
+            $hasEnded = $this->visit->session->state === State::Ended;
+            $this->attributes = $hasEnded ? [] : array_diff_key($this->attributes, $removed);
             return $this->visit->attributes();
         }
         $first = $this->serving ? $this->visit?->session->first ?? $this->visit?->session : null;
-        $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id, $first);
+        $start = $first->start ?? RequestStart::current(RequestStart::ofProcess());
+        $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id, $first, $start);
         if ($session->origin === null) {
             $session->id = $this->id;
-        } elseif (!$session->open($this->id, $this->site->from())) {
-            $session->takeOver($this->id);
+        } elseif (!$session->open($this->id, $this->site->from()) && !Migration::run($session, $this->id)) {
+            $this->id === $this->received && $this->rememberMe->forgetThisDevice();
         }
         [$this->visit, $this->id, $this->madeId] = [new Visit($session, $this->received), $session->id, null];
         $this->owner = $this->serving ? null : \WeakReference::create(request());
@@ -298,9 +303,9 @@ final class Store extends \Illuminate\Session\Store
             if ($user !== $session->user || $user !== $this->site->userOf(array_diff_key($data, $logins))) {
                 $mayReturn = $logins && ($this->rememberMe->hasOtherGuards() || $this->rememberMe->find($user));
                 $visit->otherDevices = $mayReturn ? $this->otherDevices($user) : [];
-                $session->login($user, $data, $id);
+                $session->login()->store($user, $data, $id);
             } else {
-                $logins || $reauth ? $session->reauth($data, $id) : $session->renew($data, $id);
+                $logins || $reauth ? $session->renewal()->reauth($data, $id) : $session->renewal()->renew($data, $id);
             }
         } catch (\Throwable $e) {
             if ($session->id !== $id) {

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Laravel;
 
 use Cloakroom\Internal\Session;
+use Cloakroom\Internal\State;
 
 /** @internal All that the store knows of one request, apart from the attributes. */
 final class Visit
@@ -42,7 +43,7 @@ final class Visit
         $data = $this->session->data();
         $this->cookieSent = (int) ($data[self::COOKIE_SENT] ?? 0);
         unset($data[self::COOKIE_SENT]);
-        return $this->session->stored ? $data + ['_flash' => self::NO_FLASH] : [];
+        return $this->session->isStored() ? $data + ['_flash' => self::NO_FLASH] : [];
     }
 
     public function rememberFor(int $seconds): void
@@ -74,9 +75,10 @@ final class Visit
         // After the lifetime has grown, the cookie would expire before the session.
         $this->cookieSent = $session->followLifetime() ? 0 : $this->cookieSent;
         $old = time() - $this->cookieSent > max($session->lifetime() / 20, $session->site->grace);
-        $due = !$this->answered && !$session->superseded && (($old && !$this->public) || !$session->stored);
+        $due = !$this->answered && $session->state !== State::Superseded
+            && (($old && !$this->public) || !$session->isStored());
         $session->commit($this->data($attributes, $due));
-        $this->cookieDue = $this->cookieDue || $this->retimed || ($due && !$session->overtaken);
+        $this->cookieDue = $this->cookieDue || $this->retimed || ($due && !$session->concurrentWrites);
     }
 
     /**

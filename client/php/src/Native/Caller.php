@@ -55,7 +55,7 @@ enum Caller
                 return $caller;
             }
         }
-        return isset($frame['file']) || count($frames) === self::SEARCHED_FRAMES ? self::Application : self::Shutdown;
+        return isset($frame['file']) || \count($frames) === self::SEARCHED_FRAMES ? self::Application : self::Shutdown;
     }
 
     public function starts(): bool

@@ -13,9 +13,9 @@ final class Format
      * Reads a session of another save handler. Only the beginning tells the format, because a user may have chosen
      * the rest.
      *
-     * @return array<mixed> nothing if the text is damaged
+     * @return array<mixed>|null null if the text is damaged
      */
-    public static function decode(string $text): array
+    public static function decode(string $text): ?array
     {
         $format = ini_get('session.serialize_handler');
         if (preg_match('/^a:\d+:\{/', $text)) {
@@ -23,7 +23,7 @@ final class Format
         } elseif ($format === 'php_serialize' || preg_match('/^[\w.-]+\|/', $text)) {
             $format = 'php';
         }
-        return self::unserialize($text, $format) ?? [];
+        return self::unserialize($text, $format);
     }
 
     /**
@@ -40,7 +40,7 @@ final class Format
         $data = $format === 'php_serialize'
             ? @unserialize($text, ['allowed_classes' => $classes])
             : @("{$format}_unserialize")($text);
-        return is_array($data) ? $data : null;
+        return \is_array($data) ? $data : null;
     }
 
     /** @param array<mixed> $data */
@@ -66,12 +66,12 @@ final class Format
      */
     public static function split(string $text, string $format, int $shift = 0, array $known = []): ?array
     {
-        [$values, $at, $end] = [[], 0, strlen($text)];
+        [$values, $at, $end] = [[], 0, \strlen($text)];
         if ($format === 'php_serialize') {
             if (!preg_match('/^a:\d+:\{/', $text, $head)) {
                 return null;
             }
-            [$at, $end] = [strlen($head[0]), $end - 1];
+            [$at, $end] = [\strlen($head[0]), $end - 1];
         }
         while ($at < $end) {
             if ($format === 'php') {
@@ -82,7 +82,7 @@ final class Format
                 $at += ord($text[$at]) + 1;
             } else {
                 $name = @unserialize(self::take($text, $at, 0) ?? '', ['allowed_classes' => false]);
-                if (!is_string($name) && !is_int($name)) {
+                if (!\is_string($name) && !\is_int($name)) {
                     return null;
                 }
             }
@@ -105,25 +105,25 @@ final class Format
         foreach ($values as $name => $value) {
             $text .= match ($format) {
                 'php' => "$name|$value",
-                'php_binary' => chr(strlen("$name") & 0xff) . $name . $value,
+                'php_binary' => chr(\strlen("$name") & 0xff) . $name . $value,
                 'php_serialize' => serialize($name) . $value,
             };
         }
-        return $format === 'php_serialize' ? 'a:' . count($values) . ":{{$text}}" : $text;
+        return $format === 'php_serialize' ? 'a:' . \count($values) . ":{{$text}}" : $text;
     }
 
     /** Returns the serialized value that starts at `$at`, and moves `$at` behind it. */
     private static function take(string $text, int &$at, int $shift): ?string
     {
-        [$value, $depth, $size] = ['', 0, strlen($text)];
+        [$value, $depth, $size] = ['', 0, \strlen($text)];
         do {
             if ($at > $size || !preg_match(self::TOKEN, $text, $token, PREG_UNMATCHED_AS_NULL, $at)) {
                 return null;
             }
             [$head, $type, $length, $reference, $target] = $token;
-            $end = $at + strlen($head) + ($type ? min((int) $length, $size) + 2 : 0);
+            $end = $at + \strlen($head) + ($type ? min((int) $length, $size) + 2 : 0);
             if (($type === 'O' || $type === 'C') && preg_match('/\G(\d+):\{/', $text, $body, 0, min($end, $size))) {
-                $end += strlen($body[0]) + ($type === 'C' ? min((int) $body[1], $size) + 1 : 0);
+                $end += \strlen($body[0]) + ($type === 'C' ? min((int) $body[1], $size) + 1 : 0);
             }
             $value .= $reference ? "$reference:" . ((int) $target + $shift) . ';' : substr($text, $at, $end - $at);
             $depth += (int) ($type === 'O' || $head[0] === 'a') - (int) ($head === '}');

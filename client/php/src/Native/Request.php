@@ -4,12 +4,14 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
 
 /** @internal All that the handler knows of one request, and the buffer that holds back its response. */
 final class Request
 {
     private const HANDLER = self::class . '::passOutput';
+    private const DEFAULT_HANDLER = 'default output handler';
 
     /** The session that was started last. */
     public ?Visit $visit = null;
@@ -29,9 +31,11 @@ final class Request
     public bool $bySymfony = false;
 
     private readonly mixed $time;
-    private bool $addedBuffer = false;
+    /** While output is held: the size of PHP's own buffer, or 0 if it had none. */
+    private ?int $usualBuffer = null;
 
-    public function __construct()
+    /** @param RequestStart|null $start if it is unknown, the start of each session counts */
+    public function __construct(public ?RequestStart $start)
     {
         $this->time = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
     }
@@ -46,6 +50,7 @@ final class Request
     /** A command-line worker need not mark where a request begins, so each start may be another browser's. */
     public function forgetVisits(): void
     {
+        $this->start = $this->visit ? null : $this->start;
         $visit = $this->visit?->phpId === session_id() ? $this->visit : null;
         $this->visits = $visit?->hasPrivateAlias() ? [$visit->phpId => $visit] : [];
         [$this->previousUser, $this->firstLogin] = [$visit->session->user ?? '', null];
@@ -58,20 +63,41 @@ final class Request
             return;
         }
         $top = ob_get_status();
-        $isDefault = ob_get_level() === 1 && $top['name'] === 'default output handler';
-        if (!$top || ($isDefault && $top['chunk_size'] > 1 && $top['chunk_size'] < $bytes)) {
+        $isUsual = ob_get_level() === 1
+            && ($top['name'] === self::HANDLER || ($top['name'] === self::DEFAULT_HANDLER && $top['chunk_size'] > 1));
+        if (!$top || ($isUsual && $top['chunk_size'] < $bytes)) {
             $held = $top ? ob_get_clean() : '';
-            $this->addedBuffer = !$top;
+            $this->usualBuffer = $top['chunk_size'] ?? 0;
             ob_start([$this, 'passOutput'], $bytes);
             echo $held;
         }
     }
 
-    /** Lets a page stream once it has closed its session. A page that has printed may rely on the buffer. */
+    /** Lets a page stream once it has closed its session: the buffer gets its usual size again. */
     public function releaseOutput(): void
     {
-        if ($this->addedBuffer && !ob_get_length() && (ob_get_status()['name'] ?? '') === self::HANDLER) {
-            ob_end_clean();
+        $buffers = $this->usualBuffer === null ? [] : ob_get_status(true);
+        $ours = array_shift($buffers);
+        if (($ours['name'] ?? '') !== self::HANDLER) {
+            return;
+        }
+        // A page that has found our buffer and printed may rely on it, in place of one that it would have started.
+        if ($this->usualBuffer === 0 && $ours['buffer_used'] && !headers_sent()) {
+            return;
+        }
+        // The page's own buffers lie on top of ours. Only plain ones can be taken off and put back.
+        foreach ($buffers as $buffer) {
+            if ($buffer['name'] !== self::DEFAULT_HANDLER || ~$buffer['flags'] & PHP_OUTPUT_HANDLER_STDFLAGS) {
+                return;
+            }
+        }
+        $contents = array_map(static fn (): string => ob_get_clean(), [$ours, ...$buffers]);
+        ($this->usualBuffer || $buffers) && ob_start([$this, 'passOutput'], $this->usualBuffer ?: 1);
+        $this->usualBuffer = null;
+        echo array_pop($contents);
+        foreach ($buffers as $buffer) {
+            ob_start(null, $buffer['chunk_size']);
+            echo array_pop($contents);
         }
     }
 

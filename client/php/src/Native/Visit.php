@@ -6,7 +6,9 @@ namespace Cloakroom\Native;
 
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Ids;
+use Cloakroom\Internal\Migration;
 use Cloakroom\Internal\Session;
+use Cloakroom\Internal\State;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\Tokens;
@@ -84,7 +86,7 @@ final class Visit
         }
         $this->throwFailure();
         if ($this->hasOldKey) {
-            $this->session->takeOver($phpId);
+            Migration::run($this->session, $phpId);
             $this->hasOldKey = false;
         }
         $this->stored = $this->session->data();
@@ -108,7 +110,7 @@ final class Visit
         $this->announcesLogin = $this->session->user === '' || $this->user() !== $this->session->user;
         $this->open = false;
         if ($this->bySymfony && $delete && !$this->fields()) {
-            $this->session->stored && $this->session->destroy();
+            $this->session->isStored() && $this->session->destroy();
         } elseif ($this->user() === '' && $this->session->user !== '') {
             $this->session->logout($this->fields());
         }
@@ -139,7 +141,7 @@ final class Visit
     public function saveLogin(): void
     {
         if ($this->open && !in_array($this->user(), ['', $this->session->user], true)) {
-            if ($this->session->stored && $this->nextId === null) {
+            if ($this->session->isStored() && $this->nextId === null) {
                 self::regenerate();
             }
             $this->saveEarly();
@@ -206,7 +208,7 @@ final class Visit
             $this->store($data ??= $this->fields(), $reauth);
             $this->stored = $data;
             // Symfony deletes the cookie if `$_SESSION` is empty, but another request has stored something.
-            if ($this->bySymfony && $this->session->overtaken && !$_SESSION) {
+            if ($this->bySymfony && $this->session->concurrentWrites && !$_SESSION) {
                 $_SESSION[Bags::METADATA] = [];
             }
         } finally {
@@ -244,17 +246,17 @@ final class Visit
         [$session, $user] = [$this->session, $this->user()];
         $renews = $this->nextId !== null;
         if ($user === $session->user || ($renews && $this->announcesLogin)) {
-            ($renews || !$session->stored) && $this->saveEarly();
-        } elseif (!$session->stored) {
+            ($renews || !$session->isStored()) && $this->saveEarly();
+        } elseif (!$session->isStored()) {
             return false;
         } elseif ($user === '') {
             $renews && $this->save($session->data());
         } elseif ($this->successor === null && $this->maySendCookie()) {
-            $session->move($interim = Ids::interim($successor = Ids::make($user), $session->id));
+            $session->renewal()->move($interim = Ids::interim($successor = Ids::make($user), $session->id));
             [$this->successor, $this->nextId] = [$session->id === $interim ? $successor : null, null];
         }
         // The page may still store something, and there is no cookie that a new one could overwrite.
-        if (!$session->stored && $this->cookie->received === null) {
+        if (!$session->isStored() && $this->cookie->received === null) {
             $session->commit([]);
             $this->cookie->send($session->id, $session->chosenLifetime());
         }
@@ -304,7 +306,7 @@ final class Visit
         } catch (\UnexpectedValueException) {
             // The id needs a class.
         }
-        $lacks = $session->partial || in_array('', Tokens::logins($data), true);
+        $lacks = $session->record->isPartial || in_array('', Tokens::logins($data), true);
         array_walk_recursive($data, static function (mixed $value) use (&$lacks): void {
             $lacks = $lacks || $value instanceof \__PHP_Incomplete_Class;
         });
@@ -316,7 +318,7 @@ final class Visit
     {
         $session = $this->session;
         $user = $this->userOf($data);
-        if (!$session->stored && $data) {
+        if (!$session->isStored() && $data) {
             $this->requireDelivery($this->id());
         }
         if ($user !== '' && $user !== $session->user) {
@@ -327,17 +329,18 @@ final class Visit
             $session->logout($data);
         }
         // A login at a further firewall, or with a further factor, ends the old id as the first one does.
-        $logins = $session->stored && isset($_SESSION[Bags::ATTRIBUTES]) ? Tokens::logins($data) : [];
+        $logins = $session->isStored() && isset($_SESSION[Bags::ATTRIBUTES]) ? Tokens::logins($data) : [];
         if ($logins && array_filter(array_diff_assoc($logins, Tokens::logins($this->stored)))) {
             $this->requireDelivery($this->nextId ??= $session->makeId($user));
             $reauth = true;
         }
         // SimpleSAMLphp renews the id to turn a stranger away, and expects the owner to keep the old session.
         $keepOld = $this->chooseIds && !$this->endsOldId && !$reauth;
-        if ($this->nextId !== null && !($keepOld && $session->fork($data, $this->nextId))) {
-            $reauth ? $session->reauth($data, $this->nextId) : $session->renew($data, $this->nextId);
+        if ($this->nextId !== null && !($keepOld && $session->renewal()->fork($data, $this->nextId))) {
+            $renewal = $session->renewal();
+            $reauth ? $renewal->reauth($data, $this->nextId) : $renewal->renew($data, $this->nextId);
         }
-        if ($data || $session->stored) {
+        if ($data || $session->isStored()) {
             $session->commit($data);
         }
     }
@@ -352,34 +355,35 @@ final class Visit
         $session = $this->session;
         // A page that has started the session again may write back all that it has read before the logout.
         if ($user === $session->endedUser && $this->nextId === null) {
-            $session->lost || throw new StoreException('NOSESSION the session has ended');
+            $session->state === State::Ended || throw new StoreException('NOSESSION the session has ended');
             return;
         }
         // The logins of other firewalls pass to the new owner's session only if theirs is still live.
-        $inherits = $session->stored && array_intersect_assoc(Tokens::logins($data), Tokens::logins($this->stored));
+        $inherits = $session->isStored()
+            && array_intersect_assoc(Tokens::logins($data), Tokens::logins($this->stored));
         if ($inherits && !$session->site->call('GET', $session->id, ['NODATA'])) {
             throw new StoreException('NOSESSION the session has ended');
         }
         if ($this->successor !== null) {
-            $session->login($user, $data, $this->successor);
+            $session->login()->store($user, $data, $this->successor);
             $this->successor = null;
             return;
         }
-        if ($this->nextId !== null || !$session->stored) {
+        if ($this->nextId !== null || !$session->isStored()) {
             $mayMove = $this->bySymfony && $this->id() !== $this->shownId && !$this->cookie->isTooLate();
-            $session->login($user, $data, $mayMove ? $session->makeId($user) : $this->id());
+            $session->login()->store($user, $data, $mayMove ? $session->makeId($user) : $this->id());
             return;
         }
         if ($session->user === '' && $session->id !== $session->origin) {
             try {
-                $session->login($user, $data, $session->id);
+                $session->login()->store($user, $data, $session->id);
                 return;
             } catch (StoreException $e) {
                 // The server wants a new id under the policy strict-login, and after a logout.
                 $e->is('USERMISMATCH', 'VERCONFLICT') || throw $e;
             }
-            if ($e->is('VERCONFLICT') && $this->cookie->isTooLate() && $session->forgetLogout()) {
-                $session->login($user, $data, $session->id);
+            if ($e->is('VERCONFLICT') && $this->cookie->isTooLate() && $session->login()->forgetLogout()) {
+                $session->login()->store($user, $data, $session->id);
                 return;
             }
         }
@@ -388,7 +392,7 @@ final class Visit
             $session->destroy();
         }
         $this->requireDelivery($id = $session->makeId($user));
-        $session->login($user, $data, $id);
+        $session->login()->store($user, $data, $id);
     }
 
     /** Throws unless the browser will get this new id. */

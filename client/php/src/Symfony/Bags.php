@@ -34,7 +34,7 @@ final class Bags
     public static function split(array $data, array $stored = []): array
     {
         foreach (self::SPLIT as $bag) {
-            if (is_array($entries = $data[$bag] ?? null)) {
+            if (\is_array($entries = $data[$bag] ?? null)) {
                 unset($data[$bag]);
                 foreach ($entries as $name => $value) {
                     $data["$bag/$name"] = $value;
@@ -54,7 +54,7 @@ final class Bags
     /** @param array<mixed> $fields */
     public static function areSplit(array $fields): bool
     {
-        return (bool) preg_grep(self::ENTRY, array_keys($fields));
+        return (bool) self::entriesIn($fields);
     }
 
     /**
@@ -63,7 +63,7 @@ final class Bags
      */
     public static function join(array $fields): array
     {
-        foreach (preg_grep(self::ENTRY, array_keys($fields)) as $key) {
+        foreach (self::entriesIn($fields) as $key) {
             [$bag, $name] = explode('/', $key, 2);
             $fields[$bag][$name] ??= $fields[$key];
             unset($fields[$key]);
@@ -82,7 +82,7 @@ final class Bags
         $fields = self::split(self::join($old));
         try {
             if ($session->user === '' && ($user = $session->site->userOf($fields)) !== '') {
-                $session->claim($user, $fields, 1000 * ($fields[self::METADATA]['c'] ?? time()));
+                $session->login()->claim($user, $fields, 1000 * ($fields[self::METADATA]['c'] ?? time()));
             }
         } catch (StoreException $e) {
             $e->is('NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED', 'VERCONFLICT') || throw $e;
@@ -123,5 +123,14 @@ final class Bags
         foreach (array_intersect(self::SPLIT, array_keys($_SESSION)) as $bag) {
             $_SESSION[$bag] = [];
         }
+    }
+
+    /**
+     * @param array<mixed> $fields
+     * @return array<string> the names of those that belong to a bag
+     */
+    private static function entriesIn(array $fields): array
+    {
+        return \str_contains(\implode($names = \array_keys($fields)), '/') ? preg_grep(self::ENTRY, $names) : [];
     }
 }

@@ -35,7 +35,7 @@ if (class_exists(SessionHandlerProxy::class)) {
             if ($visit?->phpId !== session_id()) {
                 return session_id();
             }
-            $id = $visit->session->stored ? $visit->id() : $visit->phpId;
+            $id = $visit->session->isStored() ? $visit->id() : $visit->phpId;
             // The frames are this method, the storage, the session, and its caller.
             $caller = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 4)[3]['class'] ?? '';
             if (!str_starts_with($caller, 'Symfony\\Component\\')) {

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Symfony;
 
+use Cloakroom\Internal\RequestStart;
 use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
@@ -49,12 +50,20 @@ final class SecurityListener implements EventSubscriberInterface
     public static function getSubscribedEvents(): array
     {
         return [
-            KernelEvents::REQUEST => ['decryptCookies', 256],
+            KernelEvents::REQUEST => [['onRequest', 4096], ['decryptCookies', 256]],
             CheckPassportEvent::class => ['requireDevice', 4096],
             AuthenticationSuccessEvent::class => ['refuseBlockedUser', -4096],
             LoginSuccessEvent::class => ['onLogin', 256],
             KernelEvents::RESPONSE => [['beforeSave', -999], ['afterSave', -1001]],
         ];
+    }
+
+    /** A lazy firewall checks a password before it starts the session. */
+    public function onRequest(RequestEvent $event): void
+    {
+        if (PHP_SAPI === 'cli' && $event->isMainRequest()) {
+            $this->store->requestStart = new RequestStart(hrtime(true));
+        }
     }
 
     public function decryptCookies(RequestEvent $event): void
@@ -86,7 +95,8 @@ final class SecurityListener implements EventSubscriberInterface
 
     /**
      * A block ends the user's devices, and so the cookies that are tied to them. A login by any other cookie is stored
-     * before the firewall accepts it, so that the server can refuse it.
+     * before the firewall accepts it, so that the server can refuse it. During a migration, such a cookie counts as a
+     * login from before the switch.
      */
     public function refuseBlockedUser(AuthenticationSuccessEvent $event): void
     {
@@ -98,18 +108,27 @@ final class SecurityListener implements EventSubscriberInterface
             return;
         }
         $this->onLogin();
+        $request->getSession()->start();
+        $session = $this->store->visit()?->session;
+        $session && $session->login()->authAt = $session->site->oldKeys?->takeover->since;
         try {
             $this->storeToken($request, $key, $token);
         } catch (StoreException $e) {
             $request->getSession()->remove($key);
-            throw $e->is('BLOCKED') ? new AuthenticationException('The user is blocked.', 0, $e) : $e;
+            throw match ($e->reason) {
+                'BLOCKED' => new AuthenticationException('The user is blocked.', 0, $e),
+                'REVOKED' => new AuthenticationException('The device has been logged out.', 0, $e),
+                default => $e,
+            };
+        } finally {
+            $session && $session->login()->authAt = null;
         }
     }
 
     public function onLogin(): void
     {
         $this->store->visit()?->allowLogin();
-        $this->store->visit()?->session->allowLogin();
+        $this->store->visit()?->session->login()->allow();
     }
 
     public function beforeSave(ResponseEvent $event): void
@@ -133,7 +152,10 @@ final class SecurityListener implements EventSubscriberInterface
 
     public function afterSave(ResponseEvent $event): void
     {
-        $event->isMainRequest() && $this->storeTie($event->getRequest());
+        if ($event->isMainRequest()) {
+            $this->store->requestStart = null;
+            $this->storeTie($event->getRequest());
+        }
     }
 
     /** A lazy firewall may not have started the session, and writes a new token only when the response is ready. */

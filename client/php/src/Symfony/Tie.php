@@ -45,7 +45,7 @@ final class Tie
     {
         $this->replaced = $this->handles($store);
         $this->owner === '' || $this->replaced || throw new StoreException('NOSESSION the device has been logged out');
-        [$this->newOwner, $session->replacesDevice] = [$newOwner, $newOwner === $this->owner];
+        [$this->newOwner, $session->login()->replacesDevice] = [$newOwner, $newOwner === $this->owner];
     }
 
     /** Moves the mark to the session, if its login has been saved. */

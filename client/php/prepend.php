@@ -1,0 +1,24 @@
+<?php
+
+declare(strict_types=1);
+
+// For auto_prepend_file: keeps sessions on the server that session.save_path names. It defines no global.
+
+require_once __DIR__ . '/autoload.php';
+
+// session.auto_start runs before this file, with a handler that may have replaced the id.
+if (session_status() === PHP_SESSION_ACTIVE) {
+    session_abort();
+    if (is_string($_COOKIE[session_name()] ?? null) && preg_match('/^[\w,-]+$/D', $_COOKIE[session_name()])) {
+        session_id($_COOKIE[session_name()]);
+    }
+}
+
+session_set_save_handler(Cloakroom\DropInHandler::fromSavePath(), false);
+
+if (ini_get('session.save_handler') !== 'user') {
+    error_log('Cloakroom: the session handler is not in use. Do not set session.save_handler with php_admin_value');
+}
+if (filter_var(ini_get('session.auto_start'), FILTER_VALIDATE_BOOL)) {
+    session_start();
+}

@@ -1,0 +1,114 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\DropIn;
+
+use Cloakroom\StoreException;
+
+/**
+ * @internal The lock of one session under `redis.session.locking_enabled`.
+ *
+ * Applications look for phpredis's warnings, so those about a busy or expired lock have the same words and levels.
+ */
+final class Lock
+{
+    private readonly string $key;
+    private readonly string $owner;
+    private readonly int $seconds;
+    /** Whether the key may have our value. */
+    private bool $isHeld = false;
+    private bool $isReadOnly = false;
+
+    public function __construct(private readonly Records $records, #[\SensitiveParameter] public readonly string $id)
+    {
+        $this->key = "cloakroom:lock:$records->namespace:" . hash('sha256', "lock:$id");
+        $this->owner = bin2hex(random_bytes(16));
+        $seconds = (int) Settings::get('lock_expire') ?: (int) ini_get('max_execution_time');
+        // Without an expiry, the lock of a killed worker would stay forever.
+        $this->seconds = $seconds > 0 ? $seconds : Records::lifetime();
+    }
+
+    /** Waits for the lock. Returns whether the session may be read. */
+    public function acquire(): bool
+    {
+        $isVersion5 = (int) phpversion('redis') === 5;
+        $retries = (int) Settings::get('lock_retries') ?: ($isVersion5 ? 10 : 100);
+        $microseconds = (int) Settings::get('lock_wait_time') ?: ($isVersion5 ? 2000 : 20000);
+        try {
+            for ($this->claim(); !$this->isHeld && $retries-- !== 0; $this->claim()) {
+                usleep(max(0, $microseconds));
+            }
+        } catch (StoreException $e) {
+            // A logout must work when memory is full.
+            $e->is('NOPERM', 'OOM') || throw $e;
+            $rights = ". The account needs +set +delifeq ~cloakroom:lock:{$this->records->namespace}:*";
+            $reason = rtrim($e->getMessage(), '.') . ($e->is('NOPERM') ? $rights : '');
+            error_log("Cloakroom: redis.session.locking_enabled is ignored: $reason");
+            return true;
+        }
+        $this->isReadOnly = !$this->isHeld;
+        if ($this->isHeld) {
+            return true;
+        }
+        $setting = Settings::get('lock_failure_readonly');
+        if ($setting === false && $isVersion5) {
+            return trigger_error('Cloakroom: Acquire of session lock was not successful', E_USER_NOTICE);
+        }
+        $result = (int) $setting ? ', session will be read only' : '';
+        trigger_error("Cloakroom: Failed to acquire session lock$result", E_USER_WARNING);
+        return (bool) (int) $setting;
+    }
+
+    public function allowsWrite(): bool
+    {
+        if ($this->isHeld && (int) Settings::get('lock_expire') && $this->hasExpired()) {
+            $this->isReadOnly = true;
+            trigger_error('Cloakroom: Session lock expired', E_USER_WARNING);
+        }
+        return !$this->isReadOnly;
+    }
+
+    /** An error is only logged, because the session is already saved, or its own error is being thrown. */
+    public function release(): void
+    {
+        try {
+            $this->isHeld && $this->delete();
+        } catch (StoreException $e) {
+            error_log("Cloakroom: a session stays locked for up to $this->seconds s: {$e->getMessage()}");
+        }
+        $this->isHeld = false;
+    }
+
+    /** Takes the lock if it is free, and returns its previous owner. So it can be repeated after a lost reply. */
+    private function claim(): ?string
+    {
+        $words = ['SET', $this->key, $this->owner, 'NX', 'GET', 'EX', $this->seconds];
+        $expected = fn (mixed $reply): ?bool => $reply === null ? null : $reply === $this->owner;
+        $previous = $this->records->connection->callWithRetry($words, $expected);
+        $this->isHeld = $previous === null || $previous === $this->owner;
+        return $previous;
+    }
+
+    private function hasExpired(): bool
+    {
+        try {
+            return $this->claim() !== $this->owner;
+        } catch (StoreException $e) {
+            return $e->is('OOM') ? false : throw $e;
+        }
+    }
+
+    private function delete(): void
+    {
+        $connection = $this->records->connection;
+        try {
+            $connection->callWithRetry(['DELIFEQ', $this->key, $this->owner], static fn ($count) => $count === 1);
+        } catch (StoreException $e) {
+            // An account that may take a lock must be able to release it, even if not atomically.
+            $e->is('NOPERM', 'ERR') || throw $e;
+            $this->claim();
+            $this->isHeld && $connection->call(['SET', $this->key, $this->owner, 'XX', 'PXAT', 1]);
+        }
+    }
+}

@@ -1,0 +1,115 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\DropIn;
+
+use Cloakroom\Takeover;
+
+/** @internal `session.save_path` in the syntax of phpredis. No error quotes it, because it may hold a password. */
+final class SavePath
+{
+    private const TEXTS = ['namespace', 'prefix', 'persistent', 'persistent_id'];
+    private const NUMBERS = ['timeout', 'read_timeout', 'retry_interval', 'database', 'weight'];
+    private const OTHERS = ['user', 'take_over', 'auth', 'stream'];
+    private const TIMEOUT_SECONDS = 5;
+
+    public readonly string $namespace;
+    public readonly string|\Closure|null $user;
+    public readonly ?Takeover $takeOver;
+
+    /** @var array<string, string|int> the parts of the first server's address */
+    private readonly array $address;
+    /** @var array<mixed> */
+    private readonly array $parameters;
+    private readonly bool $hasMoreServers;
+
+    public function __construct(#[\SensitiveParameter] public readonly string $text)
+    {
+        $servers = preg_split('/[\s,]+/', $text, flags: PREG_SPLIT_NO_EMPTY);
+        [$url, $query] = explode('?', $servers[0] ?? '', 2) + [1 => ''];
+        $this->address = parse_url(preg_replace('/^unix:/', 'file:', $url)) ?: [];
+        $this->hasMoreServers = count($servers) > 1;
+        if (!isset($this->address['host']) && !str_starts_with($this->address['path'] ?? '', '/')) {
+            throw self::invalid('it must name a server, as in tcp://127.0.0.1:6379?namespace=shop');
+        }
+        parse_str($query, $parameters);
+        foreach ($this->parameters = $parameters as $name => $value) {
+            if (in_array($name, self::NUMBERS, true) && !is_numeric($value)) {
+                throw self::invalid("$name must be a number");
+            } elseif (in_array($name, self::TEXTS, true) && !is_string($value)) {
+                throw self::invalid("$name must be a single value");
+            }
+        }
+        is_array($parameters['stream'] ?? []) || throw self::invalid('stream takes options, as in stream[cafile]=');
+        $this->namespace = $parameters['namespace']
+            ?? throw self::invalid('it needs the parameter namespace, as in tcp://127.0.0.1:6379?namespace=shop');
+        $this->user = isset($parameters['user']) ? self::userOf($parameters['user']) : null;
+        $this->takeOver = isset($parameters['take_over']) ? $this->takeOverOf($parameters['take_over']) : null;
+    }
+
+    public function connect(): \Redis
+    {
+        extension_loaded('redis') || throw new \RuntimeException('The prepend file needs the extension phpredis');
+        [$redis, $address, $given] = [new \Redis(), $this->address, $this->parameters];
+        $host = isset($address['host']) ? ($address['scheme'] ?? 'tcp') . '://' . trim($address['host'], '[]') : null;
+        $isConnected = $redis->{self::isOn($given['persistent'] ?? '') ? 'pconnect' : 'connect'}(
+            $host ?? $address['path'],
+            $host ? $address['port'] ?? 6379 : 0,
+            (float) ($given['timeout'] ?? self::TIMEOUT_SECONDS),
+            $given['persistent_id'] ?? null,
+            (int) ($given['retry_interval'] ?? 0),
+            (float) ($given['read_timeout'] ?? self::TIMEOUT_SECONDS),
+            array_filter(['auth' => $given['auth'] ?? null, 'stream' => $given['stream'] ?? null]),
+        );
+        $isConnected || throw new \RedisException('Cannot connect to the server of session.save_path');
+        // Only old keys and locks are in a database.
+        if (($given['database'] ?? -1) >= 0 && ($this->takeOver || (int) Settings::get('locking_enabled'))) {
+            $redis->select((int) $given['database']) || throw self::invalid("database: {$redis->getLastError()}");
+        }
+        return $redis;
+    }
+
+    /** @return list<string> what has no effect on where sessions are stored */
+    public function ignored(): array
+    {
+        $names = array_diff(array_keys($this->parameters), self::TEXTS, self::NUMBERS, self::OTHERS);
+        $unused = array_filter([
+            'prefix' => !$this->takeOver && isset($this->parameters['prefix']),
+            'database' => !$this->takeOver && ($this->parameters['database'] ?? 0) > 0,
+            'weight' => ($this->parameters['weight'] ?? '1') !== '1',
+            'all servers but the first' => $this->hasMoreServers,
+            'the credentials before the host' => isset($this->address['user']),
+        ]);
+        return array_map(static fn ($name) => "$name in session.save_path", [...$names, ...array_keys($unused)]);
+    }
+
+    /** @param string|array<mixed> $keys the user's key, or the keys that lead to it */
+    private static function userOf(string|array $keys): string|\Closure
+    {
+        foreach ((array) $keys as $key) {
+            (is_string($key) && $key !== '') || throw self::invalid('user must name a key of $_SESSION');
+        }
+        $enter = static fn (mixed $value, string $key): mixed => ((array) $value)[$key] ?? null;
+        return is_string($keys) ? $keys : static fn (array $data): mixed => array_reduce($keys, $enter, $data);
+    }
+
+    private function takeOverOf(mixed $options): Takeover
+    {
+        if (!is_numeric($options['since'] ?? null) || array_diff_key($options, ['since' => 0, 'keep' => 0])) {
+            throw self::invalid('take_over takes take_over[since] in unix milliseconds, and take_over[keep]');
+        }
+        $prefix = array_intersect_key($this->parameters, ['prefix' => 0]);
+        return new Takeover((int) $options['since'], self::isOn($options['keep'] ?? ''), ...$prefix);
+    }
+
+    private static function isOn(mixed $value): bool
+    {
+        return filter_var($value, FILTER_VALIDATE_BOOL);
+    }
+
+    private static function invalid(string $why): \InvalidArgumentException
+    {
+        return new \InvalidArgumentException("Cloakroom cannot use session.save_path: $why");
+    }
+}

@@ -1,0 +1,130 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+use Cloakroom\StoreException;
+
+/** @internal Gives a request's session a new id. */
+final class Renewal
+{
+    /** The request has renewed a user's id, so the old ids must not see what it writes. */
+    public bool $hidesWrites = false;
+
+    public function __construct(private readonly Session $session)
+    {
+    }
+
+    /**
+     * Replaces the id, unless another request has just done so. An anonymous old id gets no grace: it may be planted.
+     *
+     * @param array<mixed> $data
+     */
+    public function renew(array $data, #[\SensitiveParameter] string $id): void
+    {
+        $session = $this->session;
+        if ($session->state === State::Ended) {
+            return;
+        }
+        if ($session->user === '') {
+            $this->reauth($data, $id);
+            return;
+        }
+        $this->hidesWrites = true;
+        // No browser has an id that this request has made.
+        $seconds = $session->id === $session->origin ? $session->site->grace : 0;
+        $grace = $session->record->grace;
+        $grace = $seconds ? ($grace ?? new Grace())->with($session->id, $seconds) : $grace;
+        $record = $session->draft($id, $session->user, $data, $grace);
+        if (!$this->rotate($id, $session->user, $record, ['GRACE', $seconds * 1000])) {
+            $session->state = State::Superseded;
+            $record = $session->draft($session->id, $session->user, $data, $grace);
+            $session->update($record, $session->user) || throw Session::ended();
+        }
+    }
+
+    /**
+     * A further login within the session, such as a second factor. It ends all earlier ids.
+     *
+     * @param array<mixed> $data
+     */
+    public function reauth(array $data, #[\SensitiveParameter] string $id): void
+    {
+        $session = $this->session;
+        if ($session->state === State::New) {
+            $session->id = $id;
+            return;
+        }
+        $record = $session->draft($id, $session->user, $data);
+        $options = $session->user === '' ? ['GRACE', 0] : ['REAUTH'];
+        $this->rotate($id, $session->user, $record, $options) || throw Session::ended();
+    }
+
+    /** Replaces the id, and stores nothing else. */
+    public function move(#[\SensitiveParameter] string $id): void
+    {
+        $session = $this->session;
+        [$lifetime, $session->newLifetime] = [$session->newLifetime, null];
+        try {
+            $this->renew($session->data(), $id);
+        } finally {
+            $session->newLifetime = $lifetime;
+        }
+    }
+
+    /**
+     * Continues with a copy of an anonymous session under `$id`. Returns false, and does nothing, if this request or
+     * another has changed the session: that may be a logout, which the other copy would miss.
+     *
+     * @param array<mixed> $data
+     */
+    public function fork(array $data, #[\SensitiveParameter] string $id): bool
+    {
+        $session = $this->session;
+        $unchanged = $session->user === '' && $session->id === $session->origin && $session->state !== State::Ended
+            && !$session->differsFrom($session->site->codec->encode($data))
+            && ($latest = new Session($session->site))->open($session->id)
+            && !$latest->record->differsFrom($session->record);
+        if ($unchanged) {
+            $session->create($id, '', $data);
+        }
+        return $unchanged;
+    }
+
+    /**
+     * Returns false if the session has ended or has a newer id.
+     *
+     * @param list<string|int> $options
+     * @param RequestStart|int|null $since see Site::callAsLogin()
+     */
+    public function rotate(
+        #[\SensitiveParameter] string $id,
+        string $user,
+        Record $record,
+        array $options,
+        RequestStart|int|null $since = null,
+    ): bool {
+        [$session, $site] = [$this->session, $this->session->site];
+        $retimed = $options[0] !== 'GRACE' || $record->lifetime !== $session->record->lifetime;
+        $lifetimes = $retimed ? $site->lifetimes($record, $user) : [];
+        array_push($options, 'TO', $id, ...$site->meta(), ...$lifetimes);
+        $send = static fn (string $command, #[\SensitiveParameter] string $old, array $options): mixed => $site
+            ->callAsLogin(["SESSION.$command", $old, ...$options, 'NS', $site->namespace], $user, $since);
+        try {
+            $reply = Connection::map($session->write('ROTATE', $options, $record, $send));
+        } catch (StoreException $e) {
+            if ($e->is('', 'UNCERTAIN') && $session->isCurrent()) {
+                $session->state = State::Unknown;
+            }
+            return $e->is('NOSESSION', 'VERCONFLICT') ? false : throw $e;
+        }
+        $old = $session->id;
+        $session->adopt($id, $user, $reply['version'], $record);
+        $site->oldKeys?->delete($old);
+        if ($retimed) {
+            $session->prolong($reply['deadline']);
+        }
+        return true;
+    }
+}

@@ -1,0 +1,90 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+use Cloakroom\StoreException;
+
+/** @internal When a request began. The server refuses its login if the user was logged out everywhere since. */
+final class RequestStart
+{
+    /** A longer time before the store's first use is taken for a jump of the wall clock. */
+    private const MAX_LEAD_SECONDS = 30;
+    private const MAX_REVOCATIONS = 1000;
+
+    /** @var array{mixed, self}|null the latest REQUEST_TIME_FLOAT, and the start that it stands for */
+    private static ?array $current = null;
+    /** @var array<int|float> by user: when this process has logged them out everywhere. '' stands for all users */
+    private static array $revocations = [];
+
+    /** @param int|float $time of hrtime() */
+    public function __construct(private readonly int|float $time)
+    {
+    }
+
+    /**
+     * A handler calls this when it is created, and passes the result to current(). On the command line,
+     * REQUEST_TIME_FLOAT is the start of the process, until a worker changes it.
+     */
+    public static function ofProcess(): ?self
+    {
+        $start = self::current();
+        return \PHP_SAPI === 'cli' || \PHP_SAPI === 'phpdbg' ? $start : null;
+    }
+
+    /** Null if the start is unknown. */
+    public static function current(?self $ofProcess = null): ?self
+    {
+        $began = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
+        if (self::$current === null || self::$current[0] !== $began) {
+            // PHP has the start of a request only by the wall clock.
+            $lead = \microtime(true) - (float) $began;
+            $lead = $lead > 0 && $lead < self::MAX_LEAD_SECONDS ? $lead : 0;
+            self::$current = [$began, new self(\hrtime(true) - $lead * 1e9)];
+        }
+        return $began === null || self::$current[1] === $ofProcess ? null : self::$current[1];
+    }
+
+    /** A password reset logs out everywhere and then logs in, possibly with another handler. */
+    public static function restartFor(string $user): void
+    {
+        if (count(self::$revocations) >= self::MAX_REVOCATIONS) {
+            self::$revocations = ['' => hrtime(true)];
+        }
+        self::$revocations[$user] = hrtime(true);
+    }
+
+    /**
+     * Sends a command that logs `$user` in, with the request's age.
+     *
+     * @param list<string|int> $words
+     * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
+     */
+    public function send(Connection $connection, array $words, string $user, ?\Closure $expected = null): mixed
+    {
+        $start = max($this->time, self::$revocations[$user] ?? self::$revocations[''] ?? $this->time);
+        $age = static fn (): int => max(0, (int) ((hrtime(true) - $start) / 1e6));
+        try {
+            return $connection->callWithRetry(static fn (): array => [...$words, 'AUTHAGE', $age()], $expected);
+        } catch (StoreException $e) {
+            ($e->is('ERR') && preg_match('/AUTHAGE|unknown option/', $e->getMessage())) || throw $e;
+        }
+        // AUTHAT is too coarse to tell a login from the revocation just before it.
+        $authAt = $start > $this->time ? [] : ['AUTHAT', self::timeBefore($age(), $connection)];
+        return $connection->callWithRetry([...$words, ...$authAt], $expected);
+    }
+
+    /** In unix milliseconds, rounded up. The clock is the server's, if the account may read it. */
+    private static function timeBefore(int $age, Connection $connection): int
+    {
+        $now = microtime(true);
+        try {
+            [$seconds, $microseconds] = $connection->callWithRetry(['TIME']);
+            $now = $seconds + $microseconds / 1e6;
+        } catch (StoreException $e) {
+            $e->is('NOPERM', 'ERR') || throw $e;
+        }
+        return (int) ($now * 1000) + 1 - $age;
+    }
+}

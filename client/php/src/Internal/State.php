@@ -1,0 +1,20 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+/** @internal What a request knows of its session. All packages use these names, see docs/stores.md. */
+enum State
+{
+    /** It is not stored yet. */
+    case New;
+    case Anonymous;
+    case LoggedIn;
+    /** Another request has renewed the id. */
+    case Superseded;
+    /** It ended while the request had it, so writes are dropped. */
+    case Ended;
+    /** The reply to a login or renewal was lost, so the id may have been replaced. */
+    case Unknown;
+}

@@ -1,0 +1,54 @@
+"""Old keys that cannot or must not migrate, with both handlers."""
+
+import itertools
+import secrets
+
+from drop_in_test import SETUP
+from pages import PHP, Pages
+
+ANA = 'user|s:3:"ana";'
+STARTS = [f"{name}(takeOver: new Cloakroom\\Takeover(10 ** 12, keep: {keep}));"
+          for keep in ("true", "false") for name in ("start", "begin")]
+
+
+class Migration(Pages):
+    frame = SETUP + PHP
+
+    def old_key(self, text):
+        self.browser.cookie = f"PHPSESSID={secrets.token_hex(16)}"
+        self.place.call("SET", key := f"PHPREDIS_SESSION:{self.id()}", text)
+        return key
+
+    def test_migration_that_cannot_succeed_gives_a_new_session_and_a_warning(self):
+        texts = (f'a|s:2000000:"{"x" * 2000000}";', f'user|s:2000:"{"x" * 2000}";',
+                 "user|d:1.5;", 'a|O:7:"Closure":0:{}')
+        for start, text in itertools.product(STARTS, texts):
+            with self.subTest(start=start, text=text[:20]):
+                key, logged = self.old_key(text), len(self.app.log())
+                self.page(f"{start} $_SESSION['user'] = 'bob';")
+                self.assertEqual(self.page(f"{start} return $_SESSION;"), {"user": "bob"})
+                self.assertEqual(self.app.log()[logged:].count("cannot migrate"), 1)
+                self.assertNotIn(key[-32:], self.app.log())
+
+    def test_migration_loses_nothing_to_a_passing_error(self):
+        for start, error in itertools.product(STARTS, (b"-OOM full\r\n", b"-ERR busy\r\n")):
+            self.old_key(ANA)
+            with self.app.tap.calling({b"SESSION.PUT": error, b"SESSION.SAVE": error}.get):
+                self.assertEqual(self.status(start), 500)
+            self.assertEqual(self.page(f"{start} return $_SESSION;"), {"user": "ana"})
+
+    def test_flushdb_does_not_let_a_kept_key_migrate_twice(self):
+        self.policy("tombstone", 0)
+        for start in STARTS[:2]:
+            key = self.old_key(ANA)
+            self.assertEqual(self.page(f"{start} return $_SESSION;"), {"user": "ana"})
+            self.place.call("SESSION.DESTROY", self.id())
+            self.place.call("FLUSHDB")
+            self.place.call("SET", key, ANA)  # as a running request of an old worker does
+            self.assertEqual(self.page(f"{start} return $_SESSION;"), [])
+
+    def test_revokeall_also_ends_a_login_that_the_store_does_not_see(self):
+        self.place.call("SESSION.REVOKEALL", "shop")
+        for start, text in itertools.product(STARTS, (ANA, "admin|b:1;")):
+            self.old_key(text)
+            self.assertEqual(self.page(f"{start} return $_SESSION;"), [])
