@@ -5,8 +5,8 @@ from . import asgi
 from ._calls import AsyncCloakroom, Cloakroom
 from ._checker import Reason
 from ._errors import (Blocked, CookieNotSendable, Error, Exists, NoCookie, NoSession, NoUser,
-                      Partial, Quota, Revoked, SessionLimit, Taken, TooBig, UserMismatch,
-                      VersionConflict)
+                      Partial, Quota, RefreshPending, Revoked, SessionLimit, Taken, TooBig,
+                      UserMismatch, VersionConflict)
 from ._nodes import any_node
 from ._replies import Address, Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
 from ._watcher import AsyncWatch, AsyncWatcher, Watch, Watcher
@@ -16,6 +16,6 @@ __all__ = [
     "Address", "AsyncCloakroom", "AsyncSessions", "AsyncWatch", "AsyncWatcher", "Blocked",
     "Cloakroom", "CookieNotSendable", "Device", "Ended", "Error", "Exists", "Friend",
     "FriendCounts", "FriendState", "NoCookie", "NoSession", "NoUser", "Page", "Partial", "Quota",
-    "Reason", "Revoked", "Session", "SessionLimit", "Sessions", "Taken", "TooBig", "User",
-    "UserMismatch", "VersionConflict", "Watch", "Watcher", "any_node", "asgi",
+    "Reason", "RefreshPending", "Revoked", "Session", "SessionLimit", "Sessions", "Taken", "TooBig",
+    "User", "UserMismatch", "VersionConflict", "Watch", "Watcher", "any_node", "asgi",
 ]

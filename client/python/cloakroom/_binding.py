@@ -4,20 +4,24 @@ cookies, so this only translates between its commands and HTTP."""
 import dataclasses
 import json
 import re
+import time
 import urllib.parse
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ._cookies import BROWSER_AGE_MAX_S, needs_secure
 from ._core import RequestSession
-from ._errors import Error, warn
+from ._errors import Error, RefreshPending, warn
 from ._redis_py import CLIENT_ERRORS
 from ._replies import named, text, texts
 from ._store import send
-from ._wire import Plan, option
+from ._wire import Plan, Word, option
 
 Headers = list[tuple[str, str]]
 
+GUEST, _WAIT = ".guest", ".wait"  # follow the session cookie's name
+_WAIT_MAX_S = 600  # Chrome delays a refresh by up to 9 minutes
+_REFRESH_FAILED = re.compile(r"(^|,)\s*(unreachable|server_error|quota_exceeded)\b")
 _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 _STATUS_OF_ERROR = {"BADPROOF": 401, "RATELIMIT": 429}
 
@@ -27,12 +31,18 @@ def _matches(pattern: str) -> Callable[[object], object]:
 
 
 _is_id = _matches(r"[\w-]{1,2048}")
+_is_path = _matches(r"(/(?!\.\.?(/|$))[\w.~-]+)+/?")
+_is_time = _matches(r"\d{1,12}")
+_is_host_pattern = _matches(r"\*|(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*|\[[0-9a-f:]+\]")
 _DEMANDS: dict[str, tuple[Callable[[Any], object], str]] = {
     "report_only": (lambda value: type(value) is bool, "True or False"),
     "max_age": (lambda value: type(value) is int and 0 < value <= BROWSER_AGE_MAX_S,
                 f"1 to {BROWSER_AGE_MAX_S} seconds"),
-    "path": (_matches(r"(/(?!\.\.?(/|$))[\w.~-]+)+/?"), "a path such as /.cloakroom/device"),
+    "path": (_is_path, "a path such as /.cloakroom/device"),
     "cookie": (_matches(r"[\w!#$%&'*+.^`|~-]+"), "the name of a cookie"),
+    "allowed_refresh_initiators": (
+        lambda value: isinstance(value, list | tuple) and all(map(_is_host_pattern, value)),
+        "a list of lowercase hosts, such as id.example.com, *.example.com or *"),
 }
 
 
@@ -44,7 +54,13 @@ class DeviceOptions:
     max_age: int = 600
     path: str = "/.cloakroom/device"
     cookie: str = ""
+    allowed_refresh_initiators: Sequence[str] = ("*",)
+    session_cookie: str = ""
     attributes: str = ""
+
+    def checks(self, cookies: Mapping[str, str]) -> list[Word]:
+        """The options of SESSION.GET that enforce the binding."""
+        return ["DEVICE", cookies.get(self.cookie, ""), *["REPORTONLY"] * self.report_only]
 
     def beside(self, session_cookie: str, flags: Mapping[str, Any]) -> "DeviceOptions":
         """Gives the device cookie its name, and the scope of the session cookie. Raises ValueError
@@ -52,14 +68,14 @@ class DeviceOptions:
         if not self.binds:
             return self
         name = self.cookie or f"{session_cookie}.device"
-        if name == session_cookie:
+        if name in (session_cookie, session_cookie + GUEST, session_cookie + _WAIT):
             raise ValueError(f"The device cookie needs another name than the session's, {name}")
         if flags.get("partitioned"):
             raise ValueError("Browsers cannot bind a session with a partitioned cookie to a device")
         needs_secure(name, {**flags, "httponly": True})
         scope = [f"{each}={flags[each.lower()]}" for each in ("Path", "Domain", "SameSite")
                  if flags[each.lower()]]
-        return dataclasses.replace(self, cookie=name,
+        return dataclasses.replace(self, cookie=name, session_cookie=session_cookie,
                                    attributes="; ".join([*scope, "Secure", "HttpOnly"]))
 
 
@@ -93,30 +109,50 @@ def _answer(status: int, *headers: tuple[str, str], body: str = "") -> Answer:
                            ("Content-Length", str(len(body))), *headers], body.encode())
 
 
+def unavailable(error: RefreshPending) -> Answer:
+    """The response where the framework's error page cannot get a cookie."""
+    return Answer(503, [("Cache-Control", "no-store"), ("Content-Type", "text/plain"),
+                        *error._headers], f"Service Unavailable: {error}".encode())
+
+
 class DeviceCheck:
     """Applies the options to one request. Make it after `core` has its meta, and before it reads.
 
-    mount  the path at which the application is mounted
+    header  finds a header of the request by its name in lowercase
+    mount   the path at which the application is mounted
     """
 
     def __init__(self, options: DeviceOptions, core: RequestSession, cookies: Mapping[str, str],
-                 mount: str) -> None:
+                 header: Callable[[str], str | None], mount: str) -> None:
         self._options, self._core, self._mount = options, core, mount.rstrip("/")
-        self._cookie = cookies.get(options.cookie, "")
         address = core.meta.get("ip") if options.records_addresses else None
         core.read_options = option("FROM", address or None)
-        if options.binds:
-            core.has_device_cookie = bool(self._cookie)
-            core.read_options += ["DEVICE", self._cookie, *["REPORTONLY"] * options.report_only]
+        if not options.binds:
+            return
+        self._cookie = cookies.get(options.cookie, "")
+        self._wait = cookies.get(options.session_cookie + _WAIT, "")
+        self._guest = core.guest_cookie = cookies.get(options.session_cookie + GUEST)
+        self._prefix = header("x-forwarded-prefix") or ""
+        self._has_failed = bool(_REFRESH_FAILED.search(header("secure-session-skipped") or ""))
+        core.has_device_cookie = bool(self._cookie)
+        core.read_options = [*core.read_options, *options.checks(cookies)]
+        core.is_guest = bool(self._guest and not cookies.get(options.session_cookie))
+        if self._has_failed and not _is_time(self._wait):
+            core.wait_headers = [self._set_cookie(str(int(time.time())), 86400, _WAIT)]
+        elif self._has_failed and (
+                abs(time.time() - int(self._wait)) < min(_WAIT_MAX_S, 10 * options.max_age)):
+            core.wait_headers = []
 
-    def is_proof(self, method: str | None, path: str) -> bool:
-        """Whether the request is for `answer`, and not for the application."""
-        return (method == "POST" and self._options.binds
-                and self._mounted(path) == self._mounted(self._options.path))
+    def is_proof(self, method: str | None, path: str, header: Callable[[str], str | None]) -> bool:
+        """Whether the request is for `answer`. A proxy may have removed a prefix of `path`."""
+        own = self._options.path
+        return method == "POST" and self._options.binds and bool(
+            self._mounted(path) == self._mounted(own)
+            or (path.strip("/") and own.endswith(path) and (
+                header("secure-session-response") or header("sec-secure-session-id"))))
 
     def answer(self, header: Callable[[str], str | None], query: str) -> Plan[Answer]:
-        """Registers a browser's key, or refreshes its device cookie. `header` finds a header of the
-        request by its name in lowercase."""
+        """Registers a browser's key, or refreshes its device cookie."""
         options, namespace = self._options, self._core.store.namespace
         id = dict(urllib.parse.parse_qsl(query)).get("id", "")
         if not _is_id(id):
@@ -130,12 +166,13 @@ class DeviceCheck:
                 return _answer(status)
             warn("A device's proof cannot be checked", error)
             return _answer(503)  # after a 4xx, the browser would discard its key
-        if reply is None:
-            return _answer(401)
-        found, known = named(reply), header("sec-secure-session-id")
+        found, known = named(reply or ()), header("sec-secure-session-id")
+        if not found:  # a refresh in the background may overlap a login, whose key a 401 removes
+            return _answer(503 if known and self._cookie else 401)
         # All logins at a site use one name, so a browser replaces its earlier binding.
         name = re.sub(r"[^\w./-]", "", known or (
-            f"{header('host') or ''}{self._mount}/{namespace}/{options.cookie}"), flags=re.ASCII)
+            f"{header('host') or ''}{self._public(f'{self._mount}/')}{namespace}/{options.cookie}"),
+            flags=re.ASCII)
         if "challenge" in found:
             challenge = f'"{text(found["challenge"])}";id="{name}"'
             return _answer(403, ("Secure-Session-Challenge", challenge))
@@ -143,34 +180,57 @@ class DeviceCheck:
         return _answer(200, self._set_cookie(text(found["cookie"]), found["max_age"]),
                        body="" if known else json.dumps({
                            "session_identifier": name, "refresh_url": f"{self._url()}?id={id}",
-                           "scope": {"include_site": False}, "allowed_refresh_initiators": ["*"],
-                           "credentials": [credential]}))
+                           "scope": {"include_site": False}, "credentials": [credential],
+                           "allowed_refresh_initiators": options.allowed_refresh_initiators}))
 
     def headers(self) -> Plan[Headers]:
         """What a page's response gains, after its last write. Shared caches must not keep it."""
         core, options = self._core, self._options
         if not options.binds:
             return []
-        headers = [self._set_cookie("", 0)] if core.voids_device_cookie and self._cookie else []
+        headers = yield from self._offer()
+        if headers and (self._cookie or self._has_failed):
+            # Without it, the browser refreshes its last binding, and the 401 removes the new key.
+            headers.append(self._set_cookie(self._cookie if _is_id(self._cookie) else "none",
+                                            options.max_age))
+        elif core.voids_device_cookie and self._cookie:
+            headers.append(self._set_cookie("", 0))
+        if self._guest and not core.guest_cookie and not core.is_guest:
+            headers.append(self._set_cookie("", 0, GUEST))
+        if core.refused and core.wait_headers:
+            headers += core.wait_headers
+        elif self._wait and not self._has_failed:
+            headers.append(self._set_cookie("", 0, _WAIT))
+        return headers
+
+    def _offer(self) -> Plan[Headers]:
+        core = self._core
         has_logged_in, core.has_logged_in = core.has_logged_in, False
         if has_logged_in and core.user and core.token:
             try:
                 if reply := (yield from core.store.on("BIND", core.token, resend=False)):
                     offer = texts(reply)
-                    headers.append(("Secure-Session-Registration",
-                                    f'(ES256 RS256);path="{self._url()}?id={offer["id"]}";'
-                                    f'challenge="{offer["challenge"]}"'))
+                    return [("Secure-Session-Registration",
+                             f'(ES256 RS256);path="{self._url()}?id={offer["id"]}";'
+                             f'challenge="{offer["challenge"]}"')]
             except _STORE_ERRORS as error:
                 warn("A login is not bound to its device", error)
-        return headers
+        return []
 
     def _mounted(self, path: str) -> str:
         """Servers disagree on whether a request's path includes the mount."""
         return path if path.startswith(f"{self._mount}/") else self._mount + path
 
-    def _url(self) -> str:
-        return urllib.parse.quote(self._mounted(self._options.path))
+    def _public(self, path: str) -> str:
+        """The prefix needs no trusted proxy: a forged one only changes the sender's response."""
+        prefix = self._prefix.rstrip("/")
+        return prefix + path if _is_path(prefix) and not path.startswith(f"{prefix}/") else path
 
-    def _set_cookie(self, value: str, max_age: int) -> tuple[str, str]:
+    def _url(self) -> str:
+        return urllib.parse.quote(self._public(self._mounted(self._options.path)))
+
+    def _set_cookie(self, value: str, max_age: int, suffix: str = "") -> tuple[str, str]:
+        """Sets the device cookie, or the one with this suffix."""
         options = self._options
-        return "Set-Cookie", f"{options.cookie}={value}; Max-Age={max_age}; {options.attributes}"
+        name = options.session_cookie + suffix if suffix else options.cookie
+        return "Set-Cookie", f"{name}={value}; Max-Age={max_age}; {options.attributes}"

@@ -6,6 +6,9 @@ from typing import Any, Literal
 from uuid import UUID
 
 from . import _replies as read
+from ._context import note_command
+from ._errors import WrongDevice
+from ._presented import presented_tokens
 from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
 from ._updates import Rules, Update
 from ._wire import Awaiting, Blocking, Plan, Planning, Sender, Word, call, listed, option, paired
@@ -31,8 +34,13 @@ class _Sessions(Sender):
 
     @call
     def get_session(self, token: str) -> Plan[Session | None]:
-        """Reads a session, and keeps it alive."""
-        reply = yield ["SESSION.GET", token, "BRIEF", "NS", self.namespace]
+        """Reads a session, and keeps it alive. None also if device binding refuses the token."""
+        presented = presented_tokens(self.namespace)
+        checks = (yield from presented.checks(token)) if presented else []
+        try:
+            reply = yield ["SESSION.GET", token, "BRIEF", *checks, "NS", self.namespace]
+        except WrongDevice:
+            return None
         if reply is None:
             return None
         return Session(read.text(reply[0]) or None, reply[1], read.texts(reply[2:]))
@@ -72,15 +80,16 @@ class _Sessions(Sender):
     @call
     def end_all_devices(self, user: Id, keep: str | None = None) -> Plan[int]:
         """Ends the sessions of a user, but for that of the token `keep`. Returns how many."""
-        return int((yield ["SESSION.REVOKE", self.namespace, user, "ALL", *option("EXCEPT", keep)]))
+        note_command(command := ("SESSION.REVOKE", self.namespace, user, "ALL"))
+        return int((yield [*command, *option("EXCEPT", keep)]))
 
     @call
     def update_all_devices(self, user: Id, set: Mapping[str, Any] | None = None,
                            remove: Collection[str] = ()) -> Plan[int]:
         """Sets and removes keys in all sessions of a user, and returns in how many. A store's
         object encodes values as that store does; any other takes those of `set_session`."""
-        return Update(SessionPlans(self.client, self.namespace), self._rules, user, set or {},
-                      remove).run()
+        return Update(self, SessionPlans(self.client, self.namespace).devices, self._rules, user,
+                      set or {}, remove).run()
 
     @call
     def why_ended(self, token: str) -> Plan[Ended | None]:
@@ -150,7 +159,8 @@ class _Users(Sender):
     @call
     def delete_user(self, id: Id) -> Plan[bool]:
         """Also ends the user's sessions. False if there was no such user."""
-        return bool((yield ["USER.DELETE", self.namespace, id]))
+        note_command(command := ("USER.DELETE", self.namespace, id))
+        return bool((yield command))
 
     @call
     def count_users(self) -> Plan[int]:

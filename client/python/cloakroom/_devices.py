@@ -11,8 +11,9 @@ from ._codec import Data
 from ._core import RequestSession
 from ._errors import NoSession
 from ._replies import Device, Ended
+from ._store import send
 from ._updates import Update, note_session
-from ._wire import Blocks, Plan, T, call
+from ._wire import Blocks, Plan, T, call, option
 
 
 def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
@@ -31,7 +32,7 @@ class DeviceCalls:
     @property
     def wrong_device(self) -> bool:
         """Whether the cookie's session is bound to another device. Until a login or logout, this
-        request then has an empty session, and stores nothing."""
+        request then has an anonymous guest session."""
         return self._opened().refused is not None
 
     @property
@@ -50,6 +51,11 @@ class DeviceCalls:
         if own.user and own.hold:
             yield from own.hold.identify()
         return own
+
+    def _revoke(self, user: str, keep: str | None = None) -> Plan[int]:
+        self._core.context.revoked_users += (user,)
+        return send("SESSION.REVOKE", self._room.namespace, user, "ALL", *option("EXCEPT", keep),
+                    resend=False)
 
     def _audit(self) -> Audit | None:
         """What else the framework asks of a watched session."""
@@ -93,7 +99,7 @@ class DeviceCalls:
         own.require_store()
         if not own.user:
             return 0
-        by_token = self._plans.end_all_devices(own.user, own.token)
+        by_token = self._revoke(own.user, own.token)
         return (yield from own.hold.end_other_devices(by_token) if own.hold else by_token)
 
     @call
@@ -106,7 +112,7 @@ class DeviceCalls:
             user = own.hold.user
         if not user:
             return 0
-        count = yield from self._plans.end_all_devices(user)
+        count = yield from self._revoke(user)
         self._drop()
         return count
 
@@ -121,8 +127,8 @@ class DeviceCalls:
         if not own.user:
             return 0
         note_session(self)  # another thread may have opened it
-        return (yield from Update(self._plans, self._room._rules, own.user, set or {},
-                                  remove).run())
+        return (yield from Update(self._room, self._plans.devices, self._room._rules, own.user,
+                                  set or {}, remove).run())
 
     @call
     def ended_devices(self) -> Plan[list[Ended]]:

@@ -7,6 +7,7 @@ from typing import Any
 
 import redis
 
+from ._clock import Age
 from ._redis_py import is_write
 
 _POOL_ARGUMENTS = () if redis.VERSION >= (5, 3) else ("SESSION",)  # older ones need a name
@@ -41,7 +42,8 @@ def execute(pool: Any, command: Sequence[Any]) -> Any:
             if isinstance(word, str):
                 word = word.encode("utf-8", "surrogateescape")
             elif type(word) is not bytes:
-                word = b"%d" % word if type(word) is int else connection.encoder.encode(word)
+                word = (b"%d" % word if type(word) is int else connection.encoder.encode(
+                    word.milliseconds() if type(word) is Age else word))
             request.append(b"$%d\r\n%b\r\n" % (len(word), word))
         if is_write(command[0]):
             return attempt()

@@ -67,6 +67,16 @@ class WrongDevice(Error):
     """The session is bound to a device, and the request lacks a valid device cookie."""
 
 
+class RefreshPending(Error):
+    """The session is bound to a device, and the browser reports that it could not refresh its
+    device cookie. Treat it as an outage."""
+
+    def __init__(self, message: str = "the browser could not refresh its device cookie", *,
+                 headers: Iterable[tuple[str, str]] = ()) -> None:
+        super().__init__(message)
+        self._headers = list(headers)  # the error's response needs them, or the wait never ends
+
+
 class SessionLimit(Error):
     """The user has as many sessions as the policy allows."""
 
@@ -100,7 +110,7 @@ class Taken(Error):
 
 
 class Revoked(Error):
-    """The password was checked before the user was logged out everywhere."""
+    """The user was logged out everywhere after the login's request began, or after `auth_at`."""
 
 
 class UserMismatch(Error):

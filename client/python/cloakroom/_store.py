@@ -9,20 +9,19 @@ import string
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from datetime import datetime
-from typing import Any, Protocol
+from typing import Any
 
 from redis.crc import REDIS_CLUSTER_HASH_SLOTS, key_slot
 
+from ._clock import Age, monotonic
 from ._codec import Codec, Data, Fields
-from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, LOST, TRY_AGAIN
+from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, LOST, NO_PERMISSION, TRY_AGAIN
 from ._wire import PAUSE, Plan, T, Word
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
 
 _REFUSED_OPTION = re.compile("unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'")
-_ASK_AGAIN_S = 60  # whether a server before 0.4.0 has been upgraded
-MARK = "cloakroom.moved."  # begins the plain keys that the switch writes
+_ASK_AGAIN_S = 60  # whether an older server has been upgraded
 _SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair).decode()
              for pair in itertools.product(string.ascii_letters.encode(), repeat=2)}
 
@@ -63,42 +62,13 @@ def send(*command: Word, resend: bool = True) -> Plan[Any]:
                 raise
             give_up, lost = None, error
         except CLIENT_ERRORS as error:
+            if "AUTHAGE" in str(error):  # `with_age` repeats the login, also after a lost reply
+                raise
             again = isinstance(error, TRY_AGAIN) or str(error).startswith("TRYAGAIN")
             give_up = give_up or time.monotonic() + 1
             if not again or time.monotonic() > give_up:
                 raise lost or error  # the first attempt may have run
             yield PAUSE
-
-
-class OldSessions(Protocol):
-    """The sessions of the application's previous store, by their cookies. These calls block."""
-
-    def read(self, cookie: str) -> Data | None: ...
-
-    def is_marked(self, cookie: str) -> bool: ...
-
-    def mark(self, cookie: str, seconds: int) -> None:
-        """Notes that the session has moved, though the previous store keeps it."""
-
-    def delete(self, cookie: str) -> None:
-        """Deletes the session. Its mark stays, because an old worker may write it again."""
-
-
-@dataclass
-class Switch:
-    old: OldSessions
-    at: datetime
-    keep: bool
-
-
-def switch_options(take_over: Mapping[str, Any] | None, since: datetime | None,
-                   keep: bool) -> tuple[datetime | None, bool]:
-    """`since` and `keep` from the option `take_over`, or else from its two older forms."""
-    if take_over is None:
-        return since, keep
-    if not isinstance(take_over.get("since"), datetime) or take_over.keys() - {"since", "keep"}:
-        raise ValueError(f"take_over must have the datetime since, and may have keep: {take_over}")
-    return take_over["since"], bool(take_over.get("keep"))
 
 
 @dataclass
@@ -107,7 +77,7 @@ class Store:
     user: FindUser
     codec: Codec
     warned: bool = False  # that a preset cuts lifetimes
-    lacks_socket_options_until = 0.0
+    lacks_socket_options_until = lacks_age_until = 0.0
 
     def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
         return send(f"SESSION.{command}", token, *words, "NS", self.namespace, resend=resend)
@@ -127,6 +97,24 @@ class Store:
                     raise
                 self.lacks_socket_options_until = time.monotonic() + _ASK_AGAIN_S
         return (yield from fallback)
+
+    def with_age(self, login: Callable[..., Plan[T]], age: Age) -> Plan[T]:
+        """Calls `login` with AUTHAGE. A server before 0.5.0 gets AUTHAT by its own clock."""
+        if monotonic() >= self.lacks_age_until:
+            try:
+                return (yield from login("AUTHAGE", age))
+            except ERROR_REPLIES as error:
+                if "AUTHAGE" not in str(error):
+                    raise
+                self.lacks_age_until = monotonic() + _ASK_AGAIN_S
+        elapsed = age.milliseconds()  # before TIME, so that the result is never too early
+        try:
+            seconds, microseconds = map(int, (yield from send("TIME")))
+        except ERROR_REPLIES as error:
+            if not isinstance(error, NO_PERMISSION) and "unknown command" not in str(error):
+                raise
+            return (yield from login())
+        return (yield from login("AUTHAT", seconds * 1000 + microseconds // 1000 + 1 - elapsed))
 
     def user_of(self, data: Mapping[str, Any]) -> str:
         found = data.get(self.user) if isinstance(self.user, str) else self.user(data)

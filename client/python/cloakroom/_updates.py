@@ -6,34 +6,44 @@ import re
 import weakref
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from . import _clock
 from ._codec import Data, Fields
-from ._core import EXPIRES, MAX_AGE, REPLACED
+from ._core import RequestSession
 from ._errors import Error
 from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
-from ._replies import VALID_UNTIL, named
+from ._replies import VALID_UNTIL, Device, named
+from ._state import EXPIRES, MAX_AGE, REPLACED
 from ._store import Store, id_in, send
-from ._wire import Plan, Word, listed, paired
-
-if TYPE_CHECKING:
-    from ._calls import SessionPlans
-    from ._devices import DeviceCalls
+from ._wire import Plan, Sender, Word, listed, paired
 
 _HIDDEN = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL}
 _SIGNS_OF_A_STORE = {*_HIDDEN, "_auth_user_id", "_user_id"}
 _OLD_SERVER = re.compile("unknown command|command doesn't exist|needs version")
 _SESSIONS_MAX = 8  # that one request is known by
-_sessions: contextvars.ContextVar[tuple["weakref.ref[DeviceCalls]", ...]] = (
+
+
+class Opened(Protocol):
+    """The session object of a framework."""
+
+    _core: RequestSession
+
+    @property
+    def _room(self) -> Sender: ...
+
+    def _users_data(self) -> Data | None: ...
+
+
+_sessions: contextvars.ContextVar[tuple[weakref.ref[Opened], ...]] = (
     contextvars.ContextVar("cloakroom_sessions", default=()))
 
 
-def note_session(session: "DeviceCalls") -> None:
+def note_session(session: Opened) -> None:
     _sessions.set((weakref.ref(session), *_sessions.get()[:_SESSIONS_MAX - 1]))
 
 
-def request_sessions(user: str) -> list["DeviceCalls"]:
+def request_sessions(user: str) -> list[Opened]:
     """The user's sessions that the current request has read, for calls that get no request."""
     return [session for ref in _sessions.get()
             if (session := ref()) is not None and session._core.user == user]
@@ -52,12 +62,13 @@ class Rules:
 class Update:
     """One call of `update_all_devices`."""
 
-    def __init__(self, plans: "SessionPlans", rules: Rules, user: str | int,
-                 values: Mapping[str, Any], remove: Collection[str]) -> None:
+    def __init__(self, room: Sender, devices: Callable[[str | int], Plan[list[Device]]],
+                 rules: Rules, user: str | int, values: Mapping[str, Any],
+                 remove: Collection[str]) -> None:
         if not isinstance(values, Mapping) or isinstance(remove, str | bytes):
             raise TypeError("update_all_devices takes a dict of the keys to set, and a list of the "
                             "keys to remove")
-        self._plans, self._rules, self._user = plans, rules, user
+        self._room, self._devices, self._rules, self._user = room, devices, rules, user
         self._values = {str(key): value for key, value in values.items()}
         self._remove = [str(key) for key in remove]
 
@@ -78,7 +89,7 @@ class Update:
             yield from self._end_expired(store)
         count = yield from self._update(fields)
         for own in request_sessions(str(self._user)):
-            if (own._room.client is self._plans.client and own._room.namespace == store.namespace
+            if (own._room.client is self._room.client and own._room.namespace == store.namespace
                     and (data := own._users_data()) is not None):
                 own._core.adopt(data, fields, self._remove)
         return count
@@ -124,12 +135,12 @@ class Update:
             if noted_at == version and end <= now:
                 expired.append(handle)
         if expired:
-            yield from send("SESSION.REVOKE", self._plans.namespace, self._user,
+            yield from send("SESSION.REVOKE", self._room.namespace, self._user,
                             *listed("HANDLE", expired))
 
     def _read_all(self) -> Plan[dict[str, tuple[int, Fields]]]:
         found = {}
-        for device in (yield from self._plans.devices(self._user)):
+        for device in (yield from self._devices(self._user)):
             if (session := (yield from self._read(device.handle)))[0]:
                 found[device.handle] = session
         return found
@@ -141,14 +152,14 @@ class Update:
 
     def _send(self, command: str, *words: Word) -> Plan[Any]:
         try:
-            return (yield from send(f"SESSION.{command}", self._plans.namespace, self._user, *words,
+            return (yield from send(f"SESSION.{command}", self._room.namespace, self._user, *words,
                                     resend=False))
         except CLIENT_ERRORS as error:
             if isinstance(error, NO_PERMISSION):
                 advice = "Grant the account +session.read +session.update"
             elif _OLD_SERVER.search(str(error)):
                 # Every Cloakroom has this command, so it raises the error for a plain Redis.
-                yield from send("SESSION.LIST", self._plans.namespace, self._user, "COUNT", 1)
+                yield from send("SESSION.LIST", self._room.namespace, self._user, "COUNT", 1)
                 advice = "Upgrade all nodes to Cloakroom 0.5.0 or later"
             else:
                 raise

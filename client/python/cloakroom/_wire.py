@@ -14,6 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from . import _direct
+from ._clock import Age
+from ._context import note_command
 from ._errors import BY_CODE, reword
 from ._own_clients import client_for_loop
 from ._redis_py import (ERROR_REPLIES, Resent, fix_asyncio_hiredis, is_pool_full, library_of,
@@ -21,7 +23,7 @@ from ._redis_py import (ERROR_REPLIES, Resent, fix_asyncio_hiredis, is_pool_full
 
 P = ParamSpec("P")
 T = TypeVar("T")
-Word = str | bytes | int
+Word = str | bytes | int | Age
 Plan = Generator[Sequence[Word], Any, T]
 PAUSE = ()  # a plan yields this in place of a command to wait a moment
 _PAUSE_S = 0.02
@@ -76,8 +78,8 @@ async def without_blocking(client: Client, function: Callable[..., Any], *args: 
 
 def _prepare(client: Any, name: Word, *words: Word) -> Callable[[], Any]:
     # Bytes go out and come back, whatever the client's encoding and decode_responses are.
-    encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str) else word
-               for word in words]
+    encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str)
+               else word.milliseconds() if isinstance(word, Age) else word for word in words]
     options: dict[str, object] = {}
     if name not in getattr(client, "response_callbacks", ()):  # old ones fail on options
         options["NEVER_DECODE"] = True
@@ -131,15 +133,16 @@ class Planning(Sender):
 class Blocking(Sender, Blocks):
     def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
+        note_command(command)
         return self._send(command, may_bypass=False)
 
     def _send(self, command: Sequence[Word], may_bypass: bool = True) -> Any:
         client: Any = self.client
-        execute = None if may_bypass and _direct.is_plain(client) else _prepare(client, *command)
-        waited_s = 0.0
+        is_direct, waited_s = may_bypass and _direct.is_plain(client), 0.0
         while True:
             try:
-                return execute() if execute else _direct.execute(client.connection_pool, command)
+                return (_direct.execute(client.connection_pool, command) if is_direct
+                        else _prepare(client, *command)())
             except Exception as error:
                 waited_s += (pause := self._pause_or_raise(error, command, waited_s))
             time.sleep(pause)
@@ -164,16 +167,20 @@ class Blocking(Sender, Blocks):
 class Awaiting(Sender, Awaits):
     async def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
+        note_command(command)
+        return await self._send(command)
+
+    async def _send(self, command: Sequence[Word]) -> Any:
         fix_asyncio_hiredis()
         client: Any = redirect(None) if redirect else self._client
         if is_asyncio(client):
             client = client_for_loop(client)
         if hasattr(client, "get_random_node") and hasattr(client, "initialize"):
             await client.initialize()  # a RedisCluster knows no nodes before
-        execute, waited_s = _prepare(client, *command), 0.0
+        waited_s = 0.0
         while True:
             try:
-                return await without_blocking(client, execute)
+                return await without_blocking(client, lambda: _prepare(client, *command)())
             except Exception as error:
                 waited_s += (pause := self._pause_or_raise(error, command, waited_s))
             await asyncio.sleep(pause)
@@ -185,7 +192,7 @@ class Awaiting(Sender, Awaits):
                 if step is PAUSE:
                     await asyncio.sleep(_PAUSE_S)
                 try:
-                    reply = step and await self.send(*step)
+                    reply = step and await self._send(step)
                 except Exception as error:
                     step = plan.throw(error)
                 else:

@@ -12,10 +12,12 @@ from typing import Any
 
 from ._calls import AsyncCloakroom, Cloakroom
 from ._codec import Codec, Data, Fields, plain_json
-from ._core import EXPIRES, LONGEST_S, MAX_AGE, RequestSession
+from ._core import RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._hold import Hold
+from ._lifetimes import LONGEST_S
+from ._state import ENDED, EXPIRES, MAX_AGE, SUPERSEDED, UNKNOWN
 from ._store import FindUser, Store, id_in
 from ._updates import Rules, note_session
 from ._wire import Awaits, Client, Plan, T, call, is_asyncio
@@ -108,7 +110,7 @@ class _Session(DeviceCalls):
         self._core = RequestSession(sessions._store, sessions._lifetime)
         self._notes: Data = {}  # the stored MAX_AGE and EXPIRES
         self._named = ""  # the user that the stored data name
-        self._prolonged = self._ended = False
+        self._prolonged = False
         note_session(self)
 
     @property
@@ -126,9 +128,10 @@ class _Session(DeviceCalls):
     def cookie(self) -> Cookie | None:
         """What `commit` returns. Send it with an error page too: the id may have been replaced."""
         core = self._core
-        if value := core.new_cookie or (self._prolonged and not core.overtaken and core.token):
+        is_extended = self._prolonged and core.state is not SUPERSEDED
+        if value := core.new_cookie or (is_extended and core.token):
             return Cookie(value, self._notes.get(MAX_AGE, self._sessions._max_age))
-        return Cookie("", 0) if self._ended and self._cookie and not core.token else None
+        return Cookie("", 0) if core.state is ENDED and self._cookie else None
 
     @call
     def login(self, user: str | int, *, max_age: int | None = None,
@@ -230,7 +233,7 @@ class _Session(DeviceCalls):
             if self.data or create:
                 yield from self._write(core.commit, "", dated)
         elif (age > 1 + (self._sessions._lifetime(dated) or _TWO_WEEKS) // 100
-              and extend and core.can_send_cookie and not core.unconfirmed):
+              and extend and core.can_send_cookie and core.state is not UNKNOWN):
             yield from self._write(core.commit, core.user, dated)
             self._prolonged = True
         elif core.has_changed(self.data | self._notes):
@@ -268,7 +271,6 @@ class _Session(DeviceCalls):
 
     def _drop(self) -> None:
         self._core.drop()
-        self._ended = True
         self._show({})
 
 

@@ -27,6 +27,7 @@ from starlette.responses import JSONResponse
 from starlette.routing import Route, WebSocketRoute
 from werkzeug.datastructures import Headers
 
+from cloakroom import RefreshPending
 from cloakroom.asgi import SessionMiddleware
 from cloakroom.flask import CloakroomInterface
 
@@ -52,6 +53,7 @@ class Browser:
     def __init__(self, site, address="10.0.0.1", cookies=()):
         self.site, self.address, self.cookies = site, address, dict(cookies)
         self.id = self.url = None
+        self.headers = {}
 
     def copy(self):
         """Another machine, whose copy of the device cookie is no longer valid."""
@@ -62,7 +64,8 @@ class Browser:
         return {"Cookie": "; ".join(f"{name}={value}" for name, value in self.cookies.items())}
 
     def request(self, method, url, headers=()):
-        reply = self.site.call(method, url, self.cookie_header | dict(headers), self.address)
+        headers = self.cookie_header | self.headers | dict(headers)
+        reply = self.site.call(method, url, headers, self.address)
         self.cookies |= {name: each.value for name, each in reply.cookies.items()}
         self.cookies = {name: value for name, value in self.cookies.items() if value}
         return reply
@@ -142,8 +145,8 @@ class AsgiSite:
     def socket(self, browser, meanwhile):
         """What a socket sees after `meanwhile` has run."""
         self.meanwhile = meanwhile
-        sent = self.messages(self.socket_app, "/socket", browser.cookie_header, browser.address,
-                             type="websocket")
+        sent = self.messages(self.socket_app, "/socket", browser.cookie_header | browser.headers,
+                             browser.address, type="websocket")
         return tuple(json.loads(sent[-1]["text"]))
 
 
@@ -165,6 +168,7 @@ class FlaskSite(WsgiSite):
                           SESSION_PROTECTION=None)
         app.session_interface = CloakroomInterface(case.client, case.id(), **options)
         flask_login.LoginManager(app).user_loader(User)
+        app.register_error_handler(RefreshPending, lambda _: (str(who()), 503))
         app.before_request(lambda: flask.abort(400) if flask.request.method == "POST" else None)
         app.add_url_rule("/do/<actions>", view_func=self.view)
         app.add_url_rule("/socket", view_func=self.socket_view, websocket=True)
@@ -213,6 +217,7 @@ def in_django(session, actions, request=None):
             {auth.SESSION_KEY: USER}),
         "logout": lambda _: auth.logout(request) if request else session.flush(),
         "renew": lambda _: session.cycle_key(),
+        "create": lambda _: session.create(), "fail": lambda _: 1 / 0,
         "key": lambda _: (session.save(), session.session_key.lower())}
     for action in actions.split("-"):
         known[action](session)

@@ -2,8 +2,10 @@
 
 import contextlib
 import importlib.util
+import time
 import unittest
 from datetime import datetime, timezone
+from unittest import mock
 
 import binding_sites as sites
 import flask_login
@@ -14,11 +16,12 @@ from django.core.exceptions import ImproperlyConfigured, SuspiciousOperation
 from django.test import override_settings
 from starlette import routing
 
-from cloakroom import Cloakroom, NoSession
+from cloakroom import Cloakroom, NoSession, RefreshPending, SessionLimit
 from cloakroom.django._settings import device_settings
 
 OWNER, REFUSED = (USER, 1, False), (None, None, True)
 OFFER = "Secure-Session-Registration"
+SKIPPED = {"Secure-Session-Skipped": 'server_error;session_identifier="shop"'}
 
 
 class Cases(StoreCase):
@@ -77,17 +80,94 @@ class Cases(StoreCase):
     def mounted(self, path):
         return self.site.mount + path
 
-    def test_a_copy_sees_nothing_and_changes_nothing(self):
+    def test_path_prefix_that_a_proxy_removes(self):
+        for options, prefix in (({}, "/app/"), ({"path": "/app/.cloakroom/device"}, "/app"),
+                                ({"path": "/app/.cloakroom/device"}, '//bad"')):
+            owner = self.start(options)
+            owner.headers, call = {"X-Forwarded-Prefix": prefix}, self.site.call
+            self.site.call = lambda method, url, *rest: call(
+                method, url[4:] if method == "POST" else url, *rest)
+            self.assertRegex(owner.bind().url, r"^/app/\.cloakroom/device\?")
+            self.assertEqual((owner.sees(), owner.copy().sees()), (OWNER, REFUSED))
+
+    def test_allowed_refresh_initiators_reach_the_browser(self):
+        for hosts in ([], ["*.bank.example", "id.example"]):
+            owner = self.start({"allowed_refresh_initiators": hosts})
+            self.assertEqual(owner.register(owner.do("login")).json["allowed_refresh_initiators"],
+                             hosts)
+
+    def test_guest_session_leaves_the_bound_one_alone(self):
         owner = self.start().bind()
-        for actions in (["look"], ["write"], ["count"], ["renew", "write"], ["everywhere"]):
-            thief = owner.copy()
-            with self.commands() as sent:
-                reply = thief.do(*actions)
-            self.assertEqual((sent, reply.status, reply.json[::2]), (["GET"], 200, [None, True]))
-            self.assertEqual({name: each.value for name, each in reply.cookies.items()},
-                             {"session.device": ""})
-        self.assertEqual((thief.sees(), thief.do("write").cookies), (REFUSED, {}))
-        self.assertEqual(owner.sees(), OWNER)
+        guest, stored = owner.copy(), self.room.get_session(owner.cookies["session"])
+        with self.commands() as sent:
+            self.assertEqual(tuple(guest.do("everywhere").json), REFUSED)
+        self.assertEqual((sent, guest.cookies.keys() - {"csrftoken"}), (["GET"], {"session"}))
+        for action in ("count", "write", "renew", "count"):
+            self.assertNotIn("session", guest.do(action).cookies)
+        self.assertEqual(guest.sees(), (None, 1, True))
+        own = self.room.get_session(guest.cookies["session.guest"])
+        self.assertEqual(own.fields["visits"], "2")
+        self.assertEqual(self.room.get_session(owner.cookies["session"]), stored)
+        guest.cookies |= owner.cookies
+        self.assertEqual(guest.sees(), OWNER)
+
+    def test_guest_login_keeps_the_data_whatever_became_of_the_bound_session(self):
+        for meanwhile in (lambda: None, lambda: self.room.end_all_devices(USER),
+                          lambda: guest.cookies.pop("session")):
+            (guest := self.start().bind().copy()).do("write")
+            meanwhile()
+            guest.do("renew")
+            earlier = guest.cookies["session.guest"]
+            self.assertIn(OFFER, guest.do("login").headers)
+            self.assertEqual((guest.sees(), "session.guest" in guest.cookies), (OWNER, False))
+            self.assertIsNone(self.room.get_session(earlier))
+
+    def test_guest_login_over_the_limit_replaces_only_the_user_s_own_session(self):
+        guest = self.start().bind().copy()
+        self.room.send("SESSION.POLICY", self.id(), "SET", "max", 1, "on-limit", "reject")
+        self.room.login(99)
+        with (mock.patch.multiple(sites, USER="99", ANA=type(sites.ANA)(pk=99)),
+              contextlib.suppress(SessionLimit)):
+            guest.do("login")
+        self.assertEqual(guest.sees(), REFUSED)
+        self.assertEqual(guest.bind().sees(), OWNER)
+
+    def test_guest_logout_ends_both_sessions(self):
+        (guest := self.start().bind().copy()).do("write")
+        tokens = guest.cookies["session"], guest.cookies["session.guest"]
+        guest.do("logout")
+        self.assertEqual(list(map(self.room.get_session, tokens)), [None, None])
+        self.assertNotIn("session.guest", guest.cookies)
+
+    def test_guest_cookie_opens_no_login(self):
+        bound = self.start().bind().cookies["session"]
+        for value in (bound, f"unknown~{bound}", self.room.login(USER, {"cart": 1})):
+            for cookies in ({}, {"session": bound}):
+                thief = Browser(self.site, cookies=cookies | {"session.guest": value})
+                self.assertEqual(thief.sees()[:2], (None, None))
+
+    def test_failed_refresh_is_an_outage_for_a_limited_time(self):
+        owner = self.start().bind()
+        late, before = owner.copy(), self.client.info("stats")["wrong_device_requests"]
+        late.headers = owner.headers = SKIPPED
+        for is_first in (True, False):
+            reply = late.do("write")
+            self.assertGreaterEqual(reply.status, 500)
+            self.assertEqual(reply.cookies.keys() - {"session.device"},
+                             {"session.wait"} if is_first else set())
+        self.assertEqual(self.client.info("stats")["wrong_device_requests"], before + 2)
+        late.cookies["session.wait"] = str(int(time.time()) - 600)
+        self.assertEqual((late.sees(), late.sees(), owner.sees()), (REFUSED, REFUSED, OWNER))
+        late.headers = {}
+        self.assertEqual(late.do("look").cookies["session.wait"].value, "")
+
+    def test_switching_logins_gives_no_cause_to_drop_the_new_key(self):
+        owner = self.start().bind()
+        earlier, login = owner.cookies["session.device"], owner.do("logout", "login")
+        cookie = login.cookies["session.device"]
+        self.assertEqual((cookie.value, cookie["max-age"], OFFER in login.headers),
+                         (earlier, "600", True))
+        self.assertEqual(owner.prove().status, 503)
 
     def test_a_second_id_in_the_cookie_gets_nobody_in(self):
         thief = self.start().bind().copy()
@@ -107,6 +187,7 @@ class Cases(StoreCase):
             browser.do(action)
             self.assertNotIn("session.device", browser.cookies)
             self.assertFalse(is_copy and "session" in browser.cookies)
+            del owner.cookies["session.device"]
             self.assertEqual((owner.sees()[::2], owner.prove().status), ((None, False), 401))
             self.assertTrue(self.room.ended_devices(USER)[0].bound)
 
@@ -187,6 +268,9 @@ class Cases(StoreCase):
                 ({"bind_to_device": {"path": "//a"}}, "path"),
                 ({"bind_to_device": {"cookie": "a;b"}}, "name of a cookie"),
                 ({"bind_to_device": {"cookie": "session"}}, "another name"),
+                ({"bind_to_device": {"cookie": "session.guest"}}, "another name"),
+                ({"bind_to_device": {"allowed_refresh_initiators": "*"}}, "a list"),
+                ({"bind_to_device": {"allowed_refresh_initiators": ["https://a"]}}, "hosts"),
                 ({"record_addresses": 1}, "(?i)record_addresses is 1")):
             with self.assertRaisesRegex((ValueError, ImproperlyConfigured), fault):
                 self.meet_options(**options)
@@ -200,6 +284,15 @@ class SocketCases(Cases):
         owner = self.start().bind()
         self.assertEqual(self.site.socket(owner.copy(), lambda: None), REFUSED)
         self.assertEqual(self.site.socket(owner, lambda: (owner.refresh(), owner.refresh())), OWNER)
+
+    def test_socket_gets_the_guest_session(self):
+        (guest := self.start().bind().copy()).do("write")
+        self.assertEqual(self.site.socket(guest, lambda: None), (None, 1, True))
+
+    def test_socket_fails_while_a_refresh_is_pending(self):
+        late = self.start().bind().copy()
+        late.headers = SKIPPED
+        self.assertRaises(RefreshPending, self.site.socket, late, lambda: None)
 
 
 class KeyCases(SocketCases):
@@ -275,13 +368,24 @@ class DjangoCases(Cases):
     def test_saving_at_every_request_leaves_the_cookie_alone(self):
         owner = self.start().bind()
         self.enterContext(override_settings(SESSION_SAVE_EVERY_REQUEST=True))
-        for action in ("look", "key"):
-            self.assertEqual(list(owner.copy().do(action).cookies), ["session.device"])
+        for action in ("look", "key", "create"):
+            self.assertNotIn("session", owner.copy().do(action).cookies)
         self.assertEqual(list(owner.refresh().cookies), ["session.device"])
 
 
 class Django(DjangoCases, unittest.TestCase):
     Site = sites.DjangoSite
+
+    def test_guest_remains_one_after_a_server_error_in_its_login(self):
+        (guest := self.start().bind().copy()).do("write")
+        self.assertNotIn("session", guest.do("login", "fail").cookies)
+        self.assertEqual((guest.sees(), len(self.room.devices(USER))), ((None, 1, True), 1))
+
+    def test_failed_refresh_starts_the_wait_if_the_error_page_fails_too(self):
+        late = self.start().bind().copy()
+        late.headers = SKIPPED
+        with mock.patch.object(sites, "handler500", lambda request: request.user.pk, create=True):
+            self.assertEqual((late.do("look").status, "session.wait" in late.cookies), (503, True))
 
 
 class AsyncDjango(DjangoCases, unittest.TestCase):

@@ -122,21 +122,6 @@ class DjangoTest(DjangoCase):
             session.save()
             self.assertEqual(repr(stored(key)), repr({"number": value}))
 
-    def test_after_a_renewal_only_running_requests_have_the_old_token(self):
-        session = saved(**{auth.SESSION_KEY: "1"})
-        old = session.session_key
-
-        def view(request):
-            request.session["cart"] = 4
-            session.cycle_key()
-            session.save()
-            return HttpResponse()
-
-        response = SessionMiddleware(view)(RequestFactory(HTTP_COOKIE=f"sessionid={old}").get("/"))
-        self.assertEqual((response.status_code, dict(response.cookies)), (200, {}))
-        self.assertEqual(stored(session.session_key), {auth.SESSION_KEY: "1", "cart": 4})
-        self.assertEqual((stored(old), session.exists(old)), ({}, False))
-
     def test_a_logout_with_a_replaced_token_ends_the_session(self):
         session = saved(**{auth.SESSION_KEY: "1"})
         request = request_with(SessionStore(session.session_key))

@@ -1,6 +1,7 @@
 """Ids, cookies and remembered logins over whole requests."""
 
 import copy
+import hashlib
 import importlib.util
 import itertools
 import unittest
@@ -246,6 +247,7 @@ class RememberMe(FlaskCase):
         self.assertEqual(self.visit(lambda: (who(), login_fresh())), ("ana", False))
         self.assertEqual(list(self.cookies), ["session"])
         self.assert_cookie_lasts(365)
+        self.client.flushdb()
         self.cookies = old | {"session": "expired-before-the-switch"}
         self.assertEqual((self.visit(who), len(self.room.devices("ana"))), ("ana", 2))
 
@@ -257,8 +259,26 @@ class RememberMe(FlaskCase):
                 self.cookies["session"] = self.room.login("ana", {"_user_id": '"ana"'})
             self.assertTrue(self.visit(log_in if start == "password" else who))
             self.visit(end)
+            self.client.flushdb()
             self.cookies = old
             self.assertIsNone(self.visit(who))
+
+    def test_take_over_heeds_and_preserves_the_plain_markers_of_older_workers(self):
+        old = self.switch()
+        name = f"{self.room.namespace} {old['remember_token']}".encode()
+        self.client.sadd(f"cloakroom.moved.{hashlib.sha256(name).hexdigest()}", "an ended handle")
+        for _ in range(2):
+            self.cookies = dict(old)
+            self.assertIsNone(self.visit(who))
+            self.client.flushdb()
+
+    def test_revokeall_reaches_a_second_cookie_though_it_ends_the_marker(self):
+        old = self.switch()
+        self.assertEqual(self.visit(who), "ana")
+        self.room.send("SESSION.REVOKEALL", self.room.namespace)
+        self.client.flushdb()
+        self.cookies = old
+        self.assertIsNone(self.visit(who))
 
     def test_logging_out_everywhere_reaches_an_unused_second_cookie(self):
         self.switch()

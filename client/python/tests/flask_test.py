@@ -77,7 +77,7 @@ class FlaskTest(FlaskCase):
         self.assertEqual(self.visit(lambda: session.increment("count", 2)), 2)
         self.assertEqual(self.visit(lambda: dict(session)), {"tags": {"a", "b"}, "count": 2})
 
-    def test_a_login_that_a_revocation_has_overtaken_leaves_a_visitor(self):
+    def test_auth_at_counts_even_against_the_request_s_own_revocation(self):
         def log_in():
             session.auth_at = self.room.get_user("ana").at - 1
             self.room.end_all_devices("ana")
@@ -141,6 +141,28 @@ class FlaskTest(FlaskCase):
             self.assertEqual((self.visit(who), len(self.room.devices("ana"))), (None, 1))
             self.visit(logout)
             self.assertEqual(self.room.devices("ana"), [])
+
+    def old_session(self, value, id=None):
+        self.configure(take_over={"since": datetime.now(timezone.utc)})
+        self.cookies = {"session": id or str(uuid.uuid4())}
+        self.client.set(f"session:{self.cookies['session']}",
+                        value if isinstance(value, bytes) else pickle.dumps(value))
+
+    def test_take_over_replaces_a_session_that_cannot_migrate(self):
+        self.policy("max-bytes", 5000)
+        for old in ([{"cart": "x" * 6000}], [{"_user_id": "x" * 2000}], [{"_user_id": {"a": 1}}],
+                    [{"_remember_seconds": "x"}], [{"\ud800": 1}], [b"\x80\x04cut"], [b"{"],
+                    [b"\xc1"], [7], [{"cart": 1}, "short"]):
+            self.old_session(*old)
+            with self.assertLogs("cloakroom"):
+                self.visit(lambda: flask_login.login_user(User("ana")))
+            self.assertEqual(self.visit(lambda: (who(), session.get("cart"))), ("ana", None))
+
+    def test_take_over_loses_nothing_to_a_passing_error(self):
+        self.old_session({"_user_id": "ana"})
+        with self.tap.calling(lambda name: b"-OOM full\r\n" if name == b"SESSION.PUT" else None):
+            self.assertRaises(redis.ResponseError, self.visit, who)
+        self.assertEqual(self.visit(who), "ana")
 
     def test_the_switch_follows_the_settings_of_flask_session(self):
         plain = self.enterContext(redis.Redis("127.0.0.1", self.port))

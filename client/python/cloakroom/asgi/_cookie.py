@@ -3,6 +3,7 @@
 import re
 from typing import Any
 
+from .._binding import GUEST
 from .._cookies import needs_secure
 from ..core import Cookie
 from ._sockets import Message, Scope
@@ -74,8 +75,8 @@ class CookieFormat:
         return any(self._sets(name, value) and re.search(r"(?i);\s*max-age=0\s*(;|$)", value)
                    for name, value in headers)
 
-    def line(self, scope: Scope, cookie: Cookie) -> tuple[str, str]:
-        parts = [f"{self._name}={cookie.value}", *self._flags]
+    def line(self, scope: Scope, cookie: Cookie, is_guest: bool = False) -> tuple[str, str]:
+        parts = [f"{self._name}{GUEST * is_guest}={cookie.value}", *self._flags]
         if cookie.max_age is not None:
             parts.append(f"Max-Age={cookie.max_age}")
         if _is_https(scope) if self._https_only is None else self._https_only:

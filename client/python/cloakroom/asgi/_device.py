@@ -1,9 +1,14 @@
 """Device binding in ASGI messages, for Starlette and for Channels."""
 
-from .._binding import DeviceCheck
+from collections.abc import Callable
+from http.cookies import SimpleCookie
+from typing import Any
+
+from .._binding import Answer, DeviceCheck
 from .._cookies import made_private
+from .._presented import Contents
 from .._wire import Awaiting, Plan, Sender, T
-from ._cookie import decoded, encoded, header
+from ._cookie import cookies_of, decoded, encoded, header
 from ._sockets import Message, Scope, Send
 
 
@@ -11,15 +16,33 @@ async def _run(room: Sender, plan: Plan[T]) -> T:
     return await Awaiting(room.client, room.namespace)._run(plan)
 
 
-async def answer_proof(device: DeviceCheck | None, room: Sender, scope: Scope, send: Send) -> bool:
-    """Returns False if the request is for the application."""
-    if not device or not device.is_proof(scope.get("method"), scope["path"]):
-        return False
-    status, headers, body = await _run(room, device.answer(
-        lambda name: header(scope, name.encode()),
-        scope.get("query_string", b"").decode("latin-1")))
+def header_finder(scope: Scope) -> Callable[[str], str]:
+    return lambda name: header(scope, name.encode())
+
+
+def contents(scope: Scope) -> Contents:
+    """Only the application sees a body or a socket's messages."""
+    length = header(scope, b"content-length")
+    is_empty = scope["type"] == "http" and not header(scope, b"transfer-encoding") and (
+        length == "0" or (not length and scope.get("method") in ("GET", "HEAD")))
+    unquote: Callable[[str], Any] = SimpleCookie().value_decode
+    cookies = [unquote(each)[0] for each in cookies_of(scope).values()]
+    url = [scope.get("path", ""), scope.get("query_string", b"").decode("latin-1")]
+    return Contents(decoded(scope), url + cookies, b"" if is_empty else None)
+
+
+async def respond(answer: Answer, send: Send) -> None:
+    status, headers, body = answer
     await send({"type": "http.response.start", "status": status, "headers": encoded(headers)})
     await send({"type": "http.response.body", "body": body})
+
+
+async def answer_proof(device: DeviceCheck, room: Sender, scope: Scope, send: Send) -> bool:
+    """Returns False if the request is for the application."""
+    if not device.is_proof(scope.get("method"), scope["path"], header_finder(scope)):
+        return False
+    query = scope.get("query_string", b"").decode("latin-1")
+    await respond(await _run(room, device.answer(header_finder(scope), query)), send)
     return True
 
 

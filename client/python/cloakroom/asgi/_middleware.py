@@ -1,18 +1,21 @@
 """Opens the session of an ASGI request, commits it, and sets its cookie."""
 
+import contextlib
 import json
 from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
-from .._binding import DeviceCheck, device_options
+from .._binding import DeviceCheck, device_options, unavailable
 from .._cookies import is_shared, made_private
 from .._devices import device_meta
+from .._errors import RefreshPending
 from .._hold import Hold
+from .._presented import PresentedTokens
 from .._store import FindUser
 from .._wire import Client
 from ..core import AsyncSessions, MaxAge
 from ._cookie import CookieFormat, cookies_of, decoded, encoded, header
-from ._device import answer_proof, with_device_headers
+from ._device import answer_proof, contents, header_finder, respond, with_device_headers
 from ._session import LOGIN_KEY, Session
 from ._sockets import App, Message, Receive, Scope, Send, watch_session
 
@@ -36,7 +39,7 @@ class SessionMiddleware:
     meta              a function of the scope that describes the device
     skip              a function of the scope that tells whether the request needs no session
     bind_to_device    binds logins to a key in the browser: True, or a dict with any of
-                      `report_only`, `max_age`, `path` and `cookie`
+                      `report_only`, `max_age`, `path`, `cookie` and `allowed_refresh_initiators`
     record_addresses  lets a session keep the recent values of the meta `ip`
     """
 
@@ -64,10 +67,23 @@ class SessionMiddleware:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
+        if not (options := self._device_options) or not options.binds:
+            return await self._serve(scope, receive, send)
+        with contextlib.closing(PresentedTokens(
+                self._sessions.cloakroom.namespace, options.checks(cookies_of(scope)),
+                lambda: contents(scope))):
+            await self._serve(scope, receive, send)
+
+    async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
         session, before_headers = self._new_session(scope), scope["type"] == "http"
-        if await answer_proof(session._device, session._room, scope, send):
+        if session._device and await answer_proof(session._device, session._room, scope, send):
             return
-        await self._open(scope, session)
+        try:
+            await self._open(scope, session)
+        except RefreshPending as error:
+            if not before_headers:
+                raise
+            return await respond(unavailable(error), send)
 
         async def store_logout() -> None:
             """A socket or stream can last long, so its logout does not wait for the end."""
@@ -91,7 +107,8 @@ class SessionMiddleware:
         except Exception:
             # The framework's error page is made further out, and would lack the new id.
             if before_headers and (cookie := session.cookie) and cookie.value:
-                headers = [("content-type", "text/plain"), self._cookie.line(scope, cookie)]
+                headers = [("content-type", "text/plain"),
+                           self._cookie.line(scope, cookie, session._core.is_guest)]
                 await send(await with_device_headers(session._device, session._room, {
                     "type": "http.response.start", "status": 500,
                     "headers": encoded(made_private(headers))}))
@@ -108,11 +125,11 @@ class SessionMiddleware:
         session._core.meta = self._meta(scope) or {}
         if self._device_options:
             session._device = DeviceCheck(self._device_options, session._core, cookies_of(scope),
-                                          scope.get("root_path", ""))
+                                          header_finder(scope), scope.get("root_path", ""))
         return session
 
     async def _open(self, scope: Scope, session: Session) -> None:
-        cookie = self._cookie.take(scope)
+        cookie = self._cookie.take(scope) or session._core.guest_cookie
         if self._skip and self._skip(scope):
             cookie, session._core.is_skipped = None, True
         elif _is_automatic(scope):
@@ -129,7 +146,8 @@ class SessionMiddleware:
             session.clear()  # with a signed cookie, that is a logout
         cookie = await session._finish(not session._core.hold and not is_shared(headers))
         if cookie:
-            headers = made_private([*headers, self._cookie.line(scope, cookie)])
+            line = self._cookie.line(scope, cookie, session._core.is_guest)
+            headers = made_private([*headers, line])
         if cookie or session.accessed:
             headers.append(("vary", "Cookie"))
         return await with_device_headers(session._device, session._room,

@@ -113,6 +113,6 @@ class Session(AsyncSession, dict[str, Any]):
         def after_clearing() -> Plan[T]:
             if self._cleared:
                 yield from self._core.logout()
-                self._cleared, self._ended = False, True
+                self._cleared = False
             return (yield from plan)
         return await super()._run(after_clearing())

@@ -1,19 +1,59 @@
 """Tells the session what Channels does not tell an engine: whether a cookie reaches the browser,
 and which device asks. Importing this module needs Channels."""
 
+import contextlib
+import functools
 import io
 from typing import Any
 
-from channels import sessions
+from channels import consumer, routing, sessions
 from channels.db import database_sync_to_async
 from django.conf import settings
 from django.core.handlers.asgi import ASGIRequest
 
+from .._binding import GUEST, unavailable
+from .._context import Context
+from .._errors import RefreshPending
 from .._hold import Hold
-from ..asgi._device import answer_proof, with_device_headers
+from .._presented import PresentedTokens
+from ..asgi._cookie import cookies_of, decoded, encoded
+from ..asgi._device import answer_proof, contents, respond, with_device_headers
 from ..asgi._sockets import SOCKET, Message, Receive, Scope, Send, watch_session
 from ._session import SessionStore
-from ._settings import cloakroom, device_settings, is_engine
+from ._settings import cloakroom, device_settings, is_engine, option
+
+_FOLLOWED = "cloakroom.followed"
+
+
+def _follow_requests(application: Any) -> None:
+    """Notes each request at the outermost part of Channels that gets it."""
+    call = application.__call__
+
+    async def follow(self: Any, scope: Scope, receive: Receive, send: Send) -> Any:
+        if _FOLLOWED in scope or "headers" not in scope:
+            return await call(self, scope, receive, send)
+        context, options = Context(), device_settings()
+        context.is_shared = scope.get("type") == "http"  # a socket's login may come days later
+        with contextlib.ExitStack() as end:
+            end.callback(setattr, context, "is_shared", False)
+            scope[_FOLLOWED] = True
+            end.callback(functools.partial(scope.pop, _FOLLOWED, None))
+            if options and options.binds:
+                end.callback(PresentedTokens(option("NAMESPACE"), options.checks(cookies_of(scope)),
+                                             lambda: contents(scope)).close)
+            return await call(self, scope, receive, send)
+
+    application.__call__ = follow
+
+
+def _with_guest_cookie(start: Message, token: str | None) -> Message:
+    """Renames the cookie that Channels sets or deletes. An inner Django has its own session."""
+    name = settings.SESSION_COOKIE_NAME
+    own = f"{name}={token};", f'{name}="";'
+    return {**start, "headers": encoded([
+        (key, value.replace(name, name + GUEST, 1)
+         if key.lower() == "set-cookie" and value.lstrip().startswith(own) else value)
+        for key, value in decoded(start)])}
 
 
 def _check_device(session: SessionStore, scope: Scope) -> None:
@@ -27,30 +67,28 @@ async def _call(self: Any, scope: Scope, receive: Receive, send: Send) -> None:
     """Answers a device's proof before the session is read."""
     if scope.get("method") == "POST" and is_engine() and device_settings():
         _check_device(session := SessionStore(), scope)
-        if await answer_proof(session._device, cloakroom(), scope, send):
+        if session._device and await answer_proof(session._device, cloakroom(), scope, send):
             return
-    await _channels_call(self, scope, receive, send)
+    try:
+        await _channels_call(self, scope, receive, send)
+    except RefreshPending as error:
+        if scope["type"] != "http":
+            raise
+        await respond(unavailable(error), send)
 
 
 async def _resolve_session(self: Any) -> None:
     """Channels sends cookies only with the headers of an HTTP response."""
     await _channels_resolve_session(self)
-    session, save_and_send, send = self.scope["session"], self.send, self.real_send
+    session, send = self.scope["session"], self.real_send
     if not isinstance(session, SessionStore):
         return
-
-    def must_keep_cookie() -> bool:
-        return session.wrong_device and not session._core.names_new_user(session._session)
-
-    async def save_unless_refused(message: Message) -> None:
-        saves = message["type"] == "http.response.start" and (
-            session.modified or settings.SESSION_SAVE_EVERY_REQUEST)
-        is_refused = saves and await database_sync_to_async(must_keep_cookie)()
-        await (note_headers if is_refused else save_and_send)(message)
 
     async def note_headers(message: Message) -> None:
         if message["type"] == "http.response.start":
             session._core.can_send_cookie = False
+            if session._core.is_guest and self.activated:
+                message = _with_guest_cookie(message, session._core.token)
             message = await with_device_headers(session._device, cloakroom(), message)
         await send(message)
 
@@ -58,8 +96,6 @@ async def _resolve_session(self: Any) -> None:
         session._core.can_send_cookie, session._core.hold = False, Hold(session._core.store)
     self.real_send = note_headers
     _check_device(session, self.scope)
-    if session._device:
-        self.send = save_unless_refused
     # A socket's device cookie expires, so its session cannot wait for the first use.
     if SOCKET in self.scope or (session._device and session._core.hold):
         await database_sync_to_async(session._opened)()  # the switch may query the database
@@ -70,3 +106,6 @@ _channels_call = sessions.SessionMiddleware.__call__
 sessions.SessionMiddleware.__call__ = _call
 _channels_resolve_session = sessions.InstanceSessionWrapper.resolve_session
 sessions.InstanceSessionWrapper.resolve_session = _resolve_session
+for _each in (routing.ProtocolTypeRouter, routing.URLRouter, sessions.SessionMiddleware,
+              consumer.AsyncConsumer):
+    _follow_requests(_each)

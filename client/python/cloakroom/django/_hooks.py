@@ -9,12 +9,14 @@ from django.contrib import auth
 from django.contrib.sessions import middleware
 from django.contrib.sessions.exceptions import SessionInterrupted
 from django.core.handlers.exception import response_for_exception
-from django.http.response import HttpResponse, HttpResponseBase
+from django.http.response import HttpResponseBase
 from django.utils.cache import patch_cache_control, patch_vary_headers
 
-from .._binding import Headers
-from .._errors import Error
+from .._binding import GUEST
+from .._errors import Error, RefreshPending
 from .._redis_py import CLIENT_ERRORS
+from .._state import SUPERSEDED
+from ._requests import add_headers, header_finder, response_with
 from ._session import SessionStore
 
 
@@ -58,12 +60,12 @@ def _send_new_cookie(session: SessionStore, response: Any, value: str) -> None:
     patch_vary_headers(response, ["Cookie"])
 
 
-def _add_headers(response: Any, headers: Headers) -> None:
-    for name, value in headers:
-        if name == "Set-Cookie":
-            response.cookies.load(value)
-        else:
-            response[name] = value
+def _move_to_guest_cookie(request: Any, response: Any) -> None:
+    name = settings.SESSION_COOKIE_NAME + GUEST
+    cookie = response.cookies.pop(settings.SESSION_COOKIE_NAME, None)
+    if cookie is not None and (cookie.value or name in request.COOKIES):
+        cookie.set(name, cookie.value, cookie.coded_value)
+        response.cookies[name] = cookie
 
 
 def _process_request(self: Any, request: Any) -> Any:
@@ -72,14 +74,13 @@ def _process_request(self: Any, request: Any) -> Any:
     if not isinstance(session := request.session, SessionStore):
         return None
     session._check_device(request)
-    if not session._device or not session._device.is_proof(request.method, request.path_info):
+    if not session._device or not session._device.is_proof(
+            request.method, request.path_info, header_finder(request)):
         return None
     session._session_key, session._core.is_skipped = None, True
-    status, headers, body = session._room._run(
-        session._device.answer(request.headers.get, request.META.get("QUERY_STRING", "")))
-    response = HttpResponse(body, status=status)
-    response._has_been_logged = status == 403  # each refresh begins with a challenge
-    _add_headers(response, headers)
+    response = response_with(session._room._run(
+        session._device.answer(request.headers.get, request.META.get("QUERY_STRING", ""))))
+    response._has_been_logged = True  # 403 and 503 are steps of the protocol
     return response
 
 
@@ -93,19 +94,19 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
     try:
         response = _django_process_response(self, request, response)
     except Exception as error:
-        if session._core.new_cookie:
+        if session._core.new_cookie or isinstance(error, RefreshPending):
             response = response_for_exception(request, error)
-        elif not (isinstance(error, SessionInterrupted) and session._core.overtaken):
+        elif not (isinstance(error, SessionInterrupted) and session._core.state is SUPERSEDED):
             raise
     if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
         with contextlib.suppress(Error, *CLIENT_ERRORS):  # the response reports a failure already
             session._undo_login()
-    if session._core.refused:
-        response.cookies.pop(settings.SESSION_COOKIE_NAME, None)
     if cookie := session._core.new_cookie:
         _send_new_cookie(session, response, cookie)
+    if session._core.is_guest or session._core.refused:
+        _move_to_guest_cookie(request, response)
     if session._device and (added := session._room._run(session._device.headers())):
-        _add_headers(response, added)
+        add_headers(response, added)
         patch_cache_control(response, private=True)
     # Tests often run this middleware without a view, only to give their request a session.
     if response.streaming or getattr(request, "resolver_match", None):

@@ -16,8 +16,8 @@ from django.utils import timezone
 
 from .._calls import Cloakroom
 from .._codec import Data
+from .._markers import MARK
 from .._replies import VALID_UNTIL
-from .._store import MARK
 from .._wire import P, T
 
 EXPIRY = "_session_expiry"
@@ -92,6 +92,11 @@ class OldEngines:
             self._room().send("SETEX", MARK + cookie, seconds, 1)
         else:
             self._cache.set(MARK + cookie, 1, seconds)
+
+    @_also_in_async_views
+    def may_roll_back(self, cookie: str) -> bool:
+        return bool(self._table and connections[self._table.db].in_atomic_block
+                    and self._row(cookie))
 
     @_also_in_async_views
     def delete(self, cookie: str) -> None:

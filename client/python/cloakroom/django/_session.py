@@ -17,13 +17,17 @@ from .._binding import DeviceCheck
 from .._calls import Cloakroom
 from .._checker import Audit
 from .._codec import Data
-from .._core import Lifetime, RequestSession
+from .._context import shared_or_new
+from .._core import RequestSession
 from .._devices import Devices, device_meta
-from .._errors import Blocked, CookieNotSendable, NoSession, SessionLimit
+from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
+from .._lifetimes import Lifetime
+from .._state import SUPERSEDED
 from .._updates import note_session
 from .._wire import P, Plan, T
-from . import _passwords
+from ._audit import audit
 from ._old import EXPIRY, storable
+from ._requests import header_finder
 from ._settings import configured, device_settings, option
 
 _ENDED = "The session has ended during the request."
@@ -88,10 +92,11 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     @property
     def session_key(self) -> str | None:
-        """Once the data name a new user, this is the key that the login will have. The wrong
-        device gets a key that is never stored, because views expect one after a save."""
+        """Once the data name a new user, this is the key that the login will have. A socket of the
+        wrong device gets a key that is never stored, because consumers expect one after a save."""
         core, data = self._core, getattr(self, "_session_cache", {})
-        if core.refused or (data and core.token and core.names_new_user(data)):
+        if (data and core.names_new_user(data) if core.token
+                else core.refused and not core.can_send_cookie):
             return core.next_token(core.store.user_of(data))
         return self._session_key
 
@@ -117,6 +122,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def create(self) -> None:
         self._core.require_cookie()
+        self._admit()
         self._get_session(no_load=True)
         if self._session_key and self._session_key == self._cookie:  # that session lives on
             self._fallback = {}
@@ -135,10 +141,12 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._write(functools.partial(self._core.commit, force=True))
         except NoSession as error:
             raise UpdateError from error
-        if self._core.overtaken:  # only this keeps a middleware from setting the old cookie again
+        if self._core.state is SUPERSEDED:  # or a middleware would set the old cookie again
             raise UpdateError
 
     def delete(self, session_key: str | None = None) -> None:
+        if session_key is None and self._core.guest_cookie:
+            self._admit()
         key, core = self._session_key if session_key is None else session_key, self._core
         if key == core.token:
             self._room._run(core.logout())
@@ -196,7 +204,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         is_usual = (self.get_expiry_age.__module__ == self.get_session_cookie_age.__module__
                     == SessionBase.__module__)
         return RequestSession(store, _usual_lifetime if is_usual else self._own_lifetime,
-                              switch=switch, reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST)
+                              switch=switch, reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST,
+                              context=shared_or_new())
 
     def _describe(self, request: Any) -> None:
         meta = option("META")
@@ -206,8 +215,15 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         if options := device_settings():
             if options.records_addresses:
                 self._describe(request)
-            self._device = DeviceCheck(options, self._core, request.COOKIES,
+            self._device = DeviceCheck(options, self._core, request.COOKIES, header_finder(request),
                                        request.META.get("SCRIPT_NAME", ""))
+            if self._core.is_guest:
+                self._session_key = self._cookie = self._core.guest_cookie
+
+    def _admit(self) -> None:
+        """Finds out whether the request is a guest, for calls that need no data."""
+        if self._device and not self._core.token:
+            self.load()
 
     def _own_lifetime(self, data: Data) -> Lifetime:
         if isinstance(data.get(EXPIRY), str):
@@ -226,7 +242,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _undo_login(self) -> None:
         """In Django, a request that ends with a server error logs nobody in."""
         if self._fallback is not None:
-            self._room._run(self._core.logout(self._fallback or None))
+            self._room._run(self._core.undo_login(self._fallback or None))
             self._session_key, self._session_cache = self._core.token, _native(self._fallback)
 
     def _write(self, operation: Callable[[Data], Plan[None]], revert: bool = False) -> None:
@@ -237,7 +253,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         try:
             self._room._run(operation(data))
         except Exception as error:
-            if revert or isinstance(error, (SessionLimit, Blocked, CookieNotSendable)):
+            if revert or isinstance(error, (SessionLimit, Blocked, Revoked, CookieNotSendable)):
                 self._session_cache = _native(core.stored())
             raise
         finally:
@@ -259,7 +275,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._login()
 
     def _audit(self) -> Audit | None:
-        return _passwords.audit
+        return audit
 
     def _users_data(self) -> Data | None:
         data: Data = getattr(self, "_session_cache", {})

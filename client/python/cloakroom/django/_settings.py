@@ -20,8 +20,10 @@ from django.utils.module_loading import import_string
 from .._binding import DeviceOptions, device_options
 from .._calls import Cloakroom
 from .._codec import Codec, plain_json
+from .._devices import Devices
 from .._errors import log
-from .._store import Store, Switch, switch_options
+from .._migration import Switch, switch_options
+from .._store import Store
 from .._updates import Rules
 from ._old import EXPIRY, OldEngines
 
@@ -37,8 +39,7 @@ def option(name: str) -> Any:
 
 
 def is_engine() -> bool:
-    from ._session import SessionStore  # which imports this module
-    return issubclass(import_module(settings.SESSION_ENGINE).SessionStore, SessionStore)
+    return issubclass(import_module(settings.SESSION_ENGINE).SessionStore, Devices)
 
 
 def _client() -> Any:

@@ -9,24 +9,27 @@ import flask
 from flask import Flask, Request, Response, after_this_request, has_request_context
 from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
 
-from .._binding import DeviceCheck, device_options
+from .._binding import GUEST, DeviceCheck, device_options
 from .._calls import Cloakroom
 from .._cookies import made_private, needs_secure
 from .._core import RequestSession
 from .._devices import device_meta
-from .._errors import NoSession
+from .._errors import NoSession, RefreshPending
 from .._hold import Hold
-from .._store import FindUser, Store, Switch, switch_options
+from .._migration import Switch, switch_options
+from .._presented import PresentedTokens
+from .._state import ENDED, SUPERSEDED, UNKNOWN
+from .._store import FindUser, Store
 from .._updates import Rules
 from .._wire import Client
+from ._device import ANSWER, PENDING, contents, intercept_requests, is_socket
 from ._json import codec
-from ._login import SOCKET_SESSION, RememberMe
+from ._login import SOCKET_SESSION, RememberMe, remember_me_of
 from ._old import FlaskSessionKeys
 from ._session import REMEMBER, CloakroomSession, lifetime
 
 # Flask-SocketIO opens the session for each event, always with the environ of the handshake.
 _HOLD = "cloakroom.hold"
-_ANSWER = "cloakroom.answer"  # the environ's key for the response to a device's proof
 _RESERVED = "_user_id", "_id", "_permanent", "_remember", REMEMBER
 
 
@@ -35,30 +38,11 @@ def _reads_prolong() -> bool:
     return flask.has_app_context() and flask.current_app.config["SESSION_REFRESH_EACH_REQUEST"]
 
 
-def _is_socket(request: Request) -> bool:
-    environ = request.environ
-    is_socket_io = "flask.app" in environ and (
-        b"EIO=" in request.query_string or request.path.startswith("/socket.io"))
-    return bool(is_socket_io or environ.get("HTTP_UPGRADE", "").lower() == "websocket")
-
-
 def _vary_by_cookie(response: Response) -> None:
     if response.headers.getlist("Vary"):
         response.vary.add("Cookie")
     else:  # `vary` costs several times as much
         response.headers.add("Vary", "Cookie")
-
-
-@functools.cache
-def _send_answers_first() -> None:
-    """A session interface cannot respond by itself, and a route would come after the application's
-    checks and redirects."""
-    dispatch = Flask.full_dispatch_request
-
-    def answer_or_dispatch(app: Flask, *args: Any) -> Any:
-        return flask.request.environ.get(_ANSWER) or dispatch(app, *args)
-
-    setattr(Flask, "full_dispatch_request", answer_or_dispatch)
 
 
 class CloakroomInterface(SessionInterface):
@@ -70,7 +54,7 @@ class CloakroomInterface(SessionInterface):
     remember_cookie   lets Flask-Login's second cookie log users in, though no logout can end it
     skip              a function of the request that tells whether it needs no session
     bind_to_device    binds logins to a key in the browser: True, or a dict with any of
-                      `report_only`, `max_age`, `path` and `cookie`
+                      `report_only`, `max_age`, `path`, `cookie` and `allowed_refresh_initiators`
     record_addresses  lets a session keep the recent values of the meta `ip`
     take_over         migrates the sessions of Flask-Session: `since` is the time of the switch, and
                       `keep` leaves their keys to old workers. `switched_at` and `keep_old` are
@@ -92,7 +76,7 @@ class CloakroomInterface(SessionInterface):
         self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
         self._device_options = device_options(bind_to_device, record_addresses)
         if bind_to_device is not False:
-            _send_answers_first()
+            intercept_requests()
 
     def open_session(self, app: Flask, request: Request) -> CloakroomSession:
         name, switch = self.get_cookie_name(app), None
@@ -102,18 +86,24 @@ class CloakroomInterface(SessionInterface):
         core = RequestSession(self._store, functools.partial(lifetime, app), switch=switch,
                               reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
         core.meta = self._meta(request)
-        cookie = request.cookies.get(name)
         if name.startswith("__"):
             self._flags(app)  # fails before a login can replace the id
         device = self._check_device(app, request, core)
-        if _ANSWER in request.environ or (self._skip and self._skip(request)):
+        cookie = request.cookies.get(name) or core.guest_cookie
+        if ANSWER in request.environ or (self._skip and self._skip(request)):
             cookie, core.is_skipped, core.can_send_cookie = None, True, False
-        elif _is_socket(request):
+        elif is_socket(request):
             core.hold = request.environ.setdefault(_HOLD, Hold(self._store))
             core.can_send_cookie = False
         elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
             core.hold = Hold(self._store)  # an EventSource reconnects by itself
-        session = CloakroomSession(app, request, self.cloakroom, core, cookie)
+        try:
+            session = CloakroomSession(app, request, self.cloakroom, core, cookie)
+        except RefreshPending as error:
+            if not core.can_send_cookie:
+                raise
+            request.environ[PENDING], core.is_skipped = error, True
+            session = CloakroomSession(app, request, self.cloakroom, core, None)
         session._device = device
         if core.hold:
             setattr(request, SOCKET_SESSION, session)
@@ -140,7 +130,8 @@ class CloakroomInterface(SessionInterface):
             _vary_by_cookie(response)
         core, session._response = session._core, response
         try:
-            if session._is_worth_storing() and not core.unconfirmed:
+            if (session._is_worth_storing() and core.state is not UNKNOWN
+                    and PENDING not in session._request.environ):
                 session._commit(
                     session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"],
                     session._unassigned_keys())
@@ -148,7 +139,7 @@ class CloakroomInterface(SessionInterface):
             if core.hold and self.cloakroom._run(core.hold.may_live_on()):
                 raise
         finally:  # an error page needs the new id too
-            if not core.overtaken:
+            if core.state is not SUPERSEDED:
                 self._send_cookies(app, session, response)
         core.end_headers()
 
@@ -157,23 +148,29 @@ class CloakroomInterface(SessionInterface):
         if not self._device_options:
             return None
         options = self._device_options.beside(self.get_cookie_name(app), self._flags(app))
-        device = DeviceCheck(options, core, request.cookies, request.script_root)
-        if device.is_proof(request.method, request.path):
+        device = DeviceCheck(options, core, request.cookies, request.headers.get,
+                             request.script_root)
+        if options.binds:
+            PresentedTokens(self._store.namespace, options.checks(request.cookies),
+                            lambda: contents(app))
+        if device.is_proof(request.method, request.path, request.headers.get):
             status, headers, body = self.cloakroom._run(
                 device.answer(request.headers.get, request.query_string.decode("latin-1")))
-            request.environ[_ANSWER] = app.response_class(body, status, headers)
+            request.environ[ANSWER] = app.response_class(body, status, headers)
         return device
 
     def _send_cookies(self, app: Flask, session: CloakroomSession, response: Response) -> None:
         core, name = session._core, self.get_cookie_name(app)
-        proof = session._remember_me and session._remember_me.new_proof()
-        if session._remember_me and proof:
-            response.set_cookie(session._remember_me.proof_name, proof, **self._flags(app))
+        remember_me = remember_me_of(session)
+        proof = remember_me and remember_me.new_proof()
+        if remember_me and proof:
+            response.set_cookie(remember_me.proof_name, proof, **self._flags(app))
         added = self.cloakroom._run(session._device.headers()) if session._device else []
         prolonged = core.token if session._expires != session._sent_expires else None
         if value := core.new_cookie or prolonged:
-            response.set_cookie(name, value, expires=session._expires, **self._flags(app))
-        elif core.token is None and session._ended and session._cookie:
+            response.set_cookie(name + GUEST * core.is_guest, value, expires=session._expires,
+                                **self._flags(app))
+        elif core.state is ENDED and session._cookie:
             response.delete_cookie(name, **self._flags(app))
         elif not proof and not added:
             return

@@ -12,9 +12,10 @@ from typing import Any
 import flask
 from itsdangerous import want_bytes
 
+from .. import _markers
 from .._codec import Data
 from .._errors import Blocked, Revoked, SessionLimit
-from .._store import MARK
+from .._state import ENDED
 from ._session import REMEMBER, CloakroomSession, seconds
 
 # The request's attribute with a socket's session. By default, Flask-SocketIO shows only a copy.
@@ -68,7 +69,7 @@ class RememberMe:
             session["_fresh"] = False
         if self._old_cookie:
             session["_remember"] = "clear"
-        if session._ended:
+        if session._core.state is ENDED:
             self._claim_at, self._reopened = None, False
 
     def storable(self, data: Data) -> Data:
@@ -139,7 +140,7 @@ class RememberMe:
         before, user = dict(session), load_user()
         try:
             session._store_login()
-        except (Blocked, SessionLimit) as refusal:
+        except (Blocked, Revoked, SessionLimit) as refusal:
             session._replace(before)
             if isinstance(refusal, Blocked):
                 session["_remember"] = "clear"
@@ -157,7 +158,7 @@ class RememberMe:
     def _devices_key(self) -> str:
         """The key of a set with the handles of the devices that had the old cookie."""
         name = f"{self._session._room.namespace} {self._old_cookie}"
-        return MARK + hashlib.sha256(name.encode()).hexdigest()
+        return _markers.MARK + hashlib.sha256(name.encode()).hexdigest()
 
     def _note_device(self) -> None:
         session = self._session
@@ -165,12 +166,22 @@ class RememberMe:
             for own in (each for each in session.devices() if each.current):
                 session._room.send("SADD", self._devices_key(), own.handle)
                 session._room.send("EXPIRE", self._devices_key(), self._duration())
+                self._noted_devices(own.handle)
+
+    def _noted_devices(self, *new: str) -> set[str]:
+        """The handles in the set and in the marker, which gets those that it lacks."""
+        room, key = self._session._room, self._devices_key()
+        handles = {*new, *(want_bytes(each).decode() for each in room.send("SMEMBERS", key))}
+        marked = room._run(_markers.read(room.namespace, key))
+        if missing := handles - marked:
+            room._run(_markers.add(room.namespace, key, self._duration(), missing))
+        return handles | marked
 
     def _has_ended_device(self, user_id: str) -> bool:
         room, store = self._session._room, self._session._core.store
-        noted = set(map(want_bytes, room.send("SMEMBERS", self._devices_key())))
+        noted = self._noted_devices()
         user = store.user_of({**self._session, "_user_id": user_id}) or user_id
-        return bool(noted and noted - {each.handle.encode() for each in room.devices(user)})
+        return bool(noted and noted - {each.handle for each in room.devices(user)})
 
     def _refreshes(self) -> bool:
         return bool(self._config.get("REMEMBER_COOKIE_REFRESH_EACH_REQUEST"))
@@ -194,10 +205,15 @@ class RememberMe:
                         f"fresh login {self._session._core.token}".encode(), "sha256").hexdigest()
 
 
+def remember_me_of(session: object) -> RememberMe | None:
+    found = getattr(session, "_remember_me", None)
+    return found if isinstance(found, RememberMe) else None
+
+
 def _connect(signal: Any, method: Callable[[RememberMe], None]) -> None:
     def receiver(app: flask.Flask, **_: Any) -> None:
-        if isinstance(flask.session, CloakroomSession) and flask.session._remember_me:
-            method(flask.session._remember_me)
+        if remember_me := remember_me_of(flask.session):
+            method(remember_me)
     signal.connect(receiver, weak=False)
 
 
@@ -211,8 +227,8 @@ def _load_remembered_user(manager: Any, cookie: str) -> object:
     """Flask-Login has a signal for such a login, but no receiver can refuse it."""
     load_user = functools.partial(_flask_login_load, manager, cookie)
     session = getattr(flask.request, SOCKET_SESSION, flask.session)
-    if isinstance(session, CloakroomSession) and session._remember_me:
-        return session._remember_me.resume(load_user)
+    if remember_me := remember_me_of(session):
+        return remember_me.resume(load_user)
     return load_user()
 
 

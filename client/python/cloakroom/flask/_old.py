@@ -9,7 +9,8 @@ from itsdangerous import BadSignature, Signer
 
 from .._calls import Cloakroom
 from .._codec import Data
-from .._store import MARK
+from .._markers import MARK
+from .._redis_py import ERROR_REPLIES
 from .._wire import Client, Word
 
 
@@ -32,7 +33,12 @@ class FlaskSessionKeys:
         return server.send(command, prefix + cookie, *words)
 
     def read(self, cookie: str) -> Data | None:
-        value = self._send("GET", cookie)
+        try:
+            value = self._send("GET", cookie)
+        except ERROR_REPLIES as error:
+            if str(error).startswith("WRONGTYPE"):
+                raise TypeError("The key holds no string") from error
+            raise
         if value is None:
             return None
         if value.startswith(b"{"):
@@ -40,13 +46,19 @@ class FlaskSessionKeys:
         if value.startswith(b"\x80") and len(value) > 1:  # alone, it is msgpack's empty map
             return dict(pickle.loads(value))
         import msgspec.msgpack  # comes with the versions of Flask-Session that write it
-        return dict(msgspec.msgpack.decode(value))
+        try:
+            return dict(msgspec.msgpack.decode(value))
+        except msgspec.DecodeError as error:
+            raise ValueError("The session is not msgpack") from error
 
     def is_marked(self, cookie: str) -> bool:
         return bool(self._send("EXISTS", cookie, mark=True))
 
     def mark(self, cookie: str, seconds: int) -> None:
         self._send("SETEX", cookie, seconds, 1, mark=True)
+
+    def may_roll_back(self, cookie: str) -> bool:
+        return False
 
     def delete(self, cookie: str) -> None:
         self._send("DEL", cookie)

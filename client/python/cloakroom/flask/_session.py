@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from flask import Flask, Request, Response, g, has_app_context
 from flask.sessions import SecureCookieSession
@@ -10,14 +10,12 @@ from flask.sessions import SecureCookieSession
 from .._calls import Cloakroom
 from .._codec import Data
 from .._cookies import BROWSER_AGE_MAX_S, is_shared
-from .._core import EXPIRES, RequestSession
+from .._core import RequestSession
 from .._devices import Devices
 from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
+from .._state import ENDED, EXPIRES, NEW
 from .._updates import note_session
 from .._wire import Plan
-
-if TYPE_CHECKING:
-    from ._login import RememberMe
 
 REMEMBER = "_remember_seconds"  # a key of Flask-Login
 
@@ -30,13 +28,21 @@ def lifetime(app: Flask, data: Mapping[str, Any]) -> int:
     return seconds(data.get(REMEMBER) or app.permanent_session_lifetime)
 
 
+class LoginState(Protocol):
+    """What the session needs of the request's RememberMe."""
+
+    def restrict(self) -> None: ...
+
+    def storable(self, data: Data) -> Data: ...
+
+
 class CloakroomSession(Devices, SecureCookieSession):
     """What `flask.session` is under CloakroomInterface."""
 
     # The `at` of the User whose password this request has checked. Its login then raises Revoked
     # if the user has been deleted or logged out everywhere since.
     auth_at: int | None = None
-    _remember_me: "RememberMe | None" = None  # if the application has Flask-Login
+    _remember_me: LoginState | None = None  # if the application has Flask-Login
     _response: Response | None = None  # once the view has made it
 
     def __init__(self, app: Flask, request: Request, room: Cloakroom, core: RequestSession,
@@ -46,7 +52,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         data = room._run(core.open(cookie)) if cookie else {}
         self._expires: int | None = data.pop(EXPIRES, None)
         self._sent_expires = self._expires
-        self._ended = self._logging_in = False
+        self._logging_in = False
         self._loaded = data  # without the keys that have been assigned since
         super().__init__(data)
         self.new = core.token is None
@@ -64,7 +70,6 @@ class CloakroomSession(Devices, SecureCookieSession):
         core = self._core
         if key == core.store.user and (core.hold and core.hold.token and not core.token
                                        or core.refused and key != "_user_id"):
-            self._ended |= bool(core.refused)
             self._room._run(core.logout())
         return super().pop(key, *default)
 
@@ -84,14 +89,14 @@ class CloakroomSession(Devices, SecureCookieSession):
         """Saves the session under a new id. A login does that by itself."""
         self._core.require_store()
         if self._core.token is None:
-            self._core.detach()
+            self._core.detach(ENDED if self._core.state is ENDED else NEW)
         if self._is_worth_storing():
             self._write(self._core.renew, new_cookie=True, revert_on=(Exception,))
 
     def clear(self) -> None:
         """Ends the session. Where no cookie can be sent, its id continues, empty and anonymous."""
         core = self._opened()
-        if core.can_send_cookie or core.token is None:
+        if core.can_send_cookie or core.token is None or core.refused:
             self._room._run(core.logout())
             self._drop()
         else:
@@ -129,7 +134,6 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._write(lambda data: core.login(user, data), new_cookie=True, revert_on=(Exception,))
 
     def _logout(self) -> None:
-        self._ended |= bool(self._core.refused)
         try:
             if not self._core.store.user_of(self):
                 self._write(self._core.logout)
@@ -204,5 +208,5 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _drop(self) -> None:
         self._core.drop()
-        self._expires, self._ended = None, True
+        self._expires = None
         self._replace({})

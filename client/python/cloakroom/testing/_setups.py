@@ -49,9 +49,9 @@ def _now_ms(send: Send) -> int:
     return int(seconds * 1000 + microseconds // 1000)
 
 
-def _auth_at_index(command: Command) -> int | None:
+def _value_index(command: Command, option: str) -> int | None:
     return next((at for at in range(3, len(command)) if command[0].startswith("SESSION.")
-                 and _text(command[at - 1]).upper() == "AUTHAT" and _text(command[at]).isdigit()),
+                 and _text(command[at - 1]).upper() == option and _text(command[at]).isdigit()),
                 None)
 
 
@@ -89,7 +89,9 @@ class Setups:
         revoked: dict[int, int] = {}  # the new time of each revocation, by the recorded one
         for step in (step for steps in self._steps.values() for step in steps):
             command = _renamed(step.command, self._current)
-            if index := _auth_at_index(command):
+            if index := _value_index(command, "AUTHAGE"):
+                command[index] = 0  # earlier revocations have only just been repeated
+            if index := _value_index(command, "AUTHAT"):
                 # The password check keeps its age, but stays after the revocations before it.
                 auth_at = int(command[index])
                 command[index] = max([auth_at + _now_ms(send) - step.at_ms,

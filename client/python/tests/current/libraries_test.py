@@ -9,9 +9,11 @@ import fastapi
 import flask
 import flask_security
 import flask_sqlalchemy
+import freezegun
 import redis.asyncio
 import sqladmin
 import sqlalchemy
+import time_machine
 import valkey.asyncio
 from clients import StoreCase
 from fastapi.testclient import TestClient
@@ -113,6 +115,17 @@ class FlaskSecurityTest(StoreCase, unittest.TestCase):
             self.assertEqual((changed.status_code, bool(browser.get_cookie("session").expires)),
                              (200, remember))
             self.assertIsNone(browser.get_cookie("remember_token"))
+
+
+class FakeClocksTest(StoreCase, unittest.TestCase):
+    def test_login_ignores_a_clock_that_jumps_during_the_request(self):
+        sessions = cloakroom.Sessions(self.client, "shop")
+        self.client.execute_command("SESSION.REVOKE", "shop", "ana", "ALL")
+        for travel in (freezegun.freeze_time, time_machine.travel):
+            session = sessions.open(None)
+            with travel("2090-01-01"):
+                session.login("ana")
+        self.assertEqual(len(sessions.cloakroom.devices("ana")), 2)
 
 
 class ValkeyTest(StoreCase, unittest.IsolatedAsyncioTestCase):

@@ -1,0 +1,61 @@
+"""Translates the lifetime that a framework gives a session into the server's timeouts."""
+
+import math
+import time
+from collections.abc import Callable
+from datetime import datetime
+from typing import Any
+
+from . import _clock
+from ._codec import Data
+from ._errors import log
+from ._store import Store
+from ._wire import Plan, Word, option
+
+Lifetime = int | datetime | None  # seconds, a fixed end, or what the policy says
+
+LONGEST_S = 315_360_000  # the server takes no longer lifetime
+SLACK_S = 120  # by which deadlines may differ because of clocks and the policy's quantum
+
+
+def time_left(lifetime: Lifetime) -> float:
+    if isinstance(lifetime, datetime):  # by the clock that has made it, which a test may replace
+        return lifetime.timestamp() - datetime.now(lifetime.tzinfo).timestamp()
+    return math.inf if lifetime is None else lifetime
+
+
+def end_of(lifetime: Lifetime) -> float:
+    return _clock.now() + time_left(lifetime)
+
+
+def timeout(lifetime: Lifetime) -> int:
+    return max(math.ceil(min(time_left(lifetime), LONGEST_S)), 1)
+
+
+def limits(lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
+    return [] if lifetime is None else ["IDLE", timeout(lifetime), *option("ABS", absolute)]
+
+
+def fit(store: Store, lifetime: Lifetime, read: Callable[[str], Plan[Data]],
+        write: Callable[[str, str, int], Plan[Any]]) -> Plan[None]:
+    """Moves a session's absolute end to that of a fixed lifetime, or far enough for the cookie."""
+    now, left = time.time(), min(time_left(lifetime), LONGEST_S - SLACK_S)
+    if lifetime is None or left <= 0:
+        return
+    known, is_fixed = (yield from read("NODATA")), isinstance(lifetime, datetime)
+    if not known["seen"] / 1000 - 1 < now < known["deadline"] / 1000:  # the clocks disagree
+        if is_fixed:  # a new timeout sets `seen` to the server's time
+            yield from write("SET", "IDLE", math.ceil(left) + 2)
+            known = yield from read("NODATA")
+        now = known["seen"] / 1000
+    if is_fixed or known["abs"] / 1000 < now + left:
+        absolute = timeout(math.ceil(now + left - max(known["created"], known["auth_at"]) / 1000))
+        yield from write("SET", "ABS", absolute)
+        known = yield from read("NODATA")
+        # ABS counts from the login, and `auth_at` is the start of its request.
+        if is_fixed and (excess := int(known["abs"] / 1000 - now - left)) > 0:
+            yield from write("SET", "ABS", timeout(absolute - excess))
+    if (known["deadline"] - known["seen"]) / 1000 < left - SLACK_S and not store.warned:
+        store.warned = True
+        log().warning("The preset of the namespace %r ends sessions before their cookie of %d s",
+                      store.namespace, timeout(lifetime))

@@ -1,0 +1,39 @@
+"""Notes which old sessions and cookies have migrated, so that a logout holds for them. A marker is
+an anonymous session, which outlasts FLUSHDB and the eviction of keys. Callers also write a plain
+key, which outlasts the eviction of sessions, and which workers of 0.4.0 read."""
+
+import hashlib
+from collections.abc import Collection
+
+from ._errors import NoSession, Quota, TooBig, warn
+from ._lifetimes import LONGEST_S, limits
+from ._replies import named
+from ._state import EITHER
+from ._store import send
+from ._wire import Plan, paired
+
+MARK = "cloakroom.moved."  # begins the plain keys
+
+
+def _id(namespace: str, cookie: str) -> str:
+    """Cookies are split at EITHER, so none can open a marker or log it out."""
+    name = f"{namespace} {cookie}".encode("utf-8", "surrogateescape")
+    return MARK + EITHER + hashlib.sha256(name).hexdigest()
+
+
+def read(namespace: str, cookie: str) -> Plan[set[str]]:
+    reply = yield from send("SESSION.GET", _id(namespace, cookie), "BRIEF", "NS", namespace)
+    return set(named(reply[2:] if reply else ()))
+
+
+def add(namespace: str, cookie: str, seconds: int, members: Collection[str] = ("1",)) -> Plan[bool]:
+    """Returns whether the server has taken the marker."""
+    id, fields = _id(namespace, cookie), paired("FIELDS", dict.fromkeys(members, 1))
+    try:
+        if not (yield from send("SESSION.PUT", namespace, id, "", "NX",
+                                *limits(seconds, LONGEST_S), *fields)):
+            yield from send("SESSION.SET", id, *fields, "NS", namespace)
+    except (NoSession, Quota, TooBig) as error:
+        warn("A migration's marker cannot be stored", error)
+        return False
+    return True

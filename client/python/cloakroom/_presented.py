@@ -1,0 +1,104 @@
+"""Device binding for a session that the application opens by its token. A token that the current
+request presents is checked. One from the application's own records is not."""
+
+import base64
+import contextlib
+import contextvars
+import json
+import re
+import urllib.parse
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from ._errors import Replaced
+from ._replies import named, text
+from ._store import send
+from ._wire import Plan, Word
+
+
+class Contents(NamedTuple):
+    """What the application can have read of a request."""
+
+    headers: Sequence[tuple[str, str]]
+    values: Sequence[str]  # the path, the query, and the parsed cookies and form
+    body: bytes | None  # None if it is hidden from the store, as a socket's messages are
+
+    def has(self, token: str) -> bool | None:
+        """None if the store cannot tell."""
+        body = _readable(self.body)
+        if any(token in _unescaped(each) for each in (*self._headers(), *self.values, body or "")):
+            return True
+        # Applications also remove text from a header, as with `.replace("Bearer ", "")`.
+        is_disguised = any(
+            re.search(r"""(?i)charset(?!="?utf-?8\b)""", value) if name.lower() == "content-type"
+            else name.lower() != "cookie" and _is_subsequence(token, value)
+            for name, value in self.headers)
+        return None if body is None or is_disguised else False
+
+    def _headers(self) -> Iterator[str]:
+        for _, value in self.headers:
+            yield value
+            with contextlib.suppress(ValueError, IndexError):  # as in Basic credentials
+                yield base64.urlsafe_b64decode(value.split()[-1] + "==").decode("latin-1")
+
+
+def _readable(body: bytes | None) -> str | None:
+    """The text of JSON or of a form, whatever type the request claims."""
+    if body is None:
+        return None
+    with contextlib.suppress(ValueError, RecursionError):
+        return json.dumps(json.loads(body))
+    return body.decode() if re.fullmatch(rb"[\w%&=+.*~!'()@:/,-]*", body) else None
+
+
+def _unescaped(value: str) -> str:
+    """Without the escapes of URLs and of JSON, which may be nested."""
+    value = urllib.parse.unquote(urllib.parse.unquote(value))
+    return re.sub(r"(?<!\\)\\+u([0-9a-fA-F]{4})", lambda found: chr(int(found[1], 16)), value)
+
+
+def _is_subsequence(token: str, value: str) -> bool:
+    rest = iter(value)
+    return all(character in rest for character in token)
+
+
+class PresentedTokens:
+    """Applies to the current request until `close`.
+
+    checks  the request's options for SESSION.GET
+    """
+
+    def __init__(self, namespace: str, checks: list[Word],
+                 contents: Callable[[], Contents]) -> None:
+        self._namespace, self._checks = namespace, checks
+        self._contents: Callable[[], Contents] | None = contents
+        self.admitted: dict[str, str] = {}  # the user of each token that has passed the check
+        _current.set((self, *(each for each in _current.get()
+                              if each._contents and each._namespace != namespace)))
+
+    def close(self) -> None:
+        self._contents = None
+
+    def checks(self, token: str) -> Plan[list[Word]]:
+        """The options with which to read the token's session."""
+        if token in self.admitted or not self._contents:
+            return []
+        is_presented = self._contents().has(token)
+        if is_presented is None and any(self.admitted.values()):
+            with contextlib.suppress(Replaced):
+                head = yield from send("SESSION.GET", token, "NOTOUCH", "NODATA", "NOREUSE",
+                                       "NS", self._namespace)
+                if head and text(named(head)["user"]) in self.admitted.values():
+                    return []
+        return [] if is_presented is False else self._checks
+
+
+_current: contextvars.ContextVar[tuple[PresentedTokens, ...]] = contextvars.ContextVar(
+    "cloakroom_presented_tokens", default=())
+
+
+def presented_tokens(namespace: str) -> PresentedTokens | None:
+    for each in _current.get():
+        if each._namespace == namespace:
+            return each
+    return None

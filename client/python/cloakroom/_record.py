@@ -1,0 +1,253 @@
+"""A stored session as one request has last seen it, and the saves that keep its token."""
+
+import contextlib
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from datetime import datetime
+from typing import Any
+
+from . import _clock
+from ._codec import Data, Fields, fingerprints
+from ._errors import NoSession, VersionConflict
+from ._hold import Hold
+from ._lifetimes import LONGEST_S, Lifetime, end_of, fit, limits, timeout
+from ._replies import VALID_UNTIL, named, text
+from ._state import ANONYMOUS, LOGGED_IN, NEW, REPLACED, SUPERSEDED, Snapshot, State, digest
+from ._store import Store, send
+from ._wire import Plan, Word, listed, paired
+
+_NOTHING = Snapshot({}, {}, "", 0)  # shared by all requests without a token, and never changed
+
+
+class Record:
+    """The framework owns the data, and passes them to each operation.
+
+    lifetime       gives the lifetime of a session with these data
+    reads_prolong  if False, the lifetime counts from the last write
+    """
+
+    def __init__(self, store: Store, lifetime: Callable[[Data], Lifetime],
+                 reads_prolong: bool) -> None:
+        self.store = store
+        self.meta: Mapping[str, str] = {}
+        self.can_send_cookie = True
+        self.hold: Hold | None = None  # for a socket, a watched stream, or after the headers
+        self._lifetime_of, self._reads_prolong = lifetime, reads_prolong
+        self.detach()
+
+    def detach(self, state: State = NEW) -> None:
+        """Goes on without a session. The stored one stays as it is."""
+        self.state = state
+        self.token: str | None = None
+        self.user = ""
+        self.valid_until: float | None = None  # as in the field VALID_UNTIL
+        self._unconfirmed: str | None = None  # the new token, in the state UNKNOWN
+        self._stale: str | None = None  # the cookie's token, if it was replaced before the read
+        self._reserved: dict[str, str] = {}  # the next token, by its user
+        self._version = 0
+        self._replaced: list[bytes] = []
+        self._saved = _NOTHING
+        self._origin: tuple[str | None, str, Fields] | None = None  # token, user and fields
+
+    def stored(self) -> Data:
+        return self.store.data(self._saved.fields, self.user)
+
+    def seconds(self) -> int:
+        return timeout(self._saved.lifetime)
+
+    def has_changed(self, data: Data) -> bool:
+        return self._snapshot(data).fields != self._saved.fields
+
+    def changes_key(self, key: str, data: Data) -> bool:
+        part, saved = {key: data[key]} if key in data else {}, self._saved
+        fields, _ = self.store.codec.fields(part, saved.fields, saved.prints)
+        return fields.get(key) != saved.fields.get(key)
+
+    def adopt(self, data: Data, fields: Fields, removed: Iterable[str]) -> None:
+        """Applies a change that the server already has. The framework sees no modification."""
+        for key in (*fields, *removed):
+            dict.pop(data, key, None)
+            self._saved.fields.pop(key, None)
+            self._saved.prints.pop(key, None)
+        for key, value in self.store.codec.data(fields).items():
+            dict.__setitem__(data, key, value)
+        self._saved.fields.update(fields)
+
+    def names_new_user(self, data: Data) -> bool:
+        return self.store.user_of(data) not in ("", self._saved.named)
+
+    def increment(self, key: str, by: int) -> Plan[int]:
+        """Follows a commit, which stores no session for a socket of the wrong device."""
+        if self.token is None:
+            return by
+        if self.user and not self._reads_prolong:  # INCR cannot move VALID_UNTIL
+            yield from self._set(self._saved)
+        value: int = yield from self._on("INCR", key, by, resend=False)
+        self._saved.fields[key] = self.store.codec.encode(value)
+        self._saved.prints.pop(key, None)
+        self._version += 1
+        return value
+
+    def _snapshot(self, data: Data) -> Snapshot:
+        store, saved = self.store, self._saved
+        fields, prints = store.codec.fields(store.storable(data), saved.fields, saved.prints)
+        return Snapshot(fields, prints, store.user_of(data), self._lifetime_of(data))
+
+    def _fit(self) -> Plan[None]:
+        return fit(self.store, self._saved.lifetime, self._read, self._write)
+
+    def _accept(self, token: str, reply: Any) -> Plan[Data | None]:
+        """Takes the session from a brief GET, unless its notes say that the token is invalid."""
+        user, version, fields = text(reply[0]), reply[1], named(reply[2:])
+        replaced = fields.pop(REPLACED, b"").split()
+        if replaced and digest(token) in replaced and not (self.hold and self.hold.follows(token)):
+            self._stale = token
+            return None
+        data = self.store.data(fields, user)
+        end, noted_at = data.pop(VALID_UNTIL, (0, None))
+        lifetime = self._lifetime_of(data)
+        if self._reads_prolong or noted_at is None:
+            end = end_of(lifetime)
+        elif noted_at != version:
+            # SESSION.UPDATE must not extend a session, but it reaches no anonymous one.
+            is_outdated = not user or isinstance(lifetime, datetime) or (
+                end <= _clock.now() and isinstance(noted_at, float)
+                and (yield from self._was_saved_since(token, fields[VALID_UNTIL], lifetime)))
+            end = end_of(lifetime) if is_outdated else min(end, end_of(lifetime))
+        if end <= _clock.now():
+            with contextlib.suppress(NoSession, VersionConflict):
+                yield from (self.hold or self.store).on("SET", token, "IFVER", version, "ABS", 1)
+            return None
+        fields.pop(VALID_UNTIL, None)
+        self.valid_until = None if self._reads_prolong else end
+        self.token, self.user, self._version = token, user, version
+        self.state, self._replaced = LOGGED_IN if user else ANONYMOUS, replaced
+        if self.hold:
+            self.hold.token = token
+        self._saved = Snapshot(fields, fingerprints(self.store.storable(data)),
+                               self.store.user_of(data), lifetime)
+        return data
+
+    def _was_saved_since(self, token: str, note: bytes, lifetime: Lifetime) -> Plan[bool]:
+        """Whether a worker that does not write VALID_UNTIL has saved the session after `note`: one
+        of version 0.2.0, or one whose reads prolong. Its save removes the second that `_idle` adds.
+        If the absolute end or a preset hides that second, the answer is no."""
+        try:
+            reply = yield from (self.hold or self.store).on(
+                "GET", token, "NOTOUCH", "FIELDS", 1, VALID_UNTIL)
+        except NoSession:
+            return False
+        if not (found := named(reply or ())):
+            return False
+        if named(found["fields"]).get(VALID_UNTIL) != note:  # by a concurrent request
+            return True
+        if not found["seen"] + timeout(lifetime) * 1000 == found["deadline"] < found["abs"]:
+            return False
+        policy = named((yield from send("SESSION.POLICY", self.store.namespace)))
+        return text(policy["preset"]) == "none" or timeout(lifetime) < int(policy["idle"])
+
+    def _idle(self, user: str, lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
+        """Where VALID_UNTIL ends a login, adds a second for `_was_saved_since`."""
+        if user and not self._reads_prolong and isinstance(lifetime, int):
+            lifetime += 1
+        return limits(lifetime, absolute)
+
+    def _set(self, new: Snapshot, in_place: Sequence[str] = (), /, **meta: str) -> Plan[None]:
+        assert self.token is not None
+        if self.user and not self._reads_prolong:
+            meta[VALID_UNTIL] = f"{end_of(new.lifetime):.3f}"
+        changes = paired("META", meta) + self._changes(new, {})
+        expected, lifetime = self._version + bool(changes), self._saved.lifetime
+        idle = self._idle(self.user, new.lifetime)
+        version = yield from (self._merge(new, in_place, *idle, *paired("META", meta)) if in_place
+                              else self._write("SET", *idle, *changes))
+        yield from self._wrote(self.token, self.user, new, version)
+        may_need_cookie = self.can_send_cookie or not self.hold
+        if self.state is LOGGED_IN and version != expected and may_need_cookie:
+            fields = named((yield from self._read("FIELDS", 1, REPLACED))["fields"])
+            if digest(self.token) in fields.get(REPLACED, b"").split():
+                self.state = SUPERSEDED
+        if new.lifetime != lifetime:
+            yield from self._fit()
+
+    def _merge(self, new: Snapshot, keys: Sequence[str], *words: Word) -> Plan[Any]:
+        """Writes the changes, except to those of `keys` that another request has changed."""
+        version, saved = self._version, self._saved.fields
+        while True:
+            with contextlib.suppress(VersionConflict):
+                changes = self._changes(new, {})
+                return (yield from self._on("SET", "IFVER", version, *words, *changes))
+            found = yield from self._read("FIELDS", len(keys), *keys)
+            if text(found["user"]) != self.user:
+                raise NoSession("NOSESSION the user has logged out meanwhile")
+            version, now = found["version"], named(found["fields"])
+            saved.update({key: new.fields[key] for key in keys if now.get(key) != saved.get(key)})
+
+    def _correct_copy(self, origin: str, loaded: Fields) -> Plan[None]:
+        """Corrects the fields that were copied from the session `origin`, and have changed there
+        since they were loaded. It adds none: a replaced token must not gain a second factor."""
+        assert self.token is not None
+        new = self._saved
+        while (reply := (yield from Hold(self.store).read(origin))) and text(reply[0]) == self.user:
+            now = named(reply[2:])
+            stale = {key for key in loaded if new.fields.get(key) == loaded[key] != now.get(key)}
+            if not stale:
+                return
+            fields = {key: now[key] for key in stale & now.keys()}
+            fields |= self._valid_until(new.lifetime, self._version + 1)
+            try:
+                self._version = yield from self._on(
+                    "SET", "IFVER", self._version, *listed("DEL", stale - now.keys()),
+                    *paired("FIELDS", fields))
+                return
+            except VersionConflict as conflict:
+                self._version = conflict.version
+
+    def _wrote(self, token: str, user: str, new: Snapshot, version: int) -> Plan[None]:
+        """Takes note of a successful write, and corrects VALID_UNTIL if another came between."""
+        expected = self._version + 1
+        self.token, self.user, self._version, self._saved = token, user, version, new
+        self.valid_until = None if self._reads_prolong else end_of(new.lifetime)
+        if version != expected and (note := self._valid_until(new.lifetime, version + 1)):
+            with contextlib.suppress(VersionConflict):  # the last writer corrects it
+                self._version = yield from self._on("SET", "IFVER", version,
+                                                    *paired("FIELDS", note))
+
+    def _valid_until(self, lifetime: Lifetime, version: int) -> Fields:
+        """Workers of 0.3.0 and 0.4.0 heed the end only at this version. They write the version as
+        an integer, so a float shows that the timeout is from `_idle`."""
+        if self._reads_prolong:
+            return {}
+        end, codec = end_of(lifetime), self.store.codec
+        if codec.loads_array:  # JSON, which a serializer takes many times as long to write
+            return {VALID_UNTIL: b"[%.3f,%d.0]" % (end, version)}
+        return {VALID_UNTIL: codec.encode([round(end, 3), float(version)])}
+
+    def _changes(self, new: Snapshot, notes: Fields) -> list[Word]:
+        old = self._saved.fields
+        changed = {key: field for key, field in new.fields.items() if field != old.get(key)}
+        changed |= notes | self._valid_until(new.lifetime, self._version + 1)
+        return listed("DEL", old.keys() - new.fields.keys()) + paired("FIELDS", changed)
+
+    def _terms(self, user: str, lifetime: Lifetime) -> list[Word]:
+        """Lifetimes and meta at the beginning. Only a login has the policy's absolute end."""
+        end = timeout(lifetime) if isinstance(lifetime, datetime) else None if user else LONGEST_S
+        return [*self._idle(user, lifetime, end), *paired("META", self.meta)]
+
+    def _on(self, command: str, *words: Word, resend: bool = True) -> Plan[Any]:
+        assert self.token is not None
+        return (self.hold or self.store).on(command, self.token, *words, resend=resend)
+
+    def _read(self, *words: Word) -> Plan[Data]:
+        if (reply := (yield from self._on("GET", *words))) is None:
+            raise NoSession("NOSESSION the session has ended meanwhile")
+        return named(reply)
+
+    def _write(self, command: str, *words: Word) -> Plan[Any]:
+        """After a LOGOUT, the server takes only writes that prove to have read it."""
+        try:
+            return (yield from self._on(command, *words))
+        except VersionConflict:
+            if not self.user:
+                with contextlib.suppress(VersionConflict):
+                    return (yield from self._on(command, "IFVER", self._version, *words))
+        raise NoSession("NOSESSION the user has logged out meanwhile")

@@ -1,0 +1,53 @@
+"""Device binding in Flask's requests."""
+
+import functools
+from typing import Any
+
+import flask
+from flask import Flask, Request
+
+from .._presented import Contents
+
+# Keys of the environ.
+ANSWER = "cloakroom.answer"  # the response to a device's proof
+PENDING = "cloakroom.pending"  # the RefreshPending of the request's session
+
+
+def is_socket(request: Request) -> bool:
+    environ = request.environ
+    is_socket_io = "flask.app" in environ and (
+        b"EIO=" in request.query_string or request.path.startswith("/socket.io"))
+    return bool(is_socket_io or environ.get("HTTP_UPGRADE", "").lower() == "websocket")
+
+
+def contents(app: Flask) -> Contents:
+    """Reads no body, and takes only what Werkzeug has cached for the application."""
+    if not flask.has_request_context() or flask.current_app != app:
+        return Contents((), (), b"")
+    request = flask.request
+    cached = vars(request)
+    values = [request.path, request.query_string.decode("latin-1")]
+    for pairs in filter(None, (request.cookies, cached.get("form"))):
+        values += (each for pair in pairs.items(multi=True) for each in pair)
+    is_known = "stream" not in cached or (cached.get("form") and not cached.get("files")) or not (
+        request.content_length or "Transfer-Encoding" in request.headers)
+    body = cached.get("_cached_data") or (b"" if is_known else None)
+    return Contents(list(request.headers.items()), values, None if is_socket(request) else body)
+
+
+@functools.cache
+def intercept_requests() -> None:
+    """A session interface cannot respond by itself, and a route would come after the application's
+    checks and redirects. If the interface raised, the error page would have no session."""
+    dispatch, preprocess = Flask.full_dispatch_request, Flask.preprocess_request
+
+    def answer_or_dispatch(app: Flask, *args: Any) -> Any:
+        return flask.request.environ.get(ANSWER) or dispatch(app, *args)
+
+    def fail_or_preprocess(app: Flask, *args: Any) -> Any:
+        if error := flask.request.environ.get(PENDING):
+            raise error
+        return preprocess(app, *args)
+
+    setattr(Flask, "full_dispatch_request", answer_or_dispatch)
+    setattr(Flask, "preprocess_request", fail_or_preprocess)

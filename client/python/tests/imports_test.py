@@ -1,0 +1,30 @@
+"""The package's modules form layers."""
+
+import ast
+import graphlib
+import importlib.util
+import pathlib
+import unittest
+
+ROOT = pathlib.Path(__file__).parents[1]
+MODULES = {".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path
+           for path in (ROOT / "cloakroom").rglob("*.py")}
+
+
+def imported_by(path):
+    """Also in functions, and for type checkers."""
+    package = ".".join(path.parent.relative_to(ROOT).parts)
+    for node in ast.walk(ast.parse(path.read_text())):
+        if isinstance(node, ast.Import):
+            yield from (each.name for each in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            base = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
+            for each in node.names:
+                yield f"{base}.{each.name}" if f"{base}.{each.name}" in MODULES else base
+
+
+class Imports(unittest.TestCase):
+    def test_imports_have_no_cycle(self):
+        graph = {name: set(imported_by(path)) for name, path in MODULES.items()}
+        order = list(graphlib.TopologicalSorter(graph).static_order())  # or raises CycleError
+        self.assertLess(order.index("cloakroom._wire"), order.index("cloakroom.django"))

@@ -1,0 +1,138 @@
+"""A login and "log out everywhere" in one request. Overlapping requests are in tests/stores."""
+
+import asyncio
+import contextvars
+import unittest
+from datetime import timedelta
+from unittest import mock
+
+import redis
+from clients import Fault, StoreCase
+from django.conf import settings
+from django.contrib import auth
+from django.test import override_settings
+from django.utils import timezone
+from django_site import ANA, DjangoCase, SessionStore, saved
+
+from cloakroom import AsyncSessions, Cloakroom, Revoked, Sessions, _clock
+from cloakroom._replies import named
+from cloakroom.django import cloakroom
+
+
+def begun_earlier():
+    """Meanwhile, requests begin a minute ago."""
+    return mock.patch("cloakroom._context.monotonic", lambda: _clock.monotonic() - 60)
+
+
+def in_another_request(function, *args):
+    contextvars.Context().run(function, *args)
+
+
+class Core(StoreCase, unittest.TestCase):
+    def open(self):
+        self.sessions = Sessions(self.client, self.id())
+        self.room = Cloakroom(self.client, self.id())
+        with begun_earlier():
+            return self.sessions.open(None)
+
+    def test_login_follows_each_kind_of_own_revocation(self):
+        for revoke in (lambda: self.room.end_all_devices(7), lambda: self.room.delete_user(7),
+                       lambda: self.room.send("session.revoke", self.id(), b"7", "all"),
+                       lambda: self.room.send("SESSION.REVOKEALL", self.id()),
+                       lambda: (session.login(7, auth_at=self.client.time()[0] * 1000 + 1001),
+                                session.end_all_devices())):
+            context = contextvars.Context()
+            session = context.run(self.open)
+            for step in (self.open, revoke, self.open, lambda: session.login(7)):
+                context.run(step)
+            self.assertEqual(self.room.get_session(session.id).user, "7")
+
+    def test_login_follows_own_revocation_in_a_thread(self):
+        async def request():
+            with begun_earlier():
+                session = await AsyncSessions(self.client, self.id()).open(None)
+            await asyncio.to_thread(Cloakroom(self.client, self.id()).end_all_devices, "ana")
+            await session.login("ana")
+            return session.user
+        self.assertEqual(asyncio.run(request()), "ana")
+
+    def test_login_is_not_exempted_by_unrelated_revocations(self):
+        with begun_earlier():  # the thread's previous request
+            Cloakroom(self.client, self.id()).end_all_devices("ana")
+        session = self.open()
+        self.room.end_all_devices("bob")
+        Cloakroom(self.client, "other").end_all_devices("ana")
+        self.assertRaises(Revoked, session.login, "ana")
+
+    def test_login_measures_its_age_for_each_attempt(self):
+        def pass_time(_):
+            now.return_value += 100
+
+        session = self.open()
+        with (mock.patch("cloakroom._clock.monotonic", return_value=_clock.monotonic()) as now,
+              self.tap.calling(pass_time), self.tap.spoiling(Fault.DROPPED, 0, 0)):
+            session.login("ana")
+        self.assertGreaterEqual(int(self.tap.last[b"SESSION.PUT"][-1]), 160_000)
+
+    def test_login_at_an_older_server_uses_its_time_if_the_account_may(self):
+        def older(name):
+            if b"AUTHAGE" in self.tap.last[name]:
+                return b"-ERR unknown option 'AUTHAGE', must be one of: NX\r\n"
+            return time_reply if name == b"TIME" else None
+
+        session, time_reply = self.open(), None
+        in_another_request(self.room.end_all_devices, "ana")
+        with self.tap.calling(older):
+            self.assertRaises(Revoked, session.login, "ana")
+            time_reply = b"-BUSY a script runs\r\n"
+            self.assertRaises(redis.ResponseError, session.login, "ana")
+            time_reply = b"-NOPERM no permission to run 'time'\r\n"
+            session.login("ana")
+        self.assertEqual(len(self.room.devices("ana")), 1)
+
+
+def slow_password_check(get_response):
+    def middleware(request):
+        request.META["meanwhile"]()
+        return get_response(request)
+    return middleware
+
+
+class Django(DjangoCase):
+    def test_login_counts_from_before_the_first_middleware(self):
+        def view(request):
+            self.assertRaises(Revoked, auth.login, request, ANA)
+            self.assertRaises(Revoked, saved, **{auth.SESSION_KEY: ANA.pk})
+
+        self.enterContext(override_settings(
+            MIDDLEWARE=[f"{__name__}.slow_password_check", *settings.MIDDLEWARE]))
+        (earlier := begun_earlier()).start()
+        self.addCleanup(earlier.stop)
+        self.browser.defaults["meanwhile"] = lambda: (
+            earlier.stop(), in_another_request(cloakroom().end_all_devices, ANA.pk))
+        self.visit(view)
+        self.assertEqual(len(saved(**{auth.SESSION_KEY: ANA.pk}).devices()), 1)  # after the request
+
+    @override_settings(PASSWORD_HASHERS=["django.contrib.auth.hashers.MD5PasswordHasher"])
+    def test_login_follows_a_new_password(self):
+        user = auth.get_user_model().objects.create_user("forgetful")
+        with begun_earlier():
+            self.visit(lambda request: (user.set_password("new"), user.save(),
+                                        auth.login(request, user)))
+        self.assert_sees(user, None)
+
+    def test_set_expiry_is_exact_after_a_slow_login(self):
+        key, end = saved(cart=3).session_key, timezone.now() + timedelta(1)
+        session = SessionStore(key)
+        session.set_expiry(end)
+        session[auth.SESSION_KEY] = "1"
+        read = session._core._read
+
+        def with_earlier_start(*words):
+            head = yield from read(*words)
+            return head | {name: head[name] - 600_000 for name in ("created", "auth_at")}
+
+        session._core._read = with_earlier_start
+        session.save()
+        head = named(cloakroom().send("SESSION.GET", session.session_key, "NODATA"))
+        self.assertAlmostEqual(head["abs"] / 1000, end.timestamp(), delta=60)
