@@ -5,7 +5,8 @@ declare function cloakroom(options: cloakroom.Options): { id: 'cloakroom' };
 
 declare namespace cloakroom {
   export interface Options {
-    client: Client;
+    /** A function is called at the first use, and once for each process and namespace. */
+    client: Client | (() => Client);
     namespace: string;
   }
   export { cloakroom, cloakroom as default };

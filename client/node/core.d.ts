@@ -10,7 +10,7 @@ export interface Client {
 /** A refusal by the server or the store. Connection errors have other classes. */
 export class CloakroomError extends Error {
   constructor(message: string, options?: { cause?: unknown });
-  /** The first word: `SESSLIMIT`, `BLOCKED`, `NOSESSION`, `NOCOOKIE`, `TAKEN`, `VERCONFLICT`, ... */
+  /** The first word: `SESSLIMIT`, `BLOCKED`, `REVOKED`, `NOSESSION`, `NOCOOKIE`, `TAKEN`, ... */
   code: string;
   /** With `VERCONFLICT`: the present version. */
   version?: number;
@@ -74,6 +74,8 @@ export interface BindingOptions {
   path?: string;
   /** The device cookie's name. Default: that of the session cookie, plus `.device`. */
   cookie?: string;
+  /** Other hosts whose requests may cause a refresh, such as `*.example.com`. Default: `['*']`. */
+  allowedRefreshInitiators?: readonly string[];
 }
 
 export interface DeviceOptions {

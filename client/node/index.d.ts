@@ -109,6 +109,11 @@ export interface DropInOptions {
   disableTTL?: boolean;
   disableTouch?: boolean;
   serializer?: TakeOver['serializer'];
+  /** The default of `takeOver.prefix`. Otherwise it is ignored with a warning, like `scanCount`. */
+  prefix?: string;
+  scanCount?: number;
+  /** The default is `console.warn`. */
+  warn?: (message: string) => void;
   /** Takes over the sessions of connect-redis. */
   takeOver?: TakeOver;
 }

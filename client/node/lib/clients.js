@@ -171,4 +171,18 @@ function driverOf(client) {
   return isIoredis(client) ? ioredisDriver(client) : nodeRedisDriver(client);
 }
 
-module.exports = { driverOf, duplicate, isErrorReply, isIoredis, isOpen, sendToNode, subscribe };
+/** @type {Map<string, unknown>} by namespace */
+const created = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session clients')]
+  ??= new Map();
+
+/** Calls a function that creates the client at the first use, and once for each process and
+ * namespace, however often a bundler loads this package.
+ * @param {any} client @param {string} namespace */
+function lazyClient(client, namespace) {
+  if (typeof client !== 'function') return client;
+  return () => created.get(namespace) ?? created.set(namespace, client()).get(namespace);
+}
+
+module.exports = {
+  driverOf, duplicate, isErrorReply, isIoredis, isOpen, lazyClient, sendToNode, subscribe,
+};

@@ -13,6 +13,9 @@ const isDateReal = /^function now\(\) {\s*\[native/.test(Function.toString.call(
 /** @type {() => number} unix milliseconds */
 const realNow = isDateReal ? Date.now : require('node:vm').runInNewContext('Date.now');
 
+/** Milliseconds, for durations. */
+const monotonicNow = performance.now.bind(performance);
+
 /** node-redis writes a command in the global `setImmediate`, and a fake one may never run.
  * @template T @param {() => T} send */
 function withRealImmediate(send) {
@@ -27,6 +30,6 @@ function withRealImmediate(send) {
 }
 
 module.exports = {
-  clearInterval, clearTimeout, nextTick, performance, realNow, setImmediate, setInterval,
+  clearInterval, clearTimeout, monotonicNow, nextTick, realNow, setImmediate, setInterval,
   setTimeout, sleep, withRealImmediate,
 };

@@ -1,9 +1,10 @@
 // The options bindToDevice and recordAddresses. The server does the protocol of Device Bound
 // Session Credentials, so this only translates between its commands and HTTP.
 'use strict';
+const { realNow } = require('./clock');
 const { COOKIE_NAME, CookieFormat } = require('./cookie');
 const { Sessions } = require('./core/sessions');
-const { hasCode, option, record } = require('./link');
+const { CloakroomError, hasCode, option, record } = require('./link');
 
 /** @import * as api from '../core' */
 /** @import { Header } from './headers' */
@@ -20,6 +21,12 @@ const { hasCode, option, record } = require('./link');
 /** @typedef {ReturnType<Binding['begin']>} Device */
 
 const COOKIE_SECONDS_MAX = 400 * 86400;
+const PATH = /^(\/\.?[\w~-][\w.~-]*)+$/;
+// Chromium drops a registration that has any other pattern.
+const HOST_PATTERN = /^(\*|(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*|\[[0-9a-f:]+\])$/;
+const FAILED_REFRESH = /(^|,)\s*(unreachable|server_error|quota_exceeded)\b/;
+const WAIT_SECONDS_MAX = 600; // Chromium tries to refresh again within this time
+const WAIT_COOKIE_SECONDS = 86400;
 
 /** @param {api.DeviceOptions} options */
 function settingsOf({ bindToDevice = false }) {
@@ -27,18 +34,22 @@ function settingsOf({ bindToDevice = false }) {
   if (bindToDevice !== true && (!bindToDevice || typeof bindToDevice !== 'object')) {
     throw new TypeError('the option bindToDevice must be a boolean or an object');
   }
-  const { reportOnly = false, maxAge = 600, path = '/.cloakroom/device', cookie, ...unknown } =
+  const { reportOnly = false, maxAge = 600, path = '/.cloakroom/device', cookie,
+    allowedRefreshInitiators: initiators = ['*'], ...unknown } =
     bindToDevice === true ? {} : bindToDevice;
   const fault = Object.keys(unknown).map((name) => `${name} is unknown`)[0] ?? Object.entries({
     'reportOnly must be a boolean': typeof reportOnly === 'boolean',
     [`maxAge must be 1 to ${COOKIE_SECONDS_MAX} whole seconds`]:
       Number.isInteger(maxAge) && maxAge > 0 && maxAge <= COOKIE_SECONDS_MAX,
-    'path must be a path such as /auth/device': /^(\/\.?[\w~-][\w.~-]*)+$/.test(path),
+    'path must be a path such as /auth/device': PATH.test(path),
     'cookie must be the name of a cookie':
       cookie === undefined || (typeof cookie === 'string' && COOKIE_NAME.test(cookie)),
+    'allowedRefreshInitiators must be an array of hosts such as *.example.com, in lower case':
+      Array.isArray(initiators)
+      && initiators.every((host) => typeof host === 'string' && HOST_PATTERN.test(host)),
   }).find(([, isValid]) => !isValid)?.[0];
   if (fault) throw new TypeError(`the option bindToDevice.${fault}`);
-  return { reportOnly, maxAge, path, cookie };
+  return { reportOnly, maxAge, path, cookie, allowedRefreshInitiators: initiators };
 }
 
 /** What a request adds to its one SESSION.GET. @param {api.DeviceOptions} options
@@ -63,24 +74,40 @@ function refuseDeviceOptions(subject, options, names = ['bindToDevice', 'recordA
   const name = names.find((each) => options[each]);
   if (!name) return;
   throw new TypeError(`${subject} does not support the option ${name}: use CloakroomStore, or the `
-    + 'adapter for Fastify, Hono or Fetch');
+    + 'adapter for Fastify, Hono, Next.js or Fetch');
 }
 
-/** @param {Http} http */
-function locate({ url, mount }) {
+/** @param {string} name of the session cookie */
+const guestNameOf = (name) => `${name}.guest`;
+
+/** Where proofs go. Forged headers change only the sender's own response.
+ * @param {Http} http @param {string} setting the option `path` */
+function locate({ url, mount, header }, setting) {
   const [, path, query] = /^(?:\w+:\/\/[^/]*)?([^?]*)(.*)/.exec(url) ?? [];
   const depth = mount?.().split('/').filter(Boolean).length ?? 0;
   const base = path.split('/', depth + 1).join('/');
+  const local = setting.includes(`${base}/`) ? setting : base + setting;
+  const forwarded = header('x-forwarded-prefix')?.replace(/\/$/, '') ?? '';
+  const prefix = PATH.test(forwarded) && !local.startsWith(`${forwarded}/`) ? forwarded : '';
+  // A proxy may have removed the start of the setting. Version 0.4.0 always added the base.
+  const isProof = path === local || path === base + setting || (setting.endsWith(path)
+    && Boolean(header('secure-session-response') ?? header('sec-secure-session-id')));
   // The base is the client's text, and goes into a quoted header.
-  return { query, below: path.slice(base.length), base: base.replace(/[^!-~]|["\\]/gu, encodeURI) };
+  const endpoint = (prefix + local).replace(/[^!-~]|["\\]/gu, encodeURI);
+  return { isProof, query, endpoint, site: prefix + base };
 }
 
 class Binding {
   #sessions;
   #namespace;
+  #sessionName;
   #warn;
   #maxAge;
+  #reportOnly;
+  #initiators;
   #format;
+  #guestFormat;
+  #waitFormat;
 
   /** @param {import('./core/sessions').Options & api.DeviceOptions} options with `bindToDevice`
    * @param {api.CookieOptions} [sessionCookie] */
@@ -88,12 +115,22 @@ class Binding {
     const settings = /** @type {Required<api.BindingOptions>} */ (settingsOf(options));
     const { cookie = `${name}.device` } = settings;
     if (partitioned) throw new TypeError('browsers cannot bind a partitioned cookie to a device');
-    if (cookie === name) throw new TypeError("bindToDevice.cookie is the session cookie's name");
-    this.#format = new CookieFormat({ name: cookie, path, domain, sameSite, secure: true });
+    const [guest, wait] = [guestNameOf(name), `${name}.wait`];
+    if ([name, guest, wait].includes(cookie)) {
+      throw new TypeError(`bindToDevice.cookie cannot be ${cookie}: another cookie has that name`);
+    }
+    const formatOf = (/** @type {string} */ each) => (
+      new CookieFormat({ name: each, path, domain, sameSite, secure: true }));
+    this.#format = formatOf(cookie);
+    this.#guestFormat = formatOf(guest);
+    this.#waitFormat = formatOf(wait);
     this.#sessions = new Sessions(options);
     this.#namespace = options.namespace;
+    this.#sessionName = name;
     this.#warn = options.warn ?? console.warn;
     this.#maxAge = settings.maxAge;
+    this.#reportOnly = settings.reportOnly;
+    this.#initiators = settings.allowedRefreshInitiators;
     this.path = settings.path;
   }
 
@@ -101,9 +138,9 @@ class Binding {
    * @param {Http} http @returns {Promise<Answer> | undefined} */
   answer(http) {
     if (http.method !== 'POST') return undefined;
-    const { base, below, query } = locate(http);
-    if (below !== this.path) return undefined;
-    return this.#prove(http, new URLSearchParams(query).get('id') ?? '', base).catch((error) => {
+    const place = locate(http, this.path);
+    if (!place.isProof) return undefined;
+    return this.#prove(http, place).catch((error) => {
       if (hasCode(error, 'BADPROOF')) return { status: 401, headers: {} };
       if (hasCode(error, 'RATELIMIT')) return { status: 429, headers: {} };
       this.#warn(`cloakroom-session: a device's proof could not be checked: ${error}`);
@@ -111,17 +148,20 @@ class Binding {
     }).then((made) => ({ ...made, headers: { ...made.headers, 'cache-control': 'no-store' } }));
   }
 
-  /** @param {Http} http @param {string} id @param {string} base @returns {Promise<Answer>} */
-  async #prove(http, id, base) {
+  /** @param {Http} http @param {ReturnType<locate>} place @returns {Promise<Answer>} */
+  async #prove(http, { query, endpoint, site }) {
+    const id = new URLSearchParams(query).get('id') ?? '';
     const proof = http.header('secure-session-response');
     const words = [id, ...option('PROOF', proof), 'FOR', this.#maxAge];
     const reply = /^[\w-]+$/.test(id) && await this.#sessions.inNamespace('PROVE', ...words);
-    if (!reply) return { status: 401, headers: {} };
-    const { challenge, cookie: value, max_age: maxAge } = record(reply);
     const format = this.#format;
     const known = http.header('sec-secure-session-id');
+    // A refresh in the background may overlap a new login, whose key a 401 would remove.
+    const isBackground = known !== undefined && format.parse(http.header('cookie'));
+    if (!reply) return { status: isBackground ? 503 : 401, headers: {} };
+    const { challenge, cookie: value, max_age: maxAge } = record(reply);
     // All logins at a site use one name, so a browser replaces its earlier binding.
-    const name = (known ?? `${http.header('host') ?? ''}${base}/${this.#namespace}/${format.name}`)
+    const name = (known ?? `${http.header('host') ?? ''}${site}/${this.#namespace}/${format.name}`)
       .replace(/[^\w./-]/g, '');
     if (challenge) {
       const headers = { 'secure-session-challenge': `"${challenge}";id="${name}"` };
@@ -134,9 +174,9 @@ class Binding {
       headers: { ...headers, 'content-type': 'application/json' },
       body: JSON.stringify({
         session_identifier: name,
-        refresh_url: `${base}${this.path}?id=${id}`,
+        refresh_url: `${endpoint}?id=${id}`,
         scope: { include_site: false },
-        allowed_refresh_initiators: ['*'],
+        allowed_refresh_initiators: this.#initiators,
         credentials: [{ type: 'cookie', name: format.name, attributes: format.attributes() }],
       }),
     };
@@ -144,37 +184,81 @@ class Binding {
 
   /** The binding's part in any other request. @param {Http} http */
   begin(http) {
-    const { base } = locate(http);
-    const cookie = this.#format.parse(http.header('cookie'));
-    /** @type {Map<string, string>} */
+    const mount = http.mount?.() ?? ''; // routers change it later
+    const [cookie, guestCookie, waitingSince] = [this.#format, this.#guestFormat, this.#waitFormat]
+      .map((format) => format.parse(http.header('cookie')));
+    const hasFailedRefresh = FAILED_REFRESH.test(http.header('secure-session-skipped') ?? '');
+    /** @type {Map<unknown, Header>} by subject */
     const headers = new Map();
+    const setCookie = (/** @type {CookieFormat} */ format, value = '', maxAge = 0) => (
+      headers.set(format, ['set-cookie', format.serialize({ value, maxAge })]));
+    if (waitingSince !== undefined && !hasFailedRefresh) setCookie(this.#waitFormat);
     let isSent = false;
-    return {
+
+    const failWhileWaiting = () => {
+      const now = Math.floor(realNow() / 1000);
+      if (!/^\d{1,12}$/.test(waitingSince ?? '')) {
+        setCookie(this.#waitFormat, String(now), WAIT_COOKIE_SECONDS);
+      } else {
+        const limit = Math.min(WAIT_SECONDS_MAX, 10 * this.#maxAge);
+        if (Math.abs(now - Number(waitingSince)) >= limit) return;
+      }
+      const message = 'REFRESHPENDING the browser could not refresh its device cookie';
+      throw Object.assign(new CloakroomError(message), { status: 503, statusCode: 503 });
+    };
+
+    const device = {
+      sessionName: this.#sessionName,
       cookie,
+      guestCookie: this.#reportOnly ? undefined : guestCookie,
+      /** Whether the request's session belongs under the guest cookie. */
+      isGuest: false,
+      /** The session with which the request goes on.
+       * @param {import('./core/session').Session} found for its session cookie
+       * @param {string | undefined} guestId @param {import('./core/sessions').Purpose} [purpose] */
+      async choose(found, guestId, purpose) {
+        const { refusedId, sessions } = found;
+        if (!refusedId && (found.id || found.replaced || !guestId)) return found;
+        if (refusedId && hasFailedRefresh) failWhileWaiting();
+        if (refusedId) device.deleteCookie();
+        device.isGuest = true;
+        return Object.assign(await sessions.openGuest(guestId, purpose), { refusedId });
+      },
+      /** After a login or logout, the session belongs under the session cookie. */
+      endGuest: () => {
+        device.isGuest = false;
+        if (guestCookie !== undefined) setCookie(this.#guestFormat);
+      },
       /** Asks the browser to register its key. Never rejects. @param {string} token of the login */
       offer: async (token) => {
         try {
           const { id, challenge } = record(await this.#sessions.onToken('BIND', token));
           if (!id) return;
           if (isSent) throw new Error('the headers were sent before the session was saved');
-          headers.set('secure-session-registration',
-            `(ES256 RS256);path="${base}${this.path}?id=${id}";challenge="${challenge}"`);
+          const { endpoint } = locate({ ...http, mount: () => mount }, this.path);
+          headers.set('offer', ['secure-session-registration',
+            `(ES256 RS256);path="${endpoint}?id=${id}";challenge="${challenge}"`]);
+          // Without a device cookie the browser would refresh its previous binding, and the 401
+          // for that would remove the new key.
+          if (cookie === undefined && !hasFailedRefresh) return;
+          setCookie(this.#format, /^[\w-]+$/.test(cookie ?? '') ? cookie : 'none', this.#maxAge);
         } catch (error) {
           this.#warn(`cloakroom-session: a login is not bound to its device: ${error}`);
         }
       },
       /** Without its device cookie, a browser asks for a new one or learns of the logout. */
       deleteCookie: () => {
-        if (cookie === undefined) return;
-        headers.set('set-cookie', this.#format.serialize({ value: '', maxAge: 0 }));
+        headers.delete('offer');
+        if (cookie !== undefined) setCookie(this.#format);
       },
-      /** Call it when the response's headers are final. @returns {Header[]} */
-      headers() {
-        isSent = true;
-        return [...headers];
+      /** @returns {Header[]} */
+      headers(areFinal = true) {
+        isSent ||= areFinal;
+        return [...headers.values()];
       },
     };
+    return device;
   }
 }
 
-module.exports = { Binding, deviceCheck, refuseDeviceOptions };
+module.exports = { Binding, deviceCheck, guestNameOf, refuseDeviceOptions };

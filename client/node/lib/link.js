@@ -18,6 +18,12 @@ class CloakroomError extends Error {
     this.code = code;
     if (code === 'VERCONFLICT') this.version = Number(detail);
   }
+
+  /** A bundler can load several copies of this class. @param {any} value */
+  static [Symbol.hasInstance](value) {
+    return (this === CloakroomError && value?.name === 'CloakroomError')
+      || Function.prototype[Symbol.hasInstance].call(this, value);
+  }
 }
 
 /** @param {unknown} error @param {...string} codes @returns {error is CloakroomError} */
@@ -38,11 +44,13 @@ async function explainUnknown(connection, name) {
     + "Start cloakroom-server and give the store's client its address";
 }
 
-/** @type {WeakMap<object, Connection>} */
-const connections = new WeakMap();
+/** @type {WeakMap<object, Connection>} shared by all copies of this file */
+const connections = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session connections')]
+  ??= new WeakMap();
 
 /** @param {any} client @returns {Send} */
 function sender(client) {
+  if (typeof client === 'function') return (...args) => sender(client())(...args);
   const connection = connections.get(client) ?? new Connection(driverOf(client));
   connections.set(client, connection);
   return (key, words, recognize) => {

@@ -1,5 +1,6 @@
 // ID.*, USER.* and FRIEND.*. index.d.ts describes the calls.
 'use strict';
+const { asOwnRevocation } = require('./core/scope');
 const { counted, hasCode, option, pages, record, sender } = require('./link');
 
 /** @import * as api from '../index' */
@@ -74,6 +75,12 @@ class Table {
       [`${this.#family}.${name}`, this.#namespace, ...words]);
   }
 
+  /** As `call`, for a command that logs a user out everywhere.
+   * @param {string} name @param {Word} user */
+  revoking(name, user) {
+    return asOwnRevocation(this.call(name, user), this.#namespace, String(user));
+  }
+
   /** @param {...Word} options */
   scan(...options) {
     return pages((cursor) => this.call('SCAN', 'CURSOR', cursor, ...options));
@@ -115,7 +122,7 @@ class Users {
 
   /** @type {api.Users['delete']} */
   async delete(id) {
-    return Number(await this.#table.call('DELETE', id)) === 1;
+    return Number(await this.#table.revoking('DELETE', id)) === 1;
   }
 
   /** @type {api.Users['count']} */

@@ -70,7 +70,7 @@ const express = (name) => async ({ middleware, cookie, ...options }, run, mount)
   }), passport.session()];
   const server = (await import(name)).default().set('trust proxy', true).use(mount || '/', stack)
     .get(mount + PAGE, (req, res, next) => run(req.params.n, req).then((b) => res.end(b), next))
-    .use((req, res) => res.sendStatus(418))
+    .use((req, res) => res.sendStatus(418)).set('env', 'test')
     .listen(0, host);
   await once(server, 'listening');
   return { server, store, stack };
@@ -98,7 +98,8 @@ async function listen(fetch) {
 
 function hono(options, run, mount) {
   const meta = (c) => ({ ip: c.req.header('x-forwarded-for') });
-  return listen(new Hono().route(mount || '/', new Hono().use(cloakroom({ meta, ...options }))
+  const app = new Hono().onError((error, c) => c.text(error.code, error.status ?? 500));
+  return listen(app.route(mount || '/', new Hono().use(cloakroom({ meta, ...options }))
     .get(PAGE, async (c) => c.text(await run(c.req.param('n'), c.var.session)))
     .post('*', (c) => c.body(null, 418))).fetch);
 }

@@ -14,7 +14,7 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { FRAMEWORKS, start } from './device-site.mjs';
 import { cut, refuse } from './proxy.js';
 import { CLIENTS, connect } from './server.js';
-import { call } from './site.js';
+import { call, codeOf } from './site.js';
 
 const ADMITTED = ['ana', 'tea', false];
 const REFUSED = [null, null, true];
@@ -46,22 +46,24 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.equal((await ana.send('POST', '/pages/0')).status, 418);
   });
 
-  test(`${name}: a copy of the cookies gets no user, key or cookie`, async (t) => {
-    const { owner, pages, commandsOf } = await start(t, name,
+  test(`${name}: a copy of the cookies gets no user, key or session cookie`, async (t) => {
+    const { owner, pages } = await start(t, name,
       { middleware: { saveUninitialized: true, rolling: true, resave: true } });
     const ana = await owner();
-    const outdated = ana.jar['sid.device'];
-    await ana.refresh();
-    await ana.refresh();
-    const thief = ana.copy(outdated);
+    const thief = ana.copy('outdated');
     const { body, cookies } = await thief.open(pages.show);
-    assert.deepEqual([JSON.parse(body), cookies], [REFUSED, [DELETION]]);
-    for (const page of [pages.show, pages.put({ cart: 'stolen' }), ...pages.writes]) {
-      assert.deepEqual(await commandsOf(async () => {
-        const { status, cookies: set } = await thief.open(page);
-        assert.deepEqual([status, set], [200, []], String(page));
-      }), ['GET'], String(page));
+    assert.deepEqual([JSON.parse(body), cookies.at(-1)], [REFUSED, DELETION]);
+    for (const page of [pages.put({ cart: 'stolen' }), ...pages.writes]) {
+      for (const each of [thief, ana.copy()]) {
+        const { status, cookies: set } = await each.open(page);
+        assert.deepEqual([status, set.filter((line) => !line.startsWith('sid.guest='))], [200, []],
+          String(page));
+      }
     }
+    thief.jar = { sid: ana.jar.sid, 'sid.guest': ana.jar.sid };
+    assert.deepEqual(await thief.run(pages.show), REFUSED);
+    thief.jar = { 'sid.guest': ana.jar.sid };
+    assert.deepEqual(await thief.run(pages.show), [null, null, false]);
     assert.equal((await thief.register(ana.offer)).status, 403);
     assert.equal((await thief.refresh(ana.binding)).status, 401);
     assert.deepEqual(await ana.run(pages.show), ADMITTED);
@@ -70,17 +72,92 @@ for (const name of Object.keys(FRAMEWORKS)) {
   test(`${name}: each logout ends the binding, also that of a copy`, async (t) => {
     const { owner, pages } = await start(t, name);
     for (const page of pages.logouts) {
-      for (const isCopy of [false, true]) {
+      for (const who of ['owner', 'copy', 'guest']) {
         const ana = await owner();
         const before = ana.copy(ana.jar['sid.device']);
-        const leaving = isCopy ? ana.copy('outdated') : ana;
-        assert.ok((await leaving.open(page)).cookies.includes(DELETION), String(page));
+        const leaving = who === 'owner' ? ana : ana.copy();
+        if (who === 'guest') await leaving.open(pages.put({ cart: 'csrf' }));
+        leaving.jar['sid.device'] ??= 'outdated';
+        const { status, cookies } = await leaving.open(page);
+        assert.deepEqual([status, cookies.includes(DELETION), leaving.jar['sid.guest']],
+          [200, true, undefined], String(page));
         for (const each of [before, leaving]) {
           const [user, , wrongDevice] = await each.run(pages.show);
           assert.deepEqual([user, wrongDevice], [null, false], String(page));
         }
+        delete ana.jar['sid.device'];
         assert.equal((await ana.refresh()).status, 401);
       }
+    }
+  });
+
+  test(`${name}: an owner without a key logs in through a guest session`, async (t) => {
+    const { owner, pages, client } = await start(t, name);
+    await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1', 'on-limit', 'reject']);
+    const revoke = () => client.sendCommand(['SESSION.REVOKE', 'shop', 'ana', 'ALL']);
+    for (const meanwhile of [() => {}, revoke, ({ jar }) => delete jar.sid && revoke()]) {
+      const bound = await owner();
+      const ana = bound.copy();
+      await ana.open(pages.put({ cart: 'csrf' }));
+      const planted = ana.jar['sid.guest'];
+      await ana.open(pages.renewals[0]);
+      assert.notEqual(ana.jar['sid.guest'], planted);
+      assert.deepEqual(await ana.run(pages.show), [null, 'csrf', true]);
+      Object.assign(bound.jar, ana.jar);
+      assert.deepEqual(await bound.run(pages.show), ADMITTED, 'a valid device cookie wins');
+      await meanwhile(ana);
+      await ana.open(pages.put({ factor: 1 }));
+      await ana.open(pages.login('ana'));
+      await ana.bind();
+      assert.deepEqual([await ana.run(pages.show), ana.jar['sid.guest']],
+        [['ana', 'csrf', false], undefined]);
+      await revoke();
+    }
+  });
+
+  test(`${name}: a failed refresh is an outage, for a limited time`, async (t) => {
+    if (name === 'Fetch') return;
+    const { owner, pages, client } = await start(t, name);
+    const skipped = { 'secure-session-skipped': 'server_error;session_identifier="shop"' };
+    const bound = await owner();
+    const ana = bound.copy();
+    for (const wanted of [['sid.wait'], []]) {
+      const { status, cookies } = await ana.open(pages.show, skipped);
+      assert.deepEqual([status, cookies.map((line) => line.split('=')[0])], [503, wanted]);
+    }
+    assert.match(await client.info('stats'), /wrong_device_requests:2\r/);
+    ana.jar['sid.wait'] -= 600;
+    assert.deepEqual(await ana.run(pages.show, skipped), REFUSED);
+    Object.assign(ana.jar, bound.jar);
+    assert.deepEqual([await ana.run(pages.show), ana.jar], [ADMITTED, bound.jar]);
+  });
+
+  test(`${name}: switching users keeps the new key`, async (t) => {
+    const { owner, pages } = await start(t, name);
+    const browser = await owner();
+    const kept = `sid.device=${browser.jar['sid.device']}; Max-Age=600; ${ATTRIBUTES}`;
+    const { offer, cookies } = await browser.open(async (subject) => {
+      await pages.logouts[0](subject);
+      await pages.login('bob')(subject);
+    });
+    assert.ok(offer && cookies.includes(kept) && !cookies.includes(DELETION), String(cookies));
+    assert.equal((await browser.refresh()).status, 503, 'a 401 would remove the key');
+  });
+
+  test(`${name}: a login is bound behind a proxy that removes a prefix`, async (t) => {
+    const mount = name === 'Fetch' ? '' : '/shop';
+    const path = `/app${mount}/.cloakroom/device`;
+    const client = await connect(t);
+    for (const [bindToDevice, prefix] of [[true, '/app/'], [{ path }, '/app'], [{ path }, '//a']]) {
+      const { browser, pages } = await start(t, name, { client, mount, bindToDevice });
+      const ana = browser();
+      const send = ana.send.bind(ana);
+      ana.send = (method, url, headers) => (
+        send(method, url.replace('/app', ''), { ...headers, 'x-forwarded-prefix': prefix }));
+      await ana.open(pages.login('ana'));
+      await ana.bind();
+      assert.deepEqual([ana.offer[0].split('?')[0], ana.binding.refresh_url], [path, ana.offer[0]]);
+      assert.deepEqual(await ana.copy().run(pages.show), REFUSED);
     }
   });
 
@@ -161,7 +238,9 @@ for (const name of Object.keys(FRAMEWORKS)) {
     const mount = name === 'Fetch' ? '' : '/shop';
     const { browser, pages } = await start(t, name, {
       mount, cookie: { path: mount || '/', domain: 'shop.test', sameSite: 'strict' },
-      bindToDevice: { path: '/key', cookie: '__Secure-key', maxAge: 90 },
+      bindToDevice: {
+        path: '/key', cookie: '__Secure-key', maxAge: 90, allowedRefreshInitiators: ['*.id.test'],
+      },
       skip: (subject) => (subject.req ?? subject).method === 'POST',
     });
     const ana = browser();
@@ -170,6 +249,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.deepEqual((await ana.refresh()).cookies, [`__Secure-key=${ana.jar['__Secure-key']}; `
       + `Max-Age=90; Path=${mount || '/'}; Domain=shop.test; HttpOnly; SameSite=Strict; Secure`]);
     assert.equal(ana.binding.refresh_url.split('?')[0], `${mount}/key`);
+    assert.deepEqual(ana.binding.allowed_refresh_initiators, ['*.id.test']);
     assert.equal((await ana.run(pages.show))[0], 'ana');
     assert.deepEqual(await ana.copy().run(pages.show), REFUSED);
   });
@@ -181,7 +261,8 @@ for (const name of Object.keys(FRAMEWORKS)) {
       [{ cookie: { partitioned: true } }, /partitioned/],
       [{ cookie: { path: '/a' }, bindToDevice: { cookie: '__Host-d' } }, /only with path/],
       ...[{ maxage: 1 }, { maxAge: 0.5 }, { path: 'a' }, { path: '/a"' }, { cookie: 'a b' },
-        { cookie: 'sid' }, { reportOnly: 'no' }].map((bindToDevice) => (
+        { allowedRefreshInitiators: '*' }, { allowedRefreshInitiators: ['https://id.test'] },
+        { cookie: 'sid' }, { cookie: 'sid.guest' }, { reportOnly: 'no' }].map((bindToDevice) => (
         [{ bindToDevice }, RegExp(`bindToDevice.${Object.keys(bindToDevice)}`)]))]) {
       await assert.rejects(start(t, name, { client, ...options }), message);
     }
@@ -260,6 +341,34 @@ test("an adapter's `sessions` refuses a bound session without `deviceCookie`", a
   const { sid, 'sid.device': deviceCookie } = (await owner()).jar;
   assert.deepEqual(pages.show(await store.open(sid, { socket: true })), REFUSED);
   assert.deepEqual(pages.show(await store.open(sid, { socket: true, deviceCookie })), ADMITTED);
+});
+
+test('Express: store.get checks a token that the request presents', async (t) => {
+  const { owner, browser, pages, store, server, port } = await start(t, 'Express 5');
+  const [ana, phone] = [await owner(), await owner()];
+  const id = await ana.run((req) => req.sessionID);
+  const cart = async () => (await store.get(id))?.cart ?? null;
+  for (const headers of [{ 'x-token': id }, { 'x-token': id.replace('c', '%63') },
+    { authorization: `Basic ${btoa(`ana:${id}`)}` }, { cookie: ana.copy().cookie }]) {
+    assert.equal(await browser().run(cart, headers), null);
+  }
+  assert.equal(await browser().run((req) => cart(req.body = { id })), null);
+  assert.equal(await browser().run(() => codeOf(store.set(id, { passport: { user: 'ana' } })),
+    { 'x-token': id }), 'NOSESSION');
+  const cookie = `sid.device=${ana.jar['sid.device']}`;
+  assert.equal(await browser().run(cart, { 'x-token': id, cookie }), 'tea');
+  assert.deepEqual([await cart(), await phone.run(cart), await browser().run(cart)],
+    ['tea', 'tea', 'tea'], 'the id comes from the records of the application');
+
+  new WebSocketServer({ server }).on('connection', (socket) => (
+    socket.on('message', async () => socket.send(String(await cart())))));
+  for (const [headers, wanted] of [[{}, 'null'], [{ cookie }, 'tea']]) {
+    const socket = new WebSocket(`ws://127.0.0.1:${port}`, { headers });
+    t.after(() => socket.terminate());
+    socket.on('open', () => socket.send(id));
+    assert.equal(String((await once(socket, 'message'))[0]), wanted);
+  }
+  assert.deepEqual(await ana.run(pages.show), ADMITTED);
 });
 
 test('Express: a refused id is not taken over from connect-redis', async (t) => {

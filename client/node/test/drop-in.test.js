@@ -2,13 +2,14 @@
 'use strict';
 const assert = require('node:assert/strict');
 const { AsyncResource } = require('node:async_hooks');
+const { readFileSync } = require('node:fs');
 const { test } = require('node:test');
-const { setImmediate: turnOfLoop } = require('node:timers/promises');
 const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { RedisStore } = require('connect-redis');
 const { record, sender } = require('../lib/link');
+const { FaultProxy } = require('./proxy');
 const { CLIENTS, connect } = require('./server');
-const { call, codeOf, put, read, renew, site, user } = require('./site');
+const { call, codeOf, login, put, read, renew, site, user } = require('./site');
 
 const LONG_ID = 'an-id-of-the-framework-0123456789';
 const dropIn = (client, options) => new DropInStore({ client, namespace: 'shop', ...options });
@@ -152,6 +153,73 @@ test('a mistake in the options is an error', async (t) => {
   await assert.rejects(dropIn(client, { user: misspelled }).set('id', { userId: 1 }), /sesion/);
 });
 
+test('each option of connect-redis applies or is named in a warning', async (t) => {
+  const [client, named] = [await connect(t), []];
+  const warn = (message) => named.push(/`(\w+)`/.exec(message)[1]);
+  const usual = Object.entries(new RedisStore({ client })).filter(([name]) => name[0] !== '_');
+  dropIn(client, { ...Object.fromEntries(usual), db: 2, warn });
+  await client.set('app:id', '{"a":1}');
+  const store = dropIn(client, { prefix: 'app:', takeOver: { since: 1 }, warn });
+  assert.deepEqual([named, await store.get('id')], [['prefix', 'scanCount', 'db'], { a: 1 }]);
+});
+
+test("the README's option `user` takes Passport's objects and ids", async (t) => {
+  const [, line] = /with Passport `(.*?)`/.exec(readFileSync(`${__dirname}/../README.md`, 'utf8'));
+  const { store, after } = await site(t, { Store: DropInStore, user: eval(line) });
+  for (const who of [{ id: 7, username: 'ana' }, 7]) await after(put({ cart: 1 }), login(who));
+  assert.equal((await store.devices(7)).length, 2);
+});
+
+const DAY_MS = 86400000;
+const TEST_MODE = ['--test-mode', 'yes'];
+
+test('a request that begins shortly before the idle timeout keeps its login', async (t) => {
+  const proxy = new FaultProxy();
+  const { after, send } = await site(t, { Store: DropInStore, user,
+    link: { proxy, args: TEST_MODE }, middleware: { cookie: { maxAge: 8 * DAY_MS } } });
+  const ana = await after(put({ userId: 'ana' }));
+  await send('TEST.ADVANCE', 5 * DAY_MS);
+  await ana.run((req) => send('TEST.ADVANCE', 5 * DAY_MS).then(() => put({ paid: 1 })(req)));
+  proxy.commands.length = 0;
+  assert.deepEqual([await ana.run(read), proxy.commands],
+    [{ userId: 'ana', paid: 1 }, ['SESSION.LOAD']]);
+});
+
+test('with disableTouch, a running request extends a session that is about to end', async (t) => {
+  const proxy = new FaultProxy();
+  const { after, send, store } = await site(t, { Store: DropInStore, user, disableTouch: true,
+    link: { proxy, args: TEST_MODE }, middleware: { cookie: { maxAge: 8 * DAY_MS } } });
+  const ana = await after(put({ userId: 'ana' }));
+  await send('TEST.ADVANCE', 5 * DAY_MS);
+  await ana.run(read);
+  assert.ok((await store.devices('ana'))[0].deadline < Date.now() + 4 * DAY_MS);
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 8 * DAY_MS });
+  const extended = proxy.spoil('SESSION.SAVE', (socket, reply) => socket.write(reply));
+  await ana.run(async (req) => {
+    await extended;
+    await send('TEST.ADVANCE', 5 * DAY_MS);
+    req.session.paid = 1;
+  });
+  assert.deepEqual(await ana.run(read), { userId: 'ana', paid: 1 });
+});
+
+test('a stale `expires` in the data ends no session', async (t) => {
+  const { after, store } = await site(t, { Store: DropInStore, user });
+  const ana = await after(put({ userId: 'ana' }));
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  const save = (req) => call(req.session, 'save');
+  for (const page of [save, (req) => renew(req).then(() => save(req)),
+    async ({ sessionID }) => store.set(sessionID, await store.get(sessionID))]) {
+    t.mock.timers.tick(DAY_MS);
+    assert.equal(await ana.run((req) => page(req).then(() => store.length())), 1, String(page));
+  }
+  await ana.run((req) => {
+    req.session.cookie.expires = new Date(1);
+    return save(req);
+  });
+  assert.deepEqual(await ana.run(read), {});
+});
+
 test('the managed store finds a short id', async (t) => {
   const client = await connect(t);
   await dropIn(client, { user }).set('short', { cookie: {}, userId: 'ana' });
@@ -159,24 +227,8 @@ test('the managed store finds a short id', async (t) => {
   assert.equal((await managed.get('short')).userId, 'ana');
 });
 
-test('a request is exempt from its own logout everywhere, and only from that', async (t) => {
+test('a save after endAllDevices(req) does not log in again', async (t) => {
   const { store, after } = await site(t, { Store: DropInStore, user });
-  const reset = async (req) => {
-    await store.endAll('ana');
-    await call(req.session, 'regenerate');
-    req.session.userId = 'ana';
-  };
-  for (const earlier of [[], [put({ cart: 1 })], [put({ userId: 'ana' })]]) {
-    assert.deepEqual(await (await after(...earlier, reset)).run(read), { userId: 'ana' });
-  }
-  const overtaken = await after(async (req) => {
-    // A revocation in the request's first millisecond came before it, and the server rounds too.
-    const began = Date.now();
-    while (Date.now() <= began + 2) await turnOfLoop();
-    await after(() => store.endAll('ana'));
-    await put({ userId: 'ana' })(req);
-  });
-  assert.deepEqual(await overtaken.run(read), {});
   const left = await after(put({ userId: 'ana' }), async (req) => {
     await store.endAll(req);
     req.session.seen = 1;
@@ -268,7 +320,7 @@ const data = ({ session }) => (
   { ...session, cookie: undefined, __fastifySessionMetadata: undefined });
 const set = (key, value) => ({ session }) => void (session[key] = value);
 
-test('Fastify answers as with its memory store, also to overtaken requests', async (t) => {
+test('Fastify answers as with its memory store, also to overlapping requests', async (t) => {
   const client = await connect(t);
   // By default, the memory store keeps the request's object, with changes that were never saved.
   const copies = Object.assign(new Map(), { set(id, session) {

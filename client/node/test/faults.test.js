@@ -122,6 +122,14 @@ test('a login that has happened despite its error sends its cookie', async (t) =
   assert.deepEqual(await ana.run(read), ANA);
 });
 
+test("a failed read is no logout with unset: 'destroy'", async (t) => {
+  const proxy = new FaultProxy();
+  const { after } = await site(t, { link: { proxy }, middleware: { unset: 'destroy' } });
+  const ana = await after(put({ cart: 1 }));
+  proxy.spoil('SESSION.GET', refuse('LOADING wait'));
+  assert.deepEqual([await ana.run(read), await ana.run(read)], ['LOADING', { cart: 1 }]);
+});
+
 test('a failure that no callback receives fails the response', async (t) => {
   const { proxy, after } = await faultySite(t, { middleware: { unset: 'destroy' } });
   for (const [name, method] of [['DESTROY', 'destroy'], ['SET', 'save']]) {

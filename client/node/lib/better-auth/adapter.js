@@ -26,6 +26,7 @@ const sinceOf = (user) => user?.createdAt && String(Number(new Date(user.created
 const REFUSALS = {
   SESSLIMIT: { code: 'SESSION_LIMIT', message: 'You are logged in on too many devices' },
   BLOCKED: { code: 'USER_BLOCKED', message: 'Your account is blocked' },
+  REVOKED: { code: 'LOGIN_REVOKED', message: 'You were logged out everywhere. Log in again' },
 };
 
 /** Better Auth knows its errors by their name. @param {any} error @returns {never} */

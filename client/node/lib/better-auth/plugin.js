@@ -2,10 +2,12 @@
 // routes that revoke sessions understand the references in lists.
 'use strict';
 const { unescape } = require('node:querystring');
+const { lazyClient } = require('../clients');
+const { currentScope, newScope, runIn, runningScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { refuseDeviceOptions } = require('../device');
 const { SessionModel } = require('./adapter');
-const { Rows, UNLIMITED, parseReference } = require('./rows');
+const { Rows, SCOPE, UNLIMITED, parseReference } = require('./rows');
 
 /** @import * as api from '../../better-auth' */
 
@@ -80,6 +82,23 @@ function exemptFromLimit(context, { path, headers }) {
   };
 }
 
+/** Ties the logins and revocations of a request to its scope, also without node:http.
+ * @param {any} context */
+function enterRequest(context) {
+  const outer = currentScope();
+  const revoked = outer && (outer.revoked ??= new Map()); // a hook may call another endpoint
+  const scope = runningScope() ?? { ...newScope(), revoked };
+  const calls = Object.entries(context.internalAdapter);
+  const internal = Object.fromEntries(calls.map(([name, call]) => (
+    [name, (/** @type {unknown[]} */ ...args) => runIn(scope, () => call(...args))])));
+  context.internalAdapter = {
+    ...internal,
+    /** @param {string} user @param {unknown} forget @param {object} data @param {unknown[]} rest */
+    createSession: (user, forget, data, ...rest) => (
+      internal.createSession(user, forget, { ...data, [SCOPE]: scope }, ...rest)),
+  };
+}
+
 /** Makes plain text of the columns that hold a session's id, as the OAuth provider's do. As foreign
  * keys they would need a row, and have the type of the database's ids. The adapter and the
  * migrations share these objects. @param {Record<string, {fields: Record<string, any>}>} tables */
@@ -97,7 +116,7 @@ const before = (matcher, prepare) => (
 /** @param {api.Options} options @returns {any} */
 function cloakroom({ client, namespace, ...others }) {
   refuseDeviceOptions('the plugin for Better Auth', others);
-  const sessions = new Sessions({ client, namespace });
+  const sessions = new Sessions({ client: lazyClient(client, namespace), namespace });
   return {
     id: 'cloakroom',
     init(/** @type {any} */ { adapter, options, tables }) {
@@ -110,6 +129,7 @@ function cloakroom({ client, namespace, ...others }) {
     },
     hooks: {
       before: [
+        before(({ path }) => path !== '/get-session', enterRequest),
         before(({ path }) => REVOKING_PATHS.includes(path), acceptReferences),
         before(({ path }) => path === '/sign-out', ignoreReferences),
         before(concernsTwoFactor, exemptFromLimit),

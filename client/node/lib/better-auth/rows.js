@@ -22,6 +22,8 @@ const TOKEN = /^[\w-]{35,38}$/;
 const USER_SINCE = Symbol('user since');
 /** A key of the data of a new row, which then does not count toward the session limit. */
 const UNLIMITED = Symbol('unlimited');
+/** A key of the data of a new row: the scope of the request that logs in. */
+const SCOPE = Symbol('scope');
 
 /** @param {string} user @param {string} handle */
 const referenceTo = (user, handle) => `ref~${handle}${Buffer.from(user).toString('base64url')}`;
@@ -70,11 +72,12 @@ class Rows {
     values.push('IDLE', SECONDS_MAX, 'ABS', secondsUntil(data.expiresAt, Date.now()));
     let token = newId(user);
     const limit = data[UNLIMITED] || data.impersonatedBy ? [0, 'EVICT'] : await this.#limitOf(user);
+    const login = data[SCOPE] && { user, scope: data[SCOPE] };
     if (limit) { // only CREATE has this option, and only PUT can be retried
       ({ token } = record(
-        await this.#sessions.inNamespace('CREATE', user, 'MAX', ...limit, ...values)));
+        await this.#sessions.issue('CREATE', [user, 'MAX', ...limit, ...values], login)));
     } else {
-      await this.#sessions.inNamespace('PUT', token, user, 'NX', ...values);
+      await this.#sessions.issue('PUT', [token, user, 'NX', ...values], login);
     }
     const row = await this.withToken(token);
     if (!row) throw new Error('the session has ended right after its login');
@@ -256,4 +259,4 @@ class Rows {
   }
 }
 
-module.exports = { Rows, UNLIMITED, USER_SINCE, checkChanges, hasExpired, parseReference };
+module.exports = { Rows, SCOPE, UNLIMITED, USER_SINCE, checkChanges, hasExpired, parseReference };

@@ -3,6 +3,7 @@
 const { realNow } = require('../clock');
 const { isOwnId } = require('../ids');
 const { counted } = require('../link');
+const { State, liveState } = require('./state');
 
 /** @typedef {Map<string, string>} Fields */
 /** @typedef {Map<string, string | undefined>} Changes undefined deletes a field */
@@ -60,7 +61,8 @@ function hasTag(reply, id) {
 const liveUndo = (undo = '[]') => JSON.parse(undo)
   .filter((/** @type {Undo} */ { until }) => until > realNow());
 
-/** Parses a reply to `GET ... BRIEF`. @param {any} reply @param {string} id */
+/** Parses a reply to `GET ... BRIEF`. @param {any} reply @param {string} id
+ * @returns {import('./state').Stored} */
 function parseBrief(reply, id) {
   const version = Number(reply[1]);
   if (!Array.isArray(reply) || !version) throw new Error('unexpected reply to SESSION.GET');
@@ -77,7 +79,9 @@ function parseBrief(reply, id) {
     else fields.set(name, json);
   }
   for (const name of RESERVED) fields.delete(name);
-  return { user: String(reply[0]), version, fields, newest, undo, isSuperseded };
+  const user = String(reply[0]);
+  const state = isSuperseded ? State.SUPERSEDED : liveState(user);
+  return { state, id, user, version, fields, newest, undo };
 }
 
 /** @param {Fields} from @param {Fields} to */

@@ -1,15 +1,19 @@
 // The sessions of one namespace, without a framework. Nothing about a request is kept here.
 'use strict';
-const { realNow, sleep } = require('../clock');
+const { monotonicNow, sleep } = require('../clock');
 const { idsOf, tokenOf } = require('../ids');
 const { CloakroomError, hasCode, option, pages, record, sender, text } = require('../link');
+const { ASK_AGAIN_MS, AuthAge } = require('./auth-age');
 const { hasTag, parseBrief } = require('./fields');
+const { asOwnRevocation, currentScope, trackRequests } = require('./scope');
 const { Session } = require('./session');
 
 /** @import * as api from '../../core' */
 /** @import { Recognize } from '../connection' */
 /** @import { Word } from '../link' */
+/** @import { Login } from './auth-age' */
 /** @import { Data } from './fields' */
+/** @import { Scope } from './scope' */
 
 /**
  * @typedef {object} Options
@@ -35,7 +39,6 @@ const READ_OPTIONS = {
   reload: ['NOTOUCH', 'FOLLOW'],
 };
 const REFUSED_OPTION = /^ERR unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'/;
-const ASK_AGAIN_MS = 60000; // whether a server before 0.4.0 has been upgraded
 // The commands that have the same effect when they are sent again after a lost reply.
 const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE', 'UPDATE'];
 const RETRY_FOR_MS = 3000;
@@ -72,6 +75,7 @@ function explainUnavailable(cause) {
 class Sessions {
   #send;
   #namespace;
+  #authAge;
   /** @type {Options['warn']} unset after the warning */
   #warn;
   #lacksSocketOptionsUntil = 0;
@@ -81,10 +85,12 @@ class Sessions {
     this.#send = sender(client);
     if (typeof namespace !== 'string' || !namespace) throw new TypeError('namespace is required');
     this.#namespace = namespace;
+    this.#authAge = new AuthAge(this.#send, namespace);
     this.#warn = warn;
     this.graceMs = graceMs ?? 10000;
     this.lifetime = lifetime;
     this.retire = retire;
+    trackRequests();
   }
 
   /** An empty session. It gets its id when it is stored. */
@@ -103,7 +109,7 @@ class Sessions {
       try {
         stored ??= await this.read(id, purpose, check?.());
       } catch (error) {
-        if (hasCode(error, 'WRONGDEVICE')) return Session.refused(this, id);
+        if (hasCode(error, 'WRONGDEVICE')) return Object.assign(this.blank(), { refusedId: id });
         if (!hasCode(error, 'REPLACED')) throw error;
         replaced = { id, agoMs: parseInt(error.message.split(' ')[1]) };
       }
@@ -111,6 +117,21 @@ class Sessions {
     const session = new Session(this, stored);
     if (!stored) session.replaced = replaced;
     return session;
+  }
+
+  /** As `open`, for the cookie of a guest session. It never opens a user's session.
+   * @param {string} [cookie] @param {Purpose} [purpose] */
+  async openGuest(cookie, purpose) {
+    const session = await this.open(cookie, purpose, () => ['DEVICE', '']);
+    return session.id && !session.user ? session : this.blank();
+  }
+
+  /** The user of an id, whatever the device. @param {string} id
+   * @returns {Promise<string | undefined>} */
+  async userOf(id) {
+    const reply = await this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE')
+      .catch((error) => (hasCode(error, 'REPLACED') ? null : Promise.reject(error)));
+    return record(reply).user;
   }
 
   /** Unless it is for a page, fails with REPLACED if the session has another id by now.
@@ -125,10 +146,10 @@ class Sessions {
     const reply = await (purpose === 'page' ? get(options)
       : this.#orOnOlderServer(() => get(options), () => get(options.slice(0, -1))));
     if (reply === null) return undefined;
-    if (isBrief) return { id, ...parseBrief(reply, id) };
+    if (isBrief) return parseBrief(reply, id);
     const { user, version, handle, fields } = record(reply);
     const brief = [user, version, ...Object.entries(record(fields)).flat()];
-    return { id, handle: String(handle), ...parseBrief(brief, id) };
+    return { ...parseBrief(brief, id), handle: String(handle) };
   }
 
   /** Resolves to whether the id had a session. @param {string} id */
@@ -173,10 +194,20 @@ class Sessions {
       () => this.endDevice(user, handle));
   }
 
-  /** @param {string} user @param {string} [exceptId] */
-  async endAll(user, exceptId) {
+  /** @param {string} user @param {string} [exceptId] @param {Scope} [scope] of the caller */
+  async endAll(user, exceptId, scope) {
+    if (!user) return 0;
+    // After a call by name, the request still has its data, and a login copies them.
+    const own = scope ? undefined : currentScope()?.session;
+    if (own?.user === user) await own.noteMissed();
     const except = option('EXCEPT', exceptId && tokenOf(exceptId));
-    return user ? Number(await this.inNamespace('REVOKE', user, 'ALL', ...except)) : 0;
+    const revoking = this.inNamespace('REVOKE', user, 'ALL', ...except);
+    return Number(await asOwnRevocation(revoking, this.#namespace, user, scope));
+  }
+
+  /** Ends all sessions of the namespace. @param {Scope} [scope] of the caller */
+  async clear(scope) {
+    await asOwnRevocation(this.inNamespace('REVOKEALL'), this.#namespace, '', scope);
   }
 
   /** As `endAll`, for a socket, whose id may be outdated.
@@ -213,13 +244,20 @@ class Sessions {
     return this.#call(name, words[0], [this.#namespace, ...words]);
   }
 
+  /** A command that may log a user in. @param {'CREATE' | 'PUT' | 'ROTATE'} name
+   * @param {Word[]} words without the namespace @param {Login} [login] */
+  issue(name, words, login) {
+    const all = name === 'ROTATE' ? [...words, 'NS', this.#namespace] : [this.#namespace, ...words];
+    return this.#call(name, words[0], all, undefined, login);
+  }
+
   /** LOAD or SAVE, whose replies begin with the id. @param {string} name @param {string} id
-   * @param {Word[]} words */
-  onId(name, id, words = []) {
+   * @param {Word[]} words @param {Login} [login] */
+  onId(name, id, words = [], login = undefined) {
     return this.#call(name, id, [this.#namespace, id, ...words], (reply) => {
       if (!Array.isArray(reply)) return undefined;
       return reply[0] === id && (reply.length === 2) === (name === 'SAVE');
-    });
+    }, login);
   }
 
   /** A command that begins with a token. @param {string} name @param {string} id
@@ -239,26 +277,27 @@ class Sessions {
   /** @template T @param {() => Promise<T>} call with an option for sockets
    * @param {() => Promise<T>} fallback */
   #orOnOlderServer(call, fallback) {
-    if (realNow() < this.#lacksSocketOptionsUntil) return fallback();
+    if (monotonicNow() < this.#lacksSocketOptionsUntil) return fallback();
     return call().catch((error) => {
       if (!REFUSED_OPTION.test(error?.message)) throw error;
-      this.#lacksSocketOptionsUntil = realNow() + ASK_AGAIN_MS;
+      this.#lacksSocketOptionsUntil = monotonicNow() + ASK_AGAIN_MS;
       return fallback();
     });
   }
 
   /** @param {string} name @param {Word | undefined} key @param {Word[]} words
-   * @param {Recognize} [recognize] */
-  async #call(name, key, words, recognize) {
+   * @param {Recognize} [recognize] @param {Login} [login] */
+  async #call(name, key, words, recognize, login) {
     const command = [`SESSION.${name}`, ...words.map(text)];
     for (let giveUp; ; await sleep(RETRY_PAUSE_MS)) {
       try {
-        return await this.#send(key, command, recognize);
+        return await (login ? this.#authAge.send(login, key, command, recognize)
+          : this.#send(key, command, recognize));
       } catch (error) {
         const isLost = !(error instanceof CloakroomError) || error.code === 'UNCERTAIN';
         const mayRetry = isLost ? IDEMPOTENT.includes(name) : hasCode(error, 'TRYAGAIN');
-        giveUp ??= realNow() + RETRY_FOR_MS;
-        if (!mayRetry || realNow() > giveUp) throw error;
+        giveUp ??= monotonicNow() + RETRY_FOR_MS;
+        if (!mayRetry || monotonicNow() > giveUp) throw error;
       }
     }
   }

@@ -1,7 +1,7 @@
 // Finds the read and the request behind a call of the store, which names neither.
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
-const { realNow } = require('../clock');
+const { currentScope, newScope, runningScope, scopeOf } = require('../core/scope');
 const { Request } = require('./request');
 
 /** @import { Read, Records } from './records' */
@@ -18,6 +18,9 @@ const hiddenIn = (session) => Object.getOwnPropertySymbols(session ?? {}).map((a
 
 /** The framework's request, if this is its session. @param {any} session @returns {any} */
 const reqOf = (session) => [session?.req, ...hiddenIn(session)].find((value) => value?.headers);
+
+/** A caller outside of requests began with its read. @param {Read} [read] */
+const scopeFor = (read) => runningScope() ?? (read && { start: read.time, outer: currentScope() });
 
 class Origins {
   #records;
@@ -56,8 +59,8 @@ class Origins {
   }
 
   /** Begins or continues a request of express-session. @param {any} req */
-  enter(req, began = realNow() + 1) {
-    const request = this.#requests.get(req) ?? new Request(this.#records, began, req);
+  enter(req, scope = scopeOf(req, req.res)) {
+    const request = this.#requests.get(req) ?? new Request(this.#records, scope, req);
     this.#requests.set(req, request);
     this.#running.enterWith(request);
     return request;
@@ -66,16 +69,18 @@ class Origins {
   /** Gives a request of express-session its session. On a socket, each reload begins a request.
    * @param {any} req @param {Read} read */
   load(req, read) {
-    if (req.upgrade || !req.socket || req.res?.writableEnded) this.#requests.delete(req);
-    const request = this.enter(req, read.time);
+    const isSocket = req.upgrade || !req.socket || req.res?.writableEnded;
+    if (isSocket) this.#requests.delete(req);
+    const request = this.enter(req, isSocket ? newScope(currentScope()) : undefined);
     request.missed.forget();
+    request.expires = read.expires;
     return request.remember(read);
   }
 
   /** Begins a request of Fastify. @param {any} session as `get` returns it @param {Read} read
    * @param {() => void} next */
   run(session, read, next) {
-    const request = new Request(this.#records, read.time);
+    const request = new Request(this.#records, scopeFor(read));
     request.lastUser = request.remember(read).user;
     if (isObject(session.cookie)) session.cookie[ORIGIN] = request;
     this.#running.run(request, next);
@@ -90,7 +95,8 @@ class Origins {
     const isRunning = !req && running?.req && !running.req.res?.writableEnded;
     const request = hiddenIn(session).map((options) => options?.[ORIGIN]).find(Boolean)
       ?? (isRunning ? running : this.#requests.get(req))
-      ?? new Request(this.#records, this.sourceOf(session).read?.time);
+      ?? new Request(this.#records,
+        req?.raw ? scopeOf(req.raw) : scopeFor(this.sourceOf(session).read));
     if (req) this.#requests.set(req, request);
     return request;
   }

@@ -1,13 +1,13 @@
 // The sessions of one namespace by id, in the fields of the managed store. Nothing about a request
 // is kept here.
 'use strict';
-const { realNow } = require('../clock');
+const { monotonicNow } = require('../clock');
 const { NEWEST, UNDO, WHOLE, changeOptions, changedNames, encode } = require('../core/fields');
 const { Sessions } = require('../core/sessions');
 const { callUser } = require('../core/users');
 const { OldKeys } = require('../express/old-keys');
 const { tokenOf } = require('../ids');
-const { counted, hasCode, option } = require('../link');
+const { counted, option } = require('../link');
 
 /** @import * as api from '../../index' */
 /** @import { Fields } from '../core/fields' */
@@ -19,10 +19,11 @@ const { counted, hasCode, option } = require('../link');
  * @property {string} [handle] missing if the id had no session
  * @property {string} user the label on the server
  * @property {Fields} fields
- * @property {number} time unix milliseconds
+ * @property {number} time of `monotonicNow`
  * @property {number} serial is higher for a later read or write
  * @property {number} [idle] the idle timeout in seconds
  * @property {number} [quietUntil] when a touch would extend the session again
+ * @property {number} [expires] of the stored cookie, in unix milliseconds
  * @property {boolean} [isManaged] the managed store has made it, and stores no `cookie.expires`
  * @property {boolean} [isNew] the caller has created it, so no browser has had its id before
  * @property {boolean} [isRevoked] by the caller
@@ -55,7 +56,7 @@ let serial = 0;
 
 /** @param {string} id @returns {Read} */
 const nothing = (id) => (
-  { id, user: '', fields: new Map(), time: realNow() + 1, serial: ++serial });
+  { id, user: '', fields: new Map(), time: monotonicNow(), serial: ++serial });
 
 /** The options that give these fields to the session of `read`, and to no later one.
  * @param {Read} read @param {Fields} fields @param {boolean} [replaces] @returns {Word[]} */
@@ -68,18 +69,24 @@ function changesTo({ handle, fields: old }, fields, replaces) {
     ...changeOptions(changedNames(old, fields).map((name) => [name, fields.get(name)]))];
 }
 
+/** @param {string} user */
+const labelOf = (user) => (user ? ['USER', user] : ['LOGOUT']);
+
 class Records {
   #options;
   #serializer;
 
   /** @param {api.DropInOptions} options */
   constructor(options) {
-    const { client, namespace, serializer = JSON, takeOver } = options;
+    const { client, namespace, serializer = JSON, prefix, takeOver } = options;
     this.#options = options;
     this.#serializer = serializer;
     this.sessions = new Sessions({ client, namespace });
-    this.oldKeys = takeOver && new OldKeys({ serializer, ...takeOver }, client);
+    this.oldKeys = takeOver
+      && new OldKeys({ serializer, prefix, ...takeOver }, this.sessions, options);
     this.hasUser = options.user !== undefined;
+    /** Whether a write makes a session last until its cookie's `expires`. */
+    this.followsCookie = typeof options.ttl !== 'function';
   }
 
   /** A session's first generation is its id, which SESSION.READ must not reveal. It is left out,
@@ -95,12 +102,17 @@ class Records {
     return this.#serializer.parse(textOf(fields));
   }
 
-  /** In seconds, as connect-redis chooses it. @param {any} session */
-  lifetime(session) {
-    const { ttl, disableTTL } = this.#options;
-    const expires = session?.cookie?.expires;
+  /** In seconds, as connect-redis chooses it.
+   * @param {any} session @param {number} [storedExpires] of the session from which it stems */
+  lifetime(session, storedExpires) {
+    const { ttl, disableTTL, disableTouch } = this.#options;
+    const { expires, originalMaxAge } = session?.cookie ?? {};
+    // Touches extend a session, but not the `expires` in its data.
+    const isStale = storedExpires && !disableTouch && originalMaxAge > 0 && !generationOf(session)
+      && storedExpires === Number(new Date(expires));
     let seconds;
     if (typeof ttl === 'function') seconds = ttl(session);
+    else if (isStale) seconds = originalMaxAge / 1000;
     else seconds = expires ? (Number(new Date(expires)) - Date.now()) / 1000 : ttl || 86400;
     if (!(seconds > 0)) return 0;
     return disableTTL ? SECONDS_MAX : Math.min(Math.ceil(seconds), SECONDS_MAX);
@@ -114,45 +126,38 @@ class Records {
     throw new TypeError(`\`user\` must give a string, an integer or null, not this ${typeof user}`);
   }
 
-  /** The options that label a session. @param {string} user @param {number} [authAt] */
-  label(user, authAt) {
-    return [...(user ? ['USER', user] : ['LOGOUT']), ...option('AUTHAT', authAt)];
-  }
-
   /** Reads a session, after moving it from its plain key if it is still there.
    * @param {string} id */
   async load(id) {
     const read = await this.find(id);
     const { oldKeys } = this;
     if (read.handle || !oldKeys) return read;
-    const hadKey = await oldKeys.move(id, (data) => this.#move(oldKeys, id, this.encode(data, id)));
+    const hadKey = await oldKeys.move(id, async (data) => {
+      const fields = this.encode(data, id);
+      const label = labelOf(await this.userOf(fields));
+      return [...label, 'AUTHAT', oldKeys.since, ...changesTo(nothing(id), fields)];
+    }, (words) => this.#move(oldKeys, id, words));
     const moved = await this.find(id); // also without a key: other workers move it, too
     if (hadKey && !moved.handle) await oldKeys.delete(id);
     return moved;
   }
 
-  /** Stores the session of an old key, with the time that it has left, unless its login has ended.
-   * @param {OldKeys} oldKeys @param {string} id @param {Fields} fields */
-  async #move(oldKeys, id, fields) {
-    const label = this.label(await this.userOf(fields), oldKeys.since);
-    const words = [...label, ...changesTo(nothing(id), fields)];
+  /** Stores the session of an old key, with the time that it has left.
+   * @param {OldKeys} oldKeys @param {string} id @param {Word[]} words */
+  async #move(oldKeys, id, words) {
     // A logout deletes the old key first. While that is there, a tombstone is another namespace's.
     for (const condition of [['NX'], []]) {
       const idle = Math.min(await oldKeys.secondsLeft(id), SECONDS_MAX);
-      try {
-        if (!idle || await this.save(id, idle, [...condition, ...words])) return;
-      } catch (error) {
-        if (hasCode(error, 'REVOKED', 'SESSLIMIT', 'BLOCKED')) return;
-        throw error;
-      }
+      if (!idle || await this.save(id, idle, [...condition, ...words])) return;
       if ((await this.find(id)).handle) return;
     }
   }
 
   /** @param {string} id @param {number} idle @param {Word[]} options
+   * @param {import('../core/auth-age').Login} [login]
    * @returns {Promise<string | undefined>} the handle, unless a condition does not hold */
-  async save(id, idle, options) {
-    return (await this.sessions.onId('SAVE', keyOf(id), ['IDLE', idle, ...options]))?.[1];
+  async save(id, idle, options, login) {
+    return (await this.sessions.onId('SAVE', keyOf(id), ['IDLE', idle, ...options], login))?.[1];
   }
 
   /** @param {string} id */
@@ -169,10 +174,10 @@ class Records {
     const [, idle, quietMs, handle, user] = reply;
     for (let at = 5; at < reply.length; at += 2) read.fields.set(reply[at], reply[at + 1]);
     read.fields.delete(UNDO);
-    const quietUntil = read.time - 1 + Number(quietMs);
+    const quietUntil = read.time + Number(quietMs);
     const isManaged = read.fields.delete(NEWEST);
     return { ...read, handle, user, idle: Number(idle), quietUntil, isManaged };
   }
 }
 
-module.exports = { METADATA, Records, changesTo, generationOf, keyOf, nothing };
+module.exports = { METADATA, Records, changesTo, generationOf, keyOf, labelOf, nothing };

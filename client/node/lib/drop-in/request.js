@@ -2,7 +2,7 @@
 'use strict';
 const { MissedChanges } = require('../core/missed');
 const { hasCode } = require('../link');
-const { changesTo, nothing } = require('./records');
+const { changesTo, labelOf, nothing } = require('./records');
 
 /** @import { Fields } from '../core/fields' */
 /** @import { Word } from '../link' */
@@ -26,16 +26,17 @@ class Request {
   #lost = [];
   /** @type {Set<string | undefined>} the handles of the sessions that this request has destroyed */
   #destroyed = new Set();
-  /** @type {Set<string>} the users whom this request has logged out everywhere */
-  #revoked = new Set();
   /** For whom the request stands after it has destroyed its session. */
   lastUser = '';
+  /** @type {number | undefined} of the cookie that it has loaded, and may copy to a new id */
+  expires;
   missed = new MissedChanges();
 
-  /** @param {Records} records @param {number} [began] @param {any} [req] of express-session */
-  constructor(records, began, req) {
+  /** @param {Records} records @param {import('../core/scope').Scope} [scope]
+   * @param {any} [req] of express-session */
+  constructor(records, scope, req) {
     this.#records = records;
-    this.began = began;
+    this.scope = scope;
     this.req = req;
   }
 
@@ -82,13 +83,11 @@ class Request {
     const sent = this.missed.applyTo(user, fields, relabels ? undefined : base.fields);
     /** @type {Word[]} No browser has had the id of a new session, so strict-login may allow it. */
     const label = restarts || (relabels && base.isNew) ? ['RESTART'] : [];
-    if (relabels) {
-      const began = this.#revoked.has(user) ? undefined : this.began;
-      label.push(...records.label(user, began), ...(user ? write.meta() : []));
-    }
+    if (relabels) label.push(...labelOf(user), ...(user ? write.meta() : []));
+    const login = relabels && user && this.scope ? { user, scope: this.scope } : undefined;
     if (endsLogin || (!read && !write.isOwn)) await records.oldKeys?.delete(id);
     const save = (/** @type {boolean} */ isWhole) => (
-      records.save(id, idle, [...label, ...changesTo(base, sent, isWhole)]));
+      records.save(id, idle, [...label, ...changesTo(base, sent, isWhole)], login));
     let handle;
     try {
       handle = await save(replaces);
@@ -123,15 +122,14 @@ class Request {
 
   /**
    * @template T
-   * @param {string} user @param {boolean} isAll @param {() => Promise<T>} revoke ends sessions
+   * @param {string} user @param {() => Promise<T>} revoke ends sessions
    */
-  async revoke(user, isAll, revoke) {
+  async revoke(user, revoke) {
     const own = [];
     for (const read of this.reads.values()) {
       if (read.user === user && !await this.#isLost(read)) own.push(read);
     }
     const result = await revoke();
-    if (isAll) this.#revoked.add(user);
     for (const read of own) read.isRevoked = await this.#hasEnded(read);
     return result;
   }

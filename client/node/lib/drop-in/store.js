@@ -3,13 +3,15 @@
 'use strict';
 const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
-const { realNow } = require('../clock');
+const { monotonicNow } = require('../clock');
 const { withChanges } = require('../core/fields');
+const { runningScope } = require('../core/scope');
 const { showChanges, updateAll } = require('../core/update');
 const { refuseDeviceOptions } = require('../device');
 const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
 const { addOlderNames } = require('../older-names');
+const { keepAlive } = require('./keep-alive');
 const { Origins, reqOf } = require('./origins');
 const { METADATA, Records, generationOf, keyOf, nothing } = require('./records');
 
@@ -26,6 +28,25 @@ try {
   if (/** @type {any} */ (error).code !== 'MODULE_NOT_FOUND') throw error;
 }
 
+const OPTIONS = ['client', 'namespace', 'user', 'meta', 'warn', 'takeOver', 'ttl', 'disableTTL',
+  'disableTouch', 'serializer', 'bindToDevice', 'recordAddresses'];
+/** @type {Record<string, string | undefined>} the other options of connect-redis */
+const IGNORED = {
+  prefix: 'sessions are not keys, so give each application its own `namespace`',
+  scanCount: '`length` and `clear` need no scan',
+};
+
+/** @param {api.DropInOptions} options */
+function warnOfIgnored({ warn = console.warn, ...options }) {
+  const usesPrefix = options.takeOver && !('prefix' in options.takeOver);
+  for (const [name, value] of Object.entries(options)) {
+    const applies = OPTIONS.includes(name) || (name === 'prefix' && usesPrefix);
+    if (applies || value === undefined) continue;
+    warn(`cloakroom-session: DropInStore ignores the option \`${name}\`: `
+      + (IGNORED[name] ?? 'it is unknown. Settings of the connection belong to the client'));
+  }
+}
+
 class DropInStore extends Store {
   #options;
   #records;
@@ -38,13 +59,14 @@ class DropInStore extends Store {
   /** @param {api.DropInOptions} options */
   constructor(options) {
     super();
-    for (const name of /** @type {const} */ (['user', 'meta'])) {
+    for (const name of /** @type {const} */ (['user', 'meta', 'warn'])) {
       if (options[name] !== undefined && typeof options[name] !== 'function') {
         throw new TypeError(`the option \`${name}\` must be a function`);
       }
     }
     if ('takeover' in options) throw new TypeError('the option `takeover` is spelled `takeOver`');
     refuseDeviceOptions('DropInStore', options);
+    warnOfIgnored(options);
     this.#options = options;
     this.#records = new Records(options);
     this.#origins = new Origins(this.#records);
@@ -59,13 +81,15 @@ class DropInStore extends Store {
       const session = read.handle ? await this.#records.decode(read.fields) : null;
       if (session?.[METADATA] && !generationOf(session)) session[METADATA] = { generation: id };
       if (read.isManaged && !('expires' in Object(session.cookie))) withExpiry(session);
+      if (session?.cookie?.expires) read.expires = Number(new Date(session.cookie.expires));
       this.#origins.tieWithParts(session, read);
       return session;
     };
     return answer(getting(), callback && ((error, session) => {
       const read = generationOf(session) && this.#origins.sourceOf(session).read;
-      if (read) this.#origins.run(session, read, () => callback(error, session));
-      else callback(error, session);
+      if (!read) return callback(error, session);
+      this.#keepAlive(read, runningScope()?.res, false);
+      this.#origins.run(session, read, () => callback(error, session));
     }));
   }
 
@@ -100,12 +124,13 @@ class DropInStore extends Store {
     const [id, request] = [String(sid), this.#origins.requestOf(session)];
     const touching = async () => {
       if (this.#options.disableTouch || this.#options.disableTTL) return null;
-      const idle = this.#records.lifetime(session);
+      const source = this.#origins.sourceOf(session).read;
+      const idle = this.#records.lifetime(session, source?.expires);
       if (!idle) return this.#destroy(id, request);
       await this.#writing.get(id);
-      const read = request.baseOf(id, this.#origins.sourceOf(session).read)
-        ?? await this.#records.load(id);
-      if (!read.handle || (idle === read.idle && realNow() < Number(read.quietUntil))) return null;
+      const read = request.baseOf(id, source) ?? await this.#records.load(id);
+      const isQuiet = idle === read.idle && monotonicNow() < Number(read.quietUntil);
+      if (!read.handle || isQuiet) return null;
       read.idle = undefined;
       await this.#records.save(id, idle, ['IFHANDLE', read.handle]);
       return null;
@@ -131,8 +156,7 @@ class DropInStore extends Store {
     const clearing = async () => {
       await Promise.all(this.#writing.values());
       const { sessions } = this.#records;
-      await request.destroy([...request.reads.keys()], () => sessions.inNamespace('REVOKEALL'));
-      request.began = undefined;
+      await request.destroy([...request.reads.keys()], () => sessions.clear(request.scope));
       return null;
     };
     return answer(clearing(), callback);
@@ -167,7 +191,13 @@ class DropInStore extends Store {
     // `load` has no real request.
     const own = read && req.headers && this.#origins.load(req, read);
     if (read) this.#origins.tie(session, own || read);
+    if (own) this.#keepAlive(own, req.res ?? runningScope()?.res, !this.#options.disableTouch);
     return session;
+  }
+
+  /** @param {Read} read @param {any} res @param {boolean} touches */
+  #keepAlive(read, res, touches) {
+    if (!this.#options.disableTTL) keepAlive(this.#records, read, res, touches);
   }
 
   /** @type {api.DropInStore['devices']} */
@@ -179,20 +209,21 @@ class DropInStore extends Store {
   /** @type {api.DropInStore['endDevice']} */
   async endDevice(who, handle) {
     const { user, request } = await this.#identify(who);
-    return request.revoke(user, false, () => this.#records.sessions.endDevice(user, handle));
+    return request.revoke(user, () => this.#records.sessions.endDevice(user, handle));
   }
 
   /** @type {api.DropInStore['endOtherDevices']} */
   async endOtherDevices(req) {
     const { user, key, request } = await this.#identify(req);
     if (!key) throw new TypeError('endOtherDevices needs a request with a session');
-    return request.revoke(user, true, () => this.#records.sessions.endAll(user, key));
+    return request.revoke(user, () => this.#records.sessions.endAll(user, key, request.scope));
   }
 
   /** @type {api.DropInStore['endAllDevices']} */
   async endAllDevices(who) {
     const { user, request } = await this.#identify(who);
-    return request.revoke(user, true, () => this.#records.sessions.endAll(user));
+    return request.revoke(user, () => (
+      this.#records.sessions.endAll(user, undefined, request.scope)));
   }
 
   /** @type {api.DropInStore['updateAllDevices']} */
@@ -244,12 +275,13 @@ class DropInStore extends Store {
    *   send
    */
   async #save(id, session, send) {
-    const [request, idle] = [this.#origins.requestOf(session), this.#records.lifetime(session)];
+    const request = this.#origins.requestOf(session);
+    const { read: source, isCopy } = this.#origins.sourceOf(session);
+    const idle = this.#records.lifetime(session, source?.expires ?? request.expires);
     if (!idle) return this.#destroy(id, request);
     const req = reqOf(session);
     const meta = () => counted('META', /** @type {string[][]} */ (
       Object.entries(req ? (this.#options.meta ?? defaultMeta)(req) : {}).filter(([, v]) => v)));
-    const { read: source, isCopy } = this.#origins.sourceOf(session);
     // An id that a worker with 0.4.0 has stored stays, because that worker needs it to merge.
     const keepsId = request.reads.get(id)?.fields.get(METADATA)?.includes(JSON.stringify(id));
     const fields = this.#records.encode(session, keepsId ? undefined : id);

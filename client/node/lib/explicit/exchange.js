@@ -1,7 +1,8 @@
 // The session of one HTTP request and its response: the part that all adapters share.
 'use strict';
 const { CookieFormat } = require('../cookie');
-const { Binding } = require('../device');
+const { newScope, runIn, runningScope, scopeOf } = require('../core/scope');
+const { Binding, guestNameOf } = require('../device');
 const { addAtWriteHead, isEventStream, isShared, isStreamed } = require('../headers');
 const { hasCode } = require('../link');
 const { Sessions } = require('./sessions');
@@ -13,6 +14,10 @@ const { Sessions } = require('./sessions');
  * @property {() => boolean} isHttps
  * @property {() => string | undefined} ip
  * @property {import('node:http').ServerResponse} [raw] Node's response, if the runtime has one
+ * @property {import('../core/scope').Scope} [scope] of a request that began earlier
+ * @property {() => boolean} [canSetCookie]
+ * @property {(added: () => import('../headers').Header[]) => void} [onAdded] gets `added` before
+ *   the session is read, because that can fail
  */
 /** @typedef {import('../device').Http & Connection} Http */
 
@@ -21,6 +26,7 @@ function exchangesFor(options) {
   const sessions = new Sessions(options, true);
   const { warn = console.warn } = options;
   const format = new CookieFormat(options.cookie);
+  const guestFormat = new CookieFormat({ ...options.cookie, name: guestNameOf(format.name) });
   sessions.cookieName = format.name;
   const binding = options.bindToDevice ? new Binding(options, options.cookie) : undefined;
   if (options.skip !== undefined && typeof options.skip !== 'function') {
@@ -30,6 +36,7 @@ function exchangesFor(options) {
   /** @param {Request} request @param {Http} http */
   async function open(request, http) {
     const { method, header, isHttps, ip, raw } = http;
+    const scope = http.scope ?? (raw?.req ? scopeOf(raw.req, raw) : runningScope() ?? newScope());
     const device = binding?.begin(http);
     const isWebSocket = header('upgrade')?.toLowerCase() === 'websocket';
     const isSkipped = Boolean(options.skip && await options.skip(request));
@@ -37,25 +44,29 @@ function exchangesFor(options) {
     let isFinished = false;
     /** What the response needs, even if it is an error page.
      * @returns {import('../headers').Header[]} */
-    const added = () => {
-      const headers = device && !isWebSocket ? device.headers() : [];
+    const added = (areFinal = true) => {
+      const headers = device && !isWebSocket ? device.headers(areFinal) : [];
       return setCookie ? [['set-cookie', setCookie], ...headers] : headers;
     };
     if (raw) addAtWriteHead(raw, added);
+    http.onAdded?.(added);
 
     const session = await sessions.open(isSkipped ? '' : format.parse(header('cookie')), {
       isSkipped,
       device,
+      scope,
       deviceCookie: device?.cookie,
       socket: isWebSocket || isEventStream(method, header('accept')),
       meta: () => options.meta?.(request)
         ?? { agent: header('user-agent')?.slice(0, 256), ip: ip() },
-      canSetCookie: () => !isFinished && !isWebSocket && !raw?.headersSent,
+      canSetCookie: () => !isFinished && !isWebSocket && !raw?.headersSent
+        && (http.canSetCookie?.() ?? true),
       onCookie(cookie) {
         // These headers need no trusted proxy: a forged one only restricts the sender's own cookie.
         const isProxiedHttps = /^https\b/i.test(header('x-forwarded-proto') ?? '')
           || /^[^,]*\bproto="?https\b/i.test(header('forwarded') ?? '');
-        setCookie = format.serialize(cookie, isHttps() || isProxiedHttps);
+        setCookie = (device?.isGuest ? guestFormat : format)
+          .serialize(cookie, isHttps() || isProxiedHttps);
       },
     });
 
@@ -71,6 +82,8 @@ function exchangesFor(options) {
 
     return {
       session,
+      /** Runs the application's part of the request. @template T @param {() => T} work */
+      run: (work) => runIn(scope, work),
       /** Has a streamed response store the session's changes before each chunk.
        * @param {Response} response */
       savingLate: (response) => (!response.body || !isStreamed(response.headers) ? response

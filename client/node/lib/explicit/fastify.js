@@ -46,7 +46,7 @@ async function cloakroom(app, options) {
   app.decorate('sessions', sessions);
   app.decorateRequest('session');
 
-  app.addHook('onRequest', async (request, reply) => {
+  app.addHook('onRequest', (request, reply, done) => {
     /** @type {import('./exchange').Http} */
     const http = {
       method: request.method,
@@ -59,15 +59,24 @@ async function cloakroom(app, options) {
     };
     const answering = binding?.answer(http);
     if (answering) {
-      const { status, headers, body } = await answering;
-      return reply.code(status).headers(headers).send(body);
+      return void answering.then(({ status, headers, body }) => (
+        void reply.code(status).headers(headers).send(body))).catch(done);
     }
-    const exchange = await open(request, http);
-    exchanges.set(request, exchange);
-    request.session = exchange.session;
+    open(request, http).then((exchange) => {
+      exchanges.set(request, exchange);
+      request.session = exchange.session;
+      exchange.run(done);
+    }).catch(done);
   });
-  // A scope's hooks run only for its routes.
-  if (binding) app.post(binding.path, (_, reply) => reply.callNotFound());
+  if (binding) {
+    // A scope's hooks run only for its routes, whose paths lack the scope's prefix.
+    const { path } = binding;
+    const prefix = app.prefix.replace(/\/$/, '');
+    const at = path.indexOf(`${prefix}/`);
+    for (const route of new Set([path, at < 0 ? path : path.slice(at + prefix.length)])) {
+      app.post(route, (_, reply) => reply.callNotFound());
+    }
+  }
 
   app.addHook('onSend', (request, reply, payload, done) => {
     const exchange = exchanges.get(request); // none if an earlier hook has replied, or open failed

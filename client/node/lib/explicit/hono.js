@@ -21,6 +21,8 @@ function cloakroom(options) {
 
   /** @type {MiddlewareHandler} */
   const middleware = async (c, next) => {
+    /** @type {() => import('../headers').Header[]} */
+    let added = () => [];
     /** @type {import('./exchange').Http} */
     const http = {
       method: c.req.method,
@@ -30,14 +32,15 @@ function cloakroom(options) {
       isHttps: () => c.req.url.startsWith('https:'),
       ip: () => c.env?.incoming?.socket?.remoteAddress, // @hono/node-server sets these bindings
       raw: c.env?.outgoing,
+      onAdded: (given) => { added = given; },
     };
     const answering = binding?.answer(http);
     if (answering) return answering.then((answer) => new Response(answer.body, answer));
-    const exchange = await open(c, http);
-    c.set('sessions', sessions);
-    c.set('session', exchange.session);
     try {
-      await next();
+      const exchange = await open(c, http);
+      c.set('sessions', sessions);
+      c.set('session', exchange.session);
+      await exchange.run(next);
       await exchange.finish(() => Object.fromEntries(c.res.headers));
       const response = exchange.savingLate(c.res);
       if (response !== c.res) c.res = response;
@@ -45,9 +48,9 @@ function cloakroom(options) {
       discard(c);
       throw error;
     } finally {
-      const added = exchange.added();
-      for (const [name, value] of added) c.header(name, value, { append: true });
-      if (added.length) makePrivate(c.res.headers);
+      const headers = added();
+      for (const [name, value] of headers) c.header(name, value, { append: true });
+      if (headers.length) makePrivate(c.res.headers);
     }
   };
   return Object.assign(middleware, { sessions });

@@ -11,11 +11,12 @@ const { LIFETIME, checkMaxAge, cookieAgeOf, isAging, startingNow } = require('./
 
 /** @import * as api from '../../core' */
 /** @import { Data } from '../core/fields' */
+/** @import { Scope } from '../core/scope' */
 /** @import * as core from '../core/session' */
 /** @import { Sessions } from '../core/sessions' */
 /** @import { UserOf } from '../core/users' */
 /** @import { Device } from '../device' */
-/** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device}} Options */
+/** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device, scope?: Scope}} Options */
 
 /** `session.user` is the login, and no key of the data. @param {UserOf} [userOf] */
 const formatOf = (userOf) => ({ userOf, reserved: ['user'] });
@@ -44,6 +45,8 @@ class Session {
   /** Whether the logout of `regenerate` waits for the next write, which may be a login instead. */
   #isLeaving = false;
   #wasRefused;
+  /** The id that stays in the session cookie while the request is refused. */
+  #refusedId;
   /** @type {Data} */
   data = {};
 
@@ -55,7 +58,9 @@ class Session {
     this.#core = Object.assign(stored, { device: options.device });
     this.#options = options;
     this.#wasRefused = stored.isRefused;
-    this.#value = stored.id || stored.isRefused ? options.cookie : '';
+    this.#refusedId = stored.refusedId;
+    const { device } = options;
+    this.#value = stored.id && ((device?.isGuest && device.guestCookie) || options.cookie);
     this.#isNamedByData = Boolean(stored.user && options.userOf?.(stored.data));
     this.#show(stored.data);
   }
@@ -189,6 +194,7 @@ class Session {
         this.#clear();
       }
       this.#show(kept);
+      if (isRefused && canSetCookie && keys.length && this.id) await this.#stage().renew();
       if (keptUser) this.#assignedUser = keptUser;
     });
   }
@@ -245,8 +251,8 @@ class Session {
     return this.#write(async (canSetCookie) => {
       if (this.user && this.#changesUser()) await this.#save(canSetCookie);
       if (!this.#core.user) return 0;
-      const count = await this.#sessions.endAll(this.#core.user);
-      this.#options.device?.deleteCookie();
+      const count = await this.#sessions.endAll(this.#core.user, undefined, this.#core.scope);
+      await this.#core.logOutDevice();
       this.#clear();
       return count;
     });
@@ -303,7 +309,12 @@ class Session {
     return this.#enqueue(async () => {
       this.#core.isHeld ||= !canSetCookie;
       try {
-        return await call(canSetCookie);
+        const result = await call(canSetCookie);
+        // A cookie with two ids is replaced by the valid one, unless that has a successor by now.
+        const isSettling = canSetCookie && this.#isCookieOutdated()
+          && this.id && idsOf(this.#value).includes(this.#core.cookie);
+        if (isSettling) await this.#core.confirmId();
+        return result;
       } catch (error) {
         // Rights that were meant for a new id must not reach the old one with a later commit.
         this.#revert();
@@ -335,8 +346,8 @@ class Session {
   }
 
   #clear() {
-    const { missed } = this.#core;
-    this.#core = Object.assign(this.#sessions.blank(), { device: this.#options.device, missed });
+    const { device, missed, scope } = this.#core;
+    this.#core = Object.assign(this.#sessions.blank(), { device, missed, scope });
     this.#revert();
   }
 
@@ -418,13 +429,14 @@ class Session {
 
   /** An id that another request has replaced must not overwrite that request's cookie. */
   #isCookieOutdated() {
-    const { cookie, id, isStale, isRefused } = this.#core;
-    return !isRefused && cookie !== this.#value && !(isStale && idsOf(this.#value).includes(id));
+    const { cookie, id, isStale, refusedId } = this.#core;
+    if (refusedId !== this.#refusedId) return true;
+    return cookie !== this.#value && !(isStale && idsOf(this.#value).includes(id));
   }
 
   #isCookieAging() {
-    const { isStale, isRefused } = this.#core;
-    return !isStale && !isRefused && !this.#options.socket && isAging(this.#lifetime);
+    const { id, isStale } = this.#core;
+    return id !== '' && !isStale && !this.#options.socket && isAging(this.#lifetime);
   }
 
   /** Sends the cookie again, so that it lasts while the session is in use. The write shows whether
@@ -439,6 +451,7 @@ class Session {
 
   #issueCookie() {
     this.#value = this.#core.cookie;
+    this.#refusedId = this.#core.refusedId;
     this.#newCookie = { value: this.#value, maxAge: this.#value ? cookieAgeOf(this.#lifetime) : 0 };
     this.#options.onCookie?.(this.#newCookie);
   }

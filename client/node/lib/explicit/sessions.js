@@ -1,5 +1,6 @@
 // The class `Sessions` of cloakroom-session/core. core.d.ts describes its calls.
 'use strict';
+const { callerScope } = require('../core/scope');
 const core = require('../core/sessions');
 const { updateAll } = require('../core/update');
 const { hideFalseUser, userFinder } = require('../core/users');
@@ -15,6 +16,9 @@ const { Session, formatOf } = require('./session');
 
 // Cookies are not signed, so a browser can send anything. Other values are treated as unknown ids.
 const COOKIE_VALUE = /^[\w.~-]{22,256}$/;
+
+/** @param {string | null} [value] */
+const validCookie = (value) => (value && COOKIE_VALUE.test(text(value)) ? value : '');
 
 class Sessions {
   #core;
@@ -41,13 +45,17 @@ class Sessions {
 
   /** @param {string | null} [value] @param {import('./session').Options} [options] */
   async open(value, options = {}) {
-    const cookie = value && COOKIE_VALUE.test(text(value)) ? value : '';
+    const { device, scope = callerScope() } = options;
+    const cookie = validCookie(value);
     const isCookieless = options.canSetCookie?.() === false;
     const meta = () => (typeof options.meta === 'function' ? options.meta() : options.meta);
-    const stored = await this.#core.open(cookie,
-      options.socket ? 'socket' : isCookieless ? 'cookieless' : 'page',
+    const purpose = options.socket ? 'socket' : isCookieless ? 'cookieless' : 'page';
+    let stored = await this.#core.open(cookie, purpose,
       () => this.#check(options.deviceCookie, meta));
-    if (stored.isRefused) options.device?.deleteCookie();
+    if (device && !stored.id && !options.isSkipped) {
+      stored = await device.choose(stored, validCookie(device.guestCookie), purpose);
+    }
+    stored.join(scope);
     stored.isHeld = options.socket || isCookieless;
     if (stored.replaced && !options.socket) await stored.reportReuse();
     if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf);

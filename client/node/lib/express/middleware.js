@@ -1,23 +1,34 @@
 // The middleware of express-session, for a store that needs the request before it reads the
 // session: for the device cookie, the client's address and the browser's proofs.
 'use strict';
-const { Binding, deviceCheck } = require('../device');
+const expressSession = /** @type {any} */ (require('express-session'));
+const { Binding, deviceCheck, guestNameOf } = require('../device');
 const { addAtWriteHead } = require('../headers');
+const { PresentedTokens } = require('./presented');
 const { isPoll } = require('./sockets');
 
 /** @import * as api from '../../index' */
 /** @import { Callback } from '../answer' */
 /** @import { Site } from './visit' */
 
+/**
+ * @typedef {object} Opening What the read of a session needs from its request.
+ * @property {any} [req]
+ * @property {() => import('../link').Word[]} [check]
+ * @property {import('../device').Device} [device]
+ * @property {string} [guestId]
+ * @property {boolean} [isOnlyGuest] the request has no session cookie
+ */
+
 /** @type {Record<string, string | undefined>} Binding needs HTTPS, where `auto` means None. */
 const SAME_SITE = { true: 'strict', auto: 'none' };
 
-/** @param {api.StoreOptions} options @param {any} sessionOptions of express-session
+/** @param {api.StoreOptions} options @param {string} name @param {any} cookie its options
  * @returns {(req: any) => Binding | undefined} */
-function bindingFinder(options, { name, key, cookie = {} }) {
+function bindingFinder(options, name, cookie = {}) {
   if (!options.bindToDevice) return () => undefined;
   const make = (/** @type {any} */ given) => new Binding(options, {
-    ...given, name: name || key || 'connect.sid', path: given.path || '/',
+    ...given, name, path: given.path || '/',
     sameSite: SAME_SITE[given.sameSite] ?? (given.sameSite || 'lax'),
   });
   if (typeof cookie === 'function') return (req) => make(cookie(req));
@@ -25,21 +36,40 @@ function bindingFinder(options, { name, key, cookie = {} }) {
   return () => binding;
 }
 
+/** Has express-session verify a cookie's signature, and catches the id that it would load.
+ * @param {any} req @param {string} name @param {unknown} secret @returns {string | undefined} */
+function signedId(req, name, secret) {
+  let id;
+  const store = { on() {}, get(/** @type {string} */ sid) { id = sid; } };
+  expressSession({ name, secret, store, resave: false, saveUninitialized: false })(
+    { url: '/', headers: req.headers, secret: req.secret }, {}, () => {});
+  return id;
+}
+
+/** @param {any} req @returns {import('../device').Http} */
+const httpOf = (req) => ({
+  method: req.method,
+  url: req.originalUrl ?? req.url,
+  mount: () => req.baseUrl ?? '',
+  header: (name) => req.headers[name],
+});
+
 /** @param {Site} site @param {api.StoreOptions} options @param {any} sessionOptions
  * @param {Function} middleware express-session's, made with `sessionOptions` @returns {any} */
 function showingRequests(site, options, sessionOptions, middleware) {
   const check = deviceCheck(options);
-  const bindingOf = bindingFinder(options, sessionOptions);
+  const { secret } = sessionOptions;
+  const name = sessionOptions.name || sessionOptions.key || 'connect.sid';
+  const bindingOf = bindingFinder(options, name, sessionOptions.cookie);
+  if (options.bindToDevice) {
+    site.presented = new PresentedTokens((req) => (
+      check((site.devices.get(req) ?? bindingOf(req)?.begin(httpOf(req)))?.cookie, () => ({}))));
+  }
   /** It has the name of express-session's, by which a test's `login` finds it.
    * @param {any} req @param {any} res @param {Callback} next */
   return function session(req, res, next) {
     const binding = bindingOf(req);
-    const http = {
-      method: req.method,
-      url: req.originalUrl ?? req.url,
-      mount: () => req.baseUrl ?? '',
-      header: (/** @type {string} */ name) => req.headers[name],
-    };
+    const http = httpOf(req);
     // A long poll can end after the browser has got a newer device cookie.
     const canRespond = Boolean(res.writeHead) && !req.upgrade && !isPoll(req);
     const answering = canRespond && binding?.answer(http);
@@ -52,14 +82,25 @@ function showingRequests(site, options, sessionOptions, middleware) {
     const device = req.session ? undefined : binding?.begin(http);
     if (device) site.devices.set(req, device);
     if (device && canRespond) addAtWriteHead(res, device.headers);
-    site.check = () => check(device?.cookie, () => site.meta(req));
+    const guestId = device?.guestCookie && signedId(req, guestNameOf(name), secret);
+    const { cookie } = req.headers;
+    // Without a session cookie, express-session would not call the store.
+    const isOnlyGuest = Boolean(guestId) && !signedId(req, name, secret);
+    if (isOnlyGuest) req.headers.cookie = `${name}=${device?.guestCookie}; ${cookie}`;
+    site.opening = {
+      req, device, guestId, isOnlyGuest, check: () => check(device?.cookie, () => site.meta(req)),
+    };
+    const restore = () => {
+      site.opening = undefined;
+      if (isOnlyGuest) req.headers.cookie = cookie;
+    };
     try {
       return middleware(req, res, (/** @type {unknown} */ error) => {
-        site.check = undefined; // without a cookie, the application runs synchronously
+        restore(); // without a cookie, the application runs synchronously
         next(error);
       });
     } finally {
-      site.check = undefined;
+      restore();
     }
   };
 }

@@ -39,7 +39,8 @@ class RequestSession extends Session {
   /** @param {Callback} callback */
   reload(callback) {
     const { req } = this;
-    if (visitOf(req).core.isRefused) nextTick(callback); // it has stored nothing
+    const { core } = visitOf(req);
+    if (core.isRefused && !core.id) nextTick(callback); // it has stored nothing
     else visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
     return this;
   }

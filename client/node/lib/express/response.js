@@ -3,6 +3,7 @@
 // with unsaved changes waits here, sealed as if it had been sent.
 'use strict';
 const { setTimeout } = require('../clock');
+const { guestNameOf } = require('../device');
 const { headersOf, isPageHeader, isShared, makePrivate } = require('../headers');
 
 /** @import { Visit } from './visit' */
@@ -84,14 +85,18 @@ function responseOf(req) {
  * has only its stream. @param {any} req @param {any} res */
 const canSetCookie = (req, res = req.stream) => Boolean(res) && !res.headersSent;
 
-/** express-session sets its signed cookie within `writeHead`, also on a response that shared caches
- * would give to everybody. @param {any} res @param {() => unknown} writeHead */
-function keepCookiePrivate(res, writeHead) {
+/** express-session sets its signed cookie within `writeHead`: always under the same name, and also
+ * on a response that shared caches would give to everybody.
+ * @param {any} res @param {Visit} visit @param {() => unknown} writeHead */
+function adjustCookie(res, { device }, writeHead) {
   const { setHeader } = res;
-  res.setHeader = (/** @type {string} */ name, /** @type {unknown} */ value) => {
+  res.setHeader = (/** @type {string} */ name, /** @type {string | string[]} */ value) => {
     const isCookie = /^set-cookie$/i.test(name) && String(value).includes('=s%3A');
     if (isCookie && isShared(res.getHeaders())) makePrivate(headersOf(res));
-    return setHeader.call(res, name, value);
+    if (!isCookie || !device?.isGuest) return setHeader.call(res, name, value);
+    const { sessionName } = device;
+    return setHeader.call(res, name, [value].flat().map((line) => (
+      line.startsWith(`${sessionName}=s%3A`) ? line.replace(sessionName, guestNameOf) : line)));
   };
   try {
     return writeHead();
@@ -106,7 +111,7 @@ function saveBeforeSending(req, res, visit) {
   /** @type {'open' | 'waiting' | 'failed' | 'ended'} */
   let state = 'open';
   res.writeHead = (/** @type {unknown[]} */ ...args) => (
-    visit.sendHeaders(() => keepCookiePrivate(res, () => writeHead.apply(res, args))));
+    visit.sendHeaders(() => adjustCookie(res, visit, () => writeHead.apply(res, args))));
   res.end = (/** @type {unknown[]} */ ...args) => {
     if (state === 'waiting') return res;
     if (state === 'ended') return end.apply(res, args);

@@ -2,6 +2,7 @@
 'use strict';
 const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
+const { currentScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { updateAll } = require('../core/update');
 const { hideFalseUser, passportId, userFinder } = require('../core/users');
@@ -24,6 +25,8 @@ const { write } = require('./write');
 
 /** @import * as api from '../../index' */
 /** @import { Callback } from '../answer' */
+/** @import { Purpose } from '../core/sessions' */
+/** @import { Opening } from './middleware' */
 /** @import { Site } from './visit' */
 
 class CloakroomStore extends expressSession.Store {
@@ -49,7 +52,7 @@ class CloakroomStore extends expressSession.Store {
       ...options, lifetime: secondsOf, retire: (id) => this.#oldKeys?.delete(id),
     });
     this.#sockets = new Sockets(options, (middleware) => this.forSockets(middleware));
-    if (options.takeOver) this.#oldKeys = new OldKeys(options.takeOver, options.client);
+    if (options.takeOver) this.#oldKeys = new OldKeys(options.takeOver, this.#sessions, options);
     this.#site = {
       userOf: userFinder(options.user ?? ((data) => passportId(data.passport?.user))),
       warn: options.warn ?? console.warn,
@@ -128,11 +131,17 @@ class CloakroomStore extends expressSession.Store {
     const purpose = this.#site.purpose ?? (callback ? 'unknown' : undefined);
     /** @type {import('../core/session').Session | undefined} */
     let missed;
-    const reading = this.#open(sid, purpose, this.#site.check).then((core) => {
-      if (core.replaced || core.isRefused) missed = core;
+    const { opening } = this.#site;
+    const isOwn = opening || purpose === 'page' || purpose === 'reload'; // the two of a reload
+    const found = isOwn ? this.#open(sid, purpose, opening) : this.#openById(sid, purpose);
+    const reading = found.then((core) => {
+      if (core.replaced || (opening && core.isRefused)) missed = core;
       return core.id ? setCore(withExpiry(core.data), core) : null;
     });
     return answer(reading, callback && ((error, data) => {
+      const req = error && (opening?.req ?? currentScope()?.req);
+      // With `unset: 'destroy'`, express-session would take a failed read for a logout.
+      if (req && !req.session && req.sessionID === sid) req.sessionID = undefined;
       this.#missed = missed;
       try {
         callback(error, data);
@@ -145,22 +154,34 @@ class CloakroomStore extends expressSession.Store {
     }));
   }
 
-  /** @param {string} id @param {import('../core/sessions').Purpose} [purpose]
-   * @param {Site['check']} [check] */
-  async #open(id, purpose = this.#held.get(id) ? 'unknown' : 'page', check = undefined) {
-    let core = await this.#sessions.open(id, purpose, check);
-    if (!core.id && !core.replaced && !core.isRefused && this.#oldKeys && !isOwnId(id)) {
+  /** For an id that the application may have taken from its request.
+   * @param {string} id @param {Purpose} [purpose] */
+  #openById(id, purpose) {
+    const { presented } = this.#site;
+    return presented ? presented.open(this.#sessions, id, (check) => (
+      this.#open(id, purpose, { check }))) : this.#open(id, purpose);
+  }
+
+  /** @param {string} id @param {Purpose} [purpose] @param {Opening} [opening] */
+  async #open(id, purpose = this.#held.get(id) ? 'unknown' : 'page', opening = {}) {
+    const { check, device, guestId } = opening;
+    const ownId = opening.isOnlyGuest ? '' : id;
+    let core = await this.#sessions.open(ownId, purpose, check);
+    if (!core.id && !core.replaced && !core.isRefused && this.#oldKeys && ownId && !isOwnId(id)) {
       core = await this.#takeOver(id, this.#oldKeys, check);
     }
+    if (device && !core.id) core = await device.choose(core, guestId, purpose);
     if (core.id) hideFalseUser(core, this.#site.userOf);
     return core;
   }
 
-  /** @param {string} id @param {OldKeys} oldKeys @param {Site['check']} check */
+  /** @param {string} id @param {OldKeys} oldKeys @param {Opening['check']} check */
   async #takeOver(id, oldKeys, check) {
-    const hadKey = await oldKeys.move(id, async (data) => {
-      const moving = Object.assign(this.#sessions.blank(), { data: snapshot(data) });
-      if (!isExpired(data)) await moving.takeOver(this.#site.userOf(data), id, oldKeys.since);
+    const convert = (/** @type {any} */ old) => (
+      { data: snapshot(old), user: this.#site.userOf(old) });
+    const hadKey = await oldKeys.move(id, convert, async ({ data, user }) => {
+      const moving = Object.assign(this.#sessions.blank(), { data });
+      if (!isExpired(data)) await moving.takeOver(user, id, oldKeys.since);
     });
     // Also without a key, because other workers move it too.
     const core = await this.#sessions.open(id, 'page', check);
@@ -185,7 +206,8 @@ class CloakroomStore extends expressSession.Store {
     if (!loaded && this.#findVisit(session.req) && session.id === sid) {
       throw new CloakroomError('NOSESSION the session was destroyed or regenerated');
     }
-    const core = loaded?.id === sid ? loaded : await this.#open(sid);
+    const core = loaded?.id === sid ? loaded : await this.#openById(sid);
+    if (core.isRefused && !core.id) throw new CloakroomError('NOSESSION no such session');
     await write(core, { data, user: this.#site.userOf(data), id: sid });
   }
 
@@ -197,7 +219,10 @@ class CloakroomStore extends expressSession.Store {
     if (isExpired(data)) return this.destroy(sid, callback);
     const isHeld = Boolean(this.#held.get(sid));
     const core = Object.assign(this.#sessions.blank(), { data, isHeld });
-    return answer(core.touch(sid).catch((error) => {
+    const touching = !this.#site.presented ? core.touch(sid)
+      : this.#openById(sid, 'socket').then(({ isRefused }) => (
+        isRefused ? undefined : core.touch(sid)));
+    return answer(touching.catch((error) => {
       if (!hasCode(error, 'NOSESSION')) throw error;
     }), callback);
   }
@@ -207,6 +232,7 @@ class CloakroomStore extends expressSession.Store {
     const req = this.#site.ending?.req;
     const unset = req && !req.session ? this.#findVisit(req) : undefined;
     unset?.device?.deleteCookie();
+    unset?.device?.endGuest();
     const destroying = unset?.core.isRefused ? unset.destroy()
       : this.#held.get(sid)?.end() ?? this.#sessions.destroy(sid);
     // With `unset: 'destroy'`, express-session writes the response without waiting. It stays in the
@@ -225,7 +251,7 @@ class CloakroomStore extends expressSession.Store {
 
   /** @param {Callback} [callback] */
   clear(callback) {
-    return answer(this.#sessions.inNamespace('REVOKEALL').then(() => {}), callback);
+    return answer(this.#sessions.clear(), callback);
   }
 
   /** @type {api.CloakroomStore['increment']} */
@@ -262,14 +288,14 @@ class CloakroomStore extends expressSession.Store {
 
   /** @type {api.CloakroomStore['endOtherDevices']} */
   async endOtherDevices(req) {
-    const { user, core } = await this.#identify(req);
-    return core ? core.endOtherDevices() : this.#sessions.endAll(user);
+    const { core } = await this.#identify(req);
+    return core ? core.endOtherDevices() : this.endAllDevices(req);
   }
 
   /** @type {api.CloakroomStore['endAllDevices']} */
   async endAllDevices(who) {
     const { user, core } = await this.#identify(who);
-    const count = await this.#sessions.endAll(user);
+    const count = await this.#sessions.endAll(user, undefined, this.#findVisit(who)?.scope);
     if (user && core) {
       const visit = this.#visit(who);
       await visit.destroy().finally(() => visit.clear());
@@ -288,7 +314,7 @@ class CloakroomStore extends expressSession.Store {
 
   /** @type {api.CloakroomStore['whyEnded']} */
   async whyEnded(req) {
-    return this.#sessions.why(this.#findVisit(req)?.cookieId);
+    return this.#sessions.why(this.#findVisit(req)?.ownId);
   }
 
   /** @type {api.CloakroomStore['endedDevices']} */

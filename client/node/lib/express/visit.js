@@ -3,6 +3,7 @@
 const { promisify } = require('node:util');
 const { Cookie } = /** @type {any} */ (require('express-session'));
 const { setImmediate } = require('../clock');
+const { enterScope, scopeOf } = require('../core/scope');
 const { isEventStream, noCookie } = require('../headers');
 const { idsOf, newId } = require('../ids');
 const { hasCode } = require('../link');
@@ -26,7 +27,8 @@ const { write } = require('./write');
  * @property {{req: any, isSaved: boolean}} [ending] set only during the synchronous `res.end` of
  *   express-session, to tell its calls of the store from the application's
  * @property {import('../core/sessions').Purpose} [purpose] of the `get` that is about to be called
- * @property {() => import('../link').Word[]} [check] of that `get`, if it is for a request
+ * @property {import('./middleware').Opening} [opening] of that `get`, if it is for a request
+ * @property {import('./presented').PresentedTokens} [presented] with `bindToDevice`
  * @property {WeakMap<object, import('../device').Device>} devices by request
  */
 
@@ -34,6 +36,8 @@ class Visit {
   #req;
   #res;
   #isSocket;
+  /** Whether the cookie has two ids. The response replaces them by the valid one. */
+  #hasTwoIds;
   /** @type {Promise<unknown> | undefined} the last step, until it is done */
   #pending;
   /** @type {Set<Data>} the data of the writes that wait for their turn */
@@ -65,15 +69,17 @@ class Visit {
     this.core = core;
     /** @type {string | undefined} */
     this.cookieId = core.id || req.sessionID;
-    if (core.id && idsOf(String(req.sessionID)).length > 1) this.#firstId = req.sessionID;
+    this.#hasTwoIds = core.id !== '' && idsOf(String(req.sessionID)).length > 1;
+    if (this.#hasTwoIds) this.#firstId = req.sessionID;
     this.#req = req;
     this.#res = responseOf(req);
     this.#isSocket = isSocket(req, this.#res);
     this.device = site.devices.get(req);
-    if (core.isRefused) {
-      req.wrongDevice = true;
-      this.device?.deleteCookie();
-    }
+    /** The id in the session cookie, also if the request has a guest session. */
+    this.ownId = this.device?.isGuest ? req.sessionID : this.cookieId;
+    this.scope = enterScope(scopeOf(req, this.#res));
+    core.join(this.scope);
+    if (core.isRefused) req.wrongDevice = true;
     attachVisit(req, this);
     if (this.#res) saveBeforeSending(req, this.#res, this);
   }
@@ -82,7 +88,9 @@ class Visit {
   load(core, data) {
     core.graceUntil = this.core.graceUntil;
     core.isHeld = this.core.isHeld;
-    if (core.id !== this.core.id) this.#nextId = this.#draftId = undefined;
+    core.join(this.scope);
+    if (core.id === this.core.id) core.refusedId = this.core.refusedId;
+    else this.#nextId = this.#draftId = undefined;
     this.core = core;
     this.lastUser = core.user || this.lastUser;
     this.#isRegenerated = false;
@@ -102,7 +110,7 @@ class Visit {
   /** Makes up for the fact that the session was read before the request was known. */
   #settleKind() {
     const { core } = this;
-    const keepsCookie = core.replaced || core.isRefused;
+    const keepsCookie = core.replaced || this.device?.isGuest;
     // A long poll can end after the browser has got a newer cookie, so it must set none.
     if (isPoll(this.#req) || (this.#isSocket && keepsCookie)) this.assigned = { id: undefined };
     else if (this.#isSocket) core.holdHandle().catch(() => {}); // a logout asks again
@@ -280,7 +288,7 @@ class Visit {
     if (!isInTime && this.core.id && !mayLogOut) throw noCookie('a new session');
     this.clear();
     if (this.#event) return; // within `req.login`, whose one command also replaces the id
-    if (this.core.isRefused) return;
+    if (this.core.isRefused && !isInTime) return;
     await this.#enqueue(async () => {
       try {
         if (!isInTime) await this.core.destroy();
@@ -308,7 +316,7 @@ class Visit {
   /** The data of a refused request name no user, so they cannot show Passport's logout. */
   announceLogout() {
     this.#hasLoggedOut = true;
-    if (this.core.isRefused) this.#enqueue(() => this.core.destroy()).catch(this.failResponse);
+    if (this.core.isRefused) this.#enqueue(() => this.core.logOutDevice()).catch(this.failResponse);
   }
 
   async reauth() {
@@ -373,7 +381,10 @@ class Visit {
     let last;
     if (this.#req.session) last = this.#isUnsaved() && this.save(true);
     // Without `req.session`, express-session does not send a new id.
-    else if (!['', this.cookieId, this.#sentId].includes(this.core.id)) last = this.destroy();
+    else if (!['', this.cookieId, this.#sentId].includes(this.core.id)) {
+      last = this.core.isRefused ? this.#enqueue(() => this.core.discard()) : this.destroy();
+    }
+    if (this.#hasTwoIds && this.core.id) last ||= this.#enqueue(() => this.core.confirmId());
     if (!last && !this.#pending && !this.#unreported) return undefined;
     // The turn of the event loop lets the errors of earlier steps arrive.
     return Promise.resolve(last || this.#pending?.then(() => promisify(setImmediate)()))
@@ -404,7 +415,7 @@ class Visit {
     const { session } = this.#req;
     if (!session || this.#res.headersSent) return writeHead();
     const isSaved = this.site.ending?.isSaved;
-    const id = isSaved || (core.isRefused && !this.#currentUser()) ? core.id : this.id;
+    const id = isSaved ? core.id : this.id;
     // A stream can last long, so a login, logout or new id does not wait for its end.
     if (!isSaved && (this.#currentUser() !== core.user || (core.id && id !== core.id))) {
       this.save(true).catch((error) => { this.#unreported = error; });
@@ -416,6 +427,8 @@ class Visit {
       this.assigned = undefined;
     }
     try {
+      // A login that is still being stored gets the session cookie too.
+      if (this.device?.isGuest && !isSaved && this.#currentUser()) this.device.endGuest();
       return writeHead();
     } finally {
       this.assigned = assigned;

@@ -34,11 +34,11 @@ async function write(session, wanted) {
   if (isRegenerated && session.hasEnded) {
     // A renewal must not undo a logout, and cannot be told from an unannounced login.
     if (user) throw new CloakroomError('NOSESSION the session has ended');
-    await session.destroy();
+    await (session.isRefused ? session.discard() : session.destroy());
   }
   if (id) return session.renew(id);
-  if (session.id || session.isRefused) return session.commit();
-  if (!isImplicit && !isEmpty(data)) throw noCookie('a new session');
+  if (session.id) return session.commit();
+  if (!isImplicit && !isEmpty(data) && !session.isRefused) throw noCookie('a new session');
 }
 
 module.exports = { write };

@@ -6,15 +6,19 @@ const { clearTimeout, setTimeout } = require('../clock');
 const { close } = require('../spare');
 
 class SideConnection {
-  #client;
+  #given;
   #timeoutMs;
   /** @type {{copy?: any}} replaced by `close`, so that a pending connect can tell */
   #current = {};
 
   /** @param {unknown} client the application's @param {number} timeoutMs */
   constructor(client, timeoutMs) {
-    this.#client = client;
+    this.#given = client;
     this.#timeoutMs = timeoutMs;
+  }
+
+  get #client() {
+    return typeof this.#given === 'function' ? this.#given() : this.#given;
   }
 
   get isOpen() {

@@ -1,7 +1,7 @@
 // A subscription to one channel that outlasts its connections.
 'use strict';
 const { isErrorReply, sendToNode, subscribe } = require('../clients');
-const { performance } = require('../clock');
+const { monotonicNow } = require('../clock');
 
 /** @import { SideConnection } from './side-connection' */
 /**
@@ -36,7 +36,7 @@ class Subscription {
       this.close();
       onGap();
     }
-    if (performance.now() < this.#nextAt) return;
+    if (monotonicNow() < this.#nextAt) return;
     this.#nextAt = Infinity;
     try {
       if (this.#isSubscribed) {
@@ -47,9 +47,9 @@ class Subscription {
         this.#isSubscribed = true;
         onGap();
       }
-      this.#nextAt = performance.now() + PING_MS;
+      this.#nextAt = monotonicNow() + PING_MS;
     } catch (error) {
-      this.#nextAt = performance.now() + RETRY_MS;
+      this.#nextAt = monotonicNow() + RETRY_MS;
       onError(error);
     }
   }

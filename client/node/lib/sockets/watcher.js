@@ -5,7 +5,7 @@
 // shard that is down, so they have their own.
 'use strict';
 const { sendToNode } = require('../clients');
-const { clearInterval, performance, setImmediate, setInterval, setTimeout, sleep } =
+const { clearInterval, monotonicNow, setImmediate, setInterval, setTimeout, sleep } =
   require('../clock');
 const { hasCode, sender } = require('../link');
 const { SideConnection } = require('./side-connection');
@@ -135,7 +135,7 @@ class Watcher {
     const { id } = session;
     this.#expectAnswer(entry);
     this.#start();
-    const giveUp = performance.now() + OPEN_RETRY_MS;
+    const giveUp = monotonicNow() + OPEN_RETRY_MS;
     let found;
     while (entry.onEnd && !found) {
       try {
@@ -143,7 +143,7 @@ class Watcher {
       } catch (error) {
         if (hasCode(error, 'REPLACED')) return this.#end(entry, 'reauth');
         this.#warnIfRefused(error);
-        if (!hasCode(error, 'ERR', 'NOPERM') && performance.now() < giveUp) await sleep(TICK_MS);
+        if (!hasCode(error, 'ERR', 'NOPERM') && monotonicNow() < giveUp) await sleep(TICK_MS);
         else this.#end(entry, 'unavailable');
       }
     }
@@ -198,7 +198,7 @@ class Watcher {
 
   #tick() {
     for (const [entry, since] of this.#unanswered) {
-      if (performance.now() - since < this.#options.maxOutage) break;
+      if (monotonicNow() - since < this.#options.maxOutage) break;
       this.#end(entry, 'unavailable');
     }
     this.#subscription.maintain();
@@ -240,19 +240,19 @@ class Watcher {
   }
 
   /** @param {Entry} entry */
-  #expectAnswer(entry, now = performance.now()) {
+  #expectAnswer(entry, now = monotonicNow()) {
     if (!this.#unanswered.has(entry)) this.#unanswered.set(entry, now);
   }
 
   /** @param {Entry} entry */
-  #schedule(entry, now = performance.now()) {
+  #schedule(entry, now = monotonicNow()) {
     if (!entry.onEnd) return;
     this.#due.add(entry);
     this.#expectAnswer(entry, now);
   }
 
   #scheduleAll() {
-    const now = performance.now();
+    const now = monotonicNow();
     for (const entries of this.#byHandle.values()) {
       for (const entry of entries) this.#schedule(entry, now);
     }

@@ -1,0 +1,53 @@
+// Sends a login with the age of its request. The server refuses it with REVOKED if somebody else
+// has logged the user out everywhere since. The web server's time of day plays no part.
+'use strict';
+const { monotonicNow, realNow } = require('../clock');
+const { hasCode, option } = require('../link');
+const { revokedAt } = require('./scope');
+
+/** @import { Send, Word } from '../link' */
+/** @typedef {{user: string, scope: import('./scope').Scope}} Login */
+
+const ASK_AGAIN_MS = 60000; // whether an older server has been upgraded
+// Both sides round to milliseconds, and a revocation wins a tie.
+const ROUNDING_MS = 2;
+
+class AuthAge {
+  #send;
+  #namespace;
+  #isUnknownUntil = 0;
+
+  /** @param {Send} send @param {string} namespace */
+  constructor(send, namespace) {
+    this.#send = send;
+    this.#namespace = namespace;
+  }
+
+  /** @param {Login} login @param {Parameters<Send>} command */
+  async send({ user, scope }, ...[key, words, recognize]) {
+    const send = (/** @type {Word[]} */ more) => this.#send(key, [...words, ...more], recognize);
+    const start = Math.max(scope.start, revokedAt(scope, this.#namespace, user));
+    if (monotonicNow() >= this.#isUnknownUntil) {
+      try {
+        return await send(['AUTHAGE', Math.floor(monotonicNow() - start)]);
+      } catch (error) {
+        if (!hasCode(error, 'ERR') || !error.message.includes('AUTHAGE')) throw error;
+        this.#isUnknownUntil = monotonicNow() + ASK_AGAIN_MS;
+      }
+    }
+    // TIME may come from another node, so it cannot order the login after its own revocation.
+    if (start > scope.start) return send([]);
+    const age = monotonicNow() - start;
+    // Without TIME, only the drop-in store relies on this machine's clock.
+    const now = await this.#serverTime(key) ?? (words[0] === 'SESSION.SAVE' ? realNow() : null);
+    return send(option('AUTHAT', now && Math.floor(now - age) + ROUNDING_MS));
+  }
+
+  /** Unix milliseconds, unless the account may not ask. @param {Word | undefined} key */
+  #serverTime(key) {
+    return this.#send(key, ['TIME']).then(([seconds, micros]) => seconds * 1000 + micros / 1000,
+      (error) => (hasCode(error, 'NOPERM') ? undefined : Promise.reject(error)));
+  }
+}
+
+module.exports = { ASK_AGAIN_MS, AuthAge };

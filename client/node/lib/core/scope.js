@@ -1,0 +1,84 @@
+// When a request began, and whom it has logged out everywhere. Calls such as `endAllDevices(user)`
+// name no request, so they find its scope in the asynchronous context.
+'use strict';
+const { AsyncLocalStorage } = require('node:async_hooks');
+const { channel } = require('node:diagnostics_channel');
+const { monotonicNow } = require('../clock');
+
+/**
+ * @typedef {object} Scope Its times are those of `monotonicNow`.
+ * @property {number} start
+ * @property {Map<string, number>} [revoked] when it last revoked each namespace or user
+ * @property {Scope} [outer] whose revocations count as its own
+ * @property {import('./session').Session} [session] of a managed store
+ * @property {any} [req] Node's request
+ * @property {import('node:http').ServerResponse} [res]
+ */
+
+const SCOPE = Symbol.for('cloakroom-session scope');
+const REVOCATIONS_MAX = 10000; // that one scope remembers
+
+const requests = channel('http.server.request.start');
+/** Bundlers and Jest load this file many times, and all copies get the same channel.
+ * @type {{context: AsyncLocalStorage<Scope>, outside: Scope, isTracking?: boolean}} */
+const shared = /** @type {any} */ (requests)[SCOPE]
+  ??= { context: new AsyncLocalStorage(), outside: { start: 0 } };
+const { context, outside } = shared;
+
+/** @param {Scope} [outer] @returns {Scope} */
+const newScope = (outer) => ({ start: monotonicNow(), outer });
+
+/** @param {any} req @param {any} [res] @returns {Scope} */
+const scopeOf = (req, res) => (req[SCOPE] ??= { start: monotonicNow(), req, res });
+
+const currentScope = () => context.getStore();
+
+/** Pools and timers can carry the context of a request beyond its end. */
+function runningScope() {
+  const scope = currentScope();
+  return scope?.res && !scope.res.headersSent ? scope : undefined;
+}
+
+/** For a caller that shows no request. Outside of requests, all code counts as one caller. */
+const callerScope = () => runningScope() ?? newScope(currentScope() ?? outside);
+
+/** @template T @param {Scope} scope @param {() => T} work */
+const runIn = (scope, work) => context.run(scope, work);
+
+/** As `runIn`, for the rest of the caller's work. @param {Scope} scope */
+function enterScope(scope) {
+  if (currentScope() !== scope) context.enterWith(scope);
+  return scope;
+}
+
+/** Gives each request of node:http a scope, before any middleware can check a password. */
+function trackRequests() {
+  if (shared.isTracking) return;
+  shared.isTracking = true;
+  requests.subscribe((/** @type {any} */ { request, response }) => (
+    context.enterWith(scopeOf(request, response))));
+}
+
+/** Notes a revocation for the caller's later logins. After an error it may have taken effect too.
+ * @template T @param {Promise<T>} revoking @param {string} namespace
+ * @param {string} user empty for all @param {Scope} scope */
+function asOwnRevocation(revoking, namespace, user, scope = currentScope() ?? outside) {
+  return revoking.finally(() => {
+    const [revoked, key] = [scope.revoked ??= new Map(), `${namespace}\0${user}`];
+    revoked.delete(key);
+    revoked.set(key, monotonicNow());
+    if (revoked.size > REVOCATIONS_MAX) revoked.delete(revoked.keys().next().value);
+  });
+}
+
+/** When the scope last logged this user out everywhere, or 0.
+ * @param {Scope | undefined} scope @param {string} namespace @param {string} user
+ * @returns {number} */
+const revokedAt = (scope, namespace, user) => (!scope ? 0 : Math.max(
+  ...[user, ''].map((name) => scope.revoked?.get(`${namespace}\0${name}`) ?? 0),
+  revokedAt(scope.outer, namespace, user)));
+
+module.exports = {
+  asOwnRevocation, callerScope, currentScope, enterScope, newScope, revokedAt, runIn, runningScope,
+  scopeOf, trackRequests,
+};

@@ -1,0 +1,48 @@
+// Keeps a session from expiring while a request prepares its response. With plain keys, the
+// request's write would create the session again, but here that is a late write.
+'use strict';
+const { clearTimeout, monotonicNow, realNow, setTimeout } = require('../clock');
+const { record } = require('../link');
+const { keyOf } = require('./records');
+
+const MARGIN_MS = 1000;
+const QUICK_REQUEST_MS = 250;
+const QUIET_MS_MAX = 5000;
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/**
+ * @param {import('./records').Records} records @param {import('./records').Read} read
+ * @param {import('node:http').ServerResponse | undefined} res
+ * @param {boolean} touches whether a page that only reads extends the session
+ */
+function keepAlive({ sessions, followsCookie }, read, res, touches) {
+  const { id, handle, idle, expires, quietUntil = 0 } = read;
+  if (!res?.once || res.headersSent || !handle || !idle) return;
+  const idleMs = idle * 1000;
+  /** @type {NodeJS.Timeout | undefined} */
+  let timer;
+  const later = (/** @type {() => unknown} */ step, /** @type {number} */ ms) => {
+    timer = setTimeout(() => res.headersSent || res.destroyed || step(),
+      Math.min(Math.max(ms, QUICK_REQUEST_MS), TIMER_MS_MAX)).unref();
+  };
+  res.on('close', () => clearTimeout(timer));
+
+  // It takes the place of a quick request's touch. The request's own commands report an outage.
+  function extend() {
+    read.quietUntil = monotonicNow() + Math.min(idleMs / 20, QUIET_MS_MAX);
+    sessions.onId('SAVE', keyOf(id), ['IFHANDLE', String(handle)])
+      .catch(() => { read.quietUntil = 0; });
+    later(extend, idleMs / 2);
+  }
+
+  const askDeadline = () => sessions.onToken('GET', keyOf(id), 'NODATA', 'NOTOUCH', 'NOREUSE')
+    .then((reply) => reply && !res.headersSent
+      && later(extend, record(reply).deadline - realNow() - MARGIN_MS), () => {});
+
+  if (quietUntil > read.time) later(extend, idleMs / 2); // it was extended a moment ago
+  else if (touches) extend();
+  else if (expires && followsCookie) later(extend, expires - Date.now() - MARGIN_MS);
+  else later(askDeadline, 0);
+}
+
+module.exports = { keepAlive };

@@ -1,0 +1,86 @@
+// Device binding for the store's calls that take an id. An id that the request presents is checked
+// like its cookie. One from the application's own records is not.
+'use strict';
+const { channel } = require('node:diagnostics_channel');
+const { unescape } = require('node:querystring');
+const { currentScope, enterScope, runIn, scopeOf } = require('../core/scope');
+const { idsOf } = require('../ids');
+const { visitOf } = require('./request');
+
+/** @import { Session } from '../core/session' */
+/** @import { Word } from '../link' */
+
+const connections = channel('net.server.socket');
+
+/** Gives a socket's handshake and messages a scope. @param {any} req @param {any} socket */
+function onUpgrade(req, socket) {
+  const scope = enterScope(scopeOf(req));
+  const { emit } = socket;
+  socket.emit = (/** @type {unknown[]} */ ...args) => runIn(scope, () => emit.apply(socket, args));
+}
+
+/** A server without a listener treats an upgrade as a page. @param {any} message */
+function onConnection({ socket: { server } }) {
+  const listeners = server?.listeners('upgrade') ?? [];
+  if (listeners.length && !listeners.includes(onUpgrade)) {
+    server.prependListener('upgrade', onUpgrade);
+  }
+}
+
+/** The parsed body as text. Undefined if the application has read more than that shows.
+ * @param {any} req */
+function bodyOf({ body, headers, upgrade, readableDidRead }) {
+  if (upgrade || typeof body === 'string' || ArrayBuffer.isView(body)) return undefined;
+  try {
+    const json = JSON.stringify(body ?? {});
+    const isUnparsed = json === '{}' && readableDidRead && headers['content-length'] !== '2';
+    return isUnparsed ? undefined : json;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The URL and the headers, also decoded. @param {any} req */
+function headOf({ originalUrl, url, rawHeaders, headers }) {
+  const parts = [originalUrl ?? url, ...rawHeaders ?? Object.values(headers)].map(String);
+  return parts.flatMap((part) => (
+    [part, unescape(part), Buffer.from(/^basic (.*)/i.exec(part)?.[1] ?? '', 'base64')])).join();
+}
+
+class PresentedTokens {
+  #checkOf;
+  /** @type {WeakMap<object, Map<string, string>>} by request: the ids that passed, with users */
+  #admitted = new WeakMap();
+
+  /** @param {(req: any) => Word[]} checkOf the options of GET that describe its device */
+  constructor(checkOf) {
+    this.#checkOf = checkOf;
+    connections.unsubscribe(onConnection);
+    connections.subscribe(onConnection);
+  }
+
+  /** @param {import('../core/sessions').Sessions} sessions @param {string} id
+   * @param {(check?: () => Word[]) => Promise<Session>} open */
+  async open(sessions, id, open) {
+    const { req, res } = currentScope() ?? {};
+    if (!req?.headers || !id) return open();
+    const admitted = this.#admitted.get(req) ?? new Map();
+    this.#admitted.set(req, admitted);
+    const own = visitOf(req)?.core;
+    if (own?.user) admitted.set(own.id, own.user);
+    if (admitted.has(id)) return open();
+    const [ids, body] = [idsOf(id), bodyOf(req)];
+    const shown = headOf(req) + body;
+    if (!ids.some((each) => shown.includes(each))) {
+      if (body !== undefined || res?.writableEnded) return open();
+      const isOwnUser = ids.length === 1 && admitted.size
+        && [...admitted.values()].includes(await sessions.userOf(id));
+      if (isOwnUser) return open();
+    }
+    const session = await open(() => this.#checkOf(req));
+    if (session.user) admitted.set(session.id, session.user);
+    return session;
+  }
+}
+
+module.exports = { PresentedTokens };

@@ -1,0 +1,43 @@
+// Sessions of connect-redis that cannot or must not migrate, with both stores.
+'use strict';
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { CloakroomStore, DropInStore } = require('cloakroom-session');
+const { FaultProxy, refuse } = require('./proxy');
+const { site, user } = require('./site');
+
+const ANA = '{"cookie":{},"userId":"ana"}';
+
+for (const [Store, write] of [[CloakroomStore, 'SESSION.PUT'], [DropInStore, 'SESSION.SAVE']]) {
+  test(`takeOver of ${Store.name} gives up an impossible session with a warning`, async (t) => {
+    const [proxy, warnings] = [new FaultProxy(), []];
+    const { store, send } = await site(t,
+      { Store, user, takeOver: { since: 1 }, link: { proxy }, warn: (m) => warnings.push(m) });
+    await send('SESSION.BLOCK', 'shop', 'eve');
+    const manyKeys = Object.fromEntries(Array.from({ length: 150000 }, (_, n) => [`key${n}`, n]));
+    const texts = [{ big: 'x'.repeat(1200000) }, manyKeys, { userId: {} }, { userId: 'eve' },
+      { userId: 'x'.repeat(2000) }].map((data) => JSON.stringify(data));
+    for (const [at, text] of [...texts, 'a secret'].entries()) {
+      await send('SET', `sess:${at}`, text);
+      assert.equal(await store.get(String(at)), null);
+      assert.match(warnings.pop(), /cannot migrate(?!.*secret)/);
+    }
+    await send('SET', 'sess:id', ANA);
+    proxy.spoil(write, refuse('ERR out of order'));
+    await assert.rejects(store.get('id'), /out of order/);
+    assert.equal(await send('GET', 'sess:id'), ANA);
+  });
+
+  test(`takeOver of ${Store.name} revives no login after FLUSHDB or REVOKEALL`, async (t) => {
+    const { store, send } = await site(t, { Store, user, takeOver: { since: 1, keep: true } });
+    await send('SESSION.POLICY', 'shop', 'SET', 'tombstone', 0);
+    await send('SET', 'sess:id', ANA);
+    assert.equal((await store.get('id')).userId, 'ana');
+    await store.endDevice('ana', (await store.devices('ana'))[0].handle);
+    for (const command of [['FLUSHDB'], ['SESSION.REVOKEALL', 'shop']]) {
+      await send(...command);
+      await send('SET', 'sess:id', ANA); // by a worker with connect-redis
+      assert.equal(await store.get('id'), null, command[0]);
+    }
+  });
+}

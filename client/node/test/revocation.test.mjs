@@ -1,0 +1,104 @@
+// Whose "log out everywhere" refuses a login, where tests/stores has no application.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import fastifyCookie from '@fastify/cookie';
+import fastifySession from '@fastify/session';
+import { betterAuth } from 'better-auth';
+import { memoryAdapter } from 'better-auth/adapters/memory';
+import { CloakroomStore, DropInStore } from 'cloakroom-session';
+import authPlugin from 'cloakroom-session/better-auth';
+import { Sessions } from 'cloakroom-session/core';
+import fastifyPlugin from 'cloakroom-session/fastify';
+import honoMiddleware from 'cloakroom-session/hono';
+import express from 'express';
+import session from 'express-session';
+import Fastify from 'fastify';
+import { Hono } from 'hono';
+import { connect } from './server.js';
+import { user } from './site.js';
+
+globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18
+const secret = 'made up for the tests, and long enough';
+
+async function listen(t, server) {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close().closeAllConnections());
+  return async () => (await fetch(`http://127.0.0.1:${server.address().port}`)).text();
+}
+
+// Each returns a request that waits for `check()`, and then logs ana in.
+const SITES = {
+  'a middleware before the sessions': (options, check, t) => listen(t, createServer(express()
+    .set('env', 'test').use((req, res, next) => check().then(() => next()))
+    .use(session({ store: new CloakroomStore({ ...options, user }), secret, resave: false,
+      saveUninitialized: false }))
+    .use((req, res) => res.end(req.session.userId = 'ana')))),
+  'the core, opened late'(options, check, t) {
+    const sessions = new Sessions(options);
+    return listen(t, createServer(async (req, res) => {
+      await check();
+      res.end(await (await sessions.open()).login('ana').catch(String));
+    }));
+  },
+  async '@fastify/session without a cookie'(options, check, t) {
+    const store = new DropInStore({ ...options, user });
+    const app = Fastify().register(fastifyCookie)
+      .register(fastifySession, { store, secret, cookie: { secure: false } });
+    await app.get('/', (request) => check().then(() => (request.session.userId = 'ana'))).ready();
+    return listen(t, app.server);
+  },
+  "Fastify's inject"(options, check) {
+    const app = Fastify().register(fastifyPlugin, options)
+      .post('/', (request) => check().then(() => (request.session.user = 'ana')));
+    return () => app.inject({ method: 'POST', url: '/', body: {} });
+  },
+  'Hono without node:http'(options, check) {
+    const app = new Hono().use(honoMiddleware(options)).onError((error, c) => c.text(error.code))
+      .get('/', (c) => check().then(() => c.text(c.var.session.user = 'ana')));
+    return () => app.request('/');
+  },
+  async 'Better Auth'(options, check) {
+    const body = { name: 'ana', email: 'ana@example.org', password: 'for the tests' };
+    const password = { hash: async (text) => text, verify: async () => true };
+    const { api } = betterAuth({
+      baseURL: 'http://127.0.0.1', secret, telemetry: { enabled: false },
+      database: memoryAdapter({ user: [], session: [], account: [] }),
+      emailAndPassword: { enabled: true, autoSignIn: false, password },
+      databaseHooks: {
+        user: { create: { before: async () => ({ data: { id: 'ana' } }) } },
+        session: { create: { before: async () => void await check() } },
+      },
+      plugins: [authPlugin(options)],
+    });
+    await api.signUpEmail({ body });
+    return () => api.signInEmail({ body }).catch((error) => (
+      assert.equal(error.body.code, 'LOGIN_REVOKED')));
+  },
+};
+
+for (const [name, make] of Object.entries(SITES)) {
+  test(`endAllDevices refuses only the logins of other requests, with ${name}`, async (t) => {
+    const options = { client: await connect(t), namespace: 'shop' };
+    const sessions = new Sessions(options);
+    let check;
+    const logIn = await make(options, () => check(), t);
+    const overlap = async (ms, { own, other }) => {
+      const waiting = new Promise((begun) => { check = () => new Promise(begun).then(own); });
+      const login = logIn();
+      const proceed = await waiting;
+      await sleep(ms);
+      await other?.();
+      proceed();
+      await login;
+      return (await sessions.devices('ana')).length;
+    };
+    const endAll = () => sessions.endAllDevices('ana');
+    // The age leaves out the command's way to the server, so a slow machine needs a longer overlap.
+    let ms = 20;
+    while (await overlap(ms, { other: endAll })) assert.ok((ms *= 4) < 6000, 'the login stands');
+    assert.equal(await overlap(ms, { own: endAll }), 1);
+  });
+}
