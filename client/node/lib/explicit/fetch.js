@@ -1,6 +1,7 @@
 // The wrapper for handlers that take a Request and return a Response.
 'use strict';
 const { makePrivate } = require('../headers');
+const { hasCode } = require('../link');
 const { exchangesFor } = require('./exchange');
 
 /** @import * as api from '../../fetch' */
@@ -37,6 +38,8 @@ function cloakroom(options) {
     if (typeof request?.headers?.get !== 'function' || typeof handler !== 'function') {
       throw new TypeError('withSession needs a Request and a function that returns a Response');
     }
+    /** @type {() => import('../headers').Header[]} */
+    let added = () => [];
     /** @type {import('./exchange').Http} */
     const http = {
       method: request.method,
@@ -44,10 +47,20 @@ function cloakroom(options) {
       header: (name) => request.headers.get(name) ?? undefined,
       isHttps: () => request.url.startsWith('https:'),
       ip: () => ip,
+      onAdded: (given) => { added = given; },
     };
     const answering = binding?.answer(http);
     if (answering) return answering.then((answer) => new Response(answer.body, answer));
-    const { session, added, setsCookie, finish, savingLate } = await open(request, http);
+    let exchange;
+    try {
+      exchange = await open(request, http);
+    } catch (error) {
+      // The framework's error page would lack the cookie that limits the wait.
+      if (!hasCode(error, 'REFRESHPENDING')) throw error;
+      const headers = { 'cache-control': 'no-store' };
+      return withHeaders(new Response(error.message, { status: 503, headers }), added());
+    }
+    const { session, run, setsCookie, finish, savingLate } = exchange;
     const respond = async (/** @type {Response | undefined} */ response) => {
       try {
         await finish(() => Object.fromEntries(response?.headers ?? []));
@@ -62,7 +75,7 @@ function cloakroom(options) {
 
     const { id } = session;
     try {
-      return await (async () => handler(session))().then(respond, async (thrown) => {
+      return await run(async () => handler(session)).then(respond, async (thrown) => {
         // Some frameworks throw their redirects. Bun and Deno would make an error page of that.
         if (thrown instanceof Response) return respond(thrown);
         const meant = responseFor(thrown);
