@@ -6,11 +6,11 @@ from typing import Any, Literal
 from uuid import UUID
 
 from . import _replies as read
-from ._context import note_command
+from ._context import noting
 from ._errors import WrongDevice
 from ._presented import presented_tokens
 from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
-from ._updates import Rules, Update
+from ._updates import Rules, Update, request_sessions
 from ._wire import Awaiting, Blocking, Plan, Planning, Sender, Word, call, listed, option, paired
 
 Id = str | int
@@ -80,8 +80,11 @@ class _Sessions(Sender):
     @call
     def end_all_devices(self, user: Id, keep: str | None = None) -> Plan[int]:
         """Ends the sessions of a user, but for that of the token `keep`. Returns how many."""
-        note_command(command := ("SESSION.REVOKE", self.namespace, user, "ALL"))
-        return int((yield [*command, *option("EXCEPT", keep)]))
+        for own in request_sessions(str(user)):
+            if own._room.namespace == self.namespace and own._core.token != keep:
+                yield from own._core.read_before_end()
+        with noting(command := ("SESSION.REVOKE", self.namespace, user, "ALL")):
+            return int((yield [*command, *option("EXCEPT", keep)]))
 
     @call
     def update_all_devices(self, user: Id, set: Mapping[str, Any] | None = None,
@@ -159,8 +162,8 @@ class _Users(Sender):
     @call
     def delete_user(self, id: Id) -> Plan[bool]:
         """Also ends the user's sessions. False if there was no such user."""
-        note_command(command := ("USER.DELETE", self.namespace, id))
-        return bool((yield command))
+        with noting(command := ("USER.DELETE", self.namespace, id)):
+            return bool((yield command))
 
     @call
     def count_users(self) -> Plan[int]:

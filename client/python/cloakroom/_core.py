@@ -18,6 +18,7 @@ from ._lifetimes import LONGEST_S, SLACK_S, Lifetime, limits, time_left
 from ._migration import Migration, Switch
 from ._presented import presented_tokens
 from ._record import Record
+from ._redis_py import CLIENT_ERRORS
 from ._replies import named, text
 from ._state import (ANONYMOUS, EITHER, ENDED, LOGGED_IN, REPLACED, SUPERSEDED, UNKNOWN, Snapshot,
                      digest)
@@ -33,6 +34,8 @@ class RequestSession(Record):
 
     auth_at: int | None = None  # when the password of the next login was read
     is_skipped = False  # by the option `skip`
+    has_two_ids = False  # whether the cookie is from a request that ended in the state UNKNOWN
+    _final: tuple[str, Fields] | None = None  # a token and its fields, from `read_before_end`
 
     # What a DeviceCheck has found in the request.
     read_options: Sequence[Word] = ()  # DEVICE and FROM
@@ -120,6 +123,8 @@ class RequestSession(Record):
                 self._cookie = cookie
             self.detach()
             if reply is not None and (data := (yield from self._accept(token, reply))) is not None:
+                if token != cookie:
+                    self._cookie, self.has_two_ids = token, True
                 if not self.is_guest:
                     self.refused = None
                 if presented and (checks or self.read_options):
@@ -131,6 +136,21 @@ class RequestSession(Record):
             return {}
         self.is_guest = True
         return (yield from self.open(self.guest_cookie, touch=touch)) if self.guest_cookie else {}
+
+    def settle_cookie(self) -> Plan[None]:
+        """Just before the response: lets `new_cookie` replace two ids by the valid one, unless
+        another request has given the browser a newer one."""
+        if self.token and self.token == self._cookie and self.can_send_cookie:
+            fields = yield from self._peek(self.token)
+            if fields is not None and digest(self.token) not in fields.get(REPLACED, b"").split():
+                self._cookie = None
+
+    def read_before_end(self) -> Plan[None]:
+        """Before this request revokes its session: a login that follows copies the data, and must
+        not bring back what others have changed since the read."""
+        if self.token and self.can_send_cookie and (
+                fields := (yield from self._peek(self.token))) is not None:
+            self._final = self.token, fields
 
     def commit(self, data: Data, *, force: bool = False,
                unassigned: Iterable[str] = ()) -> Plan[None]:
@@ -260,9 +280,10 @@ class RequestSession(Record):
             self.voids_device_cookie = True
             if self.state is LOGGED_IN:
                 self.state = ANONYMOUS
-            yield from self._wrote(self.token, "", new, version)
-            if isinstance(new.lifetime, datetime):
-                yield from self._fit()
+            with contextlib.suppress(NoSession):  # the logout has ended a superseded token
+                yield from self._wrote(self.token, "", new, version)
+                if isinstance(new.lifetime, datetime):
+                    yield from self._fit()
 
     def destroy(self, cookie: str) -> Plan[None]:
         """Ends the session of any cookie."""
@@ -290,8 +311,12 @@ class RequestSession(Record):
             return
         old, namespace = self.token, self.store.namespace
         origin, owner, loaded = self._origin or (old, self.user, self._saved.fields)
+        fields = new.fields
+        if self._final and self._final[0] == origin and user == owner:
+            final = self._final[1] | dict(fields.items() - loaded.items())
+            fields = {key: final[key] for key in fields if key in final}
         words = self._terms(user, new.lifetime) + paired(
-            "FIELDS", new.fields | self._valid_until(new.lifetime, 1))
+            "FIELDS", fields | self._valid_until(new.lifetime, 1))
         if user or user in self._reserved:
             token = self.next_token(user)
             put = functools.partial(send, "SESSION.PUT", namespace, token, user, "NX", *words)
@@ -314,8 +339,7 @@ class RequestSession(Record):
         """Tells the server since when a revocation refuses this login."""
         if self.auth_at is not None:
             return login("AUTHAT", self.auth_at)
-        age = self.context.age(self.store.namespace, user)
-        return self.store.with_age(login, age) if age else login()
+        return self.store.with_age(login, self.context.age(self.store.namespace, user))
 
     def _issue(self, token: str | None, user: str, command: Plan[Any]) -> Plan[Any]:
         """Runs a command that stores a new token."""
@@ -335,6 +359,13 @@ class RequestSession(Record):
                 self._end_guest()
         self.state, self._unconfirmed, self._reserved = LOGGED_IN if user else ANONYMOUS, None, {}
         return reply
+
+    def _peek(self, token: str) -> Plan[Fields | None]:
+        """The fields, if the token still has this user and the server answers."""
+        with contextlib.suppress(*CLIENT_ERRORS):
+            if (reply := (yield from Hold(self.store).read(token))) and text(reply[0]) == self.user:
+                return named(reply[2:])
+        return None
 
     def _end_guest(self) -> None:
         self.is_guest, self.refused, self.guest_cookie = False, None, None

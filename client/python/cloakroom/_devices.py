@@ -7,6 +7,7 @@ from typing import Any
 from ._binding import DeviceCheck
 from ._calls import AsyncCloakroom, Cloakroom, SessionPlans
 from ._checker import Audit
+from ._clock import monotonic
 from ._codec import Data
 from ._core import RequestSession
 from ._errors import NoSession
@@ -52,10 +53,15 @@ class DeviceCalls:
             yield from own.hold.identify()
         return own
 
-    def _revoke(self, user: str, keep: str | None = None) -> Plan[int]:
-        self._core.context.revoked_users += (user,)
+    def _revoke(self, user: str, keep: str | None = None) -> Plan[Any]:
         return send("SESSION.REVOKE", self._room.namespace, user, "ALL", *option("EXCEPT", keep),
                     resend=False)
+
+    def _restart_after(self, user: str, revocation: Plan[int]) -> Plan[int]:
+        try:
+            return (yield from revocation)
+        finally:
+            self._core.context.restarts += ((monotonic(), user),)
 
     def _audit(self) -> Audit | None:
         """What else the framework asks of a watched session."""
@@ -100,7 +106,8 @@ class DeviceCalls:
         if not own.user:
             return 0
         by_token = self._revoke(own.user, own.token)
-        return (yield from own.hold.end_other_devices(by_token) if own.hold else by_token)
+        return (yield from self._restart_after(
+            own.user, own.hold.end_other_devices(by_token) if own.hold else by_token))
 
     @call
     def end_all_devices(self) -> Plan[int]:
@@ -112,7 +119,7 @@ class DeviceCalls:
             user = own.hold.user
         if not user:
             return 0
-        count = yield from self._revoke(user)
+        count = yield from self._restart_after(user, self._revoke(user))
         self._drop()
         return count
 

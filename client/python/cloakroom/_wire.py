@@ -15,7 +15,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast
 
 from . import _direct
 from ._clock import Age
-from ._context import note_command
+from ._context import noting
 from ._errors import BY_CODE, reword
 from ._own_clients import client_for_loop
 from ._redis_py import (ERROR_REPLIES, Resent, fix_asyncio_hiredis, is_pool_full, library_of,
@@ -133,8 +133,8 @@ class Planning(Sender):
 class Blocking(Sender, Blocks):
     def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
-        note_command(command)
-        return self._send(command, may_bypass=False)
+        with noting(command):
+            return self._send(command, may_bypass=False)
 
     def _send(self, command: Sequence[Word], may_bypass: bool = True) -> Any:
         client: Any = self.client
@@ -167,8 +167,8 @@ class Blocking(Sender, Blocks):
 class Awaiting(Sender, Awaits):
     async def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
-        note_command(command)
-        return await self._send(command)
+        with noting(command):
+            return await self._send(command)
 
     async def _send(self, command: Sequence[Word]) -> Any:
         fix_asyncio_hiredis()

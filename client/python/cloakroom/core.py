@@ -188,6 +188,8 @@ class _Session(DeviceCalls):
             if self._core.has_changed(self.data | self._notes):  # not merely a prolongation
                 self._show(self._core.stored())
                 raise
+        if self._core.has_two_ids:
+            yield from self._core.settle_cookie()
         self._core.end_headers()
         return self.cookie
 

@@ -116,9 +116,10 @@ class Django(DjangoCase):
     @override_settings(PASSWORD_HASHERS=["django.contrib.auth.hashers.MD5PasswordHasher"])
     def test_login_follows_a_new_password(self):
         user = auth.get_user_model().objects.create_user("forgetful")
-        with begun_earlier():
-            self.visit(lambda request: (user.set_password("new"), user.save(),
-                                        auth.login(request, user)))
+        (earlier := begun_earlier()).start()
+        self.addCleanup(earlier.stop)
+        self.visit(lambda request: (earlier.stop(), user.set_password("new"), user.save(),
+                                    auth.login(request, user)))
         self.assert_sees(user, None)
 
     def test_set_expiry_is_exact_after_a_slow_login(self):

@@ -101,6 +101,8 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
     if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
         with contextlib.suppress(Error, *CLIENT_ERRORS):  # the response reports a failure already
             session._undo_login()
+    if session._core.has_two_ids:
+        session._room._run(session._core.settle_cookie())
     if cookie := session._core.new_cookie:
         _send_new_cookie(session, response, cookie)
     if session._core.is_guest or session._core.refused:

@@ -135,6 +135,8 @@ class CloakroomInterface(SessionInterface):
                 session._commit(
                     session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"],
                     session._unassigned_keys())
+            if core.has_two_ids:
+                self.cloakroom._run(core.settle_cookie())
         except NoSession:  # a logout or a login has come first
             if core.hold and self.cloakroom._run(core.hold.may_live_on()):
                 raise
