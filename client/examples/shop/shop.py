@@ -63,12 +63,6 @@ def go(view: str, message: str = "", kind: str = "done") -> Page:
 def identify() -> Page | None:
     if request.endpoint == "events":
         return None
-    if session.wrong_device:
-        # It cannot store a CSRF token, so it must log out before any form works. Only SameSite
-        # guards this logout against other sites.
-        if request.endpoint == "log_out":
-            return log_out()
-        return render_template("wrong_device.html"), 403
     if session.new and (ended := session.why_ended()):
         by_support = ended.reason == "revoked" and ended.by != app.config["STORE_USER"]
         reason = "support" if by_support else ended.reason

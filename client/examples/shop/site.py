@@ -43,7 +43,7 @@ def main() -> None:
     parser.add_argument("--bind-to-device", action="store_true",
                         help="make copied cookies useless, in browsers that can")
     parser.add_argument("--device-max-age", type=int, default=600, metavar="SECONDS",
-                        help="how long a copy works all the same (600)")
+                        help="the lifetime of a device cookie (600)")
     options = parser.parse_args()
 
     tls = {"connection_class": redis.SSLConnection, "ssl_ca_certs": options.cacert,

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Device binding with a real Chromium, the example site over HTTPS, and a cluster."""
+"""Device binding with a real Chromium, the example site behind nginx, and a cluster."""
 
 import os
 import pathlib
@@ -12,15 +12,11 @@ import unittest
 import servers
 from browser import Browser
 from clusters import ClusterCase, primary_of
+from nginx import SHOP, Nginx, certificate
 from slow import slow
 
-SHOP = servers.ROOT / "client/examples/shop"
-sys.path.append(str(SHOP))
-
-from https import Https  # noqa: E402
-
 SESSION_COOKIE, DEVICE_COOKIE, MAX_AGE_S = "__Host-shop", "__Host-shop.device", 5
-REFUSED = "Please log in again"
+REFUSED = "refused"
 
 
 def device_cookie(browser):
@@ -54,8 +50,9 @@ class BoundBrowserTest(ClusterCase):
                           f"--device-max-age={MAX_AGE_S}",
                           *(f"{node.host}:{node.port}" for node in nodes)).readline()
         port = int(re.search(r":(\d+)/", told)[1])
-        proxies = [self.enterContext(Https(port, source=f"127.0.0.{last}")) for last in (1, 2)]
-        self.owner, self.thief = (self.open_browser(each.url, each.flags) for each in proxies)
+        folder, flags = self.enterContext(certificate())
+        proxies = [self.enterContext(Nginx(folder, port, f"127.0.0.{last}")) for last in (1, 2)]
+        self.owner, self.thief = (self.open_browser(each.url, flags) for each in proxies)
 
     def sign_up(self):
         self.owner.follow("Sign up")
@@ -65,7 +62,7 @@ class BoundBrowserTest(ClusterCase):
 
     def heading(self, browser):
         browser.get(browser.home)
-        return browser.text("h1")
+        return REFUSED if "Please log in again" in browser.text() else browser.text("h1")
 
     def reload_until(self, browser, heading):
         browser.until(lambda: self.heading(browser) == heading, repr(heading))
@@ -106,10 +103,11 @@ class BoundBrowserTest(ClusterCase):
         log_in(owner)
         copy_cookie(owner, other, SESSION_COOKIE)
         self.reload_until(other, REFUSED)
-        other.follow("Log in again")
+        other.follow("Log in")
         log_in(other)
         other.follow("Account")
-        self.assertEqual(other.texts("#devices mark"), ["this device", "bound to its device"])
+        self.assertCountEqual(other.texts("#devices mark"),
+                              ["this device", *["bound to its device"] * 2])
 
     @slow
     def test_a_new_login_replaces_the_binding_of_a_session_that_lives_on(self):
