@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from apps import NAMESPACE, PATIENCE, App, Browser, NotOffered
 from on_disk import wait_for
-from places import Place
+from places import HEAD_STARTS, Place
 
 DAY = 86400
 SLACK = 120  # seconds by which the ends of a cookie and of its session may differ
@@ -149,13 +149,7 @@ class Cases(unittest.TestCase):
         browser = self.login()
         with browser.copy().slow("/logout"):
             browser.get("/renew")
-        self.assert_out("a logout that a renewal has overtaken", browser)
-        if self.folder.name == "recipe" and self.place_type is Place:  # as if it made the ids
-            browser = self.login()
-            token = browser.cookie.partition("=")[2]
-            with browser.slow("/leave"):
-                self.place.call("SESSION.ROTATE", token, "TO", token[::-1], "GRACE", 0)
-            self.assert_out("a /leave that a renewal has overtaken")
+        self.assert_out("a logout under a superseded id", browser)
 
     def test_05_a_logout_only_removes_the_user(self) -> None:
         browser = self.login()
@@ -216,6 +210,15 @@ class Cases(unittest.TestCase):
             browsers["B"].copy().get("/end-all")
             self.assertEqual((logged_in(), self.listed(name)), ("", []))
         self.assertIsNotNone(bystander.user)
+        self.assertFalse(all(map(self.login_outlives_revocation, HEAD_STARTS)))
+
+    def login_outlives_revocation(self, head_start: float) -> bool:
+        """In a cluster, this login moves the session to another shard."""
+        browser, name = self.visitor(), self.place.new_user()
+        with browser.slow("/login", user=name):
+            time.sleep(head_start + self.place.clock_shift_ms / 1000)
+            self.place.call("SESSION.REVOKE", NAMESPACE, name, "ALL")
+        return bool(browser.user or self.listed(name))
 
     def test_08_a_cap_of_two_and_a_third_login(self) -> None:
         self.policy({"max": 2})

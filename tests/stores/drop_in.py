@@ -14,7 +14,7 @@ import typing
 import unittest
 
 import servers
-from apps import NAMESPACE, App, Browser
+from apps import App, Browser
 from cases import CART, Cases
 from differential import REQUESTS, SEEDS, Calls, with_named_ids
 from faults import Faults
@@ -85,22 +85,6 @@ class DropInCases(Cases):
                     self.place.trouble(user)
             self.assertEqual(browser.sees("cart", "lang", "flash"), (user, "4", "pt", None))
 
-    def test_a_slow_request_cannot_carry_its_user_to_a_new_id(self) -> None:
-        for way in self.ways_out():
-            browser = self.login()
-            old = browser.copy()
-            with browser.slow("/renew"):
-                self.log_out(browser, way)
-            self.assert_out(way, browser, old)
-
-    def test_a_logout_everywhere_wins_over_a_login_that_is_under_way(self) -> None:
-        for browser in (Browser(self.app), self.visitor()):
-            with browser.slow("/login", user=self.name):
-                self.place.pass_clock_shift()
-                self.login().get("/end-all")
-            self.assert_out("/end-all", browser)
-        self.assertEqual(self.login().user, self.name)
-
     def test_a_session_limit_applies(self) -> None:
         self.policy({"max": 2, "strict-login": "yes"})
         browsers = [self.login() for _ in range(3)]
@@ -109,19 +93,6 @@ class DropInCases(Cases):
         self.assertEqual(self.visitor().status("/login", user=self.name), 409)
         browsers[-1].get("/renew")
         self.assertEqual((browsers[-1].user, len(self.listed())), (self.name, 2))
-
-    def test_a_block_applies(self) -> None:
-        browser, late = self.login(), self.visitor()
-        with late.slow("/login", user=self.name) as status:
-            with browser.slow("/set", key="cart", value="4"):
-                self.place.call("SESSION.BLOCK", NAMESPACE, self.name)
-        self.assert_out("a block", browser)
-        refused = [Browser(self.app), self.visitor(), browser]
-        status += [each.status("/login", user=self.name) for each in refused]
-        self.assertEqual(status, [409] * 4)
-        self.assert_out("a refused login", late, *refused)
-        self.place.call("SESSION.UNBLOCK", NAMESPACE, self.name)
-        self.assertEqual(self.login().user, self.name)
 
     def test_a_site_switches_between_the_kinds(self) -> None:
         managed = self.enterContext(App(self.folder, self.place.port, self.mode, self.client))

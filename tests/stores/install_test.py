@@ -108,6 +108,9 @@ class Install(unittest.TestCase):
                      COMPOSER_HOME=str(self.project / "composer"))
         self.log_in("php", "laravel", "symfony",
                     AUTOLOAD=str(self.project / "vendor" / "autoload.php"))
+        (self.project / "page.php").write_text("<?php echo session_module_name();")
+        self.assertEqual(self.execute(
+            "php", "-dauto_prepend_file=vendor/cloakroom/session/prepend.php", "page.php"), "user")
 
     def test_the_jar_has_the_pom_by_which_maven_installs_it(self) -> None:
         """spring/install_test.py installs the jar, which needs the network."""

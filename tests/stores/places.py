@@ -12,6 +12,10 @@ from clusters import ClusterCase, Node, ShardsCase, is_level
 from on_disk import kill, wait_for
 from resp import ReplyError
 
+# The server takes a request to be younger by the time that its command was under way. So a login
+# is refused if it began that many seconds before a revocation. A busy machine needs the later ones.
+HEAD_STARTS = (0.01, 0.2, 3)
+
 
 class Place(contextlib.ExitStack):
     """One server."""

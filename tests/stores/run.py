@@ -20,7 +20,7 @@ import places  # noqa: E402
 import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
-from contract import logins, pairs  # noqa: E402
+from contract import declarations, logins, pairs  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
 
@@ -71,6 +71,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     for prefix, store in stores.items():
         for base in (pairs.Pairs, logins.Logins):
             found[prefix + base.__name__] = base, ours | store
+    if folder.name == "recipe":
+        found["Declarations"] = declarations.Declarations, {}
     if is_managed and (folder / "api.py").exists():
         found["Differential"] = differential.Differential, ours
     for release, applications in released.APPLICATIONS.items():

@@ -38,6 +38,9 @@ ALL = [
     Difference("The same user's login keeps the id", {("login", "logged_in"): "keep:9"}),
     Difference("An ended anonymous session is renewed as a copy",
                {("renewal", "ended"): "copy_if_anonymous:13"}),
+    Difference("A late logout also ends the device's next login", {
+        ("logout", "ended"): "end_device+forget:13", ("leave", "ended"): "end_device+go_on:13",
+        ("switch", "ended"): "end_device+restart:13"}),
     ONE_ID := Difference("An unknown outcome can lose the session"),
     COPY := Difference("Each new id is a new session"),
     LATE_COOKIE := Difference("A late response can replace the cookie"),
@@ -45,10 +48,14 @@ ALL = [
 ]
 
 
+def section(heading: str) -> str:
+    return PAGE.read_text("utf-8").split(f"\n{heading}\n")[1].split("\n#")[0]
+
+
 def documented() -> dict[str, set[str]]:
     """The stores of each row in the page, by the row's bold title."""
-    section = PAGE.read_text("utf-8").split("### Permitted differences")[1].split("\n#")[0]
-    rows = [line.split("|")[1:3] for line in section.splitlines() if line.startswith("| **")]
+    rows = [line.split("|")[1:3] for line in section("### Permitted differences").splitlines()
+            if line.startswith("| ")][1:]
     return {text.split("**")[1].rstrip("."): {
         store for name in names.strip().lower().split(", ") for store in GROUPS.get(name, [name])}
         for text, names in rows}

@@ -18,9 +18,6 @@ from .table import EVENTS, KEYS, STATES, Case, Event
 
 WRITES = (b"SESSION.CREATE", b"SESSION.PUT", b"SESSION.ROTATE", b"SESSION.SAVE")
 PAST_GRACE_MS = 61_000
-# The server takes a request to be younger by the time that its command was under way. So rule 14
-# needs a login that began that much before the revocation. A busy machine needs the longer times.
-HEAD_STARTS = (0.01, 0.2, 3)
 Facts = dict[tuple[str, str], typing.Any]
 
 

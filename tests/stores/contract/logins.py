@@ -8,9 +8,7 @@ import time
 import unittest
 
 from apps import NAMESPACE, App, Browser
-from places import Place
-
-from .driver import HEAD_STARTS
+from places import HEAD_STARTS, Place
 
 
 def frozen(seconds: int) -> str:

@@ -155,7 +155,8 @@ class Model:
             request.is_revoked = False
         if action in ("login", "reset") and (self.is_blocked or request.is_revoked):
             effect, request.rule = "refuse", 14
-        getattr(self, effect)(request)
+        for step in effect.split("+"):
+            getattr(self, step)(request)
         return request.cookie
 
     def issue(self, request: Request, session: Session) -> None:
@@ -191,6 +192,8 @@ class Model:
             if permitted.REFUSAL not in self.differences:
                 data = {key: request.latest[key]._replace(rule=request.rule) for key in ALL_KEYS}
             self.issue(request, Session(None, data, request.rule))
+        elif request.state == "ended" and not request.user:
+            self.issue(request, Session(None, optional(request.rule, request.read), request.rule))
 
     def create(self, request: Request) -> None:
         self.issue(request, Session(None, {request.key: Allowed({"1"}, 8)}, request.rule))
@@ -280,6 +283,10 @@ class Model:
         self.end([each.session for each in self.ids], request.rule)
 
     # Effects of permitted differences.
+
+    def end_device(self, request: Request) -> None:
+        if request.user and request.user == request.id.session.user:
+            self.end([request.id.session], request.rule)
 
     def copy_if_anonymous(self, request: Request) -> None:
         if request.user:

@@ -9,10 +9,11 @@ import unittest
 
 import servers
 from apps import App
+from places import HEAD_STARTS
 
 from . import differences
 from .differences import Difference
-from .driver import HEAD_STARTS, Driver, Facts
+from .driver import Driver, Facts
 from .model import Impossible, Model
 from .table import CASES, EVENTS, Case
 
@@ -57,9 +58,10 @@ class Pairs(unittest.TestCase):
     def test_overlapping_requests_follow_the_rules(self) -> None:
         store = self.folder.name + (" drop-in" if self.kind == "drop-in" else "")
         permitted = differences.of(store)
-        patterns = os.environ.get("CLOAKROOM_PAIRS", "*").split()
-        cases = [case for case in CASES
-                 if any(fnmatch.fnmatchcase(str(case), each) for each in patterns)]
+        patterns = os.environ.get("CLOAKROOM_PAIRS", "").split()
+        default = [case for case in CASES if case.runs_by_default]
+        cases = default if not patterns else [
+            case for case in CASES if any(fnmatch.fnmatch(str(case), each) for each in patterns)]
         observed = self.observe(cases, permitted)
         self.assertTrue(observed, "no case has run")
         failures = [f"{case}: in the state {case.state}, a slow {case.slow} reads before a fast "
@@ -69,7 +71,7 @@ class Pairs(unittest.TestCase):
         if failures:
             self.fail("\n".join([f"{store} breaks the rules of docs/stores.md in {len(failures)} "
                                  f"of {len(observed)} cases:", *failures]))
-        for difference in permitted if cases == CASES else ():
+        for difference in permitted if set(cases) >= set(default) else ():
             others = [each for each in permitted if each is not difference]
             self.assertTrue(any(violations(case, others, each) for case, each in observed.items()),
                             f"{store} no longer needs the difference '{difference.title}'")

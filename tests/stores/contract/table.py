@@ -77,6 +77,12 @@ class Case:
     def __str__(self) -> str:
         return f"{self.state}/{self.slow}/{self.fast}"
 
+    @property
+    def runs_by_default(self) -> bool:
+        """From the other states, a case has three overlapping events."""
+        return (self.state in ("new", "anonymous", "logged_in")
+                or not {self.slow, self.fast}.isdisjoint({"read", "renewal"}))
+
 
 CASES = [Case(state, slow, fast) for state in STATES
          for slow, event in EVENTS.items() if not event.is_outside for fast in EVENTS]

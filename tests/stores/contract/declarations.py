@@ -1,0 +1,40 @@
+"""The manual and the packages' cores agree with the table. These tests start no application."""
+
+import re
+import unittest
+
+import apps
+import servers
+
+from . import differences
+from .table import CELLS, STATES
+
+# Where each core declares its states, and what a declaration looks like.
+CORES = {
+    "node/lib/core/state.js": r"^ +([A-Z_]+): '",
+    "python/cloakroom/_state.py": r"^ +([A-Z_]+) = ",
+    "php/src/Internal/State.php": r"^ +case (\w+);",
+    "ruby/lib/cloakroom/session/state.rb": r"^ +([A-Z_]+) = :",
+}
+
+
+class Declarations(unittest.TestCase):
+    def test_cores_declare_the_states_of_the_table(self) -> None:
+        for path, pattern in CORES.items():
+            with self.subTest(path):
+                source = (servers.ROOT / "client" / path).read_text("utf-8")
+                names = " ".join(re.findall(pattern, source, re.MULTILINE))
+                self.assertCountEqual(re.sub("(?<=[a-z])(?=[A-Z])", "_", names).lower().split(),
+                                      STATES)
+
+    def test_manual_has_the_states_and_rules_of_the_table(self) -> None:
+        text = differences.section("## Overlapping requests")
+        self.assertEqual(re.findall(r"(?m)^\| `(\w+)` \|", text), list(STATES))
+        cited = {cell.split(":")[1] for cell in CELLS.values() if cell != "-"}
+        self.assertLessEqual(cited, set(re.findall(r"(?m)^(\d+)\. ", text)))
+
+    def test_manual_lists_each_difference_for_stores_that_are_tested(self) -> None:
+        documented = differences.documented()
+        self.assertCountEqual(documented, [each.title for each in differences.ALL])
+        for store in set().union(*documented.values()):
+            self.assertTrue((apps.HERE / store.removesuffix(" drop-in")).is_dir(), store)
