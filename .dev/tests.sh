@@ -42,6 +42,7 @@ prepare_tests() {
         need_modules client/node
         need_modules tests/stores/express
         ;;
+      next) need_node ;;
       java) need_java ;;
       php | ruby) [ -n "${on_platform:-}" ] || need_frameworks ;;
       packages)
@@ -119,6 +120,7 @@ run_folder() {
     ./) run_quick; return ;;
     tests/users/*) build release cloakroom-server cloakroom-cli; run_users; return ;;
     tests/package/* | docker/portable/*) package; run_shipped; return ;;
+    tests/stores/next/*) run_stores next; return ;;
     tests/fuzz/*) check fuzz -L '^fuzz$'; return ;;
   esac
   prepare release
@@ -140,7 +142,7 @@ run_all() {
   usual_seconds=$((SECONDS - begun))
   check planted -L '^planted$'
   run_users
-  run_stores debian trixie django5 django6 boot3
+  run_stores debian trixie django5 django6 boot3 next
   on_platform=$(has_frameworks || echo trixie) check release -R '^manual_'
   check release -L '^chart$'
   check release -L '^systemd$'
@@ -192,6 +194,7 @@ run_stores() {
         fi
         ;;
       boot3) CLOAKROOM_BOOT=3 check "${stores[@]}" -R '^(stores_spring|package_java)$' ;;
+      next) check release -L '^next$' ;;
       *) fail "there is no platform $platform: see ./dev help" ;;
     esac
   done

@@ -1,0 +1,131 @@
+// The adapter for the App Router of Next.js. next.d.ts describes its calls.
+'use strict';
+const { io } = require('next/cache');
+const next = require('next/headers');
+const { NextResponse } = require('next/server');
+const { lazyClient } = require('../clients');
+const { exchangesFor } = require('../explicit/exchange');
+const { responseFor } = require('../explicit/fetch');
+const { hasCode } = require('../link');
+const { trackResponses } = require('./responses');
+const { Visit } = require('./visit');
+
+/** @import * as api from '../../next' */
+
+/**
+ * Next.js bundles this package separately for proxy.ts, pages and routes, and loads it again at
+ * each hot reload. All copies use the classes of the first, so that they can share a session.
+ * @type {{exchangesFor: typeof exchangesFor, responseOf: ReturnType<typeof trackResponses>,
+ *   visits: Record<string, WeakMap<object, Visit>>}}
+ */
+const shared = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session/next')]
+  ??= { exchangesFor, responseOf: trackResponses(), visits: {} };
+
+// The build fills these in from next.config.
+const BASE_PATH = process.env.__NEXT_ROUTER_BASEPATH ?? '';
+const HAS_TRAILING_SLASH = Boolean(process.env.__NEXT_TRAILING_SLASH);
+
+/** @param {{headers: Headers, method?: string, url?: string}} request
+ * @returns {import('../explicit/exchange').Http} */
+const httpOf = ({ headers, method = '', url = BASE_PATH }) => ({
+  method,
+  url,
+  mount: () => BASE_PATH,
+  header: (name) => headers.get(name) ?? undefined,
+  // Next.js sets X-Forwarded-Proto and X-Forwarded-For, unless a reverse proxy has.
+  isHttps: () => false,
+  ip: () => headers.get('x-forwarded-for')?.split(',').at(-1)?.trim(),
+});
+
+/** Stores the changes, or drops them if the session has ended.
+ * @param {import('../../core').Session} session */
+async function save(session) {
+  if (!session.needsCommit) return;
+  await session.save().catch((error) => hasCode(error, 'NOSESSION') || Promise.reject(error));
+}
+
+/** @param {api.Options} options @returns {api.Adapter} */
+function cloakroom({ client, ...options }) {
+  if ('skip' in options) {
+    throw new TypeError('the adapter for Next.js has no option skip: use the matcher of proxy.ts');
+  }
+  const settings = options.bindToDevice === true ? {} : options.bindToDevice;
+  if (HAS_TRAILING_SLASH && settings && typeof settings === 'object') {
+    // Next.js would redirect the usual path before proxy.ts can answer the proof.
+    options.bindToDevice = { path: '/.well-known/cloakroom/device', ...settings };
+  }
+  const exchanges = shared.exchangesFor({
+    ...options, client: lazyClient(client, options.namespace),
+  });
+  const visits = shared.visits[JSON.stringify(options)] ??= new WeakMap();
+
+  async function currentRequest() {
+    // These stop every prerender, and throw within a shared cache's function.
+    const [headers, jar] = await Promise.all([next.headers(), next.cookies(), io()]);
+    const res = shared.responseOf(headers);
+    const visit = visits.get(res ?? headers) ?? new Visit(exchanges, res);
+    visits.set(res ?? headers, visit).set(headers, visit); // `after()` runs without the response
+    return { visit, jar, res, open: () => visit.open(headers, jar, httpOf({ headers })) };
+  }
+
+  /** @type {api.Adapter['getSession']} */
+  async function getSession() {
+    const { visit, open } = await currentRequest();
+    visit.isUsed = true;
+    const { user, data, wrongDevice } = (await open()).session;
+    const json = JSON.stringify({ user, data, wrongDevice });
+    return JSON.parse(json, (_, value) => Object.freeze(value));
+  }
+
+  /** @type {api.Adapter['withSession']} */
+  async function withSession(action) {
+    if (typeof action !== 'function') {
+      throw new TypeError('withSession needs a function of the session');
+    }
+    const { visit, jar, open } = await currentRequest();
+    visit.isUsed = true;
+    const { session, run } = await open();
+    return visit.change(jar, async () => {
+      let result;
+      try {
+        result = await run(() => action(session));
+      } catch (thrown) {
+        if (responseFor(thrown)) await save(session);
+        else if (session.id) await save(session).catch(() => {});
+        throw thrown;
+      }
+      await save(session);
+      return result;
+    });
+  }
+
+  /** @type {api.Adapter['createProxy']} */
+  function createProxy(handler = () => {}) {
+    if (typeof handler !== 'function') {
+      throw new TypeError('proxy.ts must export createProxy() or createProxy(handler)');
+    }
+    return async (request, event) => {
+      const answer = await exchanges.binding?.answer(httpOf(request));
+      if (answer) return new Response(answer.body, answer);
+      const { visit, res, open } = await currentRequest();
+      visit.isInProxy = true;
+      try {
+        // A static page or shell is sent without a read, but must extend the cookie too.
+        // An error reaches only the code that asks for the session.
+        if (request.method === 'GET' && !res?.req.headers['next-router-prefetch']) {
+          await open().catch(() => {});
+        }
+        const given = await handler(request, event) ?? NextResponse.next();
+        const response = new NextResponse(given.body, given);
+        visit.addTo(response);
+        return response;
+      } finally {
+        visit.isInProxy = false;
+      }
+    };
+  }
+
+  return { createProxy, getSession, sessions: exchanges.sessions, withSession };
+}
+
+module.exports = { cloakroom };

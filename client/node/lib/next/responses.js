@@ -1,0 +1,57 @@
+// Next.js shows an application no response object: a page cannot set a cookie, an action no header,
+// and a route that throws loses both. So each request gets a header that leads to Node's response.
+'use strict';
+const { randomUUID } = require('node:crypto');
+const { subscribe } = require('node:diagnostics_channel');
+const { ServerResponse } = require('node:http');
+
+const KEY_HEADER = 'x-cloakroom-request';
+
+/** Call it once for each process.
+ * @returns {(headers: Headers) => ServerResponse | undefined} finds a request's open response */
+function trackResponses() {
+  /** @type {Map<string | null, ServerResponse>} */
+  const responses = new Map();
+  const track = (/** @type {ServerResponse} */ res) => {
+    const key = res.req.headers[KEY_HEADER] = randomUUID();
+    const { socket } = res.req;
+    const forget = () => {
+      responses.delete(key);
+      socket.off('close', forget);
+    };
+    responses.set(key, res.once('close', forget));
+    socket.once('close', forget); // a pipelined request's response may never close
+  };
+  subscribe('http.server.request.start', (/** @type {any} */ { response }) => track(response));
+  // Next.js may load this module for a request that has already begun.
+  for (const handle of /** @type {any} */ (process)._getActiveHandles?.() ?? []) {
+    if (handle._httpMessage instanceof ServerResponse) track(handle._httpMessage);
+  }
+  return (headers) => responses.get(headers.get(KEY_HEADER));
+}
+
+/** Runs `task` when the headers are about to be sent, and holds the output until it is done.
+ * @param {any} res @param {() => Promise<unknown>} task must not reject */
+function beforeHeaders(res, task) {
+  /** @type {(() => void)[] | undefined} */
+  let held = [];
+  const release = () => {
+    const calls = held ?? [];
+    held = undefined;
+    delete res.headersSent;
+    for (const call of calls) call();
+  };
+  for (const name of ['flushHeaders', 'write', 'flush', 'end'].filter((each) => res[each])) {
+    const send = res[name].bind(res);
+    res[name] = (/** @type {unknown[]} */ ...args) => {
+      if (!held) return send(...args);
+      if (held.push(() => send(...args)) === 1) {
+        task().then(release).catch((error) => res.destroy(error));
+        Object.defineProperty(res, 'headersSent', { value: true, configurable: true });
+      }
+      return name === 'end' ? res : true;
+    };
+  }
+}
+
+module.exports = { beforeHeaders, trackResponses };

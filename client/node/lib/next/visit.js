@@ -1,0 +1,150 @@
+// One request's session, which proxy.ts, an action or route, and the render share.
+'use strict';
+const { callerScope } = require('../core/scope');
+const { addAtWriteHead, headersOf, makePrivate } = require('../headers');
+const { beforeHeaders } = require('./responses');
+
+/** @import { ServerResponse } from 'node:http' */
+/** @import { Header } from '../headers' */
+/** @import { exchangesFor } from '../explicit/exchange' */
+/** @typedef {ReturnType<typeof exchangesFor<{headers: Headers}>>} Exchanges */
+/** @typedef {Awaited<ReturnType<typeof import('next/headers').cookies>>} Jar */
+
+/** In a render, both calls are one function that throws. @param {Jar} jar */
+const isWritable = (jar) => !Object.is(jar.set, jar.delete);
+
+/** One of our Set-Cookie headers in the form that Next.js takes. @param {string} line */
+function parseCookie(line) {
+  const [[name, value], ...rest] = line.split('; ').map((part) => part.split(/=(.*)/, 2));
+  const set = Object.fromEntries(rest.map(([key, text]) => [key, text ?? true]));
+  return {
+    name, value, maxAge: set['Max-Age'] && Number(set['Max-Age']), path: set.Path,
+    domain: set.Domain, httpOnly: set.HttpOnly, sameSite: set.SameSite, secure: set.Secure,
+    partitioned: set.Partitioned,
+  };
+}
+
+class Visit {
+  #exchanges;
+  #res;
+  #scope = callerScope();
+  /** @type {ReturnType<Exchanges['open']> | undefined} */
+  #opening;
+  /** @type {((isFinal: boolean) => Header[])[]} what each exchange adds to the response */
+  #sources = [];
+  /** Whether an action may run after the read, so that the render must read again. */
+  #precedesAction = false;
+  /** How many calls of `change` are running in Server Components. */
+  #renderCalls = 0;
+  /** Whether the headers wait for the cookie's extension. */
+  #isSending = false;
+  /** Whether the application has seen the session, so that no shared cache may keep the page. */
+  isUsed = false;
+  isInProxy = false;
+
+  /** @param {Exchanges} exchanges @param {ServerResponse} [res] if the host has one */
+  constructor(exchanges, res) {
+    this.#exchanges = exchanges;
+    this.#res = res;
+    if (res) addAtWriteHead(res, () => this.#finalHeaders(res));
+  }
+
+  /** @param {Headers} headers @param {Jar} jar @param {import('../explicit/exchange').Http} http */
+  open(headers, jar, http) {
+    if (this.#opening && !(this.#precedesAction && !isWritable(jar))) return this.#opening;
+    const res = this.#res;
+    const method = res?.req.method ?? 'POST';
+    const cookie = this.#cookieHeader(jar);
+    this.#precedesAction = method === 'POST' && isWritable(jar);
+    const opening = this.#opening = this.#exchanges.open({ headers }, {
+      ...http,
+      method,
+      scope: this.#scope,
+      header: (name) => (name === 'cookie' ? cookie : http.header(name)),
+      canSetCookie: () => !res?.headersSent && (this.#isSending || !this.#renderCalls),
+      onAdded: (added) => this.#sources.push(added),
+    });
+    // Next.js drops the cookies of the requests that it sends to itself.
+    if (headers.has('x-action-redirect') || headers.has('x-action-forwarded')) return opening;
+    return opening.then(async (exchange) => {
+      if (!exchange.session.needsCommit) return exchange;
+      // An earlier extension could replace the cookie of a login that happens during the render.
+      if (res) beforeHeaders(res, async () => opening === this.#opening && this.#finish(exchange));
+      else if (this.isInProxy) await exchange.session.commit();
+      return exchange;
+    });
+  }
+
+  /** Runs a call that may change the session, and passes its cookies to Next.js.
+   * @template T @param {Jar} jar @param {() => Promise<T>} call */
+  async change(jar, call) {
+    const isRender = !isWritable(jar);
+    if (isRender) this.#renderCalls++;
+    try {
+      return await call();
+    } finally {
+      if (isRender) this.#renderCalls--;
+      // In proxy.ts, the jar would replace the cookies of the application's response.
+      else if (!this.isInProxy) this.#fill(jar);
+    }
+  }
+
+  /** Adds the headers so far to a response. @param {import('next/server').NextResponse} response */
+  addTo(response) {
+    const added = this.#headers(false);
+    for (const [name, value] of added) {
+      if (name === 'set-cookie') response.cookies.set(parseCookie(value));
+      else response.headers.set(name, value);
+    }
+    if (this.#res || !(added.length || this.isUsed)) return;
+    response.headers.set('cache-control', 'no-store'); // it overrides that of the page
+    makePrivate(response.headers);
+  }
+
+  /** Through the jar, cookies also reach a redirect's page and clear the router's cache.
+   * @param {Jar} jar */
+  #fill(jar) {
+    for (const [name, value] of this.#res?.headersSent ? [] : this.#headers(false)) {
+      if (name === 'set-cookie') {
+        jar.set(parseCookie(value));
+      } else if (!this.#res) {
+        this.#exchanges.warn('cloakroom-session: a login is not bound to its device: the request '
+          + 'lacks the header x-cloakroom-request');
+      }
+    }
+  }
+
+  /** @param {Awaited<ReturnType<Exchanges['open']>>} exchange */
+  async #finish({ finish }) {
+    if (this.#res?.destroyed) return;
+    this.#isSending = true;
+    await finish(() => ({}))?.catch((error) => (
+      this.#exchanges.warn(`cloakroom-session: the cookie was not extended: ${error}`)));
+  }
+
+  /** The latest value of each cookie and other header. @param {boolean} isFinal */
+  #headers(isFinal) {
+    const all = this.#sources.flatMap((added) => added(isFinal));
+    return [...new Map(all.map((header) => [header.join().split('=')[0], header])).values()];
+  }
+
+  /** The cookies that the browser will have. @param {Jar} jar */
+  #cookieHeader(jar) {
+    const ours = this.#headers(false).filter(([name]) => name === 'set-cookie')
+      .map(([, line]) => parseCookie(line));
+    const values = new Map([...jar.getAll(), ...ours].map(({ name, value }) => [name, value]));
+    return [...values].filter(([, value]) => value)
+      .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('; ');
+  }
+
+  /** A cookie that Next.js has set already keeps its spelling, so that it is sent once.
+   * @param {ServerResponse} res @returns {Header[]} */
+  #finalHeaders(res) {
+    if (this.isUsed) makePrivate(headersOf(res));
+    const lines = [res.getHeader('set-cookie') ?? []].flat().map(String);
+    return this.#headers(true).map(([name, value]) => (
+      [name, lines.find((line) => line.split(';')[0] === value.split(';')[0]) ?? value]));
+  }
+}
+
+module.exports = { Visit };

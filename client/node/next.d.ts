@@ -1,0 +1,42 @@
+import type { NextFetchEvent, NextRequest } from 'next/server';
+import type { AdapterOptions, Client, Session, SessionData, Sessions } from './core.js';
+
+/** Creates the calls for the App Router. Export them from one module, such as `lib/session.ts`. */
+declare function cloakroom(options: cloakroom.Options): cloakroom.Adapter;
+
+declare namespace cloakroom {
+  export interface Options extends Omit<AdapterOptions<{ headers: Headers }>, 'client' | 'skip'> {
+    /** A function is called at the first use, once for each process and namespace. */
+    client: Client | (() => Client);
+  }
+
+  /** A frozen copy of a session, without its id. */
+  export interface Snapshot {
+    readonly user: string | null;
+    readonly data: Readonly<SessionData>;
+    readonly wrongDevice: boolean;
+  }
+
+  /** Returns nothing to pass the request on. */
+  export type ProxyHandler = (
+    request: NextRequest,
+    event: NextFetchEvent,
+  ) => Response | null | void | Promise<Response | null | void>;
+
+  export interface Adapter {
+    /** Reads the request's session. All calls of a render share one read. */
+    getSession(): Promise<Snapshot>;
+    /** Runs `action`, then stores its changes and sets the cookie, also after `redirect()`. */
+    withSession<Result>(action: (session: Session) => Result | Promise<Result>): Promise<Result>;
+    /** For `proxy.ts`: extends the cookie, answers a device's proofs, and runs your handler. */
+    createProxy(
+      handler?: ProxyHandler,
+    ): (request: NextRequest, event: NextFetchEvent) => Promise<Response>;
+    /** The calls for any user, such as `endAllDevices`. */
+    sessions: Sessions;
+  }
+
+  export { cloakroom, cloakroom as default };
+}
+
+export = cloakroom;

@@ -1,0 +1,278 @@
+"""What cloakroom-session/next does beyond the stores' contract. build.py must have run."""
+
+import contextlib
+import http.client
+import json
+import pathlib
+import re
+import socket
+import sys
+import tempfile
+import unittest
+import urllib.request
+
+from build import HERE, ROOT, SITE
+
+sys.path += [str(ROOT / path) for path in ("tests/e2e", "tests/stores", "client/examples/shop")]
+
+import apps  # noqa: E402
+from apps import App, Browser  # noqa: E402
+from browser import Browser as Chromium  # noqa: E402
+from device_keys import DeviceKey  # noqa: E402
+from https import Https  # noqa: E402
+from on_disk import wait_for  # noqa: E402
+from places import Place  # noqa: E402
+
+apps.PATIENCE = 600  # `next dev` compiles during a request
+
+
+def page(browser, path, **query):
+    return browser.receive(browser.send(path, **query))[1].decode()
+
+
+def header(browser, name):
+    return "\n".join(value for key, value in browser.headers if key.lower() == name)
+
+
+class SiteCase(unittest.TestCase):
+    folder = HERE
+    variables = {}
+
+    @classmethod
+    def setUpClass(cls):
+        cls.place = cls.enterClassContext(Place())
+        more = cls.variables | {"CLOAKROOM_URL": f"redis://127.0.0.1:{cls.place.port}"}
+        cls.app = cls.enterClassContext(
+            App(cls.folder, cls.place.port, "cloakroom", timeout_ms=60000, more=more))
+
+    def login(self, user="ana"):
+        browser = Browser(self.app)
+        browser.get("/login", user=user)
+        return browser
+
+    def age(self, cookie):
+        """Makes the session's cookie seem old."""
+        self.place.call("SESSION.SET", cookie.removeprefix("sid="), "FIELDS", 1, ".lifetime",
+                        json.dumps({"maxAge": 1000, "sentAt": 0}))
+
+    def submit(self, browser, url, button, **values):
+        browser.get(url)
+        browser.sees("hydrated")
+        browser.fill(**values)
+        browser.click(button)
+
+
+class Requests(SiteCase):
+    def test_get_session_reads_once_for_the_proxy_and_all_components(self):
+        browser, sent = self.login(), []
+        with self.app.tap.calling(sent.append):
+            self.assertIn("user=ana", page(browser, "/account", guarded=1))
+        self.assertEqual(sent, [b"SESSION.GET"])
+
+    def test_get_session_refuses_changes(self):
+        self.assertEqual(self.login().status("/routes/assign"), 500)
+
+    def test_reading_extends_the_cookie_in_a_private_response(self):
+        browser = self.login()
+        for path, text in (("/", "user=ana"), ("/account", "user=ana"), ("/about", "static page"),
+                           ("/me", "ana")):
+            self.age(browser.cookie)
+            self.assertIn(text, page(browser, path))
+            self.assertIn(f"{browser.cookie}; Max-Age=1000;", header(browser, "set-cookie"), path)
+            self.assertRegex(header(browser, "cache-control"), "private|no-store")
+            page(browser, path)
+            self.assertEqual(header(browser, "set-cookie"), "")
+
+    def test_reading_slowly_keeps_a_newer_cookie(self):
+        for path in ("/renew", "/login"):
+            browser = self.login()
+            self.age(browser.cookie)
+            with browser.slow("/me"):
+                browser.get(path, user="ana")
+            self.assertEqual(header(browser, "set-cookie"), "")
+
+    def test_caches_get_no_session(self):
+        browser = self.login()
+        for path, query in (("/", {}), ("/routes/public", {}), ("/about", {"guarded": 1})):
+            self.assertEqual(browser.status(path, **query), 200)
+            self.assertRegex(header(browser, "cache-control"), "private|no-store")
+            self.assertEqual(header(browser, "cdn-cache-control"), "")
+            self.assertNotRegex(page(Browser(self.app), path, **query), r"\bana\b")
+        self.assertEqual(browser.status("/routes/cached"), 500)
+        page(browser, "/about")
+        self.assertIn("s-maxage", header(browser, "cache-control"))
+
+    def test_login_keeps_its_cookie_when_a_route_throws(self):
+        for name, status in (("redirect", 307), ("missing", 404), ("broken", 500), ("fetch", 307)):
+            browser = Browser(self.app)
+            self.assertEqual(browser.status(f"/routes/{name}"), status)
+            self.assertEqual(header(browser, "set-cookie").count("sid="), 1)
+            self.assertEqual(browser.user, "ana")
+
+    def test_proxy_guards_and_logs_in(self):
+        browser = Browser(self.app)
+        self.assertEqual(browser.status("/account", guarded=1), 307)
+        self.assertIn("user=bob", page(browser, "/account", guarded=1, **{"as": "bob"}))
+        self.assertEqual((browser.user, browser.other_cookies), ("bob", {"theme": "theme=dark"}))
+
+    def test_proxy_extends_the_cookie_without_the_response_of_node(self):
+        browser = Browser(self.app)
+        browser.get("/login", user="ana", detached=1)
+        self.age(browser.cookie)
+        self.assertIn("user=ana", page(browser, "/", detached=1))
+        self.assertIn("Max-Age=1000;", header(browser, "set-cookie"))
+        self.assertEqual(header(browser, "cache-control"), "no-store")
+
+    def test_with_session_replaces_no_id_in_a_render(self):
+        self.assertIn("Account: NOCOOKIE", page(self.login(), "/account"))
+
+    def test_with_session_writes_after_the_response(self):
+        browser = Browser(self.app)
+        browser.get("/routes/after")
+        wait_for(lambda: browser.sees("cart") == ("ana", "late"))
+
+    def test_errors_have_their_class_in_every_bundle(self):
+        self.assertIs(Browser(self.app).get("/routes/error"), True)
+
+    def test_outage_at_the_start_fails_only_what_needs_the_session(self):
+        browser = self.login()
+        with App(HERE, self.place.port, "cloakroom") as browser.app:
+            with self.place.crashed("ana"):
+                self.assertEqual((browser.status("/me"), browser.status("/about")), (503, 200))
+            wait_for(lambda: browser.status("/me") == 200)
+            self.assertEqual(browser.user, "ana")
+        wait_for(lambda: browser.copy(self.app).status("/me") == 200)
+
+    def test_better_auth_connects_at_its_first_use(self):
+        user = Browser(self.app).get("/better-auth")
+        self.assertEqual(len(self.place.call("SESSION.LIST", "auth", user)[1]), 1)
+
+    def test_core_recipe_shares_sessions_with_the_adapter(self):
+        browser = self.login()
+        self.assertEqual(browser.get("/recipe"), "ana")
+        browser.get("/recipe", user="bob")
+        self.assertEqual(browser.user, "bob")
+
+
+class Actions(SiteCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.browser = cls.enterClassContext(Chromium())
+        cls.url = f"http://127.0.0.1:{cls.app.port}/"
+
+    def setUp(self):
+        self.browser.delete_all_cookies()
+
+    @contextlib.contextmanager
+    def slow(self, button, **values):
+        with socket.create_server(("127.0.0.1", 0)) as gate:
+            gate.settimeout(apps.PATIENCE)
+            self.submit(self.browser, self.url, button, gate=gate.getsockname()[1], **values)
+            with gate.accept()[0]:
+                yield
+
+    def test_login_redirects_and_logout_clears_prefetched_pages(self):
+        browser = self.browser
+        browser.errors()
+        self.submit(browser, self.url, "Log in", user="ana")
+        browser.sees("user=ana cart=gift", "main")
+        browser.click("Home")
+        browser.click("Save")
+        browser.sees("user=ana cart=tea", "form")
+        browser.click("Log out")
+        browser.sees("user=null", "form")
+        browser.click("Account")
+        browser.sees("user=null", "main")
+        self.assertEqual((browser.get_cookies(), browser.errors()), ([], []))
+
+    def test_reading_extends_the_cookie_after_a_redirect_and_in_an_action(self):
+        browser = self.browser
+        for button, text in (("Leave", "Account:"), ("Save", "cart=tea")):
+            browser.delete_all_cookies()
+            self.submit(browser, self.url, "Log in here", user="ana")
+            browser.sees("user=ana")
+            old = browser.get_cookie("sid")
+            self.age(old["value"])
+            browser.click(button)
+            browser.sees(text)
+            if button == "Leave":
+                browser.refresh()
+                browser.sees("user=ana")
+            self.assertLess(browser.get_cookie("sid")["expiry"], old["expiry"], button)
+
+    def test_write_after_a_logout_is_dropped(self):
+        self.submit(self.browser, self.url, "Log in here", user="bob")
+        self.browser.sees("user=bob")
+        with self.slow("Save"):
+            self.place.call("SESSION.REVOKE", "shop", "bob", "ALL")
+        self.browser.sees("user=null cart=null")
+
+    def test_logout_everywhere_refuses_a_running_login_but_not_its_own(self):
+        with self.slow("Log in here", user="eve"):
+            self.place.call("SESSION.REVOKE", "shop", "eve", "ALL")
+        wait_for(lambda: "REVOKED" in self.app.log())
+        self.submit(self.browser, self.url, "Reset", user="eve")
+        self.browser.sees("user=eve", "main")
+
+
+class Binding(SiteCase):
+    variables = {"DEVICE_MAX_AGE": "5"}
+
+    def test_bind_to_device_admits_only_the_owner(self):
+        self.assertTrue(header(self.login(), "secure-session-registration"), "the first request")
+        proxy = self.enterContext(Https(self.app.port))
+        owner = self.enterContext(Chromium(*proxy.flags))
+        for user, button in (("bob", "Log in here"), ("eve", "Log in")):
+            self.submit(owner, proxy.url, button, user=user)
+            owner.sees(f"user={user}")
+            thief = Browser(self.app)
+            thief.cookie = "sid=" + owner.get_cookie("sid")["value"]
+            wait_for(lambda: "user=null cart=null refused=true" in page(thief, "/"), 120)
+            owner.delete_cookie("sid.device")
+            owner.get(proxy.url)
+            owner.sees(f"user={user}")
+
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.app.port)) as to:
+            to.request("GET", "/routes/public", headers={
+                "Cookie": thief.cookie, "Secure-Session-Skipped": "unreachable"})
+            self.assertGreaterEqual(thief.receive(to)[0], 500)
+        self.assertIn("sid.wait=", header(thief, "set-cookie"))
+        thief.get("/set", key="cart", value="guest")
+        self.assertIn("user=null cart=guest refused=true", page(thief, "/"))
+        thief.get("/login", user="eve")
+        self.assertEqual(thief.sees("cart"), ("eve", "guest"))
+
+
+class Development(SiteCase):
+    variables = {"DEVICE_MAX_AGE": "600"}
+
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        about = (HERE / "app.json").read_text()
+        (cls.folder / "app.json").write_text(about.replace('"start"', '"dev"'))
+        super().setUpClass()
+
+    def test_hot_reloads_keep_one_client(self):
+        browser, module = Browser(self.app), SITE / "lib/session.ts"
+        browser.get("/shop/login/", user="ana")
+        source = module.read_text()
+        self.addCleanup(module.write_text, source)
+        for edit in ("first edit", "second edit"):
+            module.write_text(f"{source}console.log('{edit}');")
+            wait_for(lambda: browser.get("/shop/me/")["user"] and edit in self.app.log(), 600)
+        self.assertEqual(self.app.log().count("creating a client"), 1)
+
+    def test_bind_to_device_follows_base_path_and_trailing_slash(self):
+        browser = Browser(self.app)
+        browser.get("/shop/login/", user="ana")
+        path, challenge = re.findall(r'"(.*?)"', header(browser, "secure-session-registration"))
+        proof = urllib.request.Request(f"http://127.0.0.1:{self.app.port}{path}", b"", {
+            "Secure-Session-Response": DeviceKey().register(challenge)})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(proof) as response:
+            self.assertEqual(json.load(response)["refresh_url"], path)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
