@@ -9,7 +9,7 @@ const ATTRIBUTE_VALUE = /^[!-:<-~]*$/; // printable ASCII without a semicolon
 const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None' };
 
 class CookieFormat {
-  #prefix;
+  #pattern;
   #attributes;
   /** @type {boolean | undefined} undefined if it depends on the request */
   #secure;
@@ -41,7 +41,7 @@ class CookieFormat {
       throw new TypeError(`browsers accept the ${kind} ${name} only with ${unmet}`);
     }
     this.name = name;
-    this.#prefix = `${name}=`;
+    this.#pattern = RegExp(`(?:^|;)\\s*${name.replace(/\W/g, '\\$&')}=([^;]*)`);
     this.#attributes = [`Path=${path}`, domain && `Domain=${domain}`, httpOnly && 'HttpOnly',
       `SameSite=${site}`, partitioned && 'Partitioned'];
     this.#secure = secure ?? (needsSecure || site === 'None' || undefined);
@@ -49,8 +49,7 @@ class CookieFormat {
 
   /** The value of the first cookie with this name. @param {string} [header] */
   parse(header = '') {
-    return header.split(';').map((pair) => pair.trim())
-      .find((pair) => pair.startsWith(this.#prefix))?.slice(this.#prefix.length);
+    return this.#pattern.exec(header)?.[1].trimEnd();
   }
 
   /** @param {boolean} [isHttps] */
@@ -61,7 +60,7 @@ class CookieFormat {
   /** @param {api.Cookie} cookie @param {boolean} [isHttps] */
   serialize({ value, maxAge }, isHttps) {
     const age = maxAge === undefined ? '' : `Max-Age=${maxAge}; `;
-    return `${this.#prefix}${value}; ${age}${this.attributes(isHttps)}`;
+    return `${this.name}=${value}; ${age}${this.attributes(isHttps)}`;
   }
 }
 

@@ -24,6 +24,9 @@ const directivesOf = (cacheControl) => (String(cacheControl ?? '').match(CACHE_D
 /** @param {unknown} value of Cache-Control or of an override */
 const forbidsSharing = (value) => directivesOf(value).some((each) => FORBIDDING.test(each));
 
+/** Whether `isShared` may depend on this header. @param {string} name in lower case */
+const isCacheHeader = (name) => name.endsWith('-control') || name.endsWith('expires');
+
 /** Whether the application lets shared caches keep a response.
  * @param {Record<string, unknown>} headers by their names in lower case */
 function isShared(headers) {
@@ -89,6 +92,6 @@ const noCookie = (subject) => new CloakroomError(`NOCOOKIE ${subject} needs a ne
   + 'must be made in a request, before the headers are sent');
 
 module.exports = {
-  addAtWriteHead, headersOf, isEventStream, isPageHeader, isShared, isStreamed, makePrivate,
-  noCookie,
+  addAtWriteHead, headersOf, isCacheHeader, isEventStream, isPageHeader, isShared, isStreamed,
+  makePrivate, noCookie,
 };

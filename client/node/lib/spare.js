@@ -77,16 +77,19 @@ function withSpare(client, library) {
       leave();
     },
     timeoutMs,
-    async send(_, words) {
-      if (!isOpen(client)) return send(client, words); // fails in the library's own way
+    send(_, words) {
+      // A closed client fails in the library's own way.
+      if (!isOpen(client)) return Promise.resolve().then(() => send(client, words));
       const slot = current;
       if (!slot.connecting && !(slot.client && isOpen(slot.client))) {
         slot.connecting = connect(slot).finally(() => { slot.connecting = undefined; });
       }
-      if (slot.connecting) await slot.connecting;
-      const reply = slot === current && await send(slot.client, words);
-      if (slot !== current) throw new Error(`the connection closed during ${words[0]}`);
-      return reply;
+      const ifCurrent = (/** @type {unknown} */ reply) => {
+        if (slot !== current) throw new Error(`the connection closed during ${words[0]}`);
+        return reply;
+      };
+      const sendNow = () => send(slot.client, words).then(ifCurrent);
+      return slot.connecting ? slot.connecting.then(ifCurrent).then(sendNow) : sendNow();
     },
   };
 }

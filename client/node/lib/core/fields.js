@@ -61,6 +61,16 @@ function hasTag(reply, id) {
 const liveUndo = (undo = '[]') => JSON.parse(undo)
   .filter((/** @type {Undo} */ { until }) => until > realNow());
 
+/** Takes back what renewals after this id have changed.
+ * @param {Fields} fields @param {Undo[]} entries @param {string} id */
+function undoLater(fields, entries, id) {
+  const later = entries.slice(entries.findIndex(({ tag }) => tag === tagOf(id)) + 1);
+  for (const [name, json] of later.reverse().flatMap((entry) => entry.fields)) {
+    if (json === null) fields.delete(name);
+    else fields.set(name, json);
+  }
+}
+
 /** Parses a reply to `GET ... BRIEF`. @param {any} reply @param {string} id
  * @returns {import('./state').Stored} */
 function parseBrief(reply, id) {
@@ -69,15 +79,11 @@ function parseBrief(reply, id) {
   /** @type {Fields} */
   const fields = new Map();
   for (let i = 2; i < reply.length; i += 2) fields.set(reply[i], reply[i + 1]);
-  const newest = fields.get(NEWEST) ?? tagOf(id);
-  const isSuperseded = newest !== tagOf(id);
+  const tag = tagOf(id);
+  const newest = fields.get(NEWEST) ?? tag;
+  const isSuperseded = newest !== tag;
   const undo = fields.get(UNDO);
-  const entries = isSuperseded ? liveUndo(undo) : [];
-  const later = entries.slice(entries.findIndex(({ tag }) => tag === tagOf(id)) + 1);
-  for (const [name, json] of later.reverse().flatMap((entry) => entry.fields)) {
-    if (json === null) fields.delete(name);
-    else fields.set(name, json);
-  }
+  if (isSuperseded) undoLater(fields, liveUndo(undo), id);
   for (const name of RESERVED) fields.delete(name);
   const user = String(reply[0]);
   const state = isSuperseded ? State.SUPERSEDED : liveState(user);
@@ -85,8 +91,12 @@ function parseBrief(reply, id) {
 }
 
 /** @param {Fields} from @param {Fields} to */
-const changedNames = (from, to) => [...new Set([...from.keys(), ...to.keys()])]
-  .filter((name) => from.get(name) !== to.get(name));
+function changedNames(from, to) {
+  const names = [];
+  for (const [name, json] of from) if (json !== to.get(name)) names.push(name);
+  for (const name of to.keys()) if (!from.has(name)) names.push(name);
+  return names;
+}
 
 /** A changed copy. @template T @param {Map<string, T>} fields
  * @param {Map<string, T | undefined>} changes */

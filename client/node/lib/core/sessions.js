@@ -136,20 +136,22 @@ class Sessions {
 
   /** Unless it is for a page, fails with REPLACED if the session has another id by now.
    * @param {string} id @param {Purpose} purpose @param {Word[]} check */
-  async read(id, purpose = 'page', check = []) {
+  read(id, purpose = 'page', check = []) {
     const token = tokenOf(id);
     const options = READ_OPTIONS[purpose];
     const isBrief = options[0] === 'BRIEF';
     const get = (/** @type {string[]} */ words) => this.#call('GET', token,
       [token, ...words, ...check, 'NS', this.#namespace],
       isBrief ? (found) => hasTag(found, id) : undefined);
-    const reply = await (purpose === 'page' ? get(options)
-      : this.#orOnOlderServer(() => get(options), () => get(options.slice(0, -1))));
-    if (reply === null) return undefined;
-    if (isBrief) return parseBrief(reply, id);
-    const { user, version, handle, fields } = record(reply);
-    const brief = [user, version, ...Object.entries(record(fields)).flat()];
-    return { ...parseBrief(brief, id), handle: String(handle) };
+    const reading = purpose === 'page' ? get(options)
+      : this.#orOnOlderServer(() => get(options), () => get(options.slice(0, -1)));
+    return reading.then((reply) => {
+      if (reply === null) return undefined;
+      if (isBrief) return parseBrief(reply, id);
+      const { user, version, handle, fields } = record(reply);
+      const brief = [user, version, ...Object.entries(record(fields)).flat()];
+      return { ...parseBrief(brief, id), handle: String(handle) };
+    });
   }
 
   /** Resolves to whether the id had a session. @param {string} id */

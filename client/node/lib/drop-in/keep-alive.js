@@ -8,7 +8,7 @@ const { keyOf } = require('./records');
 const MARGIN_MS = 1000;
 const QUICK_REQUEST_MS = 250;
 const QUIET_MS_MAX = 5000;
-const TIMER_MS_MAX = 2 ** 31 - 1;
+const REQUEST_MS_MAX = 3600000;
 
 /**
  * @param {import('./records').Records} records @param {import('./records').Read} read
@@ -22,10 +22,11 @@ function keepAlive({ sessions, followsCookie }, read, res, touches) {
   /** @type {NodeJS.Timeout | undefined} */
   let timer;
   const later = (/** @type {() => unknown} */ step, /** @type {number} */ ms) => {
+    if (ms > REQUEST_MS_MAX) return;
+    if (!timer) res.on('close', () => clearTimeout(timer));
     timer = setTimeout(() => res.headersSent || res.destroyed || step(),
-      Math.min(Math.max(ms, QUICK_REQUEST_MS), TIMER_MS_MAX)).unref();
+      Math.max(ms, QUICK_REQUEST_MS)).unref();
   };
-  res.on('close', () => clearTimeout(timer));
 
   // It takes the place of a quick request's touch. The request's own commands report an outage.
   function extend() {

@@ -128,10 +128,14 @@ class Records {
 
   /** Reads a session, after moving it from its plain key if it is still there.
    * @param {string} id */
-  async load(id) {
-    const read = await this.find(id);
-    const { oldKeys } = this;
-    if (read.handle || !oldKeys) return read;
+  load(id) {
+    const [finding, { oldKeys }] = [this.find(id), this];
+    if (!oldKeys) return finding;
+    return finding.then((read) => (read.handle ? read : this.#takeOver(oldKeys, id)));
+  }
+
+  /** @param {OldKeys} oldKeys @param {string} id */
+  async #takeOver(oldKeys, id) {
     const hadKey = await oldKeys.move(id, async (data) => {
       const fields = this.encode(data, id);
       const label = labelOf(await this.userOf(fields));
@@ -176,7 +180,7 @@ class Records {
     read.fields.delete(UNDO);
     const quietUntil = read.time + Number(quietMs);
     const isManaged = read.fields.delete(NEWEST);
-    return { ...read, handle, user, idle: Number(idle), quietUntil, isManaged };
+    return Object.assign(read, { handle, user, idle: Number(idle), quietUntil, isManaged });
   }
 }
 

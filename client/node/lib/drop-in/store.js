@@ -76,7 +76,7 @@ class DropInStore extends Store {
   get(sid, callback) {
     const id = String(sid);
     const getting = async () => {
-      await this.#writing.get(id);
+      if (this.#writing.has(id)) await this.#writing.get(id);
       const read = await this.#records.load(id);
       const session = read.handle ? await this.#records.decode(read.fields) : null;
       if (session?.[METADATA] && !generationOf(session)) session[METADATA] = { generation: id };
@@ -127,7 +127,7 @@ class DropInStore extends Store {
       const source = this.#origins.sourceOf(session).read;
       const idle = this.#records.lifetime(session, source?.expires);
       if (!idle) return this.#destroy(id, request);
-      await this.#writing.get(id);
+      if (this.#writing.has(id)) await this.#writing.get(id);
       const read = request.baseOf(id, source) ?? await this.#records.load(id);
       const isQuiet = idle === read.idle && monotonicNow() < Number(read.quietUntil);
       if (!read.handle || isQuiet) return null;

@@ -45,23 +45,23 @@ class Sessions {
 
   /** @param {string | null} [value] @param {import('./session').Options} [options] */
   async open(value, options = {}) {
-    const { device, scope = callerScope() } = options;
+    const { device, isSkipped, onCookie, socket, scope = callerScope() } = options;
     const cookie = validCookie(value);
     const isCookieless = options.canSetCookie?.() === false;
     const meta = () => (typeof options.meta === 'function' ? options.meta() : options.meta);
-    const purpose = options.socket ? 'socket' : isCookieless ? 'cookieless' : 'page';
+    const purpose = socket ? 'socket' : isCookieless ? 'cookieless' : 'page';
     let stored = await this.#core.open(cookie, purpose,
       () => this.#check(options.deviceCookie, meta));
-    if (device && !stored.id && !options.isSkipped) {
+    if (device && !stored.id && !isSkipped) {
       stored = await device.choose(stored, validCookie(device.guestCookie), purpose);
     }
     stored.join(scope);
-    stored.isHeld = options.socket || isCookieless;
-    if (stored.replaced && !options.socket) await stored.reportReuse();
+    stored.isHeld = socket || isCookieless;
+    if (stored.replaced && !socket) await stored.reportReuse();
     if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf);
     return facadeOf(new Session(this.#core, stored, {
-      ...(options.socket && { canSetCookie: () => false }),
-      ...options, cookie, meta, maxAge: this.#maxAge, userOf: this.#userOf,
+      canSetCookie: options.canSetCookie ?? (() => !socket),
+      cookie, device, isSkipped, meta, onCookie, socket, maxAge: this.#maxAge, userOf: this.#userOf,
     }));
   }
 

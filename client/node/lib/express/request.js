@@ -11,7 +11,6 @@ const { nextTick } = require('../clock');
 
 const VISIT = Symbol('visit');
 const CORE = Symbol('core session');
-const PASSPORT = Symbol("Passport's session manager");
 
 /** @param {any} req @returns {Visit} */
 const visitOf = (req) => req?.[VISIT];
@@ -85,7 +84,7 @@ const ACCESSORS = {
   _sessionManager: {
     configurable: true,
     get() {
-      const manager = this[PASSPORT];
+      const manager = visitOf(this).passport;
       if (!manager || !this.session) return manager;
       const logIn = (/** @type {any[]} */ ...args) => {
         const callback = args.pop();
@@ -98,16 +97,15 @@ const ACCESSORS = {
       return Object.assign(Object.create(manager), { logIn, logOut });
     },
     set(manager) {
-      this[PASSPORT] = manager;
+      visitOf(this).passport = manager;
     },
   },
 };
 
 /** @param {any} req @param {Visit} visit */
 function attachVisit(req, visit) {
-  const manager = req[PASSPORT] ?? req._sessionManager;
+  visit.passport = visitOf(req) ? visitOf(req).passport : req._sessionManager;
   Object.defineProperties(req, ACCESSORS);
-  req[PASSPORT] = manager;
   req[VISIT] = visit;
 }
 

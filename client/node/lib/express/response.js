@@ -4,7 +4,7 @@
 'use strict';
 const { setTimeout } = require('../clock');
 const { guestNameOf } = require('../device');
-const { headersOf, isPageHeader, isShared, makePrivate } = require('../headers');
+const { headersOf, isCacheHeader, isPageHeader, isShared, makePrivate } = require('../headers');
 
 /** @import { Visit } from './visit' */
 
@@ -110,8 +110,12 @@ function saveBeforeSending(req, res, visit) {
   const { end, writeHead } = res;
   /** @type {'open' | 'waiting' | 'failed' | 'ended'} */
   let state = 'open';
-  res.writeHead = (/** @type {unknown[]} */ ...args) => (
-    visit.sendHeaders(() => adjustCookie(res, visit, () => writeHead.apply(res, args))));
+  res.writeHead = (/** @type {unknown[]} */ ...args) => {
+    const send = () => writeHead.apply(res, args);
+    const mayAdjust = args.length > 1 || visit.device?.isGuest
+      || res.getHeaderNames().some(isCacheHeader);
+    return visit.sendHeaders(mayAdjust ? () => adjustCookie(res, visit, send) : send);
+  };
   res.end = (/** @type {unknown[]} */ ...args) => {
     if (state === 'waiting') return res;
     if (state === 'ended') return end.apply(res, args);

@@ -120,7 +120,10 @@ class CloakroomStore extends expressSession.Store {
     const known = this.#findVisit(req);
     const core = coreOf(data) ?? known?.core;
     if (!core) return super.createSession(req, data);
-    super.createSession({}, data); // turns `data.cookie` into a Cookie
+    const { expires, originalMaxAge } = data.cookie;
+    data.cookie = new expressSession.Cookie(data.cookie);
+    if (typeof expires === 'string') data.cookie.expires = new Date(expires);
+    data.cookie.originalMaxAge = originalMaxAge;
     const session = (known ?? new Visit(this.#site, req, core)).load(core, data);
     if (core.isHeld) this.#held.add(req, core);
     return session;

@@ -62,6 +62,8 @@ class Visit {
   #hasLoggedOut = false;
   /** @type {{id: unknown} | undefined} overrides `req.sessionID` */
   assigned;
+  /** @type {any} Passport's session manager */
+  passport;
 
   /** @param {Site} site @param {any} req @param {Session} core */
   constructor(site, req, core) {
