@@ -61,6 +61,15 @@ both('an id in its grace gains nothing from the renewal', async ({ browser, afte
   assert.deepEqual(await ana.run(read), { ...ANA, role: 'admin', sudo: true, cart: 1 });
 });
 
+both("a renewal hides its changes despite a worker's clock", async ({ browser, after, send }) => {
+  const ana = await after(login('ana'));
+  const old = browser(ana.cookie);
+  await ana.run(inTurn(renew, put({ sudo: true })));
+  const undo = (await send('SESSION.GET', ana.id, 'FIELDS', 1, UNDO, 'BRIEF'))[3];
+  await send('SESSION.SET', ana.id, 'FIELDS', 1, UNDO, undo.replace(/"until":\d+/, '"until":1'));
+  assert.deepEqual(await old.run(read), ANA);
+}, { graceMs: 600000 });
+
 both('an id in its grace does not regain what it has lost', async ({ browser, after }) => {
   const ana = await after(put({ ...ANA, role: 'admin' }));
   const old = [];

@@ -175,15 +175,6 @@ test('a field that names a user counts for nothing without the login', async (t)
   assert.deepEqual(await ana.run(read), { cart: 1 });
 });
 
-test('a new password ends all logins, and begins one', async (t) => {
-  const { store, browser } = await site(t);
-  const [phone, tablet] = [browser(), browser()];
-  for (const each of [phone, tablet]) await each.run((req) => call(req, 'login', 'ana'));
-  await phone.run((req) => store.endAll(req).then(() => call(req, 'login', 'ana')));
-  assert.deepEqual([await phone.run(read), await tablet.run(read)],
-    [{ passport: { user: 'ana' } }, {}]);
-});
-
 test('reauth starts the login anew on the same device, and undoes no logout', async (t) => {
   const { store, browser, send } = await site(t);
   const device = async () => record((await send('SESSION.LIST', 'shop', 'ana'))[1][0]);

@@ -57,13 +57,18 @@ function hasTag(reply, id) {
   return isOwnId(id) && reply[at + 1] === tagOf(id);
 }
 
-/** @param {string} [undo] @returns {Undo[]} */
-const liveUndo = (undo = '[]') => JSON.parse(undo)
-  .filter((/** @type {Undo} */ { until }) => until > realNow());
+/** @returns {Undo[]} */
+const parseUndo = (undo = '[]') => JSON.parse(undo);
+
+/** @param {string} [undo] */
+const liveUndo = (undo) => parseUndo(undo).filter(({ until }) => until > realNow());
 
 /** Takes back what renewals after this id have changed.
- * @param {Fields} fields @param {Undo[]} entries @param {string} id */
-function undoLater(fields, entries, id) {
+ * @param {Fields} fields @param {string} id */
+function undoLater(fields, id) {
+  // The server still accepts the id, so the last renewal's entries hold whatever our clock says.
+  const all = parseUndo(fields.get(UNDO));
+  const entries = all.at(-1)?.tag === fields.get(NEWEST) ? all : liveUndo(fields.get(UNDO));
   const later = entries.slice(entries.findIndex(({ tag }) => tag === tagOf(id)) + 1);
   for (const [name, json] of later.reverse().flatMap((entry) => entry.fields)) {
     if (json === null) fields.delete(name);
@@ -83,7 +88,7 @@ function parseBrief(reply, id) {
   const newest = fields.get(NEWEST) ?? tag;
   const isSuperseded = newest !== tag;
   const undo = fields.get(UNDO);
-  if (isSuperseded) undoLater(fields, liveUndo(undo), id);
+  if (isSuperseded) undoLater(fields, id);
   for (const name of RESERVED) fields.delete(name);
   const user = String(reply[0]);
   const state = isSuperseded ? State.SUPERSEDED : liveState(user);
@@ -112,7 +117,7 @@ function withChanges(fields, changes) {
 /** The value of UNDO with which old ids see these changes, or undefined if they do already.
  * @param {string | undefined} undo @param {Changes} changes */
 function undoWith(undo, changes) {
-  const entries = liveUndo(undo);
+  const entries = parseUndo(undo);
   const outdated = entries.flatMap(({ fields }) => fields)
     .filter(([name, json]) => changes.has(name) && json !== (changes.get(name) ?? null));
   for (const field of outdated) field[1] = changes.get(field[0]) ?? null;
