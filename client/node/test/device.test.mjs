@@ -116,7 +116,6 @@ for (const name of Object.keys(FRAMEWORKS)) {
   });
 
   test(`${name}: a failed refresh is an outage, for a limited time`, async (t) => {
-    if (name === 'Fetch') return;
     const { owner, pages, client } = await start(t, name);
     const skipped = { 'secure-session-skipped': 'server_error;session_identifier="shop"' };
     const bound = await owner();
@@ -349,7 +348,8 @@ test('Express: store.get checks a token that the request presents', async (t) =>
   const id = await ana.run((req) => req.sessionID);
   const cart = async () => (await store.get(id))?.cart ?? null;
   for (const headers of [{ 'x-token': id }, { 'x-token': id.replace('c', '%63') },
-    { authorization: `Basic ${btoa(`ana:${id}`)}` }, { cookie: ana.copy().cookie }]) {
+    { 'x-token': id.replace('c', '%255cu0063') }, { authorization: id.replace('c', 'cBearer ') },
+    { authorization: `Basic\t${btoa(`ana:${id}`)}` }, { cookie: ana.copy().cookie }]) {
     assert.equal(await browser().run(cart, headers), null);
   }
   assert.equal(await browser().run((req) => cart(req.body = { id })), null);
@@ -369,6 +369,16 @@ test('Express: store.get checks a token that the request presents', async (t) =>
     assert.equal(String((await once(socket, 'message'))[0]), wanted);
   }
   assert.deepEqual(await ana.run(pages.show), ADMITTED);
+});
+
+test("Express: store.get checks a token in Socket.IO's `auth`", async (t) => {
+  const { owner, store, server, port } = await start(t, 'Express 5');
+  const token = await (await owner()).run((req) => req.sessionID);
+  const sockets = new Server(server);
+  const client = io(`http://127.0.0.1:${port}`, { auth: { token }, forceNew: true });
+  t.after(() => client.close() && sockets.close());
+  assert.equal(await new Promise((resolve) => sockets.on('connection', ({ handshake }) => (
+    resolve(store.get(handshake.auth.token))))), null);
 });
 
 test('Express: a refused id is not taken over from connect-redis', async (t) => {

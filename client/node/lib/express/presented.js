@@ -40,11 +40,29 @@ function bodyOf({ body, headers, upgrade, readableDidRead }) {
   }
 }
 
-/** The URL and the headers, also decoded. @param {any} req */
-function headOf({ originalUrl, url, rawHeaders, headers }) {
-  const parts = [originalUrl ?? url, ...rawHeaders ?? Object.values(headers)].map(String);
-  return parts.flatMap((part) => (
-    [part, unescape(part), Buffer.from(/^basic (.*)/i.exec(part)?.[1] ?? '', 'base64')])).join();
+/** Without the escapes of URLs and of JSON, which may be nested. @param {string} text */
+const unescaped = (text) => unescape(unescape(text))
+  .replace(/(?<!\\)\\+u([0-9a-f]{4})/gi, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
+
+/** @param {string} id @param {string} text */
+function isSubsequence(id, text) {
+  let at = 0;
+  return [...id].every((letter) => (at = text.indexOf(letter, at) + 1));
+}
+
+/** Whether the request holds one of the ids. Undefined if the store cannot tell.
+ * @param {any} req @param {string[]} ids */
+function presents(req, ids) {
+  const body = bodyOf(req);
+  const { cookie = '', ...others } = req.headers;
+  const headers = Object.values(others).map(String);
+  const credentials = headers.map((value) => Buffer.from(value.replace(/^\S+\s+/, ''), 'base64'));
+  const shown = [req.originalUrl ?? req.url, cookie, body, ...headers, ...credentials]
+    .flatMap((part) => [part, unescaped(String(part))]).join();
+  if (ids.some((id) => shown.includes(id))) return true;
+  // Applications also remove text from a header, as with `.replace('Bearer ', '')`.
+  const mayHide = headers.some((value) => ids.some((id) => isSubsequence(id, value)));
+  return body === undefined || mayHide ? undefined : false;
 }
 
 class PresentedTokens {
@@ -62,21 +80,18 @@ class PresentedTokens {
   /** @param {import('../core/sessions').Sessions} sessions @param {string} id
    * @param {(check?: () => Word[]) => Promise<Session>} open */
   async open(sessions, id, open) {
-    const { req, res } = currentScope() ?? {};
+    const req = currentScope()?.req;
     if (!req?.headers || !id) return open();
     const admitted = this.#admitted.get(req) ?? new Map();
     this.#admitted.set(req, admitted);
     const own = visitOf(req)?.core;
     if (own?.user) admitted.set(own.id, own.user);
     if (admitted.has(id)) return open();
-    const [ids, body] = [idsOf(id), bodyOf(req)];
-    const shown = headOf(req) + body;
-    if (!ids.some((each) => shown.includes(each))) {
-      if (body !== undefined || res?.writableEnded) return open();
-      const isOwnUser = ids.length === 1 && admitted.size
-        && [...admitted.values()].includes(await sessions.userOf(id));
-      if (isOwnUser) return open();
-    }
+    const ids = idsOf(id);
+    const mayBeOwn = ids.length === 1 && admitted.size > 0;
+    const needsCheck = presents(req, ids)
+      ?? !(mayBeOwn && [...admitted.values()].includes(await sessions.userOf(id)));
+    if (!needsCheck) return open();
     const session = await open(() => this.#checkOf(req));
     if (session.user) admitted.set(session.id, session.user);
     return session;
