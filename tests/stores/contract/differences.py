@@ -25,10 +25,13 @@ class Difference:
     cells: dict[tuple[str, str], str] = dataclasses.field(default_factory=dict)  # of the table
 
 
-# The model asks for those that have a name.
+# The model asks for those that have a name. If two change the same cell, the later one counts.
 ALL = [
     RUNNING_ONLY := Difference("A superseded id opens no session"),
-    Difference("A renewal has no grace period", {("renewal", "logged_in"): "move:10"}),
+    NO_GRACE := Difference("A renewal has no grace period", {("renewal", "logged_in"): "move:10"}),
+    Difference("A late logout also ends the device's next login", {
+        ("logout", "ended"): "end_device+forget:13", ("leave", "ended"): "end_device+go_on:13",
+        ("switch", "ended"): "end_device+restart:13"}),
     Difference("An ended login cannot log in again", {
         (action, "ended"): "restart_unless_login_ended:13"
         for action in ("login", "switch", "reset")}),
@@ -38,9 +41,6 @@ ALL = [
     Difference("The same user's login keeps the id", {("login", "logged_in"): "keep:9"}),
     Difference("An ended anonymous session is renewed as a copy",
                {("renewal", "ended"): "copy_if_anonymous:13"}),
-    Difference("A late logout also ends the device's next login", {
-        ("logout", "ended"): "end_device+forget:13", ("leave", "ended"): "end_device+go_on:13",
-        ("switch", "ended"): "end_device+restart:13"}),
     ONE_ID := Difference("An unknown outcome can lose the session"),
     COPY := Difference("Each new id is a new session"),
     LATE_COOKIE := Difference("A late response can replace the cookie"),

@@ -1,5 +1,6 @@
 """Rules 14 and 15 of docs/stores.md with a wrong clock at the web server, and an older server."""
 
+import contextlib
 import glob
 import itertools
 import pathlib
@@ -8,7 +9,11 @@ import time
 import unittest
 
 from apps import NAMESPACE, App, Browser
+from faults import patiently
 from places import HEAD_STARTS, Place
+from tap import RESET
+
+from .driver import WRITES
 
 
 def frozen(seconds: int) -> str:
@@ -46,12 +51,23 @@ class Logins(unittest.TestCase):
             browser.get("/set", key="cart", value="3")
         return browser
 
-    def outlives_revocation(self, has_session: bool, gate: str, head_start: float) -> bool:
+    def outlives_revocation(self, has_session: bool, gate: str, head_start: float,
+                            is_resent: bool = False) -> bool:
+        def lose_login(command: bytes) -> bytes | None:
+            """Delays the next attempt so much that the age of the first would let it in."""
+            if command not in WRITES or user.encode() not in self.app.tap.last[command]:
+                return None
+            self.app.tap.hook = None
+            time.sleep(time.time() - browser.sent_at)
+            return RESET
+
         user, browser = self.place.new_user(), self.browser(has_session)
-        with browser.slow("/login", gate, user=user):
+        with (self.app.tap.calling(lose_login) if is_resent else contextlib.nullcontext(),
+              browser.slow("/login", gate, user=user)):
             time.sleep(head_start)
             self.place.call("SESSION.REVOKE", NAMESPACE, user, "ALL")
-        return bool(browser.user or self.place.call("SESSION.LIST", NAMESPACE, user)[1])
+        return bool(patiently(browser, "/me")["user"]
+                    or self.place.call("SESSION.LIST", NAMESPACE, user)[1])
 
     def check_logins(self, has_session: bool) -> None:
         for gate in ("gate", "early"):
@@ -69,6 +85,10 @@ class Logins(unittest.TestCase):
 
     def test_revocation_refuses_only_earlier_logins_with_any_clock(self) -> None:
         """The older server comes last, because a store may remember it."""
+        for has_session in (False, True):
+            with self.subTest("resent", has_session=has_session):
+                self.assertFalse(all(self.outlives_revocation(has_session, "gate", each, True)
+                                     for each in HEAD_STARTS), "rule 14: a retry has the old age")
         clocks = ("+0", "-10m", "+10m", frozen(-600), frozen(600))
         options = (b"", b"AUTHAGE") if "package" in self.app.about else (b"",)
         for option, clock, has_session in itertools.product(options, clocks, (False, True)):

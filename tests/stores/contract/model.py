@@ -245,7 +245,8 @@ class Model:
 
     def forget(self, request: Request) -> None:
         """A logout without a live session. It still reaches one whose id was only renewed."""
-        if request.sent.is_renewed:
+        is_unnoticed = request.is_new and permitted.NO_GRACE in self.differences
+        if request.sent.is_renewed and not is_unnoticed:
             self.end([request.sent.session], 12)
         request.cookie = no_id(request.rule)
 

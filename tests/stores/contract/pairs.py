@@ -33,13 +33,12 @@ class Pairs(unittest.TestCase):
     folder: pathlib.Path
     kind: str
     client: str
-    root = servers.ROOT  # has the package
 
     def observe(self, cases: list[Case], permitted: list[Difference]) -> dict[Case, Facts]:
         server = self.enterContext(servers.cloakroom("--test-mode", "yes"))
         client = self.enterContext(contextlib.closing(server.connect()))
         app = self.enterContext(App(self.folder, server.port, "cloakroom", self.client,
-                                    kind=self.kind, root=self.root))
+                                    kind=self.kind))
         observed = {}
         for case in cases:
             with self.subTest(str(case)), contextlib.suppress(Impossible):
