@@ -51,8 +51,8 @@ function cloakroom({ client, ...options }) {
   }
   const settings = options.bindToDevice === true ? {} : options.bindToDevice;
   if (HAS_TRAILING_SLASH && settings && typeof settings === 'object') {
-    // Next.js would redirect the usual path before proxy.ts can answer the proof.
-    options.bindToDevice = { path: '/.well-known/cloakroom/device', ...settings };
+    // Next.js would redirect a path without an extension before proxy.ts can answer the proof.
+    options.bindToDevice = { path: '/.cloakroom/device.json', ...settings };
   }
   const exchanges = shared.exchangesFor({
     ...options, client: lazyClient(client, options.namespace),

@@ -67,9 +67,9 @@ class Visit {
     // Next.js drops the cookies of the requests that it sends to itself.
     if (headers.has('x-action-redirect') || headers.has('x-action-forwarded')) return opening;
     return opening.then(async (exchange) => {
-      if (!exchange.session.needsCommit) return exchange;
+      if (res?.headersSent || !exchange.session.needsCommit) return exchange;
       // An earlier extension could replace the cookie of a login that happens during the render.
-      if (res) beforeHeaders(res, async () => opening === this.#opening && this.#finish(exchange));
+      if (res) beforeHeaders(res, () => this.#finish(exchange));
       else if (this.isInProxy) await exchange.session.commit();
       return exchange;
     });
