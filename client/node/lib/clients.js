@@ -15,7 +15,9 @@ const { close, withSpare } = require('./spare');
 const SAFE_TO_RESEND =
   /^(ID\..*|ECHO|get|set|del|ttl)$|\.(GET|LOAD|FIND|LIST|SCAN|CHECK|COUNT|STATS|WHY|ENDED|TOUCH)$/;
 
-const plain = { typeMapping: {} }; // overrides the reply types that the application has chosen
+// Overrides the reply types that the application has chosen. Maps (RESP's %) arrive as arrays,
+// because the objects of node-redis 6 lose a field named __proto__.
+const plain = { typeMapping: { ['%'.charCodeAt(0)]: Array } };
 
 /** Whether the server has sent the error. Class names do not tell, because minifiers change them.
  * @param {any} error */
@@ -68,6 +70,9 @@ const sendToNode = (client, words) => (isIoredis(client) ? ioredisSend(client, w
 
 /** False once the client neither has nor seeks a connection. @param {any} client */
 const isOpen = (client) => (isIoredis(client) ? client.status !== 'end' : client.isOpen !== false);
+
+/** False if a command might wait in the client's queue. @param {any} client */
+const isReady = (client) => client.isReady ?? (client.status ?? 'ready') === 'ready';
 
 /** A copy of a client that has one server. It neither reconnects nor keeps the process alive.
  * @param {any} client */
@@ -184,5 +189,5 @@ function lazyClient(client, namespace) {
 }
 
 module.exports = {
-  driverOf, duplicate, isErrorReply, isIoredis, isOpen, lazyClient, sendToNode, subscribe,
+  driverOf, duplicate, isErrorReply, isIoredis, isOpen, isReady, lazyClient, sendToNode, subscribe,
 };

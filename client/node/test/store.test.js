@@ -3,6 +3,7 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { CloakroomStore } = require('cloakroom-session');
+const { Sessions } = require('cloakroom-session/core');
 const { newId, slotOf } = require('../lib/ids');
 const { record } = require('../lib/link');
 const { CLIENTS, connect } = require('./server');
@@ -28,6 +29,17 @@ for (const kind of Object.keys(CLIENTS)) {
     assert.equal((await phone.run((req) => store.why(req))).reason, 'logout');
     assert.deepEqual((await store.ended(7)).map((each) => each.user), ['7', '7']);
     assert.equal(await call(store, 'length'), 0);
+  });
+
+  test(`a handshake with a superseded id gains nothing with ${kind}`, async (t) => {
+    const client = await connect(t, kind);
+    const sessions = new Sessions({ client, namespace: 'shop', graceMs: 600000 });
+    const ana = await sessions.open();
+    await ana.login('ana');
+    const old = ana.id;
+    ana.factor = 1;
+    await ana.renew();
+    assert.deepEqual({ ...await sessions.open(old, { socket: true }) }, { user: 'ana' });
   });
 
   test(`a kept key with ${kind}`, async (t) => {

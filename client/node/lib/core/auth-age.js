@@ -1,8 +1,9 @@
 // Sends a login with the age of its request. The server refuses it with REVOKED if somebody else
 // has logged the user out everywhere since. The web server's time of day plays no part.
 'use strict';
+const { isReady } = require('../clients');
 const { monotonicNow, realNow } = require('../clock');
-const { hasCode, option } = require('../link');
+const { CloakroomError, hasCode, option, sender } = require('../link');
 const { revokedAt } = require('./scope');
 
 /** @import { Send, Word } from '../link' */
@@ -13,18 +14,26 @@ const ASK_AGAIN_MS = 60000; // whether an older server has been upgraded
 const ROUNDING_MS = 2;
 
 class AuthAge {
+  #client;
   #send;
   #namespace;
   #isUnknownUntil = 0;
 
-  /** @param {Send} send @param {string} namespace */
-  constructor(send, namespace) {
-    this.#send = send;
+  /** @param {unknown} client @param {string} namespace */
+  constructor(client, namespace) {
+    this.#client = client;
+    this.#send = sender(client);
     this.#namespace = namespace;
   }
 
-  /** @param {Login} login @param {Parameters<Send>} command */
-  async send({ user, scope }, ...[key, words, recognize]) {
+  /** @param {Login} login @param {boolean} isRetry @param {Parameters<Send>} command */
+  async send({ user, scope }, isRetry, ...[key, words, recognize]) {
+    // The age must include the wait for a connection. Any reply ends that wait.
+    if (isRetry || !isReady(this.#client)) {
+      await this.#send(key, ['PING']).catch((error) => {
+        if (!(error instanceof CloakroomError)) throw error;
+      });
+    }
     const send = (/** @type {Word[]} */ more) => this.#send(key, [...words, ...more], recognize);
     const start = Math.max(scope.start, revokedAt(scope, this.#namespace, user));
     if (monotonicNow() >= this.#isUnknownUntil) {

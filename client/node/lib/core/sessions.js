@@ -85,7 +85,7 @@ class Sessions {
     this.#send = sender(client);
     if (typeof namespace !== 'string' || !namespace) throw new TypeError('namespace is required');
     this.#namespace = namespace;
-    this.#authAge = new AuthAge(this.#send, namespace);
+    this.#authAge = new AuthAge(client, namespace);
     this.#warn = warn;
     this.graceMs = graceMs ?? 10000;
     this.lifetime = lifetime;
@@ -293,7 +293,7 @@ class Sessions {
     const command = [`SESSION.${name}`, ...words.map(text)];
     for (let giveUp; ; await sleep(RETRY_PAUSE_MS)) {
       try {
-        return await (login ? this.#authAge.send(login, key, command, recognize)
+        return await (login ? this.#authAge.send(login, Boolean(giveUp), key, command, recognize)
           : this.#send(key, command, recognize));
       } catch (error) {
         const isLost = !(error instanceof CloakroomError) || error.code === 'UNCERTAIN';
