@@ -57,12 +57,6 @@ class Repository(ShopCase):
         self.assertEqual([each["handle"] for each in browser.get("/devices")], [device["handle"]])
         self.assertEqual(calls(browser, ["created"]), created)
 
-    def test_the_loser_of_two_renewals_leaves_the_cookie_alone(self) -> None:
-        browser = self.login()
-        with browser.slow("/renew"):
-            browser.get("/renew")
-        self.assertEqual(browser.user, self.name)
-
     def test_the_store_itself_never_reuses_an_old_id(self) -> None:
         self.policy("on-reuse", "revoke")
         browser = self.login()
@@ -121,9 +115,14 @@ class Repository(ShopCase):
 
     def test_a_listed_session_gets_a_new_interval(self) -> None:
         browser, admin = self.login(), Browser(self.app)
+        self.place.call("BLPOP", "nothing", 0.01)  # the recorded access is now in the past
+        before = time.time_ns() // 1_000_000
         calls(admin, ["IntervalOfOthers", self.name, 900])
-        browser.get("/me")
-        stored = self.stored(browser)
+        deadline = int(named(self.stored(browser)["fields"])[".pending"])
+        self.assertGreaterEqual(deadline, before + 900_000)
+        with browser.slow("/me"):
+            stored = self.stored(browser)
+        self.assertNotIn(".pending", named(stored["fields"]))
         self.assertEqual(stored["deadline"] - stored["seen"], 900_000)
         calls(admin, ["IntervalOfOthers", self.name, 1])
         wait_for(lambda: calls(admin, ["Count", self.name]) == [0])

@@ -11,7 +11,7 @@ from apps import NAMESPACE, Browser, Unexpected
 from cases import named
 from certificates import Authority
 from places import Place, Shards
-from shop import PRINCIPAL, ShopCase, calls, id_of, sign_in, start, with_id
+from shop import CONTEXT, PRINCIPAL, ShopCase, calls, id_of, sign_in, start, with_id
 from sockets_test import Stomp
 from tap import RESET
 
@@ -82,10 +82,15 @@ class Settings(ShopCase):
                         "cloakroom.session.check-every": "200ms"}) as app:
                 use_all(self, Browser(app), client)
 
-    def test_the_start_names_missing_rights_and_ignored_customizers(self) -> None:
+    def test_the_start_names_missing_rights_and_ignored_settings(self) -> None:
+        ignored = {"spring.session.redis.cleanup-cron": "0 0 * * * *",
+                   "spring.session.data.redis.configure-action": "notify-keyspace-events",
+                   "spring.session.data.redis.namespace": "old", "spring.data.redis.database": 1}
         self.place.call(*ACCOUNT, "-session.read", "-session.update")
         logged = len(self.app.log())
-        app = self.other_app("lettuce+unindexed+customized", settings=AS_SHOP)
+        app = self.other_app("lettuce+unindexed+customized", settings=AS_SHOP | ignored)
+        for name in ignored:
+            self.assertIn(f"ignores {name}", app.log()[logged:])
         self.assertRegex(app.log()[logged:],
                          r"(?s)are stubs.*ignores the SessionRepositoryCustomizer customizer")
         browser, admin = self.login(app), Browser(app)
@@ -126,6 +131,30 @@ class Resets(ShopCase):
                 self.assertEqual((browser.user, replies), (self.name, []))
         with app.tap.calling(lambda _: RESET):
             self.assertEqual(browser.status("/me"), 500)
+
+    def test_authage_is_computed_again_when_lettuce_resends_a_login(self) -> None:
+        ages: list[int] = []
+
+        def drop_first(name: bytes) -> None:
+            if b"AUTHAGE" in (words := self.app.tap.last[name]):
+                ages.append(int(words[words.index(b"AUTHAGE") + 1]))
+                if len(ages) == 1:
+                    self.place.call("BLPOP", "nothing", 0.01)
+                    raise EOFError
+
+        with self.app.tap.calling(drop_first):
+            self.login()
+        self.assertLess(*ages)
+
+    def test_login_needs_neither_authage_nor_time(self) -> None:
+        def as_old_server(name: bytes) -> bytes | None:
+            if b"AUTHAGE" in self.app.tap.last[name]:
+                return b"-ERR unknown option 'AUTHAGE'\r\n"
+            return b"-NOPERM no permission for 'time'\r\n" if name == b"TIME" else None
+
+        with self.app.tap.calling(as_old_server):
+            self.assertEqual(self.login().user, self.name)
+        self.assertIn(b"AUTHAT", self.app.tap.last[b"SESSION.ROTATE"])
 
 
 class ClusterMode(unittest.TestCase):
@@ -186,9 +215,46 @@ class TakeOver(ShopCase):
             self.assertIn("sessions:(redacted)", app.log()[logged:])
             self.assertNotIn(secret, app.log())
 
+
+class KeptKeys(ShopCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.place = cls.enterClassContext(Place())
+        cls.old, cls.app = (cls.enterClassContext(start(cls.place.port, mode=mode))
+                            for mode in ("plain", "keep"))
+
+    def old_login(self) -> tuple[Browser, str]:
+        browser = self.login(self.old).copy(self.app)
+        return browser, f"spring:session:sessions:{id_of(browser)}"
+
+    def test_migration_that_cannot_succeed_begins_a_new_session(self) -> None:
+        large = b"\xac\xed\0\5|" + (1_200_000).to_bytes(8, "big") + b"x" * 1_200_000
+        text = b"\xac\xed\0\5t\0\1x"
+        for field, value in (("sessionAttr:cart", large), ("sessionAttr:cart", b"garbage"),
+                             ("creationTime", text), (f"sessionAttr:{CONTEXT}", text)):
+            (browser, key), logged = self.old_login(), len(self.app.log())
+            self.place.call("HSET", key, field, value)
+            self.assertIsNone(browser.user)
+            self.assertIn("cannot migrate", self.app.log()[logged:])
+            self.assertEqual((sign_in(browser, self.name), browser.user), ("/", self.name))
+
+    def test_migration_loses_nothing_after_a_temporary_error(self) -> None:
+        browser, _ = self.old_login()
+        with self.app.tap.calling({b"SESSION.SAVE": b"-OOM memory is full\r\n"}.get):
+            self.assertEqual(browser.status("/me"), 500)
+        self.assertEqual(browser.user, self.name)
+
+    def test_flushdb_does_not_let_a_key_migrate_twice(self) -> None:
+        self.policy("tombstone", 0)
+        browser, key = self.old_login()
+        fields = self.place.call("HGETALL", key)
+        browser.copy().get("/logout")
+        self.place.call("FLUSHDB")
+        self.place.call("HSET", key, *fields)  # as by a slow request of an old worker
+        self.assertIsNone(browser.user)
+
     def test_a_logout_of_other_devices_holds_for_old_workers(self) -> None:
-        old, app = self.other_app("lettuce", "plain"), self.other_app("lettuce", "keep")
+        old, app = self.old, self.app
         browser, other = self.login(old), self.login(old)
         browser.copy(app).get("/end-others")
         self.assertEqual((browser.user, other.user), (self.name, None))
-        self.place.call("FLUSHALL")

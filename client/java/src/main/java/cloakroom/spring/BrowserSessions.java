@@ -49,6 +49,9 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository)
     backend.events().known().remember(stored);
     var session = new CloakroomSession(backend, visit, stored);
     visit.own = visit.own == null ? session : visit.own;
+    if (stored.fields().containsKey(Stored.PENDING)) {
+      session.save(); // otherwise its deadline could pass during this request
+    }
     return session;
   }
 

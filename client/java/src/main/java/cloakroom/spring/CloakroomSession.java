@@ -232,7 +232,8 @@ final class CloakroomSession implements Session {
     Assert.isTrue(user.isEmpty() || user.equals(stored.user()),
         "A listed session cannot get another principal name: delete the session instead");
     if (changes.containsKey(Stored.INTERVAL)) {
-      Instant deadline = accessed.plusSeconds(Records.secondsOf(interval));
+      // The user may have been active since the last access that this object knows.
+      Instant deadline = Instant.now().plusSeconds(Records.secondsOf(interval));
       changes.put(Stored.PENDING, Stored.digits(deadline.toEpochMilli()));
     } else if (user.isEmpty() && !stored.fields().containsKey(Stored.PENDING)) {
       changes.put(Stored.PENDING, Stored.digits(Long.MAX_VALUE));
@@ -336,7 +337,7 @@ final class CloakroomSession implements Session {
       options.add(List.of("IDLE", Records.secondsOf(interval)));
     }
     if (relabels) {
-      options.add(user.isEmpty() ? "LOGOUT" : List.of("USER", user, visit.authAt(user)));
+      options.add(user.isEmpty() ? "LOGOUT" : List.of("USER", user, visit.authAge(user)));
       options.add(user.isEmpty() || visit.own != this ? List.of() : visit.meta());
     }
     if (renews && !renew(endsLogin ? List.of() : List.of(options, "ABS", Records.SECONDS_MAX))) {

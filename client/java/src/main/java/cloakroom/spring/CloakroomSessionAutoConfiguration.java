@@ -4,7 +4,6 @@ import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Objects;
 import java.util.Set;
-import java.util.stream.Stream;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.ObjectProvider;
@@ -33,10 +32,8 @@ import org.springframework.session.Session;
 import org.springframework.session.SessionIdGenerator;
 import org.springframework.session.SessionRepository;
 import org.springframework.session.UuidSessionIdGenerator;
-import org.springframework.session.data.redis.RedisSessionExpirationStore;
 import org.springframework.session.data.redis.config.annotation.SpringSessionRedisConnectionFactory;
 import org.springframework.util.Assert;
-import org.springframework.util.ClassUtils;
 
 /**
  * Takes the place of Spring Boot's session repository if {@code cloakroom.session.namespace} is
@@ -122,14 +119,7 @@ public final class CloakroomSessionAutoConfiguration {
       if (context instanceof AbstractApplicationContext own && KnownSessions.areNeededBy(own)) {
         backend.events().known().enable(backend);
       }
-      String store = "org.springframework.session.data.redis.RedisSessionExpirationStore";
-      if (ClassUtils.isPresent(store, context.getClassLoader())
-          && context.getBeanNamesForType(RedisSessionExpirationStore.class).length > 0) {
-        LOG.warn("Cloakroom ignores the RedisSessionExpirationStore: the server expires sessions");
-      }
-      Stream.of("springSessionRedisTaskExecutor", "springSessionRedisSubscriptionExecutor")
-          .filter(context::containsBean)
-          .forEach(name -> LOG.warn("Cloakroom ignores the bean " + name));
+      new IgnoredSettings(context, binder).warn(properties.takeOver());
     };
   }
 

@@ -53,7 +53,37 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   }
 
   private Reply send(String name, int key, List<Object> words) {
-    byte[][] args = flatten(words, new ArrayList<>()).toArray(byte[][]::new);
+    List<Object> args = flatten(words, new ArrayList<>());
+    try {
+      return sendWithRetries(name, key, args);
+    } catch (RuntimeException error) {
+      int at = indexOfAge(args);
+      if (at < 0 || !AuthAge.isUnsupported(error)) {
+        throw error;
+      }
+      args.set(at - 1, "AUTHAT");
+      args.set(at, ((AuthAge) args.get(at)).toAuthAt(factory));
+      return sendWithRetries(name, key, args);
+    }
+  }
+
+  /** Negative if the command has no AUTHAGE. */
+  static int indexOfAge(List<Object> args) {
+    int at = args.size() - 1;
+    while (at >= 0 && !(args.get(at) instanceof AuthAge)) {
+      at--;
+    }
+    return at;
+  }
+
+  static byte[][] encode(List<Object> args) {
+    byte[][] encoded = new byte[args.size()][];
+    Arrays.setAll(encoded, at ->
+        args.get(at) instanceof byte[] bytes ? bytes : args.get(at).toString().getBytes(UTF_8));
+    return encoded;
+  }
+
+  private Reply sendWithRetries(String name, int key, List<Object> args) {
     long began = System.nanoTime();
     for (boolean isFirst = true; ; isFirst = false) {
       try (RedisConnection connection = factory.getConnection()) {
@@ -75,10 +105,10 @@ record Commands(RedisConnectionFactory factory, String namespace) {
    * command, only Cloakroom redacts the arguments.
    */
   private static RuntimeException withoutTokens(
-      RuntimeException error, String name, byte[][] args) {
+      RuntimeException error, String name, List<Object> args) {
     String reply = messageOf(error);
     String message = reply.split(", with args", 2)[0];
-    for (byte[] arg : args) {
+    for (byte[] arg : encode(args)) {
       if (arg.length >= Records.TOKEN_LENGTH_MIN) {
         message = message.replace(new String(arg, UTF_8), "(redacted)");
       }
@@ -90,22 +120,22 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     return message.equals(reply) ? error : new InvalidDataAccessApiUsageException(message);
   }
 
-  private Object sendOnce(RedisConnection connection, String name, byte[][] args, int key) {
+  private Object sendOnce(RedisConnection connection, String name, List<Object> args, int key) {
     if (connection.getNativeConnection().getClass().getName().startsWith("io.lettuce.")) {
       return new LettuceCommand(name).send(factory, connection, args, key);
     }
     if (connection instanceof RedisClusterConnection && isJedis(connection)) {
-      return JedisCluster.send(connection, name, args, key);
+      return JedisCluster.send(connection, name, encode(args), key);
     }
-    return connection.execute(name, args);
+    return connection.execute(name, encode(args));
   }
 
-  private static List<byte[]> flatten(List<?> words, List<byte[]> args) {
+  private static List<Object> flatten(List<?> words, List<Object> args) {
     for (Object word : words) {
       if (word instanceof List<?> more) {
         flatten(more, args);
       } else {
-        args.add(word instanceof byte[] bytes ? bytes : word.toString().getBytes(UTF_8));
+        args.add(word);
       }
     }
     return args;

@@ -74,12 +74,15 @@ record Customizers(ApplicationContext context, RedisConnectionFactory factory) {
         "setRedisSessionMapper", fields.getPropertyValue("redisSessionMapper"),
         "setExpirationStore", isIndexed ? fields.getPropertyValue("expirationStore") : "",
         "setDefaultSerializer", isIndexed ? fields.getPropertyValue("defaultSerializer") : "",
+        "setCleanupCron", isIndexed ? fields.getPropertyValue("cleanupCron") : "",
+        "setDatabase", isIndexed ? fields.getPropertyValue("database") : "",
+        "setApplicationEventPublisher", isIndexed ? fields.getPropertyValue("eventPublisher") : "",
         "setHashValueSerializer", redis.getHashValueSerializer());
     Map<String, Object> before = unsupported.get();
     context.<SessionRepositoryCustomizer>getBeanProvider(typeOf(isIndexed)).orderedStream()
         .forEach(customizer -> customizer.customize((SessionRepository) repository));
     unsupported.get().forEach((call, value) -> {
-      if (value != before.get(call)) {
+      if (!value.equals(before.get(call))) {
         LOG.warn("Cloakroom ignores " + call + " in a SessionRepositoryCustomizer");
       }
     });

@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.Base64;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -39,10 +38,8 @@ final class ExpiredSessions {
     isEnabled = true;
   }
 
-  /** It is shorter than a token, so no cookie can name the notice. */
   private static String digestOf(String id) {
-    return Base64.getUrlEncoder().encodeToString(Records.sha256("expired:" + id))
-        .substring(0, Records.TOKEN_LENGTH_MIN - 1);
+    return Records.privateId("expired:" + id);
   }
 
   /** The fields that a user's session with this id needs. */

@@ -8,6 +8,7 @@ import io.lettuce.core.codec.ByteArrayCodec;
 import io.lettuce.core.output.CommandOutput;
 import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.ProtocolKeyword;
+import io.netty.buffer.ByteBuf;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -36,16 +37,45 @@ record LettuceCommand(String name) implements ProtocolKeyword {
   }
 
   @SuppressWarnings("unchecked")
-  Object send(RedisConnectionFactory factory, RedisConnection connection, byte[][] args, int key) {
-    var words = new CommandArgs<>(ByteArrayCodec.INSTANCE);
-    for (int at = 0; at < args.length; at++) {
-      words = at == key ? words.addKey(args[at]) : words.add(args[at]);
-    }
+  Object send(
+      RedisConnectionFactory factory, RedisConnection connection, List<Object> args, int key) {
+    var words = new Words(args, key, Commands.indexOfAge(args) >= 0);
     var commands = (BaseRedisAsyncCommands<byte[], byte[]>) connection.getNativeConnection();
     long timeoutMs =
         factory instanceof LettuceConnectionFactory own ? own.getTimeout() : DEFAULT_TIMEOUT_MS;
     return LettuceFutures.awaitOrCancel(
         commands.dispatch(this, new Output(), words), timeoutMs, TimeUnit.MILLISECONDS);
+  }
+
+  /** Lettuce queues and repeats commands while it reconnects, so an age is computed each time. */
+  private static final class Words extends CommandArgs<byte[], byte[]> {
+    private final List<Object> args;
+    private final int key;
+    private final boolean hasAge;
+
+    Words(List<Object> args, int key, boolean hasAge) {
+      super(ByteArrayCodec.INSTANCE);
+      this.args = args;
+      this.key = key;
+      this.hasAge = hasAge;
+      byte[][] encoded = Commands.encode(args);
+      for (int at = 0; at < encoded.length; at++) {
+        if (at == key) {
+          addKey(encoded[at]);
+        } else {
+          add(encoded[at]);
+        }
+      }
+    }
+
+    @Override
+    public void encode(ByteBuf buffer) {
+      if (hasAge) {
+        new Words(args, key, false).encode(buffer);
+      } else {
+        super.encode(buffer);
+      }
+    }
   }
 
   /**

@@ -11,10 +11,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Function;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.dao.DataAccessException;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.data.redis.core.RedisTemplate;
 import org.springframework.data.redis.serializer.RedisSerializer;
+import org.springframework.data.redis.serializer.SerializationException;
+import org.springframework.expression.ExpressionException;
 import org.springframework.session.MapSession;
 import org.springframework.session.Session;
 
@@ -27,10 +31,15 @@ import org.springframework.session.Session;
 record OldKeys(
     TakeOver stage, RedisTemplate<String, byte[]> redis, String prefix,
     RedisSerializer<Object> serializer, Function<Session, String> nameOf) {
+  private static final Log LOG = LogFactory.getLog(OldKeys.class);
   private static final String ATTRIBUTE = "sessionAttr:";
 
   /** Old workers extend a kept key, so its mark lives this much longer. */
   private static final Duration STAGE_MAX = Duration.ofDays(30);
+
+  /** The errors that a later attempt would meet again. */
+  private static final Set<String> REFUSALS =
+      Set.of("REVOKED", "SESSLIMIT", "BLOCKED", "TOOBIG", "QUOTA");
 
   private boolean isOff() {
     return stage == TakeOver.OFF;
@@ -58,18 +67,39 @@ record OldKeys(
   private Stored migrate(Records records, String id, List<Object> meta) {
     Map<String, byte[]> hash = redis.<String, byte[]>opsForHash().entries(keyOf(id));
     Session old = sessionOf(id, hash);
-    if (old != null && !old.isExpired() && !redis.hasKey(markOf(id))) {
-      put(records, old, hash, meta);
-      if (stage == TakeOver.KEEP) {
-        Duration life = STAGE_MAX.plusSeconds(Records.secondsOf(old.getMaxInactiveInterval()));
-        redis.opsForValue().set(markOf(id), Stored.digits(1), life);
+    boolean keeps = stage == TakeOver.KEEP;
+    if (old != null && !old.isExpired() && !isMarked(records, id)) {
+      try {
+        put(records, old, hash, meta);
+        if (keeps) {
+          mark(records, old);
+        }
+      } catch (DataAccessException error) {
+        if (!REFUSALS.contains(Commands.codeOf(error))) {
+          throw error;
+        }
+        LOG.warn("An old session cannot migrate: " + Commands.messageOf(error));
+        keeps = false;
       }
     }
     Stored moved = records.peek(id);
-    if (!hash.isEmpty() && (moved == null || stage == TakeOver.MOVE)) {
+    if (!hash.isEmpty() && (moved == null || !keeps)) {
       delete(id, old);
     }
     return moved;
+  }
+
+  /** Workers with version 0.4.0 know only the key. The empty session outlasts FLUSHDB. */
+  private void mark(Records records, Session old) {
+    Duration life = STAGE_MAX.plusSeconds(Records.secondsOf(old.getMaxInactiveInterval()));
+    redis.opsForValue().set(markOf(old.getId()), Stored.digits(1), life);
+    records.commands().inNamespace(
+        "SAVE", Records.privateId("moved:" + old.getId()), "IDLE", Records.secondsOf(life));
+  }
+
+  private boolean isMarked(Records records, String id) {
+    return redis.hasKey(markOf(id))
+        || !records.commands().inNamespace("LOAD", Records.privateId("moved:" + id)).isNil();
   }
 
   /** "Log out everywhere" at any time since the session was created refuses it. */
@@ -81,15 +111,9 @@ record OldKeys(
       fields.put(Stored.fieldOf(name), hash.get(ATTRIBUTE + name));
     }
     String user = Records.userOf(nameOf.apply(old));
-    try {
-      records.save(old.getId(), "NX", "AUTHAT", createdMs, Records.changing(fields),
-          "IDLE", Records.secondsOf(old.getMaxInactiveInterval()),
-          user.isEmpty() ? List.of() : List.of("USER", user, meta));
-    } catch (DataAccessException error) {
-      if (!Set.of("REVOKED", "SESSLIMIT", "BLOCKED").contains(Commands.codeOf(error))) {
-        throw error;
-      }
-    }
+    records.save(old.getId(), "NX", "AUTHAT", createdMs, Records.changing(fields),
+        "IDLE", Records.secondsOf(old.getMaxInactiveInterval()),
+        user.isEmpty() ? List.of() : List.of("USER", user, meta));
   }
 
   /** The ids in the index of RedisIndexedSessionRepository. */
@@ -116,12 +140,25 @@ record OldKeys(
     }
   }
 
-  /** Null if there is no hash, or only what a late write of an old worker has left. */
+  /** Null if the hash is missing, unreadable, or the rest of an old worker's late write. */
   private Session sessionOf(String id, Map<String, byte[]> hash) {
     if (!hash.keySet().containsAll(
         List.of("creationTime", "lastAccessedTime", "maxInactiveInterval"))) {
       return null;
     }
+    try {
+      Session session = decode(id, hash);
+      nameOf.apply(session);
+      return session;
+    } catch (SerializationException | ExpressionException | ClassCastException
+        | IllegalArgumentException | NullPointerException | LinkageError error) {
+      // The message may quote the session's data.
+      LOG.warn("An old session cannot migrate: reading it throws " + error.getClass().getName());
+      return null;
+    }
+  }
+
+  private Session decode(String id, Map<String, byte[]> hash) {
     MapSession session = new MapSession(id);
     session.setCreationTime(Instant.ofEpochMilli(number(hash.get("creationTime"))));
     session.setLastAccessedTime(Instant.ofEpochMilli(number(hash.get("lastAccessedTime"))));

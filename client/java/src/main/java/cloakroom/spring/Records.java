@@ -6,6 +6,7 @@ import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HexFormat;
@@ -47,6 +48,11 @@ record Records(Commands commands) {
   static String userOf(String name) {
     return name.getBytes(UTF_8).length <= USER_BYTES_MAX
         ? name : "sha256:" + HexFormat.of().formatHex(sha256(name));
+  }
+
+  /** An id for a record of the store's own. It is shorter than a token, so no cookie names it. */
+  static String privateId(String name) {
+    return Base64.getUrlEncoder().encodeToString(sha256(name)).substring(0, TOKEN_LENGTH_MIN - 1);
   }
 
   static String tokenOf(String id) {

@@ -14,6 +14,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
+import org.springframework.boot.context.properties.bind.Bindable;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.convert.DurationUnit;
 import org.springframework.boot.web.servlet.DelegatingFilterProxyRegistrationBean;
@@ -131,9 +132,13 @@ class ServletConfiguration {
         @DurationUnit(ChronoUnit.SECONDS) Duration maxAge, String sameSite, boolean partitioned) {}
 
     @Bean
-    DelegatingFilterProxyRegistrationBean cloakroomSessionFilter(@Value(FILTER_ORDER) int order) {
+    DelegatingFilterProxyRegistrationBean cloakroomSessionFilter(
+        @Value(FILTER_ORDER) int order, Environment environment) {
       var registration = new DelegatingFilterProxyRegistrationBean("springSessionRepositoryFilter");
-      registration.setDispatcherTypes(DISPATCHES);
+      registration.setDispatcherTypes(Binder.get(environment)
+          .bind("spring.session.servlet.filter-dispatcher-types",
+              Bindable.setOf(DispatcherType.class))
+          .map(types -> types.isEmpty() ? null : EnumSet.copyOf(types)).orElse(DISPATCHES));
       registration.setOrder(order);
       return registration;
     }

@@ -43,7 +43,7 @@ final class Visit {
   /** Whether servlet filters, such as Spring Security's, have not yet passed the request on. */
   boolean isInFilters;
 
-  private Long beganMs;
+  private AuthAge age;
   private final List<Object> meta = new ArrayList<>();
 
   /** The request of this thread. A call outside a request gets a visit of its own. */
@@ -92,7 +92,7 @@ final class Visit {
   }
 
   private void begin(HttpServletRequest request) {
-    beganMs = System.currentTimeMillis() + 1; // a revocation in this millisecond came before
+    age = new AuthAge(System.nanoTime());
     isInFilters = true;
     String agent = request.getHeader("User-Agent");
     if (agent != null) {
@@ -109,8 +109,8 @@ final class Visit {
   }
 
   /** The option by which somebody else's "log out everywhere" wins over this request's login. */
-  List<Object> authAt(String user) {
-    return beganMs == null || revokedUsers.contains(user) ? List.of() : List.of("AUTHAT", beganMs);
+  List<Object> authAge(String user) {
+    return age == null || revokedUsers.contains(user) ? List.of() : List.of("AUTHAGE", age);
   }
 
   /** The handle of the request's session if that is the user's, or else null. */
