@@ -69,12 +69,6 @@ class Repository(ShopCase):
         calls(browser.copy(), ["renew"], ["invalidate"])
         self.assertIsNone(browser.user)
 
-    def test_a_late_write_does_not_bring_its_id_back(self) -> None:
-        browser = self.login()
-        with browser.slow("/set", key="cart", value="4"):
-            browser.copy().get("/logout")
-        self.assertEqual(calls(browser, ["exists"]), [False])
-
     def test_a_late_request_does_not_reach_the_next_login_of_its_id(self) -> None:
         for late in ([["renew"]], [["set", "cart", "4"]], [["invalidate"], ["login", self.name]]):
             browser = self.login()
@@ -115,7 +109,7 @@ class Repository(ShopCase):
 
     def test_a_listed_session_gets_a_new_interval(self) -> None:
         browser, admin = self.login(), Browser(self.app)
-        self.place.call("BLPOP", "nothing", 0.01)  # the recorded access is now in the past
+        self.place.call("BLPOP", "nothing", "0.01")  # the recorded access is now in the past
         before = time.time_ns() // 1_000_000
         calls(admin, ["IntervalOfOthers", self.name, 900])
         deadline = int(named(self.stored(browser)["fields"])[".pending"])

@@ -139,12 +139,12 @@ class Resets(ShopCase):
             if b"AUTHAGE" in (words := self.app.tap.last[name]):
                 ages.append(int(words[words.index(b"AUTHAGE") + 1]))
                 if len(ages) == 1:
-                    self.place.call("BLPOP", "nothing", 0.01)
+                    self.place.call("BLPOP", "nothing", "0.01")
                     raise EOFError
 
         with self.app.tap.calling(drop_first):
             self.login()
-        self.assertLess(*ages)
+        self.assertGreater(ages[1], ages[0] + 5)
 
     def test_login_needs_neither_authage_nor_time(self) -> None:
         def as_old_server(name: bytes) -> bytes | None:

@@ -191,11 +191,34 @@ final class CloakroomSession implements Session {
       if (state == State.LIVE && !(isListed() ? update() : write(isEarly))) {
         state = State.ENDED;
       }
+      if (state == State.ENDED && visit.own == this) {
+        saveUserOfEnded(isEarly);
+      }
     } catch (DataAccessException error) {
       handle(error);
     }
     if (state != State.LIVE) {
       id = stored.id(); // the browser keeps its cookie, which another request may have renewed
+    }
+  }
+
+  /** A logout still reaches a renewed session, and an anonymous one's login begins a new one. */
+  private void saveUserOfEnded(boolean isEarly) {
+    Stored read = stored;
+    boolean hasUser = !user(attributes.assigned).isEmpty();
+    if (!read.user().isEmpty() && !hasUser) {
+      backend.records().revoke(read.user(), "HANDLE", 1, read.handle(), "NOSYNC");
+    } else if (read.user().isEmpty() && hasUser && hasFreshId && read.handle() != null) {
+      stored = Stored.unsaved(id.equals(read.id()) ? changeSessionId() : id, read.fields());
+      state = State.LIVE;
+      try {
+        write(isEarly);
+      } finally {
+        if (stored.handle() == null) {
+          stored = read;
+          state = State.ENDED;
+        }
+      }
     }
   }
 
