@@ -36,7 +36,9 @@ module AuthAgeCases
   def test_authage_is_computed_again_for_a_retry
     ages = []
     real = @redis.method(:call)
-    lossy = ->(*words) { (ages << words.last).one? ? raise(Redis::TimeoutError) : real.call(*words) }
+    lossy = lambda do |*words|
+      words.include?("AUTHAGE") && (ages << words.last).one? ? raise(Redis::TimeoutError) : real.call(*words)
+    end
     @redis.stub(:call, lossy) { log_in }
     assert_operator ages[0], :<, ages[1]
   end

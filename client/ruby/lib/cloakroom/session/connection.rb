@@ -70,9 +70,11 @@ module Cloakroom
 
       private
 
-      # The Redis client must not resend the command, because the age would be out of date.
+      # The Redis client must not resend the command, because the age would be out of date. The PING connects,
+      # which +without_reconnect+ of redis-rb 5 may do with the errors of another library.
       def call_with_age(words, began)
         deliver(words) do |redis, bytes|
+          ping(redis) if redis.respond_to?(:connected?) && !redis.connected?
           redis.without_reconnect { @auth_age.with_option(redis, began) { |option| redis.call(*bytes, *option) } }
         end
       end
