@@ -5,6 +5,7 @@ import itertools
 
 from drop_in_test import SETUP
 from pages import PHP, Browser, Pages
+from tap import RESET
 
 HANDLERS = ("start", "begin")
 REVOKE = "command('SESSION.REVOKE', 'shop', 'ana', 'ALL');"
@@ -53,13 +54,14 @@ class LoginAge(Pages):
     def test_login_retry_has_a_new_age(self):
         clock = """eval('namespace Cloakroom\\Internal;
             function hrtime() { static $calls = 0; return \\hrtime(true) + ++$calls * 1e7; }');"""
-        ages = []
 
         def lose_the_first(name):
             if b"AUTHAGE" in (words := self.app.tap.last[name]):
                 ages.append(int(words[-1]))
-                return b"-UNCERTAIN\r\n" if len(ages) == 1 else None
+                return reply if len(ages) == 1 else None
 
-        with self.app.tap.calling(lose_the_first):
-            self.assertTrue(self.logs_in(f"{clock} start();"))
-        self.assertLess(*ages)
+        for start, reply in itertools.product(HANDLERS, (b"-UNCERTAIN\r\n", RESET)):
+            ages = []
+            with self.app.tap.calling(lose_the_first):
+                self.assertTrue(self.logs_in(f"{clock} {start}();"))
+            self.assertLess(*ages)

@@ -42,13 +42,14 @@ final class Connection
      *
      * @param list<string|int> $words
      * @param (\Closure(mixed): ?bool)|null $expected null accepts the reply unless the connection is suspect
+     * @param (\Closure(): int)|null $age gives the option AUTHAGE, just before each attempt
      */
-    public function call(array $words, ?\Closure $expected = null): mixed
+    public function call(array $words, ?\Closure $expected = null, ?\Closure $age = null): mixed
     {
         try {
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
-            $reply = $client->send($words);
+            $reply = $client->send($words, $age);
             // If the previous nil was the application's, the next reply is the session of an earlier request.
             $suspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
             $accepted = $expected && ($expected($reply) ?? !$suspect);
@@ -67,15 +68,15 @@ final class Connection
     /**
      * Sends an idempotent command, and sends it again if its outcome is unknown.
      *
-     * @param list<string|int>|\Closure $words a closure gives them for each attempt
+     * @param list<string|int> $words
      * @param (\Closure(mixed): ?bool)|null $expected as for call()
      */
-    public function callWithRetry(array|\Closure $words, ?\Closure $expected = null): mixed
+    public function callWithRetry(array $words, ?\Closure $expected = null, ?\Closure $age = null): mixed
     {
         try {
-            return $this->call(\is_array($words) ? $words : $words(), $expected);
+            return $this->call($words, $expected, $age);
         } catch (StoreException $e) {
-            return $e->is('', 'UNCERTAIN') ? $this->call(\is_array($words) ? $words : $words(), $expected) : throw $e;
+            return $e->is('', 'UNCERTAIN') ? $this->call($words, $expected, $age) : throw $e;
         }
     }
 

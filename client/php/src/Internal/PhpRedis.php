@@ -31,7 +31,7 @@ final class PhpRedis
      *
      * @param list<string|int> $words
      */
-    public function send(array $words): mixed
+    public function send(array $words, ?\Closure $age = null): mixed
     {
         if ($this->settings?->pending || !$this->isConnected()) {
             $this->restore();
@@ -41,14 +41,14 @@ final class PhpRedis
         // phpredis 5 reconnects in the middle of a reply, and then waits forever for the rest of a string.
         $mayHang = \in_array($words[0], self::WITH_STRINGS, true) && (int) phpversion('redis') < 6;
         if (!$mayHang || !$this->settings?->complete || !\defined('Redis::OPT_MAX_RETRIES')) {
-            return $this->exchange($words);
+            return $this->exchange($words, $age);
         }
         try {
-            return $this->exchangeWithoutReconnect($words);
+            return $this->exchangeWithoutReconnect($words, $age);
         } catch (\RedisException $e) {
             // The server may have closed an idle connection. An ECHO on a new one would prove nothing.
             $this->isConnected() || $words[0] === 'ECHO' ? throw $e : $this->restore();
-            return $this->exchangeWithoutReconnect($words);
+            return $this->exchangeWithoutReconnect($words, $age);
         }
     }
 
@@ -71,25 +71,26 @@ final class PhpRedis
     }
 
     /** @param list<string|int> $words */
-    private function exchangeWithoutReconnect(array $words): mixed
+    private function exchangeWithoutReconnect(array $words, ?\Closure $age): mixed
     {
         $retries = $this->redis->getOption(\Redis::OPT_MAX_RETRIES);
         $this->redis->setOption(\Redis::OPT_MAX_RETRIES, 0);
         try {
-            return $this->exchange($words);
+            return $this->exchange($words, $age);
         } finally {
             $this->redis->setOption(\Redis::OPT_MAX_RETRIES, $retries);
         }
     }
 
     /** @param list<string|int> $words */
-    private function exchange(array $words): mixed
+    private function exchange(array $words, ?\Closure $age): mixed
     {
         $redis = $this->redis;
         $timeout = $redis->getReadTimeout() ?: (float) ini_get('default_socket_timeout');
         $redis->clearLastError();
         $start = hrtime(true);
         try {
+            $age && array_push($words, 'AUTHAGE', $age());
             $reply = $redis->rawCommand(...$words);
         } catch (\RedisException $e) {
             $error = new StoreException($e->getMessage(), $e);

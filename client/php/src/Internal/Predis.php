@@ -21,13 +21,18 @@ final class Predis
      *
      * @param list<string|int> $words
      */
-    public function send(array $words): mixed
+    public function send(array $words, ?\Closure $age = null): mixed
     {
         $client = $this->client;
         // A connection for replication or Sentinel resends a command whose reply is lost.
-        if (in_array($words[0], self::NOT_IDEMPOTENT, true) && method_exists($client->getConnection(), 'getMaster')) {
+        $sendsOnce = $age || in_array($words[0], self::NOT_IDEMPOTENT, true);
+        if ($sendsOnce && method_exists($client->getConnection(), 'getMaster')) {
             $client->getConnection()->switchToMaster();
             $client = new Client($client->getConnection()->getMaster());
+        }
+        if ($age) {
+            $client->connect();
+            array_push($words, 'AUTHAGE', $age());
         }
         $reply = $client->executeRaw(array_map(strval(...), $words), $failed);
         return $failed ? new StoreException($reply) : $reply;

@@ -66,7 +66,7 @@ final class RequestStart
         $start = max($this->time, self::$revocations[$user] ?? self::$revocations[''] ?? $this->time);
         $age = static fn (): int => max(0, (int) ((hrtime(true) - $start) / 1e6));
         try {
-            return $connection->callWithRetry(static fn (): array => [...$words, 'AUTHAGE', $age()], $expected);
+            return $connection->callWithRetry($words, $expected, $age);
         } catch (StoreException $e) {
             ($e->is('ERR') && preg_match('/AUTHAGE|unknown option/', $e->getMessage())) || throw $e;
         }
