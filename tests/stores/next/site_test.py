@@ -13,13 +13,13 @@ import urllib.request
 
 from build import HERE, ROOT, SITE
 
-sys.path += [str(ROOT / path) for path in ("tests/e2e", "tests/stores", "client/examples/shop")]
+sys.path += [str(ROOT / path) for path in ("tests/e2e", "tests/e2e/people", "tests/stores")]
 
 import apps  # noqa: E402
 from apps import App, Browser  # noqa: E402
 from browser import Browser as Chromium  # noqa: E402
 from device_keys import DeviceKey  # noqa: E402
-from https import Https  # noqa: E402
+from nginx import Nginx, certificate  # noqa: E402
 from on_disk import wait_for  # noqa: E402
 from places import Place  # noqa: E402
 
@@ -221,8 +221,9 @@ class Binding(SiteCase):
 
     def test_bind_to_device_admits_only_the_owner(self):
         self.assertTrue(header(self.login(), "secure-session-registration"), "the first request")
-        proxy = self.enterContext(Https(self.app.port))
-        owner = self.enterContext(Chromium(*proxy.flags))
+        keys, flags = self.enterContext(certificate())
+        proxy = self.enterContext(Nginx(keys, self.app.port))
+        owner = self.enterContext(Chromium(*flags))
         for user, button in (("bob", "Log in here"), ("eve", "Log in")):
             self.submit(owner, proxy.url, button, user=user)
             owner.sees(f"user={user}")
