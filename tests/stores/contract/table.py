@@ -80,8 +80,7 @@ class Case:
     @property
     def runs_by_default(self) -> bool:
         """From the other states, a case has three overlapping events."""
-        return (self.state in ("new", "anonymous", "logged_in")
-                or not {self.slow, self.fast}.isdisjoint({"read", "renewal"}))
+        return self.state in ("new", "anonymous", "logged_in") or "read" in (self.slow, self.fast)
 
 
 CASES = [Case(state, slow, fast) for state in STATES

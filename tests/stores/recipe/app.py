@@ -1,8 +1,11 @@
 """A site without a framework, whose sessions follow "Writing a session store" in docs/clients.md.
 In the mode `plain` it has a session as JSON in a key, so that there is something to take over."""
 
+import binascii
 import contextlib
+import hashlib
 import http.server
+import itertools
 import json
 import os
 import secrets
@@ -19,8 +22,27 @@ logged_once: set[str] = set()
 
 
 def call(*words: typing.Any) -> typing.Any:
+    """A function among the words gives its value at the last moment."""
     with contextlib.closing(Connection(int(os.environ["STORE_PORT"]))) as client:
-        return client.call(*words)
+        return client.call(*(word() if callable(word) else word for word in words))
+
+
+def retried(*words: typing.Any) -> typing.Any:
+    try:
+        return call(*words)
+    except (OSError, EOFError):
+        return call(*words)
+
+
+def new_id(beside: str) -> str:
+    """A random id in the slot of a user or of another id."""
+    slot, start = binascii.crc_hqx(beside.encode(), 0) % 16384, secrets.token_hex(16).encode()
+    ids = (b"%s%x" % (start, number) for number in itertools.count())
+    return next(each for each in ids if binascii.crc_hqx(each, 0) % 16384 == slot).decode()
+
+
+def digest(token: str) -> str:
+    return hashlib.sha256(token.encode()).hexdigest()[:12]
 
 
 def named(flat: list[typing.Any] | None) -> dict[str, typing.Any]:
@@ -40,14 +62,17 @@ def lifetime(seconds: int) -> list[typing.Any]:
 class Session:
     """The session of one request. If `cookie` is set, the response must send it."""
 
-    def __init__(self, token: str, meta: dict[str, str]) -> None:
-        self.meta, self.cookie = meta, ""
+    def __init__(self, token: str, meta: dict[str, str], began: float) -> None:
+        self.sent_token, self.meta, self.began, self.cookie = token, meta, began, ""
         found = token and call("SESSION.GET", token, "BRIEF", "NS", NS)
         if token and not found and MODE in ("keep", "move"):
             self.take_over(token)
             found = call("SESSION.GET", token, "BRIEF", "NS", NS)
         user, self.version, *fields = found or [b"", 0]
         self.token, self.user, self.data = token if found else "", user.decode(), named(fields)
+        self.replaced = self.data.pop("_replaced", "").split()
+        if digest(token) in self.replaced:
+            self.token, self.user, self.data = "", "", {}
 
     def take_over(self, token: str) -> None:
         text = call("GET", f"old:{token}")
@@ -70,7 +95,7 @@ class Session:
         guard = []
         while True:
             try:
-                return call(command, self.token, *guard, *words, "NS", NS)
+                return retried(command, self.token, *guard, *words, "NS", NS)
             except ReplyError as error:
                 kind = str(error).split()[0]
                 if kind not in ("NOSESSION", "VERCONFLICT"):
@@ -95,17 +120,33 @@ class Session:
         else:
             self.begin(call("SESSION.ANON", NS, *lifetime(AGE), *pairs("FIELDS", fields)), AGE)
 
-    def login(self, user: str, seconds: int) -> None:
-        words = [*lifetime(seconds), *pairs("META", self.meta)]
-        if self.user not in ("", user):
-            self.logout()
-        reply = self.token and self.write("SESSION.ROTATE", "USER", user, *words)
-        self.forget_old_key()
-        self.begin(reply or call("SESSION.CREATE", NS, user, *words), seconds)
+    def age(self) -> list[typing.Any]:
+        return ["AUTHAGE", lambda: int((time.monotonic() - self.began) * 1000)]
 
-    def renew(self) -> None:
-        if self.token and (reply := self.write("SESSION.ROTATE", "GRACE", 10000)):
-            self.begin(reply, round(named(reply)["abs"] / 1000 - time.time()))
+    def login(self, user: str, seconds: int) -> None:
+        token, words = new_id(user), [*lifetime(seconds), *pairs("META", self.meta)]
+        reply = self.token and self.user in ("", user) and self.write(
+            "SESSION.ROTATE", "TO", token, "USER", user, *self.age(), *words)
+        self.forget_old_key()
+        if not reply:
+            reply = retried("SESSION.PUT", NS, token, user, "NX", *self.age(), *words)
+            reply = reply or call("SESSION.GET", token, "NODATA", "NS", NS)
+            if self.user:
+                self.logout()
+        self.begin([*reply, "token", token], seconds)
+
+    def renew(self, fields: dict[str, str]) -> None:
+        note = {"_replaced": " ".join([*self.replaced[-7:], digest(self.token)])}
+        token = new_id(self.user or self.token)
+        if reply := self.write("SESSION.ROTATE", "TO", token,
+                               "GRACE", 10000 if self.user else 0, *pairs("FIELDS", fields | note)):
+            self.begin([*reply, "token", token], round(named(reply)["abs"] / 1000 - time.time()))
+        elif fields:
+            self.set(fields)
+
+    def end_all(self, user: str) -> None:
+        call("SESSION.REVOKE", NS, user, "ALL")
+        self.began = time.monotonic()
 
     def forget_old_key(self) -> None:
         if self.token and MODE in ("keep", "move"):
@@ -117,15 +158,15 @@ class Session:
 
     def logout(self) -> None:
         self.forget_old_key()
-        call("SESSION.DESTROY", self.token, "NS", NS)
+        call("SESSION.DESTROY", self.token or self.sent_token, "NS", NS)
         self.token, self.cookie = "", "; Max-Age=0"
 
 
-def serve(path: str, query: dict[str, str], session: Session, sent_token: str) -> typing.Any:
+def serve(path: str, query: dict[str, str], session: Session) -> typing.Any:
     match path:
         case "/me":
-            return dict.fromkeys(("cart", "lang", "flash", "count")) | session.data | {
-                "user": session.user or None}
+            keys = ("cart", "lang", "flash", "count", "role", "factor", "sudo")
+            return dict.fromkeys(keys) | session.data | {"user": session.user or None}
         case "/set":
             session.set({query["key"]: query["value"]})
         case "/unset":
@@ -135,7 +176,10 @@ def serve(path: str, query: dict[str, str], session: Session, sent_token: str) -
         case "/login":
             session.login(query["user"], int(query.get("remember", AGE)))
         case "/renew":
-            session.renew()
+            session.renew({query["key"]: query["value"]} if "key" in query else {})
+        case "/reset":
+            session.end_all(query["user"])
+            session.login(query["user"], AGE)
         case "/logout":
             session.logout()
         case "/leave":
@@ -149,16 +193,20 @@ def serve(path: str, query: dict[str, str], session: Session, sent_token: str) -
         case "/end-others":
             call("SESSION.REVOKE", NS, session.user, "ALL", "EXCEPT", session.token)
         case "/end-all":
-            call("SESSION.REVOKE", NS, session.user, "ALL")
+            session.end_all(session.user)
+        case "/update-all":
+            call("SESSION.UPDATE", NS, query["user"], "ALL", "FIELDS", 1, query["key"],
+                 query["value"])
         case "/why":
-            ended = named(call("SESSION.WHY", sent_token, "NS", NS) if sent_token else None)
+            token = session.sent_token
+            ended = named(call("SESSION.WHY", token, "NS", NS) if token else None)
             return {"reason": ended.get("reason")}
     return {}
 
 
-def wait_at_gate(query: dict[str, str]) -> None:
-    if "gate" in query:
-        with socket.create_connection(("127.0.0.1", int(query["gate"]))) as gate:
+def wait_at_gate(query: dict[str, str], name: str = "gate") -> None:
+    if name in query:
+        with socket.create_connection(("127.0.0.1", int(query[name]))) as gate:
             gate.recv(1)
 
 
@@ -182,16 +230,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
         token = self.headers.get("Cookie", "").removeprefix("sid=")
         if MODE == "plain":
             return serve_plain(path, query, token)
+        began = time.monotonic()
+        wait_at_gate(query, "early")
         session = Session(token, {"agent": self.headers["User-Agent"],
-                                  "ip": self.client_address[0]})
+                                  "ip": self.client_address[0]}, began)
         wait_at_gate(query)
-        return serve(path, query, session, token), session.cookie
+        return serve(path, query, session), session.cookie
 
     def do_GET(self) -> None:
         try:
             status, (body, cookie) = 200, self.answer()
         except (ReplyError, OSError, EOFError) as error:
-            is_refused = str(error).startswith(("SESSLIMIT", "BLOCKED"))
+            is_refused = str(error).startswith(("SESSLIMIT", "BLOCKED", "REVOKED"))
             status, body, cookie = 409 if is_refused else 503, repr(error), ""
         self.send_response_only(status)
         if cookie:
