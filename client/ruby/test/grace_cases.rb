@@ -57,7 +57,7 @@ module GraceCases
 
   def test_grace_gives_a_login_with_the_old_id_nothing_new
     policy("max", 1, "on-limit", "reject")
-    [proc { |session| session.options[:reauth] = true }, proc { |_, _, warden| warden.set_user(7, scope: :user) },
+    [proc { |session| session.options[:reauth] = true }, proc { |session| session.options[:renew] = session[USER] = 7 },
      proc { |session| renew_by_reset(session) }].each do |step|
       @cookie = log_in(BEFORE) && renew(AFTER)
       visit(&step)
