@@ -79,7 +79,8 @@ class Sockets(ShopCase):
                 wait_for(lambda: not errors)
             browser.get("/logout")
             socket.await_close()
-        self.assertEqual(self.events(app, session_id), ["Destroyed"])
+        # The check for sockets and the one for listeners take turns, and either may find the end.
+        self.assertIn(self.events(app, session_id), (["Destroyed"], ["Deleted"]))
         self.assertEqual(Browser(app).get("/events", id=bystander), [])
 
 
