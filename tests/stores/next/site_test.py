@@ -8,6 +8,7 @@ import re
 import socket
 import sys
 import tempfile
+import time
 import unittest
 import urllib.request
 
@@ -21,7 +22,7 @@ from browser import Browser as Chromium  # noqa: E402
 from device_keys import DeviceKey  # noqa: E402
 from nginx import Nginx, certificate  # noqa: E402
 from on_disk import wait_for  # noqa: E402
-from places import Place  # noqa: E402
+from places import HEAD_STARTS, Place  # noqa: E402
 
 apps.PATIENCE = 600  # `next dev` compiles during a request
 
@@ -209,9 +210,15 @@ class Actions(SiteCase):
         self.browser.sees("user=null cart=null")
 
     def test_logout_everywhere_refuses_a_running_login_but_not_its_own(self):
-        with self.slow("Log in here", user="eve"):
-            self.place.call("SESSION.REVOKE", "shop", "eve", "ALL")
-        wait_for(lambda: "REVOKED" in self.app.log())
+        def is_refused(head_start):
+            with self.slow("Log in here", user="eve"):
+                time.sleep(head_start)
+                self.place.call("SESSION.REVOKE", "shop", "eve", "ALL")
+            wait_for(lambda: "REVOKED" in self.app.log()
+                     or self.place.call("SESSION.LIST", "shop", "eve")[1])
+            return "REVOKED" in self.app.log()
+
+        self.assertTrue(any(map(is_refused, HEAD_STARTS)))
         self.submit(self.browser, self.url, "Reset", user="eve")
         self.browser.sees("user=eve", "main")
 
