@@ -12,7 +12,7 @@ import flask
 import flask_login
 import werkzeug.test
 from asgiref.sync import async_to_sync, sync_to_async
-from clients import result
+from clients import StoreCase, result
 from device_keys import DeviceKey
 from django.contrib import auth
 from django.core.handlers.asgi import ASGIHandler
@@ -32,6 +32,15 @@ from cloakroom.asgi import SessionMiddleware
 from cloakroom.flask import CloakroomInterface
 
 KEY, USER = DeviceKey(), str(ANA.pk)
+
+
+class BindingCase(StoreCase):
+    SERVER_OPTIONS = "--test-mode", "yes"
+
+    def start_site(self, kind, **options):
+        self.site = kind(self, **options)
+        self.site.advance = lambda seconds: self.client.execute_command("TEST.ADVANCE",
+                                                                        seconds * 1000)
 
 
 @dataclasses.dataclass
@@ -98,9 +107,9 @@ class Browser:
         return self.prove(KEY.prove(self.challenge()))
 
     def bind(self):
-        """Logs in. The refresh ends the time in which requests need no device cookie yet."""
+        """Logs in, and skips the time in which requests need no device cookie yet."""
         self.register(self.do("login", "write"))
-        self.refresh()
+        self.site.advance(6)
         return self
 
 

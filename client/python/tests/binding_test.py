@@ -10,7 +10,7 @@ from unittest import mock
 import binding_sites as sites
 import flask_login
 from binding_sites import KEY, USER, Browser
-from clients import Fault, StoreCase
+from clients import Fault
 from device_keys import DeviceKey
 from django.core.exceptions import ImproperlyConfigured, SuspiciousOperation
 from django.test import override_settings
@@ -24,11 +24,11 @@ OFFER = "Secure-Session-Registration"
 SKIPPED = {"Secure-Session-Skipped": 'server_error;session_identifier="shop"'}
 
 
-class Cases(StoreCase):
+class Cases(sites.BindingCase):
     def start(self, bind_to_device=True, **options):
         self.room = Cloakroom(self.client, self.id())
         self.room.send("SESSION.POLICY", self.id(), "SET", "history", "1d")
-        self.site = self.Site(self, bind_to_device=bind_to_device, **options)
+        self.start_site(self.Site, bind_to_device=bind_to_device, **options)
         return Browser(self.site)
 
     @contextlib.contextmanager
@@ -88,7 +88,7 @@ class Cases(StoreCase):
             self.site.call = lambda method, url, *rest: call(
                 method, url[4:] if method == "POST" else url, *rest)
             self.assertRegex(owner.bind().url, r"^/app/\.cloakroom/device\?")
-            self.assertEqual((owner.sees(), owner.copy().sees()), (OWNER, REFUSED))
+            self.assertEqual((owner.refresh().status, owner.copy().sees()), (200, REFUSED))
 
     def test_allowed_refresh_initiators_reach_the_browser(self):
         for hosts in ([], ["*.bank.example", "id.example"]):
@@ -283,7 +283,7 @@ class SocketCases(Cases):
     def test_a_socket_is_checked_only_at_its_handshake(self):
         owner = self.start().bind()
         self.assertEqual(self.site.socket(owner.copy(), lambda: None), REFUSED)
-        self.assertEqual(self.site.socket(owner, lambda: (owner.refresh(), owner.refresh())), OWNER)
+        self.assertEqual(self.site.socket(owner, lambda: self.site.advance(700)), OWNER)
 
     def test_socket_gets_the_guest_session(self):
         (guest := self.start().bind().copy()).do("write")
@@ -306,7 +306,7 @@ class KeyCases(SocketCases):
     def test_a_copy_logs_out_by_the_user_s_key(self):
         owner = self.start(user="name")
         owner.register(owner.do("name"))
-        owner.refresh()
+        self.site.advance(6)
         (thief := owner.copy()).do("pop")
         self.assertEqual((thief.cookies, self.room.devices(USER)), ({}, []))
 
@@ -346,8 +346,7 @@ class Flask(KeyCases, unittest.TestCase):
         sockets.on_event("look", self.site.view)
         own, stolen = (sockets.test_client(self.site.app, headers=each.cookie_header)
                        for each in (owner, owner.copy()))
-        owner.refresh()
-        owner.refresh()
+        self.site.advance(700)
         self.assertEqual([tuple(each.emit("look", callback=True)) for each in (own, stolen)],
                          [OWNER, REFUSED])
 

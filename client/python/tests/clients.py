@@ -67,9 +67,11 @@ def later(seconds):
 class StoreCase:
     """`client` reaches the server through `tap`. Each test's name is its namespace."""
 
+    SERVER_OPTIONS = "--appendonly", "no", "--save", ""
+
     @classmethod
     def setUpClass(cls):
-        cls.port = cls.enterClassContext(servers.cloakroom("--appendonly", "no", "--save", "")).port
+        cls.port = cls.enterClassContext(servers.cloakroom(*cls.SERVER_OPTIONS)).port
         cls.tap = cls.enterClassContext(Tap(cls.port))
 
     def setUp(self):

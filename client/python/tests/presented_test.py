@@ -8,7 +8,6 @@ import unittest
 import binding_sites as sites
 import flask
 from binding_sites import USER, Browser
-from clients import StoreCase
 from django.http import HttpResponse, StreamingHttpResponse
 from django.test import Client, override_settings
 from django_site import SessionStore
@@ -21,9 +20,9 @@ def escaped(key, form):
     return "".join(form % each for each in key.encode())
 
 
-class Case(StoreCase, unittest.TestCase):
+class Case(sites.BindingCase, unittest.TestCase):
     def bind(self, kind):
-        self.site = kind(self, bind_to_device=True)
+        self.start_site(kind, bind_to_device=True)
         self.owner, self.laptop = (Browser(self.site).bind() for _ in range(2))
         self.key = self.owner.cookies["session"]
 
