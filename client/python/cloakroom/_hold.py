@@ -20,7 +20,7 @@ class Hold:
         self.user = self.handle = ""  # by which a logout reaches a login after any renewal
         self.is_unnamed_login = False  # the data have a login that the server does not know of
         self.is_replaced = False  # whether the session had another token at the last read
-        self.awaits_cookie = False  # whether the handshake has overtaken a new cookie
+        self.awaits_cookie = False  # whether the handshake was sent before a new cookie arrived
 
     @property
     def is_out_of_reach(self) -> bool:
