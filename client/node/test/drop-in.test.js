@@ -293,11 +293,11 @@ test('a socket that reloads its session writes to the present login', async (t) 
 });
 
 /** Each request runs the page that the browser gives it. */
-async function fastifySite(t, store) {
+async function fastifySite(t, store, maxAge = 60000) {
   const [app, pages] = [require('fastify')(), []];
   app.register(require('@fastify/cookie'));
   app.register(require('@fastify/session'),
-    { store, secret: 's'.repeat(32), cookie: { secure: false, maxAge: 60000 } });
+    { store, secret: 's'.repeat(32), cookie: { secure: false, maxAge } });
   app.post('/', async (request) => [await pages[request.body.page](request)]);
   const url = await app.listen({ host: '127.0.0.1', port: 0 });
   t.after(() => app.close());
@@ -348,6 +348,20 @@ test('Fastify answers as with its memory store, also to overlapping requests', a
     }
     assert.deepEqual(outcomes[0], outcomes[1], `turn ${turn}`);
   }
+});
+
+test('a running request of Fastify extends a session that is about to end', async (t) => {
+  const proxy = new FaultProxy();
+  const client = await connect(t, undefined, { proxy, args: TEST_MODE });
+  const advance = () => client.sendCommand(['TEST.ADVANCE', String(5 * DAY_MS)]);
+  const ana = (await fastifySite(t, dropIn(client, { user }), 8 * DAY_MS))();
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  await ana.run(set('userId', 'ana'));
+  await advance();
+  t.mock.timers.tick(8 * DAY_MS - 1);
+  const extended = proxy.spoil('SESSION.SAVE', (socket, reply) => socket.write(reply));
+  await ana.run((request) => extended.then(advance).then(() => set('paid', 1)(request)));
+  assert.deepEqual((await ana.run(data))[2], [{ userId: 'ana', paid: 1 }]);
 });
 
 test('updateAllDevices outlasts the saves and renewals of Fastify', async (t) => {
