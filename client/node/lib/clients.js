@@ -72,7 +72,10 @@ const sendToNode = (client, words) => (isIoredis(client) ? ioredisSend(client, w
 const isOpen = (client) => (isIoredis(client) ? client.status !== 'end' : client.isOpen !== false);
 
 /** False if a command might wait in the client's queue. @param {any} client */
-const isReady = (client) => client.isReady ?? (client.status ?? 'ready') === 'ready';
+function isReady(client) {
+  const created = typeof client === 'function' ? client() : client;
+  return created.isReady ?? (created.status ?? 'ready') === 'ready';
+}
 
 /** A copy of a client that has one server. It neither reconnects nor keeps the process alive.
  * @param {any} client */

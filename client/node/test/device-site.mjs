@@ -10,6 +10,7 @@ import wrapper from 'cloakroom-session/fetch';
 import { cloakroom } from 'cloakroom-session/hono';
 import { Hono } from 'hono';
 import { Passport } from 'passport';
+import { sender } from '../lib/link.js';
 import { FaultProxy } from './proxy.js';
 import { connect } from './server.js';
 import { call, login, put, read, renew } from './site.js';
@@ -188,17 +189,18 @@ class Browser {
       { 'sec-secure-session-id': `"${id}"`, ...this.#sign(challenge) });
   }
 
-  /** The refresh ends the time in which requests need no device cookie yet. */
+  /** Also passes the time in which requests need no device cookie yet. */
   async bind() {
     await this.register();
     await this.refresh();
+    await sender(this.#site.client)(undefined, ['TEST.ADVANCE', 6000]);
     return this;
   }
 }
 
 export async function start(t, name, { mount = '', kind, ...options } = {}) {
   const proxy = new FaultProxy();
-  const client = options.client ?? await connect(t, kind, { proxy });
+  const client = options.client ?? await connect(t, kind, { proxy, args: ['--test-mode', 'yes'] });
   const [routes, warnings] = [[], []];
   const made = await FRAMEWORKS[name](
     { client, namespace: 'shop', bindToDevice: true, warn: (m) => warnings.push(m), ...options },

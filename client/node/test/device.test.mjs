@@ -146,9 +146,8 @@ for (const name of Object.keys(FRAMEWORKS)) {
   test(`${name}: a login is bound behind a proxy that removes a prefix`, async (t) => {
     const mount = name === 'Fetch' ? '' : '/shop';
     const path = `/app${mount}/.cloakroom/device`;
-    const client = await connect(t);
     for (const [bindToDevice, prefix] of [[true, '/app/'], [{ path }, '/app'], [{ path }, '//a']]) {
-      const { browser, pages } = await start(t, name, { client, mount, bindToDevice });
+      const { browser, pages } = await start(t, name, { mount, bindToDevice });
       const ana = browser();
       const send = ana.send.bind(ana);
       ana.send = (method, url, headers) => (
@@ -244,7 +243,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     });
     const ana = browser();
     await ana.open(pages.login('ana'));
-    await ana.register();
+    await ana.bind();
     assert.deepEqual((await ana.refresh()).cookies, [`__Secure-key=${ana.jar['__Secure-key']}; `
       + `Max-Age=90; Path=${mount || '/'}; Domain=shop.test; HttpOnly; SameSite=Strict; Secure`]);
     assert.equal(ana.binding.refresh_url.split('?')[0], `${mount}/key`);
