@@ -55,7 +55,7 @@ const std::vector<Workload>& Workloads() {
       {"Blocks", {RaceBlock, RaceBlock, RaceBlock, LiftBlock}},
       {"Matches", {RevokeMatches}},
       {"Updates", {UpdateAllSessions, UpdateByHandle}},
-      {"FinalUpdates", {UpdateAllSessions}},
+      {"FinalUpdates", {UpdateFinally}},
       {"Devices", {RefreshDevice}},
       {"Backups", {RaceBackup}},
       {"Reuse", {ReuseOldId}},
@@ -97,7 +97,7 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::erase(stories, NameEvicted);  // it checks nothing under faults
   // These cut links, move slots or take long.
   for (const char* const name : {"Detours", "LateRevocations", "Except", "FinalRevocations",
-                                 "ReplicaReads", "Sockets", "Devices", "Updates"})
+                                 "ReplicaReads", "Sockets", "Devices", "Updates", "FinalUpdates"})
     for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);

@@ -55,6 +55,16 @@ void UpdateAllSessions(Episode& episode) {
   episode.verify = [&episode, ids] { ExpectRole(episode, ids, "guest"); };
 }
 
+void UpdateFinally(Episode& episode) {
+  const Words ids = {episode.NewId(episode.user)};
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user}})) return;
+  episode.world.SleepUpTo(1500);  // the session is often synced by then
+  const Words command = {"SESSION.UPDATE", episode.ns, episode.user, "ALL",
+                         "FIELDS",         "1",        "role",       "guest"};
+  if (episode.Send(episode.client, command, episode.AnyForm()).ok())
+    episode.verify = [&episode, ids] { ExpectRole(episode, ids, "guest"); };
+}
+
 void UpdateByHandle(Episode& episode) {
   Words ids = {episode.NewId()};
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user}})) return;
