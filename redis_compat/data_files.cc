@@ -106,6 +106,23 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
 
 }  // namespace
 
+std::vector<std::string> RollbackOptions(const DataRequest& request, const Settings& settings,
+                                         bool restores_dump) {
+  std::vector<std::string> options = request.recover_from;
+  if (!options.empty()) options.insert(options.begin(), "--recover-from");
+  if (!request.restore.empty())
+    options.insert(options.end(), {"--restore", request.restore});
+  else if (restores_dump)
+    options.insert(
+        options.end(),
+        {"--import-rdb", request.import_rdb.empty() ? settings.dump_file : request.import_rdb});
+  if (const RecoverUntil& until = request.until; until.time_ms || until.sequence)
+    options.insert(options.end(),
+                   {"--recover-until", until.time_ms ? std::to_string(*until.time_ms)
+                                                     : std::to_string(*until.sequence)});
+  return options;
+}
+
 Result<void> CheckDataRequest(const DataRequest& request) {
   const auto both = [](const char* one, const char* other) {
     return Fail(Code::kInvalid, "{} and {} cannot be used together", one, other);

@@ -37,6 +37,12 @@ struct DataRequest {
   }
 };
 
+/// The options with which `request` starts the server from an earlier state, or none.
+///   restores_dump  whether it loads an RDB file that Cloakroom has written
+[[nodiscard]] std::vector<std::string> RollbackOptions(const DataRequest& request,
+                                                       const Settings& settings,
+                                                       bool restores_dump);
+
 /// Checks that the requests can be combined.
 ///   errors  kInvalid  two requests conflict, or one would have no effect
 [[nodiscard]] Result<void> CheckDataRequest(const DataRequest& request);

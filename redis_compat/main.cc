@@ -279,6 +279,8 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   if (data_disk != nullptr) {
     TRY(directory.first, FindFirstState(disk, settings, invocation.data));
   }
+  const std::vector<std::string> rollback =
+      RollbackOptions(invocation.data, settings, directory.first.backup_is_copy);
   invocation.server.supervisor = supervisor.name();
   invocation.server.executable = AbsolutePath("/proc/self/exe");
   invocation.server.directory = AbsolutePath(".");
@@ -298,6 +300,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
     loop.Stop();
   });
   server->OnReady([&] {
+    if (!rollback.empty()) server->dispatcher().executor().audit().RecordRollback(rollback);
     if (server->control().cluster != nullptr && !invocation.data.recover_from.empty()) {
       const Result<JobId> founded = server->control().cluster->requests().Create();
       LogLine(LogLevel::kWarning, founded ? "--recover-from creates a new cluster with this node"

@@ -17,9 +17,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr std::string_view kRefusedLogin = "login_refused";
 constexpr size_t kAuditBufferBytes = size_t{128} << 10;
 constexpr size_t kAuditedCommandBytesMax = 4096;
+constexpr size_t kAuditedNameBytesMax = 1024;
 constexpr size_t kAuditedAddressBytesMax = 256;
 
 /// The code of an error reply in lower case, or "" for any other reply. An error's message may
@@ -76,54 +76,75 @@ void AuditLog::Flush() {
   if (const uint64_t lost = sink_->losses().lines; lost > reported_losses_) {
     const std::string reason = fmt::format("{} lines since the server started", lost);
     reported_losses_ = lost;
-    Append({.event = "dropped", .reason = reason});
+    Append({.event = AuditEvent::kDropped, .reason = reason});
   }
   sink_->Append(lines_);
   lines_.clear();
 }
 
-void AuditLog::BeginRun(const ClientState& client) {
-  expected_.event = {};
+void AuditLog::BeginRun(const ClientState& client, const CommandSpec& spec, Args args) {
+  expected_.reset();
   if (!is_open()) return;
-  is_running_ = true;
+  running_ = &spec;
+  running_args_ = args;
   if (actor_.account != client.auth.user) actor_.account = client.auth.user;
   if (actor_.client != client.origin.address) actor_.client = client.origin.address;
   shard_.keys().sessions().writer().ActFor(&actor_);
 }
 
 void AuditLog::EndRun(const ClientState& client, std::string_view reply) {
-  const std::string_view event = std::exchange(expected_.event, {});
-  is_running_ = false;
+  const CommandSpec* const spec = std::exchange(running_, nullptr);
   shard_.keys().sessions().writer().ActFor(nullptr);
   if (client.wait.suspended()) return;
   if (!commands_.empty()) EndCommand(client.id, reply);
-  if (event.empty() || (event == kRefusedLogin && !reply.starts_with('-'))) return;
-  Line line = expected_;
-  line.event = event;
+  if (!expected_ && !reply.starts_with('-')) return;
   const std::string error = ErrorCodeOf(reply);
+  if (spec != nullptr && RefusesLogin(error))
+    RecordRefusedLogin(client, *spec, running_args_, error);
+  if (!expected_ || (!error.empty() && error != "partial")) return;
+  Line& line = *expected_;
   line.account = actor_.account;
   line.client = actor_.client;
-  if (line.event == kRefusedLogin) {
-    line.reason = error;
-    if (RefusesLogin(error)) Append(line);
-  } else if (error.empty() || error == "partial") {
-    const std::string name = "SESSION." + absl::AsciiStrToUpper(std::string(line.event));
-    const std::string_view args[] = {name, line.ns, line.user};
-    LogAction({client.auth.user, client.origin.address}, CommandText(Args(args)), error);
-    Append(line);
-    Flush();
+  Append(line);
+  if (line.event == AuditEvent::kErase) return;  // applications erase users routinely
+  const std::string seconds = std::to_string(line.span_ms / kSecondMs);
+  const std::string_view args[] = {
+      line.event == AuditEvent::kBlock ? "SESSION.BLOCK" : "SESSION.UNBLOCK", line.ns, line.user,
+      "FOR", seconds};
+  LogAction({client.auth.user, client.origin.address},
+            CommandText(Args(std::span(args).first(line.span_ms == 0 ? 3 : 5))), error);
+  Flush();
+}
+
+void AuditLog::RecordNoMemory(const ClientState& client, const CommandSpec& spec, Args args) {
+  if (!is_open()) return;
+  if ((spec.flags & kRunsQueue) == 0) return RecordRefusedLogin(client, spec, args, "oom");
+  client.multi.queue.ForEach([&](const Command& queued, Args its_args) {
+    RecordRefusedLogin(client, *queued.spec, its_args, "oom");
+  });
+}
+
+/// Does nothing unless the command has tried to log a user in.
+void AuditLog::RecordRefusedLogin(const ClientState& client, const CommandSpec& spec, Args args,
+                                  std::string_view error) {
+  std::optional<LoginArgs> login = spec.login == nullptr ? std::nullopt : spec.login(args);
+  if (!login) return;
+  if (login->ns.empty()) {
+    const SessionSpace& space = shard_.keys().sessions();
+    const SessionSpace::Found found = space.Find(spec.token_key(args[1]), shard_.now());
+    if (found.entry != nullptr) {
+      login->ns = space.NamespaceOf(found.view).name;
+      if (login->user.empty()) login->user = found.view.user;
+    }
   }
-}
-
-void AuditLog::ExpectLogin(std::string_view ns, std::string_view user, std::string_view address) {
-  if (!is_running_) return;
-  expected_user_ = user;
-  expected_ = {.event = kRefusedLogin, .ns = ns, .user = expected_user_, .address = address};
-}
-
-void AuditLog::ExpectSuccess(std::string_view event, std::string_view ns, std::string_view user,
-                             std::string_view reason) {
-  expected_ = {.event = event, .ns = ns, .user = user, .reason = reason};
+  if (login->user.empty()) return;
+  Append({.event = AuditEvent::kLoginRefused,
+          .ns = login->ns.substr(0, kAuditedNameBytesMax),
+          .user = login->user.substr(0, kAuditedNameBytesMax),
+          .address = login->address,
+          .reason = error,
+          .account = client.auth.user,
+          .client = client.origin.address});
 }
 
 void AuditLog::BeginCommand(const ClientState& client, const Command& command, Args args) {
@@ -132,6 +153,8 @@ void AuditLog::BeginCommand(const ClientState& client, const Command& command, A
                           args.size() == static_cast<size_t>(std::abs(spec.arity));
   const bool continues_scan = spec.routing.has_cursor() && spec.routing.locate(args) != 0;
   if ((spec.flags & kAudited) == 0 || only_reads || continues_scan) return;
+  // The cluster's own nodes have no account, and no namespace has the empty name.
+  if (client.auth.user.empty() || (UsesNamespace(spec) && args[1].empty())) return;
   if (const auto known = commands_.find(client.id); known != commands_.end()) {
     if (known->second.command == &command) return;
     AbandonCommand(client.id);
@@ -159,7 +182,7 @@ void AuditLog::RecordCommand(const ClientState& client, Args shown) {
 
 void AuditLog::Record(const RunningCommand& command, std::string_view error) {
   LogAction(command.actor, command.text, error);
-  Append({.event = "admin",
+  Append({.event = AuditEvent::kAdmin,
           .ns = command.ns,
           .reason = error,
           .account = command.actor.account,
@@ -168,10 +191,19 @@ void AuditLog::Record(const RunningCommand& command, std::string_view error) {
   Flush();
 }
 
+void AuditLog::RecordRollback(const std::vector<std::string>& options) {
+  LogLine(LogLevel::kWarning, kRollbackWarning);
+  const std::vector<std::string_view> args(options.begin(), options.end());
+  Append({.event = AuditEvent::kRollback, .command = CommandText(Args(args))});
+  Flush();
+}
+
 void AuditLog::RecordLogin(const LoginEvent& event) {
   using enum LoginEvent::Kind;
-  constexpr std::string_view kEvents[] = {"login", "reauth", "end",         "",
-                                          "reuse", "bind",   "new_address", "wrong_device"};
+  // In the order of LoginEvent::Kind.
+  constexpr AuditEvent kEvents[] = {
+      AuditEvent::kLogin, AuditEvent::kReauth, AuditEvent::kEnd,        AuditEvent::kEnd,
+      AuditEvent::kReuse, AuditEvent::kBind,   AuditEvent::kNewAddress, AuditEvent::kWrongDevice};
   // The command's own line stands for kEndAll. A replica decides only about local events, and
   // one without an actor comes from the trial run of a transaction.
   if (event.kind == kEndAll || shard_.loading() ||
@@ -187,8 +219,9 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
             event.reason,
             event.by};
   // SESSION.ROTATE changes the meta after it has logged the session in.
-  if (event.kind != kEnd && !expected_.event.empty() && !expected_.address.empty())
-    line.address = expected_.address;
+  if (event.kind != kEnd && running_ != nullptr && running_->login != nullptr)
+    if (const auto login = running_->login(running_args_); login && !login->address.empty())
+      line.address = login->address;
   // A command may also free sessions that have ended without it.
   const bool has_expired = event.reason == EndCauseName(EndCause::kIdle) ||
                            event.reason == EndCauseName(EndCause::kAbsolute);
@@ -198,25 +231,23 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
     line.client = event.actor->client;
   }
   Append(line);
-  if (lines_.size() >= kAuditBufferBytes) Flush();
 }
 
 void AuditLog::RecordUpdate(std::string_view ns, std::string_view user,
                             const SessionHandle& handle) {
   if (!is_open()) return;
-  Append({.event = "update",
+  Append({.event = AuditEvent::kUpdate,
           .ns = ns,
           .user = user,
           .handle = HandleText(handle),
           .account = actor_.account,
           .client = actor_.client});
-  if (lines_.size() >= kAuditBufferBytes) Flush();
 }
 
 void AuditLog::Append(const Line& line) {
   if (!is_open()) return;
   AppendTime();
-  AppendJsonMember(lines_, "event", line.event);
+  AppendJsonMember(lines_, "event", AuditEventName(line.event));
   AppendJsonMember(lines_, "namespace", line.ns);
   AppendJsonMember(lines_, "user", line.user);
   AppendJsonMember(lines_, "handle", line.handle);
@@ -225,8 +256,13 @@ void AuditLog::Append(const Line& line) {
   AppendJsonMember(lines_, "account", line.account);
   AppendJsonMember(lines_, "client", line.client);
   if (!line.command.empty()) AppendJsonMember(lines_, "command", line.command);
+  if (line.event == AuditEvent::kBlock)
+    AppendJsonMember(
+        lines_, "duration",
+        line.span_ms == 0 ? "permanent" : fmt::format("{}s", line.span_ms / kSecondMs));
   lines_.back() = '}';
   lines_ += '\n';
+  if (lines_.size() >= kAuditBufferBytes && line.event != AuditEvent::kDropped) Flush();
 }
 
 /// Begins a line.

@@ -12,6 +12,7 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/routing.h"
 #include "store/base/result.h"
+#include "store/base/time.h"
 #include "store/op/session_key.h"
 
 namespace cloakroom {
@@ -82,10 +83,17 @@ enum CommandFlag : uint64_t {
   kShowsKey = 1ULL << 44,
   kCallsByHash = 1ULL << 45,     // argument 1 is a script's SHA-1; requires kRunsScripts
   kRestoresBackup = 1ULL << 46,  // runs despite a RestoreMark
-  kAudited = 1ULL << 47,         // administrative: the logs name each call and its account
-  kBlocksUser = 1ULL << 48,      // sets or lifts a block, which the logs also record
   // No category grants it. An account needs a rule that names it, or all commands and namespaces.
-  kGrantedByName = 1ULL << 49,
+  kGrantedByName = 1ULL << 47,
+  // Auditing. A command that is administrative, erases rows or scans all data has exactly one of
+  // these flags. Each kExempt... flag is a reason why the command is not audited.
+  kAudited = 1ULL << 48,           // the logs name each call and its account
+  kAuditedByHandler = 1ULL << 49,  // its handler records the calls that matter
+  kExemptAsReport = 1ULL << 50,    // it only reports on the server, and monitoring polls it
+  kExemptAsListing = 1ULL << 51,   // it lists keys, sessions or blocks, but no values or fields
+  kExemptAsStep = 1ULL << 52,      // it is a step of a transfer whose start is audited
+  kExemptAsRoutine = 1ULL << 53,   // it affects only its connection, or keys or rows that it names
+  kExemptAsRefused = 1ULL << 54,   // a production server always refuses it
 };
 /// For commands that use no data, and so may run during loading or on a disconnected replica.
 inline constexpr uint64_t kAnytime = kLoading | kStale;
@@ -127,6 +135,15 @@ inline constexpr std::string_view kTipAllShards =
 inline constexpr std::string_view kTipShardReports =
     "nondeterministic_output request_policy:all_shards response_policy:special";
 
+/// What a command's arguments say about the login that it attempts.
+struct LoginArgs {
+  std::string_view ns{};       // empty: that of the session in the command's first key
+  std::string_view user{};     // empty: likewise
+  std::string_view address{};  // the browser's
+  TimeMs age_ms = 0;
+  size_t age_arg = 0;  // the index of AUTHAGE's operand; 0: there is none
+};
+
 /// The definition of a command: one row of its family's table. COMMAND, COMMAND DOCS, ACL
 /// categories, routing and help all derive from it.
 struct CommandSpec {
@@ -164,6 +181,8 @@ struct CommandSpec {
   void (*possible_ops)(CommandContext& ctx, Args args, bool done) = nullptr;
   /// The commands of other slots that a pipeline must not reorder with this one. nullptr: none.
   Footprint (*footprint)(Args args, const FootprintContext& context) = nullptr;
+  /// Set if the command can log a user in. Returns nullopt if this call is invalid, or no login.
+  std::optional<LoginArgs> (*login)(Args args) = nullptr;
 
   [[nodiscard]] constexpr CommandSpec With(decltype(footprint) its_footprint) const {
     CommandSpec row = *this;

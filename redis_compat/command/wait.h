@@ -112,6 +112,7 @@ struct Wait {
 
   WaitReason reason;              // cleared before each run
   TimeMs until_ms = kNoDeadline;  // steady time at which it is woken, whatever the reason
+  TimeMs since_ms = kNoDeadline;  // steady time at which it first had to wait
   std::variant<std::monostate, Job, Call, CopyOut, Promotion, Freeing, Pop> progress;
 
   /// Suspends the command until it is woken for `why`. The handler must return the result, as it
@@ -121,6 +122,9 @@ struct Wait {
     return Fail(kSuspendedCode, "");
   }
   [[nodiscard]] bool suspended() const { return reason.index() != 0; }
+  [[nodiscard]] TimeMs WaitedMs(TimeMs steady) const {
+    return since_ms == kNoDeadline ? 0 : steady - since_ms;
+  }
   [[nodiscard]] const await::Capacity* capacity() const {
     return std::get_if<await::Capacity>(&reason);
   }
@@ -143,7 +147,7 @@ struct Wait {
   /// Called when the command has ended.
   void End() {
     reason.emplace<std::monostate>();
-    until_ms = kNoDeadline;
+    until_ms = since_ms = kNoDeadline;
     progress.emplace<std::monostate>();
   }
 };

@@ -392,6 +392,8 @@ bool Iteration::Forwards(const Item& item) {
 
 void Iteration::Suspend(const Item& item, Queue queue) {
   const Command* const command = item.malformed ? nullptr : item.prepared.command;
+  TimeMs& since_ms = item.connection->client.wait.since_ms;
+  if (since_ms == kNoDeadline) since_ms = dispatcher_.shard().steady();
   blocked_.Suspend(*item.connection, command, ArgsOf(item), item.bytes, queue);
 }
 

@@ -168,6 +168,8 @@ Result<void> EnsureQueueFits(Shard& shard, const CommandContext& ctx) {
   Result<void> fits = FitQueueInLog(ctx, shard);
   if (fits) fits = FitQueueInMemory(ctx, shard);
   if (fits || IsSuspended(fits)) return fits;
+  if (fits.error().code == Code::kNoMemory)
+    ctx.executor.audit().RecordNoMemory(ctx.client, *ctx.command.spec, {});
   ctx.executor.Forget(ctx.client);
   return Fail(Code::kExecAbort, "Transaction discarded because of: {}", ErrorLine(fits.error()));
 }

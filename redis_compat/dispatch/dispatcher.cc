@@ -192,6 +192,8 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
       return {.busy = true};
     }
   } else {
+    if (refusal && refusal->code == Code::kNoMemory)
+      executor_.audit().RecordNoMemory(client, *command->spec, args);
     if (refusal)
       executor_.Refuse(client, command, std::move(*refusal), out);
     else

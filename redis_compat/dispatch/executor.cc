@@ -244,7 +244,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
 
 void Executor::BeginAudit(const ClientState& client, const Command& command, Args args) {
   const ClientState& caller = client.origin.is_script ? scripts_->caller() : client;
-  audit_.BeginRun(caller);
+  audit_.BeginRun(caller, *command.spec, args);
   if ((command.spec->flags & kAudited) == 0) return;
   // The node that sends a command to all shards records it, unless its version is too old.
   const Routing& routing = command.spec->routing;
@@ -349,7 +349,8 @@ Result<void> Executor::ExecuteForPrimary(ClientState& client, Args args, const C
 ScriptRunner& Executor::scripts() {
   if (scripts_ == nullptr)
     scripts_ = std::make_unique<ScriptRunner>(
-        ScriptRunner::Parts{registry_, shard_, server_, clock_, pubsub_, gate_, acks_, meter_},
+        ScriptRunner::Parts{registry_, shard_, server_, clock_, pubsub_, gate_, acks_, meter_,
+                            audit_},
         [this](ClientState& client, Args args, const Command& command, const KeyRef& first_key,
                std::string& out) { Call(client, args, command, first_key, nullptr, out); },
         ScriptEngine::Options{.redis_version = kRedisVersion,

@@ -268,7 +268,10 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, con
   // Once a script has written something, no temporary state may stop it.
   if (!writes_) {
     if (std::optional<Error> refusal = parts_.gate.Refusal(client_, args, command)) return refusal;
-    if (lacks_memory_ && (flags & kDenyOom) != 0) return Error{Code::kNoMemory, ""};
+    if (lacks_memory_ && (flags & kDenyOom) != 0) {
+      parts_.audit.RecordNoMemory(*caller_, *command->spec, args);
+      return Error{Code::kNoMemory, ""};
+    }
   }
   writes_ = writes_ || writes;
   return std::nullopt;

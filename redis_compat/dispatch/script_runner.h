@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/command/audit_log.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/pubsub.h"
 #include "redis_compat/command/reply.h"
@@ -38,6 +39,7 @@ class ScriptRunner final : private ScriptHost {
     const CommandGate& gate;
     AckDemand& acks;
     CommandMeter& meter;
+    AuditLog& audit;
   };
   /// Runs the handler of a command, commits or drops its batch, and appends its reply to `out`.
   ///   first_key  the first key with its hash, if known

@@ -61,14 +61,15 @@ void ForwardedRequests::TakeAll(StringPool& pool,
   }
 }
 
-void ForwardedRequests::UpdateTimeout(int64_t now_us) {
+void ForwardedRequests::UpdateSpans(int64_t now_us) {
   size_t at = begin_;
   for (size_t i = first_; i < requests_.size(); at += requests_[i++].bytes) {
     const Request& request = requests_[i];
-    if (request.until_us == 0 || request.fate != Fate::kSend) continue;
-    const int64_t left_ms = std::max<int64_t>((request.until_us - now_us + 999) / 1000, 1);
-    text_.replace(at + request.timeout_at, kTimeoutDigits,
-                  fmt::format("{:0{}}", left_ms, kTimeoutDigits));
+    if (request.span_at == 0 || request.fate != Fate::kSend) continue;
+    const int64_t span_ms = request.blocks
+                                ? std::max<int64_t>((request.moment_us - now_us + 999) / 1000, 1)
+                                : (now_us - request.moment_us) / 1000;
+    text_.replace(at + request.span_at, kSpanDigits, fmt::format("{:0{}}", span_ms, kSpanDigits));
   }
 }
 

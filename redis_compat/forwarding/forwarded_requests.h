@@ -35,10 +35,10 @@ class ForwardedRequests {
     uint32_t part = 0;    // its part in the client's Gathering, from 1; 0: none
     // The last primary that was lost with this request in flight: see Lose. 0: none.
     uint32_t lost_with = 0;
-    // A blocking command. Its timeout, if any, is the kTimeoutDigits digits at offset timeout_at.
     bool blocks = false;
-    size_t timeout_at = 0;
-    int64_t until_us = 0;  // in monotonic time; 0: it has no timeout
+    // The offset of the digits of a blocking command's timeout, or of a login's age. 0: neither.
+    size_t span_at = 0;
+    int64_t moment_us = 0;  // the monotonic time at which the timeout ends, or the age begins
 
     /// Whether the reply after `before` skipped ones is passed on. A Gathering receives all.
     [[nodiscard]] bool Shows(uint32_t before) const {
@@ -46,8 +46,8 @@ class ForwardedRequests {
     }
   };
 
-  /// Timeouts are in milliseconds and have a fixed width, so that they can be updated in place.
-  static constexpr size_t kTimeoutDigits = 15;
+  /// Timeouts and ages are milliseconds of a fixed width, so that they can be updated in place.
+  static constexpr size_t kSpanDigits = 15;
 
   /// The string to append a new request to. Call Add afterwards.
   [[nodiscard]] std::string& Writer(StringPool& pool);
@@ -77,8 +77,8 @@ class ForwardedRequests {
   /// Removes all requests, passing each to `visit`. Requires !any_sent().
   void TakeAll(StringPool& pool, FunctionRef<void(std::string_view bytes, Request request)> visit);
 
-  /// Rewrites a blocking command's timeout to its remaining time. Requires !any_sent().
-  void UpdateTimeout(int64_t now_us);
+  /// Brings the requests' timeouts and ages up to date. Requires !any_sent().
+  void UpdateSpans(int64_t now_us);
 
   /// Sets the Fate of each request after the channel was lost.
   ///   none_executed  whether the primary is known to have executed none of them

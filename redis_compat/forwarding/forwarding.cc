@@ -216,6 +216,11 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
       .slot = HasSlot(to) ? static_cast<int32_t>(to.slot) : -1};
   if (blocks) [[unlikely]]
     channel.ForwardBlocking(spec, args, request);
+  else if (const auto login = spec.login == nullptr ? std::nullopt : spec.login(args);
+           login && login->age_arg != 0)
+    channel.ForwardWithSpan(
+        args, login->age_arg,
+        login->age_ms + connection.client.wait.WaitedMs(dispatcher_.shard().steady()), request);
   else
     channel.Forward(bytes, request);
   return Verdict::kForwarded;

@@ -55,6 +55,19 @@ void PrimaryChannel::Append(std::string_view bytes, const ForwardedRequests::Req
   Add(request);
 }
 
+void PrimaryChannel::ForwardWithSpan(Args args, size_t span_arg, TimeMs span_ms,
+                                     ForwardedRequests::Request request) {
+  const std::string span =
+      fmt::format("{:0{}}{}", span_ms, ForwardedRequests::kSpanDigits, request.blocks ? "e-3" : "");
+  std::string bytes = fmt::format("*{}\r\n", args.size());
+  for (size_t i = 0; i < args.size(); ++i) {
+    AppendArg(bytes, i == span_arg ? span : args[i]);
+    if (i == span_arg) request.span_at = bytes.size() - span.size() - 2;
+  }
+  request.moment_us = context_.clock.MonotonicUs() + (request.blocks ? span_ms : -span_ms) * 1000;
+  Forward(bytes, request);
+}
+
 void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args args,
                                      ForwardedRequests::Request request) {
   ClientState& client = connection_.client;
@@ -64,20 +77,14 @@ void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args args,
   if (client.wait.until_ms != kNoDeadline)
     timeout_ms = std::max<TimeMs>(client.wait.until_ms - context_.shard.steady(), 1);
   if (connection_.peer_ended && timeout_ms) timeout_ms = 1;  // nothing must wait for it
-  std::string bytes = fmt::format("*{}\r\n", args.size());
-  for (size_t i = 0; i < args.size(); ++i) {
-    if (i != timeout_arg || timeout_ms.value_or(0) == 0) {
-      AppendArg(bytes, args[i]);
-      continue;
-    }
-    const std::string text =
-        fmt::format("{:0{}}e-3", *timeout_ms, ForwardedRequests::kTimeoutDigits);
-    AppendArg(bytes, text);
-    request.timeout_at = bytes.size() - text.size() - 2;
-    request.until_us = context_.clock.MonotonicUs() + *timeout_ms * 1000;
-  }
   request.blocks = true;
-  Forward(bytes, request);
+  if (timeout_ms.value_or(0) == 0) {
+    std::string bytes;
+    AppendCommand(bytes, args.all());
+    Forward(bytes, request);
+  } else {
+    ForwardWithSpan(args, timeout_arg, *timeout_ms, request);
+  }
   client.wait.End();
   client.wait.pop().stage = Wait::Pop::kForwarded;
 }
@@ -202,7 +209,7 @@ bool PrimaryChannel::Open() {
   differs_ = long_name;
   changes_ = context_.primaries.changes(shard_);
   opened_us_ = context_.clock.MonotonicUs();
-  requests_.UpdateTimeout(opened_us_);
+  requests_.UpdateSpans(opened_us_);
   stream_->SetEvents(this);
   stream_->StartReading();
   SyncTracking();
@@ -217,6 +224,7 @@ bool PrimaryChannel::Reroute() {
   if (stream_ != nullptr || requests_.any_sent()) return true;
   if (std::exchange(moves_, router.moves()) == router.moves() && !is_gone) return true;
   order_.GiveTickets(requests_);
+  requests_.UpdateSpans(context_.clock.MonotonicUs());
   requests_.TakeAll(context_.iteration.replies().pool(), [&](std::string_view bytes, auto request) {
     if (request.part != 0 && request.slot < 0) {
       const SplitTransaction* const split = order_.split();

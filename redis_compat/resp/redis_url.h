@@ -16,6 +16,12 @@ struct RedisUrl {
   std::string password;  // empty: none
   uint32_t db = 0;
   bool tls = false;
+
+  [[nodiscard]] std::string WithoutCredentials() const {
+    const bool is_ipv6 = address.host.find(':') != std::string::npos;
+    return fmt::format("redis{}://{}:{}/{}", tls ? "s" : "",
+                       is_ipv6 ? '[' + address.host + ']' : address.host, address.port, db);
+  }
 };
 
 /// Parses a URL. Special characters in the user and password must be percent-encoded, as in %40.

@@ -96,7 +96,10 @@ Result<std::string> Abandon(const Endpoint& endpoint, const std::string& name) {
   TRY(const ClusterReport::Shard shard, ShardNamed(report, name));
   TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "ABANDON", std::to_string(shard.id)}));
   TRY_VOID(AwaitMoves(endpoint));
-  return fmt::format("shard {} and its data are given up, and others have its slots\n", shard.id);
+  return fmt::format(
+      "shard {} and its data are given up, and others have its slots\n"
+      "users whose blocks it held can log in again: see `audit --event block`\n",
+      shard.id);
 }
 
 Result<std::string> Rebalance(const Endpoint& endpoint, bool stops) {

@@ -9,6 +9,7 @@
 #include "client/cli/incident/typed_time.h"
 #include "client/cli/shell/user_names.h"
 #include "client/cli/table/file/json_lines.h"
+#include "redis_compat/command/audit_event.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom {
@@ -32,6 +33,16 @@ void AddAuditConditions(CLI::App& app, incident::AuditQuery& query) {
   add_name("--user", query.user, "Only this user, by id, and commands that ended all sessions");
   add_name("--namespace", query.ns, "Only this namespace");
   add_name("--account", query.account, "Only what this account has caused");
+  const auto parse_range = [&query](const std::string& text) {
+    query.ip = IpRange::Parse(text);
+    if (!query.ip)
+      throw CLI::ValidationError(
+          "--ip", fmt::format("'{}' is not an address or a range, such as 192.0.2.0/24", text));
+  };
+  app.add_option_function<std::string>(
+         "--ip", parse_range,
+         "Only browsers and connections at this address, or in a range such as 192.0.2.0/24")
+      ->type_name("ADDRESS");
   add_time("--since", query.since,
            "From a time such as 2026-12-31T13:05 (local unless it has Z or an offset), a unix "
            "time, or an age such as 2h");
@@ -39,8 +50,8 @@ void AddAuditConditions(CLI::App& app, incident::AuditQuery& query) {
   app.add_option("--event", query.events, "Only these events; may be repeated")
       ->delimiter(',')
       ->allow_extra_args(false)
-      ->check(CLI::IsMember({"login", "login_refused", "reauth", "end", "reuse", "block", "unblock",
-                             "update", "bind", "wrong_device", "new_address", "admin", "dropped"}));
+      ->check(CLI::IsMember(
+          std::vector<std::string>(std::begin(kAuditEventNames), std::end(kAuditEventNames))));
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "client/cli/shell/reply_text.h"
 #include "client/cli/table/file/dates.h"
 #include "redis_compat/command/args.h"
+#include "redis_compat/command/audit_event.h"
 
 namespace cloakroom::incident {
 namespace {
@@ -82,8 +83,8 @@ std::string_view AuditRecord::operator[](std::string_view name) const {
 }
 
 std::string AuditRecord::Text() const {
-  constexpr std::string_view kShown[] = {"namespace", "user",    "handle", "address",
-                                         "reason",    "account", "client", "command"};
+  constexpr std::string_view kShown[] = {"namespace", "user",    "handle", "address", "reason",
+                                         "duration",  "account", "client", "command"};
   constexpr size_t kEventColumns = 13;  // login_refused
   std::string event = AsTyped((*this)["event"]);
   event.resize(std::max(event.size(), kEventColumns), ' ');
@@ -99,9 +100,11 @@ bool AuditQuery::Matches(const AuditRecord& record) const {
   if (record.time() < since || record.time() >= until ||
       (!events.empty() && std::ranges::count(events, event) == 0))
     return false;
-  if (event == "dropped") return true;
+  if (event == AuditEventName(AuditEvent::kDropped)) return true;
+  if (ip && !ip->ContainsAny(record["address"]) && !ip->ContainsAny(record["client"])) return false;
   if (account && record["account"] != *account) return false;
-  if (RunsCommand(record, "flushall")) return true;
+  if (RunsCommand(record, "flushall") || event == AuditEventName(AuditEvent::kRollback))
+    return true;
   if (ns && record["namespace"] != *ns) return false;
   return !user || record["user"] == *user || RunsCommand(record, "session.revokeall");
 }

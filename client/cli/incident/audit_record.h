@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/text/ip_range.h"
 #include "store/base/time.h"
 
 namespace cloakroom::incident {
@@ -44,12 +45,13 @@ class AuditRecord {
 /// Which records to show. Each condition that is given must hold.
 struct AuditQuery {
   std::optional<std::string> user{}, ns{}, account{};
+  std::optional<IpRange> ip{};        // of the browser, or of the connection
   std::vector<std::string> events{};  // empty: all
   TimeMs since = 0;                   // inclusive
   TimeMs until = kDeadlineMax;        // exclusive
 
-  /// A record that may concern anybody matches each user and namespace: lines were lost, or a
-  /// command ended all sessions.
+  /// A record that may concern anybody matches each user and namespace: lines were lost, the data
+  /// was rolled back, or a command ended all sessions.
   [[nodiscard]] bool Matches(const AuditRecord& record) const;
 };
 

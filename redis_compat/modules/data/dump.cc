@@ -176,8 +176,8 @@ Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
 constexpr CommandSpec kDump[] = {
     {"dump", 2, kReadonly, kFirstKey, "keyspace", "generic", "2.6.0",
      "Serializes a value for RESTORE", "key", Dump, kTipVaries},
-    {"restore", -4, kWrite | kDenyOom, kFirstKey.As("OW update"), "keyspace dangerous", "generic",
-     "2.6.0", "Creates a key from a reply of DUMP",
+    {"restore", -4, kWrite | kDenyOom | kExemptAsRoutine, kFirstKey.As("OW update"),
+     "keyspace dangerous", "generic", "2.6.0", "Creates a key from a reply of DUMP",
      "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]", Restore},
 };
 

@@ -188,9 +188,9 @@ constexpr CommandSpec kHyperLogLogs[] = {
     {"pfcount", -2, kReadonly, KeyRange{1, -1, 1, "RW access"}, "hyperloglog", "hyperloglog",
      "2.8.9", "Estimates the number of distinct elements in HyperLogLogs", "key [key ...]", PfCount,
      "", kPfCountRouting},
-    {"pfdebug", 3, kWritesHll | kAdmin, KeyRange{2, 2, 1, "RW access"}, "hyperloglog",
-     "hyperloglog", "2.8.9", "Shows or changes the encoding of a HyperLogLog", "subcommand key",
-     PfDebug},
+    {"pfdebug", 3, kWritesHll | kAdmin | kExemptAsRoutine, KeyRange{2, 2, 1, "RW access"},
+     "hyperloglog", "hyperloglog", "2.8.9", "Shows or changes the encoding of a HyperLogLog",
+     "subcommand key", PfDebug},
     {.name = "pfmerge",
      .arity = -2,
      .flags = kWritesHll,
@@ -202,7 +202,7 @@ constexpr CommandSpec kHyperLogLogs[] = {
      .syntax = "destkey sourcekey [sourcekey ...]",
      .handler = PfMerge,
      .possible_ops = PossibleHllMerge},
-    {"pfselftest", 1, kAdmin, kNoKeys, "hyperloglog", "hyperloglog", "2.8.9",
+    {"pfselftest", 1, kAdmin | kExemptAsReport, kNoKeys, "hyperloglog", "hyperloglog", "2.8.9",
      "Checks the accuracy of HyperLogLogs", "", PfSelfTest},
 };
 

@@ -83,10 +83,10 @@ constexpr Routing kScanRouting{.scope = Routing::Scope::kCursor, .locate = [](Ar
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kScan[] = {
-    {"keys", 2, kReadonly, kNoKeys, "keyspace dangerous", "generic", "1.0.0",
+    {"keys", 2, kReadonly | kExemptAsListing, kNoKeys, "keyspace dangerous", "generic", "1.0.0",
      "Lists all keys that match a pattern", "pattern", Keys,
      "request_policy:all_shards nondeterministic_output_order", kToAllShards},
-    {"scan", -2, kReadonly, kNoKeys, "keyspace", "generic", "2.8.0",
+    {"scan", -2, kReadonly | kExemptAsListing, kNoKeys, "keyspace", "generic", "2.8.0",
      "Incrementally returns the keys", "cursor [MATCH pattern] [COUNT count] [TYPE type]", Scan,
      "nondeterministic_output request_policy:special", kScanRouting},
 };

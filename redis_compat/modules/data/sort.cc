@@ -235,7 +235,8 @@ bool FindSortKeys(Args args, std::vector<size_t>& keys) {
 constexpr CommandSpec kSortCommands[] = {
     {.name = "sort",
      .arity = -2,
-     .flags = kWrite | kDenyOom | kMovableKeys | kReadsByPatterns | kCopiesValues,
+     .flags =
+         kWrite | kDenyOom | kMovableKeys | kReadsByPatterns | kCopiesValues | kExemptAsRoutine,
      .keys = kFirstKey.As("RO access", "OW update"),
      .categories = "set sortedset list dangerous",
      .group = "generic",
@@ -245,7 +246,7 @@ constexpr CommandSpec kSortCommands[] = {
                "[ASC | DESC] [ALPHA] [STORE destination]",
      .handler = Sort,
      .find_keys = FindSortKeys},
-    {"sort_ro", -2, kReadonly | kMovableKeys | kReadsByPatterns, kFirstKey,
+    {"sort_ro", -2, kReadonly | kMovableKeys | kReadsByPatterns | kExemptAsRoutine, kFirstKey,
      "set sortedset list dangerous", "generic", "7.0.0",
      "Sorts the elements of a list, set or sorted set, and returns them",
      "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",

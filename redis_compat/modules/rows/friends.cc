@@ -162,6 +162,8 @@ Result<void> FriendClear(CommandContext& ctx, Args args, Reply& reply) {
         rows.outbox().RemoveAtOwner(pair);
     }
   }
+  ctx.executor.audit().ExpectSuccess(
+      {.event = AuditEvent::kErase, .ns = args[1], .user = args[2], .command = "FRIEND.CLEAR"});
   return reply.Integer(static_cast<int64_t>(all - cleared));
 }
 
@@ -200,7 +202,7 @@ constexpr CommandSpec kFriends[] = {
     FriendCommand("friend.add", -4, kWrite | kDenyOom | kFast, "friend", OwnerFriendsOf,
                   "Creates a friendship or a friend request", opt::FriendAdd::kSyntax, FriendAdd)
         .With(kOfPair),
-    FriendCommand("friend.remove", 4, kWrite | kFast, "friend", OwnerFriendsOf,
+    FriendCommand("friend.remove", 4, kWrite | kFast | kExemptAsRoutine, "friend", OwnerFriendsOf,
                   "Removes a friendship or a friend request", "ns user other", FriendRemove)
         .With(kOfPair),
     FriendCommand("friend.check", -4, kReadonly | kFast, "friend", FriendsOf,
@@ -215,17 +217,18 @@ constexpr CommandSpec kFriends[] = {
                   "Counts a user's friends and requests", "ns user", FriendCount)
         .With(kOfLists),
     FriendCommand(
-        "friend.clear", 3, kWrite, "friend", FriendsOf,
+        "friend.clear", 3, kWrite | kAuditedByHandler, "friend", FriendsOf,
         "Removes up to 1000 friendships and requests of a user, and returns how many remain",
         "ns user", FriendClear)
         .With(kOfAllPairs),
-    RowCommand("friend.scan", -2, kReadonly, "friend dangerous", 0, nullptr,
+    RowCommand("friend.scan", -2, kReadonly | kAudited, "friend dangerous", 0, nullptr,
                "Incrementally lists the users who have friends or requests",
                opt::FriendScan::kSyntax, FriendScan)
         .With(kFriendScanRouting)
         .With(kOfLists),
-    FriendCommand("friend.repair", 4, kWrite | kMayGrow, "friend dangerous", OwnerFriendsOf,
-                  "Repairs a friendship whose two sides differ", "ns user other", FriendRepair)
+    FriendCommand("friend.repair", 4, kWrite | kMayGrow | kExemptAsRoutine, "friend dangerous",
+                  OwnerFriendsOf, "Repairs a friendship whose two sides differ", "ns user other",
+                  FriendRepair)
         .With(kOfPair),
 };
 

@@ -325,6 +325,9 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);
   ForgetUser(ctx.keys.sessions(), args[1], args[2], ctx.batch);
   EraseBlockReason(ctx.keys, args[1], args[2], ctx.now, ctx.batch);
+  if (is_owner)
+    ctx.executor.audit().ExpectSuccess(
+        {.event = AuditEvent::kErase, .ns = args[1], .user = args[2], .command = "USER.DELETE"});
   return ReplyEnded(old.exists() ? 1 : 0, is_complete, reply);
 }
 
@@ -428,18 +431,18 @@ constexpr CommandSpec kUsers[] = {
                            "Sets and deletes fields of a user record", opt::UserSet::kSyntax,
                            UserSet)
                     .With(UserSetFootprint)),
-    RowCommand("user.delete", 3, kWrite | kFast, "user", 2, UserOf,
+    RowCommand("user.delete", 3, kWrite | kFast | kAuditedByHandler, "user", 2, UserOf,
                "Deletes a user record, and ends all of the user's sessions", "ns user-id",
                UserDelete)
         .With(kUserDeleteRouting)
         .With(FixedFootprint<Footprint::kLists, kAnyValue>),
     UserCountCommand(),
-    WithSecrets(RowCommand("user.scan", -2, kReadonly, "user dangerous", 0, nullptr,
+    WithSecrets(RowCommand("user.scan", -2, kReadonly | kAudited, "user dangerous", 0, nullptr,
                            "Incrementally lists or searches the users of a namespace",
                            opt::UserScan::kSyntax, UserScan)
                     .With(kUserScanRouting),
                 RedactUser<2, 2>),
-    RowCommand("user.repair", 3, kWrite | kMayGrow, "user dangerous", 2, UserOf,
+    RowCommand("user.repair", 3, kWrite | kMayGrow | kExemptAsRoutine, "user dangerous", 2, UserOf,
                "Rebuilds the index entries for a user's unique fields", "ns user-id", UserRepair)
         .With(FixedFootprint<Footprint::kClaims, kAnyValue>),
 };

@@ -213,6 +213,7 @@ Result<void> AclLog(CommandContext& ctx, Args args, Reply& reply) {
   DenialLog& log = ctx.server.users.accounts().log();
   if (args.size() == 3 && args.Is(2, "RESET")) {
     log.Clear();
+    ctx.executor.audit().RecordCommand(ctx.client, args);
     return reply.Ok();
   }
   TRY(const int64_t wanted, args.size() == 3 ? args.Integer(2) : 10);
@@ -292,22 +293,25 @@ constexpr CommandSpec kAclCommands[] = {
            "[category]", AclCat),
     AclRow("deluser", -3, kOfAdmin | kAudited, "6.0.0",
            "Removes accounts, and closes their connections", "username [username ...]", AclDelUser),
-    AclRow("dryrun", -4, kOfAdmin, "7.0.0", "Checks whether an account may run a command",
-           "username command [arg [arg ...]]", AclDryRun, RedactAclArgs<4>),
+    AclRow("dryrun", -4, kOfAdmin | kExemptAsReport, "7.0.0",
+           "Checks whether an account may run a command", "username command [arg [arg ...]]",
+           AclDryRun, RedactAclArgs<4>),
     AclRow("genpass", -2, kNoScript, "6.0.0", "Generates a password", "[bits]", AclGenPass),
-    AclRow("getuser", 3, kOfAdmin, "6.0.0", "Shows the permissions of an account", "username",
-           AclGetUser),
+    AclRow("getuser", 3, kOfAdmin | kExemptAsReport, "6.0.0", "Shows the permissions of an account",
+           "username", AclGetUser),
     AclRow("help", 2, 0, "6.0.0", "Lists the subcommands", "", AclHelp),
-    AclRow("list", 2, kOfAdmin, "6.0.0", "Shows all accounts as rules", "", AclList),
+    AclRow("list", 2, kOfAdmin | kExemptAsReport, "6.0.0", "Shows all accounts as rules", "",
+           AclList),
     AclRow("load", 2, kOfAdmin | kAudited, "6.0.0", "Reloads the accounts from the aclfile", "",
            AclLoad),
-    AclRow("log", -2, kOfAdmin, "6.0.0", "Shows recently denied commands and logins",
-           "[count | RESET]", AclLog),
+    AclRow("log", -2, kOfAdmin | kAuditedByHandler, "6.0.0",
+           "Shows recently denied commands and logins", "[count | RESET]", AclLog),
     AclRow("save", 2, kOfAdmin | kAudited, "6.0.0", "Writes the accounts to the aclfile", "",
            AclSave),
     AclRow("setuser", -3, kOfAdmin | kAudited, "6.0.0", "Creates or changes an account",
            "username [rule [rule ...]]", AclSetUser, RedactAclArgs<2>),
-    AclRow("users", 2, kOfAdmin, "6.0.0", "Lists the names of all accounts", "", AclUserNames),
+    AclRow("users", 2, kOfAdmin | kExemptAsReport, "6.0.0", "Lists the names of all accounts", "",
+           AclUserNames),
     AclRow("whoami", 2, kNoScript, "6.0.0", "Shows the account of the connection", "", AclWhoAmI),
 };
 

@@ -102,8 +102,8 @@ constexpr uint64_t kAdmins = kAnytime | kNoScript | kAdmin;
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler,
 // subcommands, find_keys, redact.
 constexpr CommandSpec kConfigCommands[] = {
-    {"get", -3, kAdmins, kNoKeys, "", "server", "2.0.0", "Returns the values of options",
-     "parameter [parameter ...]", ConfigGet},
+    {"get", -3, kAdmins | kExemptAsReport, kNoKeys, "", "server", "2.0.0",
+     "Returns the values of options", "parameter [parameter ...]", ConfigGet},
     {.name = "set",
      .arity = -4,
      .flags = kAdmins | kAudited,

@@ -3,9 +3,11 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/copy_state.h"
+#include "redis_compat/resp/redis_url.h"
 
 namespace cloakroom {
 namespace {
@@ -17,6 +19,11 @@ Result<void> CopyOutStart(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "syntax error");
   uint64_t& job = ctx.client.wait.Progress<Wait::CopyOut>().id;
   if (job == 0) {
+    if (const Result<RedisUrl> url = ParseRedisUrl(args[2])) {
+      const std::string target = url->WithoutCredentials();
+      const std::string_view shown[] = {args[0], args[1], target, "REPLACE"};
+      ctx.executor.audit().ShowArguments(ctx.client, Args(std::span(shown).first(args.size())));
+    }
     TRY(job, ctx.server.copy_out.Begin(args[2], replace));
   }
   const CopyStatus status = ctx.server.copy_out.status();
@@ -107,13 +114,13 @@ constexpr CommandSpec kCopyOutSubcommands[] = {
      .syntax = "url [REPLACE]",
      .handler = CopyOutStart,
      .redact = RedactUrl},
-    {"status", 2, kAdmin | kLoading | kStale, kNoKeys, "", "server", "7.0.0",
+    {"status", 2, kAdmin | kLoading | kStale | kExemptAsReport, kNoKeys, "", "server", "7.0.0",
      "Shows the progress of the copy", "", CopyOutStatus},
     {"stop", -2, kCopyAdmin | kAudited | kLoading | kStale, kNoKeys, "", "server", "7.0.0",
      "Stops copying when the Redis has all changes", "[NOW]", CopyOutStop},
     {"wait",
      2,
-     kCopyAdmin,
+     kCopyAdmin | kExemptAsStep,
      kNoKeys,
      "",
      "server",

@@ -53,8 +53,8 @@ Result<void> Debug(CommandContext& ctx, Args args, Reply& reply) {
 void RegisterDebug(Registry& registry) {
   // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
   static const CommandSpec kDebug[] = {
-      {"debug", -2, kAdmin | kNoScript | kLoading | kStale, kNoKeys, "", "server", "1.0.0",
-       "Returns a digest of all data, to compare servers", "DIGEST", Debug},
+      {"debug", -2, kAdmin | kNoScript | kLoading | kStale | kExemptAsReport, kNoKeys, "", "server",
+       "1.0.0", "Returns a digest of all data, to compare servers", "DIGEST", Debug},
   };
   registry.Add(kDebug);
 }

@@ -174,18 +174,18 @@ constexpr std::string_view kTipNodeReports =
     "nondeterministic_output request_policy:all_nodes response_policy:special";
 
 constexpr CommandSpec kLatencyCommands[] = {
-    {"doctor", 2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Explains the latency events", "",
-     LatencyDoctor, kTipNodeReports},
-    {"graph", 3, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Draws the samples of an event",
-     "event", LatencyGraph, kTipNodeReports},
-    {"histogram", -2, kLatencyAdmin, kNoKeys, "", "server", "7.0.0",
+    {"doctor", 2, kLatencyAdmin | kExemptAsReport, kNoKeys, "", "server", "2.8.13",
+     "Explains the latency events", "", LatencyDoctor, kTipNodeReports},
+    {"graph", 3, kLatencyAdmin | kExemptAsReport, kNoKeys, "", "server", "2.8.13",
+     "Draws the samples of an event", "event", LatencyGraph, kTipNodeReports},
+    {"histogram", -2, kLatencyAdmin | kExemptAsReport, kNoKeys, "", "server", "7.0.0",
      "Returns latency histograms of commands", "[command ...]", LatencyHistogram, kTipNodeReports},
-    {"history", 3, kLatencyAdmin, kNoKeys, "", "server", "2.8.13",
+    {"history", 3, kLatencyAdmin | kExemptAsReport, kNoKeys, "", "server", "2.8.13",
      "Returns the samples of an event", "event", LatencyHistory, kTipNodeReports},
-    {"latest", 2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13",
+    {"latest", 2, kLatencyAdmin | kExemptAsReport, kNoKeys, "", "server", "2.8.13",
      "Returns the newest sample of each event", "", LatencyLatest, kTipNodeReports},
-    {"reset", -2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Resets latency events",
-     "[event ...]", LatencyReset, kTipAllNodes},
+    {"reset", -2, kLatencyAdmin | kAudited, kNoKeys, "", "server", "2.8.13",
+     "Resets latency events", "[event ...]", LatencyReset, kTipAllNodes},
     {"help", 2, kAnytime, kNoKeys, "", "server", "2.8.13", "Lists the subcommands", "",
      LatencyHelp},
 };

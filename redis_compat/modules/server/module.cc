@@ -27,12 +27,12 @@ Result<void> ModuleHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 }
 
 constexpr uint64_t kModuleAdmin = kAdmin | kNoScript;
-constexpr uint64_t kModuleChange = kModuleAdmin | kNoAsyncLoading;
+constexpr uint64_t kModuleChange = kModuleAdmin | kNoAsyncLoading | kExemptAsRefused;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kModuleCommands[] = {
-    {"list", 2, kModuleAdmin, kNoKeys, "", "server", "4.0.0", "Lists the modules: none", "",
-     ModuleList, kTipUnordered},
+    {"list", 2, kModuleAdmin | kExemptAsReport, kNoKeys, "", "server", "4.0.0",
+     "Lists the modules: none", "", ModuleList, kTipUnordered},
     {"load", -3, kModuleChange, kNoKeys, "", "server", "4.0.0",
      "Always fails, because there are no modules", "path [arg ...]", ModuleLoad},
     {"loadex", -3, kModuleChange, kNoKeys, "", "server", "7.0.0",

@@ -3,9 +3,11 @@
 #include <string>
 #include <utility>
 
+#include "redis_compat/command/audit_log.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
+#include "store/base/log.h"
 #include "store/snapshot/recover_until.h"
 
 namespace cloakroom {
@@ -48,6 +50,7 @@ Result<void> Promote(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kUnavailable,
                 "This server did not become a primary: see its log for the reason");
   TRY(const bool done, ctx.server.replication.Promote(point));
+  if (!args.Is(1, "ALL")) LogLine(LogLevel::kWarning, kRollbackWarning);
   if (done) return reply.Ok();
   ctx.client.wait.progress = Wait::Promotion{};
   return ctx.Suspend(await::Event::kPromotionEnded);

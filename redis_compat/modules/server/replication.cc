@@ -270,16 +270,17 @@ void RegisterReplication(Registry& registry) {
       {"failover", -1, kReplicationAdmin | kAudited | kStale, kNoKeys, "", "server", "6.2.0",
        "Makes a replica the primary, once it has all data",
        "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]", Failover},
-      {"role", 1, kNoScript | kLoading | kStale | kFast, kNoKeys, "admin dangerous", "server",
-       "2.8.12", "Returns the role of this server and its offset", "", AnswerRole},
+      {"role", 1, kNoScript | kLoading | kStale | kFast | kExemptAsReport, kNoKeys,
+       "admin dangerous", "server", "2.8.12", "Returns the role of this server and its offset", "",
+       AnswerRole},
       {"wait", 3, kNoScript | kPrimaryOnly, kNoKeys, "slow connection", "generic", "3.0.0",
        "Waits until replicas have applied what this client wrote", "numreplicas timeout",
        WaitForReplicas, kTipLeast, kWaitRouting},
       {"waitaof", 4, kNoScript | kPrimaryOnly, kNoKeys, "slow connection", "generic", "7.2.0",
        "Waits until what this client wrote is on disk, here and on replicas",
        "numlocal numreplicas timeout", WaitAof, kTipLeast, kWaitRouting},
-      {"replicate", 2, kReplicationAdmin | kNoMulti | kAboveMaxClients, kNoKeys, "", "server",
-       "7.0.0", "Starts the replication stream on this connection", "version", Replicate},
+      {"replicate", 2, kReplicationAdmin | kNoMulti | kAboveMaxClients | kAudited, kNoKeys, "",
+       "server", "7.0.0", "Starts the replication stream on this connection", "version", Replicate},
   };
   registry.Add(kReplication);
 }

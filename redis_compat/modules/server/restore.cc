@@ -149,7 +149,7 @@ void RegisterRestore(Registry& registry) {
   static const CommandSpec kRestore[] = {
       {.name = "backup.restore",
        .arity = 3,
-       .flags = kAdmin | kNoScript | kNoMulti | kMayReplicate | kRestoresBackup,
+       .flags = kAdmin | kNoScript | kNoMulti | kMayReplicate | kRestoresBackup | kAuditedByHandler,
        .keys = kNoKeys,
        .categories = "",
        .group = "server",

@@ -93,7 +93,7 @@ void RegisterServer(Registry& registry) {
       {"shutdown", -1, kAnytime | kNoScript | kAdmin | kAudited | kNoMulti | kAllowBusy, kNoKeys,
        "", "server", "1.0.0", "Shuts the server down", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
        Shutdown},
-      {"info", -1, kAnytime, kNoKeys, "dangerous", "server", "1.0.0",
+      {"info", -1, kAnytime | kExemptAsReport, kNoKeys, "dangerous", "server", "1.0.0",
        "Returns information and statistics about the server", "[section [section ...]]", Info,
        kTipShardReports},
       ContainerRow("config", "server", "2.0.0", "Reads and sets options", ConfigSubcommands()),

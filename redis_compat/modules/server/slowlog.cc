@@ -60,13 +60,14 @@ Result<void> SlowLogHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kSlowlogCommands[] = {
-    {"get", -2, kAnytime | kAdmin, kNoKeys, "", "server", "2.2.12",
+    {"get", -2, kAnytime | kAdmin | kExemptAsReport, kNoKeys, "", "server", "2.2.12",
      "Returns the newest slow commands", "[count]", SlowLogGet,
      "request_policy:all_nodes nondeterministic_output"},
-    {"len", 2, kAnytime | kAdmin, kNoKeys, "", "server", "2.2.12", "Counts the entries", "",
-     SlowLogLen, "request_policy:all_nodes response_policy:agg_sum nondeterministic_output"},
-    {"reset", 2, kAnytime | kAdmin, kNoKeys, "", "server", "2.2.12", "Drops all entries", "",
-     SlowLogReset, kTipAllNodes},
+    {"len", 2, kAnytime | kAdmin | kExemptAsReport, kNoKeys, "", "server", "2.2.12",
+     "Counts the entries", "", SlowLogLen,
+     "request_policy:all_nodes response_policy:agg_sum nondeterministic_output"},
+    {"reset", 2, kAnytime | kAdmin | kAudited, kNoKeys, "", "server", "2.2.12", "Drops all entries",
+     "", SlowLogReset, kTipAllNodes},
     {"help", 2, kAnytime, {}, "", "server", "6.2.0", "Lists the subcommands", "", SlowLogHelp},
 };
 

@@ -92,9 +92,9 @@ constexpr uint64_t kSnapshotAdmin = kAdmin | kNoScript | kNoMulti | kLoading;
 constexpr CommandSpec kSnapshotCommands[] = {
     {"begin", 2, kSnapshotAdmin | kAudited, kNoKeys, "", "server", "7.0.0",
      "Takes a consistent snapshot of all shards", "", SnapshotBegin},
-    {"read", 3, kSnapshotAdmin | kStale, kNoKeys, "", "server", "7.0.0",
+    {"read", 3, kSnapshotAdmin | kStale | kExemptAsStep, kNoKeys, "", "server", "7.0.0",
      "Returns the next chunk of the snapshot", "number", SnapshotRead},
-    {"done", 2, kSnapshotAdmin | kStale, kNoKeys, "", "server", "7.0.0",
+    {"done", 2, kSnapshotAdmin | kStale | kExemptAsStep, kNoKeys, "", "server", "7.0.0",
      "Records the time of a complete backup", "", SnapshotDone},
     {"help", 2, kAnytime, kNoKeys, "", "server", "7.0.0", "Lists the subcommands", "",
      SnapshotHelp},

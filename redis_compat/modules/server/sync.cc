@@ -117,10 +117,10 @@ constexpr uint64_t kSyncAdmin = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti;
 constexpr CommandSpec kSyncCommands[] = {
     {"sync", 1, kSyncAdmin | kAudited, kNoKeys, "", "server", "1.0.0",
      "Sends an RDB file, and closes the connection", "", Sync},
-    {"psync", -3, kSyncAdmin, kNoKeys, "", "server", "2.8.0",
+    {"psync", -3, kSyncAdmin | kExemptAsRefused, kNoKeys, "", "server", "2.8.0",
      "Always fails, because a Redis cannot be a replica", "replicationid offset", PSync},
-    {"replconf", -1, kAdmin | kNoScript | kAnytime | kAllowBusy, kNoKeys, "", "server", "3.0.0",
-     "Prepares the connection for SYNC", "[option value ...]", ReplConf},
+    {"replconf", -1, kAdmin | kNoScript | kAnytime | kAllowBusy | kExemptAsStep, kNoKeys, "",
+     "server", "3.0.0", "Prepares the connection for SYNC", "[option value ...]", ReplConf},
 };
 
 }  // namespace

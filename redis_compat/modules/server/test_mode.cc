@@ -40,10 +40,10 @@ Result<void> TestAdvance(CommandContext& ctx, Args args, Reply& reply) {
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kTestModeCommands[] = {
-    {"test.advance", 2, kAdmin | kNoScript | kNoMulti, kNoKeys, "", "server", "0.5.0",
-     "In test mode, makes everything that is stored older", "milliseconds", TestAdvance},
-    {"test.reset", 1, kAdmin | kNoScript | kNoMulti, kNoKeys, "", "server", "0.5.0",
-     "In test mode, removes all data, policies and blocks", "", TestReset},
+    {"test.advance", 2, kAdmin | kNoScript | kNoMulti | kExemptAsRefused, kNoKeys, "", "server",
+     "0.5.0", "In test mode, makes everything that is stored older", "milliseconds", TestAdvance},
+    {"test.reset", 1, kAdmin | kNoScript | kNoMulti | kExemptAsRefused, kNoKeys, "", "server",
+     "0.5.0", "In test mode, removes all data, policies and blocks", "", TestReset},
 };
 
 }  // namespace

@@ -123,6 +123,10 @@ void OptionReader::Read(const OptionSpec& option, std::optional<int64_t>& value)
   std::optional<std::string_view> text;
   Read(option, text);
   if (!text) return;
+  if (option.may_be_padded) {
+    padded_at = at_ - 1;
+    while (text->size() > 1 && text->front() == '0') text->remove_prefix(1);
+  }
   int64_t number = 0;
   const bool is_number = ParseInteger(*text, number);
   if (is_number && number >= option.min && number <= option.max) {

@@ -48,6 +48,7 @@ class OptionReader {
   void RejectUnknown(OptionSpecs valid);
 
   Result<void> status;
+  size_t padded_at = 0;  // the index of an operand that may be padded, or 0
 
  private:
   void RejectRepeated(const OptionSpec& option);
@@ -139,6 +140,7 @@ struct Values : Options... {
     if (Has<IfVer>() && Has<Since>()) return "IFVER and SINCE cannot be used together";
     if (Has<Nx>() && Has<IfVer>()) return "NX and IFVER cannot be used together";
     if (Has<Nx>() && Has<IfHandle>()) return "NX and IFHANDLE cannot be used together";
+    if (Has<AuthAt>() && Has<AuthAge>()) return "AUTHAT and AUTHAGE cannot be used together";
     if (Has<User>() && Has<Logout>()) return "USER and LOGOUT cannot be used together";
     if (Has<Brief>() && Has<MaxAuthAge>()) return "BRIEF and MAXAUTHAGE cannot be used together";
     if (Has<Brief>() && Has<Mark>()) return "BRIEF and MARK cannot be used together";
@@ -173,7 +175,8 @@ struct Command : Values<typename Options::Option...> {
   [[nodiscard]] static Result<Command> Parse(Args args, size_t at = kOptionsAt) {
     Result<Command> options(tl::in_place);
     if (at >= args.size()) return options;
-    if (Result<void> read = options->Read(args, at); !read)
+    OptionReader reader(args, at);
+    if (Result<void> read = options->Read(reader); !read)
       options = tl::unexpected(std::move(read).error());
     return options;
   }
@@ -183,9 +186,8 @@ struct Command : Values<typename Options::Option...> {
     RedactArguments(args.subspan(1), kLeading.view(), kSpecs);
   }
 
- private:
-  [[nodiscard]] Result<void> Read(Args args, size_t at) {
-    OptionReader reader(args, at);
+  /// Like Parse, for a caller that needs the reader's state afterwards.
+  [[nodiscard]] Result<void> Read(OptionReader& reader) {
     while (reader.has_more())
       if (!(reader.Take(Options::kSpec, this->*Options::kMember) || ...))
         reader.RejectUnknown(kSpecs);

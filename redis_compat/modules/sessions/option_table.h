@@ -23,6 +23,7 @@ struct OptionSpec {
   int64_t max = INT64_MAX;
   std::string_view unit{};
   int64_t scale = 1;
+  bool may_be_padded = false;  // with leading zeros
   std::string_view name{};
 
   [[nodiscard]] constexpr OptionSpec WithName() const {
@@ -57,6 +58,10 @@ constexpr NumberSpec Seconds(std::string_view syntax, int64_t min = 1) {
 constexpr NumberSpec UnixTime(std::string_view syntax) {
   return Number(syntax, 0, kDeadlineMax, " unix milliseconds");
 }
+/// A forwarding node pads an age to a fixed width, so that it can update it while it waits.
+constexpr NumberSpec Age(std::string_view syntax) {
+  return {{syntax, OptionSpec::kNumber, kShown, 0, kSpanMsMax, " milliseconds", 1, true}};
+}
 constexpr Spec<std::optional<std::string_view>> Text(std::string_view syntax,
                                                      Visibility visibility) {
   return {{syntax, OptionSpec::kText, visibility}};
@@ -84,6 +89,7 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(Idle, idle_ms, Seconds("IDLE seconds"))                                           \
   X(Abs, abs_ms, Seconds("ABS seconds"))                                              \
   X(AuthAt, auth_at, UnixTime("AUTHAT unix-time-milliseconds"))                       \
+  X(AuthAge, auth_age_ms, Age("AUTHAGE milliseconds"))                                \
   X(Grace, grace_ms, Number("GRACE milliseconds", 0, kGraceMsMax, " milliseconds"))   \
   X(MaxAuthAge, max_auth_age_ms, Seconds("MAXAUTHAGE seconds", 0))                    \
   X(IfVer, if_version, Number("IFVER version"))                                       \

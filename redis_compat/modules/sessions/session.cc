@@ -41,6 +41,26 @@ constexpr uint64_t kEnd = kShrink | kEndsSessions;
 constexpr KeyRange kTokens = {1, -1, 1};
 constexpr KeyRange kSecond = {2, 2, 1};
 
+/// See CommandSpec::login.
+template <typename Arguments>
+std::optional<LoginArgs> LoginIn(Args args) {
+  Arguments parsed;
+  OptionReader reader(args, Arguments::kOptionsAt);
+  if (args.size() < Arguments::kOptionsAt || !parsed.Read(reader)) return std::nullopt;
+  const opt::Values<opt::User, opt::Reauth> options = parsed;
+  LoginArgs login{.ns = Arguments::kSyntax.starts_with("ns ") ? args[1] : "",
+                  .user = Arguments::template kTakes<opt::User> ? options.user.value_or("")
+                                                                : args[Arguments::kOptionsAt - 1],
+                  .age_ms = parsed.auth_age_ms.value_or(0),
+                  .age_arg = reader.padded_at};
+  if (login.user.empty() && !options.reauth && !parsed.auth_at && !parsed.auth_age_ms)
+    return std::nullopt;
+  const StringSpan meta = ListOf(parsed.meta);
+  for (size_t i = 0; i < meta.size(); i += 2)
+    if (meta[i] == kAddressMeta) login.address = meta[i + 1];
+  return login;
+}
+
 template <typename Arguments>
 constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
                                  std::string_view summary, Handler handler,
@@ -58,6 +78,7 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flag
   row.handler = handler;
   row.routing = routing;
   row.redact = Arguments::Redact;
+  if constexpr (std::is_base_of_v<opt::AuthAt, Arguments>) row.login = LoginIn<Arguments>;
   if (keys.first != 0) {
     row.flags |= kSessionKeys;
     row.routing.is_never_redirected = Always;
@@ -131,8 +152,8 @@ template <typename Arguments>
 constexpr CommandSpec BlockRow(std::string_view name, int arity, std::string_view summary,
                                Handler handler, const Routing& routing = {}) {
   CommandSpec row = SessionRow<Arguments>(
-      name, arity, kShrink | kTableCommand | kBlocksUser | kNoScript | kNoMulti, kSecond, summary,
-      handler, routing);
+      name, arity, kShrink | kTableCommand | kAuditedByHandler | kNoScript | kNoMulti, kSecond,
+      summary, handler, routing);
   row.categories = "admin dangerous";
   row.row_key = BlockOfArgs;
   return Newer(row.With(FixedFootprint<Footprint::kLists>), "0.4.0");
@@ -200,9 +221,9 @@ constexpr CommandSpec kSession[] = {
         "session.list", -3, kReadonly | kUserSessions, kSecond,
         "Lists a user's sessions, most recently used first, without their tokens", SessionList,
         kListRouting),
-    Dangerous(SessionRow<opt::SessionScan>("session.scan", -2, kReadonly, kNoKeys,
-                                           "Incrementally lists the sessions of a namespace",
-                                           SessionScan, kSessionScanRouting)),
+    Dangerous(SessionRow<opt::SessionScan>(
+        "session.scan", -2, kReadonly | kExemptAsListing, kNoKeys,
+        "Incrementally lists the sessions of a namespace", SessionScan, kSessionScanRouting)),
     SessionRow<opt::SessionRevoke>("session.revoke", -4, kEnd | kUserSessions, kSecond,
                                    "Ends a user's sessions, all or by handle, and counts them",
                                    SessionRevoke, kRevokeRouting),
@@ -220,7 +241,7 @@ constexpr CommandSpec kSession[] = {
     BlockRow<opt::SessionUnblock>("session.unblock", 3, "Lets a blocked user log in again",
                                   SessionUnblock),
     Newer(Dangerous(SessionRow<opt::SessionBlocked>(
-              "session.blocked", -2, kReadonly | kShowsKey, kNoKeys,
+              "session.blocked", -2, kReadonly | kShowsKey | kExemptAsListing, kNoKeys,
               "Shows a user's block, or incrementally lists the blocks of a namespace",
               SessionBlocked, kBlockedRouting)),
           "0.4.0"),

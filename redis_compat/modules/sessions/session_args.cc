@@ -23,9 +23,12 @@ SetSessionRequest ChangesOf(const opt::OfChange& options) {
           .logout = options.logout};
 }
 
-std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const opt::AuthAt& option) {
-  if (!option.auth_at) return std::nullopt;
-  return AuthTime::OfWall(*option.auth_at, ctx.wall_offset_ms, ctx.shard.largest_wall_offset_ms());
+std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const opt::OfAuthTime& options) {
+  if (options.auth_age_ms)
+    return AuthTime::OfAge(*options.auth_age_ms + ctx.client.wait.WaitedMs(ctx.shard.steady()),
+                           ctx.now);
+  if (!options.auth_at) return std::nullopt;
+  return AuthTime::OfWall(*options.auth_at, ctx.wall_offset_ms, ctx.shard.largest_wall_offset_ms());
 }
 
 Result<void> CheckNodesSupport(const CommandContext& ctx, std::string_view what_needs,

@@ -27,9 +27,15 @@ void ConfineToken(const CommandContext& ctx, PresentedToken& token);
 [[nodiscard]] Result<void> CheckNodesSupport(const CommandContext& ctx, std::string_view what_needs,
                                              Feature feature = Feature::kSessionStores);
 
-/// The value of the AUTHAT option, if given.
+/// The time that AUTHAT or AUTHAGE gives. An age counts from the command's first run.
 [[nodiscard]] std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx,
-                                                 const opt::AuthAt& option);
+                                                 const opt::OfAuthTime& options);
+/// Fails if the command has AUTHAGE, and a node of the cluster lacks that option.
+[[nodiscard]] inline Result<void> CheckAuthAge(const CommandContext& ctx,
+                                               const opt::AuthAge& option) {
+  if (!option.auth_age_ms) return {};
+  return CheckNodesSupport(ctx, "AUTHAGE needs", Feature::kLoginAges);
+}
 
 /// The changes and the precondition that the options of SET or ROTATE specify.
 [[nodiscard]] SetSessionRequest ChangesOf(const opt::OfChange& options);

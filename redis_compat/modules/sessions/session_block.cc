@@ -42,7 +42,11 @@ Result<void> StoreBlock(CommandContext& ctx, std::string_view ns, std::string_vi
   const std::optional<UserBlock> old = UserBlock::At(ctx.keys, key, ctx.now);
   if (old && RepeatsBlock(ctx, *old, block)) return {};
   block.Put(ctx.keys, key, ctx.batch);
-  ctx.executor.audit().ExpectSuccess("block", ns, user, block.reason);
+  ctx.executor.audit().ExpectSuccess({.event = AuditEvent::kBlock,
+                                      .ns = ns,
+                                      .user = user,
+                                      .reason = block.reason,
+                                      .span_ms = block.span_ms});
   // Other shards may have run their part before this one, and then admitted a login. Like a session
   // in transit, a new block therefore makes the gathering repeat the command.
   CrossShardLogins* const logins =
@@ -88,7 +92,7 @@ Result<void> SessionUnblock(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckBlockedUser(ctx, args));
   if (!IsBlocked(ctx.keys, args[1], args[2], ctx.now)) return reply.Integer(0);
   BlockKey(args[1], args[2]).Delete(ctx.keys, ctx.batch);
-  ctx.executor.audit().ExpectSuccess("unblock", args[1], args[2]);
+  ctx.executor.audit().ExpectSuccess({AuditEvent::kUnblock, args[1], args[2]});
   return reply.Integer(1);
 }
 

@@ -83,6 +83,7 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.SAVE needs"));
   TRY(const auto& options, opt::SessionSave::Parse(args));
+  TRY_VOID(CheckAuthAge(ctx, options));
   TRY(const SaveRequest request, SaveRequestOf(ctx, options));
   const SessionSpace& space = ctx.keys.sessions();
   OtherShards others(ctx, options);

@@ -5,23 +5,24 @@
 /// The arguments of each session command.
 namespace cloakroom::opt {
 
-using SessionCreate = Command<"ns user", Idle, Abs, AuthAt, Max, Meta, Fields>;
+using SessionCreate = Command<"ns user", Idle, Abs, AuthAt, Or<AuthAge>, Max, Meta, Fields>;
 using SessionAnon = Command<"ns", Idle, Abs, Meta, Fields>;
-using SessionPut = Command<"ns token user", Nx, Or<Xx>, Idle, Abs, AuthAt, IfVer, Meta, Fields>;
+using SessionPut =
+    Command<"ns token user", Nx, Or<Xx>, Idle, Abs, AuthAt, Or<AuthAge>, IfVer, Meta, Fields>;
 using SessionGet = Command<"token", FieldNames, Or<NoData>, NoTouch, IfNewer, MaxAuthAge, Or<Brief>,
                            Or<Joined>, Mark, NoReuse, Follow, Device, ReportOnly, From, Ns>;
 using SessionSet = Command<"token", IfVer, Or<Since>, And<Unchanged>, Del, Meta, Fields, Idle, Abs,
                            Logout, Follow, Ns>;
 using SessionIncr = Command<"token field increment", Follow, Ns>;
 using SessionTouch = Command<"token", Idle, Follow, Ns>;
-using SessionRotate =
-    Command<"token", To, User, Reauth, AuthAt, Grace, Max, IfVer, Idle, Abs, Del, Meta, Fields, Ns>;
+using SessionRotate = Command<"token", To, User, Reauth, AuthAt, Or<AuthAge>, Grace, Max, IfVer,
+                              Idle, Abs, Del, Meta, Fields, Ns>;
 using SessionDestroy = Command<"token [token ...]", Follow, Ns>;  // see DestroyedEnd
 using SessionBind = Command<"token", Ns>;
 using SessionProve = Command<"ns id", Proof, For>;
 using SessionLoad = Command<"ns id", Joined>;
 using SessionSave = Command<"ns id", Nx, Or<Xx>, Or<IfHandle>, Replace, Restart, User, Or<Logout>,
-                            AuthAt, Idle, Del, Meta, Fields, Order>;
+                            AuthAt, Or<AuthAge>, Idle, Del, Meta, Fields, Order>;
 using SessionList = Command<"ns user", Cursor, Count, Current>;
 using SessionRead = Command<"ns user handle">;
 using SessionUpdate =
@@ -42,9 +43,10 @@ using SessionCheck = Command<"ns", Touch, Partial, Required<Users>>;
 // What the functions read that several commands share.
 
 using OfToken = Values<Ns, NoReuse, Follow>;
-using OfNewSession = Values<Idle, Abs, AuthAt, Max, Meta, Fields>;
+using OfAuthTime = Values<AuthAt, AuthAge>;
+using OfNewSession = Values<Idle, Abs, AuthAt, AuthAge, Max, Meta, Fields>;
 using OfChange = Values<IfVer, Since, Unchanged, Del, Meta, Fields, Idle, Abs, Logout>;
 using OfSearch = Values<Cursor, Count, Ip, Before, Agent, Meta>;
-using ForOtherShards = Values<AuthAt, Max, Meta, User, To, Except, Ns>;
+using ForOtherShards = Values<AuthAt, AuthAge, Max, User, To, Except, Ns>;
 
 }  // namespace cloakroom::opt

@@ -97,12 +97,6 @@ CrossShardLogins* OtherShards::logins() const {
 void OtherShards::ExpectLogin(std::string_view ns, std::string_view user) {
   ns_ = ns;
   user_ = user;
-  if (user.empty() || !ctx_.executor.audit().is_open()) return;
-  std::string_view address;
-  const StringSpan meta = ListOf(options_.meta);
-  for (size_t i = 0; i < meta.size(); i += 2)
-    if (meta[i] == kAddressMeta) address = meta[i + 1];
-  ctx_.executor.audit().ExpectLogin(ns, user, address);
 }
 
 Error OtherShards::Refusal(Error error) {
@@ -156,7 +150,8 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
     cap = {};  // one shard has all sessions of the user
   }
   // Only the user's shard is sure to know of a REVOKE ALL.
-  const bool may_be_revoked = options_.auth_at && !sessions.IsOpen(SlotOf(user));
+  const std::optional<AuthTime> login = AuthTimeOf(ctx_, options_);
+  const bool may_be_revoked = login && !sessions.IsOpen(SlotOf(user));
   const bool may_be_blocked = !self && MayBeBlockedElsewhere(ns, user);
   if (cap.max == 0 && (is_remote_ || (!may_be_revoked && !may_be_blocked))) return {};
   if (ctx_.client.multi.in_exec)
@@ -166,13 +161,14 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
                 cap.max != 0     ? "the session limit"
                 : may_be_revoked ? "AUTHAT"
                                  : "whether the user is blocked");
-  const std::optional<Result<void>> outcome =
-      checks_->Check(ctx_.client.id, {.ns = std::string(ns),
-                                      .user = std::string(user),
-                                      .auth_wall = options_.auth_at,
-                                      .cap = cap,
-                                      .self = self,
-                                      .actor = ActorOf(ctx_)});
+  const std::optional<Result<void>> outcome = checks_->Check(
+      ctx_.client.id, {.ns = std::string(ns),
+                       .user = std::string(user),
+                       .auth_wall = options_.auth_at,
+                       .auth_at = options_.auth_age_ms ? std::optional(login->at) : std::nullopt,
+                       .cap = cap,
+                       .self = self,
+                       .actor = ActorOf(ctx_)});
   if (!outcome) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
   TRY_VOID(*outcome);
   user_ = user;
@@ -186,10 +182,11 @@ Result<void> OtherShards::AgreeToPut(std::string_view ns, const PresentedToken& 
   const SessionSpace::Found found = ctx_.keys.sessions().Find(token.key, ctx_.now);
   if (IsLive(found) && found.view.user == user) {
     // Only a later AUTHAT is a login, so only that is worth refusing a transaction.
+    const std::optional<AuthTime> login = AuthTimeOf(ctx_, options_);
+    if (!login) return {};
     const TimeMs known = ctx_.ToWall(found.view.auth_at);
-    if (!options_.auth_at || options_.auth_at == known ||
-        (ctx_.client.multi.in_exec && options_.auth_at < known))
-      return {};
+    const TimeMs given = options_.auth_at.value_or(ctx_.ToWall(login->at));
+    if (given == known || (ctx_.client.multi.in_exec && given < known)) return {};
     return CheckUserElsewhere(ns, user, found.view.handle(), false);
   }
   return Agree(ns, user, std::nullopt, token.key.slot() != SlotOf(user));

@@ -35,7 +35,7 @@ class OtherShards {
   OtherShards(const OtherShards&) = delete;
   OtherShards& operator=(const OtherShards&) = delete;
 
-  /// Names the user whom the command may log in, for Refusal and the audit log.
+  /// Names the user whom the command may log in, for Refusal.
   void ExpectLogin(std::string_view ns, std::string_view user);
   /// The error to report if the login's operation has failed with `error`. A block also revokes
   /// the user's sessions, so kRevoked may turn out to be kBlocked.

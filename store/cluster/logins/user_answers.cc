@@ -93,13 +93,15 @@ UserAnswer UserAnswers::AnswerTo(const UserMessage& message) const {
 UserAnswer UserAnswers::Check(const UserMessage& message) const {
   UserAnswer answer = AnswerTo(message);
   answer.count = IsBlocked(shard_.keys(), message.ns, message.user, shard_.now()) ? 1 : 0;
-  if (!message.auth_wall || InjectBug(Bug::kLoginOutlivesRevocation)) return answer;
+  if ((!message.auth_wall && !message.auth_age_ms) || InjectBug(Bug::kLoginOutlivesRevocation))
+    return answer;
   const SessionSpace& sessions = rpc_.sessions();
-  const Result<TimeMs> checked =
-      CheckAuthAt(sessions, sessions.FindNamespace(message.ns), message.user,
-                  AuthTime::OfWall(*message.auth_wall, shard_.wall_offset_ms(),
-                                   shard_.largest_wall_offset_ms()),
-                  0, shard_.now());
+  const AuthTime login = message.auth_wall
+                             ? AuthTime::OfWall(*message.auth_wall, shard_.wall_offset_ms(),
+                                                shard_.largest_wall_offset_ms())
+                             : AuthTime::OfAge(*message.auth_age_ms, shard_.now());
+  const Result<TimeMs> checked = CheckAuthAt(sessions, sessions.FindNamespace(message.ns),
+                                             message.user, login, 0, shard_.now());
   if (!checked) answer.revoked = checked.error().message;
   return answer;
 }

@@ -159,7 +159,7 @@ void UserChecks::Step() {
     }
     // The sessions are counted again, now with the new one.
     job.request.self = *made ? std::optional(**made) : std::nullopt;
-    job.request.auth_wall.reset();
+    job.request.auth_wall = job.request.auth_at = std::nullopt;
     job.login = nullptr;
     job.outcome.reset();
     job.evicted.clear();
@@ -176,7 +176,9 @@ void UserChecks::Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_
   uint32_t slot = shard == kNoShard ? SlotOf(job.request.user) : slots_.at(shard);
   if (message.operation == UserMessage::Operation::kResolve) slot = message.destination->slot();
   if (shard != kNoShard) job.waiting.insert(shard);
-  const auto payload = [request = std::move(message)](uint64_t number) mutable {
+  const auto payload = [this, auth_at = job.request.auth_at,
+                        request = std::move(message)](uint64_t number) mutable {
+    if (auth_at) request.auth_age_ms = rpc_.shard.now() - *auth_at;
     request.round = number;
     return Encode(request);
   };

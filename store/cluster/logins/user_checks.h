@@ -32,6 +32,7 @@ class UserChecks {
     std::string ns;
     std::string user;
     std::optional<TimeMs> auth_wall{};  // AUTHAT as the client's wall-clock time
+    std::optional<TimeMs> auth_at{};    // AUTHAGE as this shard's store time
     SessionCap cap{};                   // the session limit across all shards
     /// The session being rotated, which is counted but never evicted. No value: a session is added.
     std::optional<SessionHandle> self{};

@@ -12,8 +12,9 @@ std::string Encode(const UserMessage& message) {
     AppendVarint(out, number);
   AppendSized(out, message.ns);
   AppendSized(out, message.user);
-  AppendVarint(out, message.auth_wall ? 1 : 0);
-  if (message.auth_wall) AppendVarint(out, static_cast<uint64_t>(*message.auth_wall));
+  AppendVarint(out, message.auth_wall ? 1 : message.auth_age_ms ? 2 : 0);
+  if (const auto time = message.auth_wall ? message.auth_wall : message.auth_age_ms)
+    AppendVarint(out, static_cast<uint64_t>(*time));
   AppendHandles(out, message.handles);
   if (message.added_bytes != 0) AppendInt(out, message.added_bytes);
   if (message.delay_ms) AppendInt(out, *message.delay_ms);
@@ -51,7 +52,8 @@ Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
     *number = in.Varint();
   message.ns = in.Sized();
   message.user = in.Sized();
-  if (in.Varint() != 0) message.auth_wall = ReadTime(in);
+  if (const uint64_t form = in.Varint())
+    (form == 2 ? message.auth_age_ms : message.auth_wall) = ReadTime(in);
   message.handles = ReadHandles(in);
   if (in.left() > 0 && message.operation == UserMessage::Operation::kEvict)
     message.added_bytes = in.Int<uint64_t>();

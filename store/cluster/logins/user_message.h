@@ -42,7 +42,8 @@ struct UserMessage {
   /// kEvict, sent only by build 8: the size of the incoming session. Nothing is evicted unless it
   /// will fit the quota. 0: no such check.
   uint64_t added_bytes = 0;
-  Actor actor{};  // kEvict: for the audit log
+  Actor actor{};                        // kEvict: for the audit log
+  std::optional<TimeMs> auth_age_ms{};  // instead of `auth_wall`, with Feature::kLoginAges
 };
 
 struct UserAnswer {

@@ -48,6 +48,7 @@ enum class Feature : uint8_t {
   kDevices = 9,         // device bindings and recent addresses
   kNamedVictims = 10,   // a cross-shard login names the sessions that it evicts
   kUpdatesByUser = 10,  // SESSION.READ and SESSION.UPDATE
+  kLoginAges = 10,      // AUTHAGE
 };
 
 /// The first release that has `feature`.

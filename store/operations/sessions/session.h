@@ -53,6 +53,12 @@ struct AuthTime {
   [[nodiscard]] static AuthTime OfWall(TimeMs wall, TimeMs wall_offset, TimeMs largest_offset) {
     return {FromWall(wall, wall_offset), FromWall(wall, largest_offset)};
   }
+  /// The time `age_ms` before `now`. A login that follows a revocation can fall into the same
+  /// millisecond, so it counts as the later one.
+  [[nodiscard]] static AuthTime OfAge(TimeMs age_ms, TimeMs now) {
+    const TimeMs time = age_ms < now ? now - age_ms : 0;
+    return {time, time + 1};
+  }
 };
 
 /// The parameters for creating or replacing a session. Unset members come from the namespace's

@@ -246,7 +246,8 @@ void RaceStaleLogin(Episode& episode) {
     if (random < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
     if (random == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
     if (random == 5) login = {"SESSION.SAVE", episode.ns, id, "USER", episode.user};
-    login.insert(login.end(), {"AUTHAT", kLongAgo});
+    const bool by_age = i == 1;
+    login.insert(login.end(), {by_age ? "AUTHAGE" : "AUTHAT", by_age ? "600000" : kLongAgo});
     lanes.emplace_back([&, login](RespClient& client) {
       const RespValue reply = episode.Send(client, login, episode.AnyForm());
       if (reply.Says("REVOKED")) world.Count("stale logins refused");
@@ -255,6 +256,14 @@ void RaceStaleLogin(Episode& episode) {
   }
   episode.Race({episode.user, episode.user, ids.back()}, lanes);
   if (!is_revoked) return;
+  if (world.weather == World::Weather::kCalm) {
+    // The wall clocks of the nodes differ by hours, which must not refuse a later login.
+    world.Sleep(1000);
+    const std::string id = episode.NewId();
+    const Words put = {"SESSION.PUT", episode.ns, id, episode.user, "AUTHAGE", "0"};
+    episode.Expect(!episode.Send(episode.client, put).Says("REVOKED"), "a later login is refused");
+    episode.client.Insist({"SESSION.DESTROY", id});
+  }
   episode.verify = [&episode, ids, how = revocation[0]] {
     episode.Expect(episode.LiveHandles(ids).empty(), "a login with an old AUTHAT outlives {}", how);
     episode.ExpectListed({});
