@@ -24,6 +24,8 @@ struct LookupCounters {
   uint64_t misses = 0;
   uint64_t payloads_read = 0;  // values that RESTORE has checked
   uint64_t wrong_devices = 0;  // reads of a bound session without a valid device cookie
+  uint64_t binding_offers = 0;
+  uint64_t binding_registrations = 0;
 };
 
 /// The context of one handler call. A handler reads `keys` and fills `batch`. Apart from that, it

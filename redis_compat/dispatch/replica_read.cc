@@ -31,7 +31,7 @@ ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& sh
     return ReplicaRead::kSlide;
   // Mistaking a field's name for one of these options only forwards the read.
   for (size_t i = 2; i + 1 < args.size(); ++i) {
-    if (args.Is(i, "DEVICE") && !AdmitsDevice(sessions, found.view, args[i + 1], shard.now()))
+    if (args.Is(i, "DEVICE") && !AdmitsDevice(sessions, found, args[i + 1], shard.now()))
       return ReplicaRead::kToken;
     if (args.Is(i, "FROM") && IsAddressDue(sessions, found.view, args[i + 1], shard.now()))
       return ReplicaRead::kSlide;

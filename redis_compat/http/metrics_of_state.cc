@@ -130,6 +130,10 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
   text.Add(lookups.misses, {{"result", "miss"}});
   text.Counter("wrong_device_requests_total",
                "Reads of a bound session without a valid device cookie.", lookups.wrong_devices);
+  text.Counter("binding_offers_total", "Logins whose browser was offered a device binding.",
+               lookups.binding_offers);
+  text.Counter("binding_registrations_total", "Sessions that a browser has bound to its device.",
+               lookups.binding_registrations);
   for (const RowCount& each : CountRows(keys)) text.Gauge(each.name, each.meaning, each.count);
 }
 

@@ -97,6 +97,8 @@ void InfoStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info
   info.Field("evicted_clients", metrics.evicted_clients);
   info.Field("audit_dropped_lines", metrics.audit_dropped_lines);
   info.Field("wrong_device_requests", ctx.lookups.wrong_devices);
+  info.Field("binding_offers", ctx.lookups.binding_offers);
+  info.Field("binding_registrations", ctx.lookups.binding_registrations);
   info.Field("total_eviction_exceeded_time",
              (evictor.counters().exceeded_us + evictor.ExceededUs()) / 1000);
   info.Field("current_eviction_exceeded_time", evictor.ExceededUs() / 1000);

@@ -27,7 +27,8 @@ Result<void> InspectDevice(CommandContext& ctx, const opt::SessionGet& options,
                            const OpenedSession& opened) {
   const SessionSpace& space = ctx.keys.sessions();
   const SessionView& session = opened.found.view;
-  if (options.device_cookie && !AdmitsDevice(space, session, *options.device_cookie, ctx.now)) {
+  if (options.device_cookie &&
+      !AdmitsDevice(space, opened.found, *options.device_cookie, ctx.now)) {
     const bool admits = options.report_only;
     ++ctx.lookups.wrong_devices;
     space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kWrongDevice,
@@ -53,6 +54,7 @@ Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
                                   ctx.random, ctx.batch);
   if (!offer) return Refuse(ctx, offer.error(), reply);
   if (!*offer) return reply.Null();
+  ++ctx.lookups.binding_offers;
   reply.Map(2);
   reply.Pair("id", (*offer)->id);
   reply.Pair("challenge", (*offer)->challenge);
@@ -85,6 +87,7 @@ Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
     return {};
   }
   ApplyAckPolicy(ctx, args[1]);
+  if (result.is_registration) ++ctx.lookups.binding_registrations;
   reply.Map(2);
   reply.Pair("cookie", result.cookie);
   reply.NamedInteger("max_age", request.cookie_ms / kSecondMs);

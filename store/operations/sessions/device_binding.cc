@@ -20,6 +20,8 @@ constexpr size_t kSecretBytes = SessionDevice::kSecretBytes;
 constexpr size_t kBindingIdBytesMax = 2048;  // enough for the longest user name
 constexpr TimeMs kOfferMs = kMinuteMs;
 constexpr TimeMs kChallengeMs = 2 * kMinuteMs;
+// Proxies buffer and workers queue, so a request can arrive this long after its cookie has expired.
+constexpr TimeMs kLateRequestMs = kMinuteMs;
 // Requests that the browser sends during the registration have no device cookie yet. A cookie with
 // this hash stands for any cookie, or none, during that time.
 constexpr TimeMs kRegistrationGraceMs = 5 * kSecondMs;
@@ -59,6 +61,12 @@ bool IsOffered(const SessionSpace& space, const SessionKey& session, const Sessi
       std::array{offer, InSlot(offer, session.slot())}, [&](const auto& key) {
         return space.Find(key, now).state == SessionSpace::TokenState::kEnded;
       });
+}
+
+/// A binding holds two cookies. An older one that is still valid has a tombstone with this key.
+SessionKey ReplacedCookieKey(const SessionKey& session, const SessionDevice::Binding& binding,
+                             std::string_view hash) {
+  return InSlot(ScopedKey(ScopedKey(KeyOfToken(binding.id_hash), "cookie"), hash), session.slot());
 }
 
 /// A challenge is its time and an HMAC of that time, so issuing one writes nothing.
@@ -133,11 +141,10 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
     return BadProof("the signature is not valid");
   }
 
-  ProofResult result{.cookie = ToBase64Url(NewSecret(random))};
+  ProofResult result{.cookie = ToBase64Url(NewSecret(random)), .is_registration = !old};
   const std::string nonce = NewSecret(random);
   const std::string cookie_hash = Truncated(Sha256(result.cookie));
-  // The browser starts to count later than the server, and its last request takes time to arrive.
-  const TimeMs slack_ms = request.cookie_ms / 100 + 500;
+  const TimeMs slack_ms = std::min(request.cookie_ms, kLateRequestMs);
   const SessionDevice::Cookie grace{kAnyCookie,
                                     age + std::min(kRegistrationGraceMs, request.cookie_ms / 2)};
   device.is_bound = true;
@@ -154,20 +161,26 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
   if (!old) space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kBind});
   RecordUseInMemory(found, now);  // or a move that is withdrawn would restore the old cookie
   Add(batch, op);
+  if (old && age < old->cookies[1].until)
+    Add(batch, SessionPlaceOp{.key = ReplacedCookieKey(found.key, *old, old->cookies[1].hash),
+                              .form = SessionPlaceOp::Form::kEnded,
+                              .until = session.created + old->cookies[1].until});
   // After a failover that lost this op, the cookie would be refused and the proof accepted again.
   batch.Require(AckLevel::kReplicas);
   return result;
 }
 
-bool AdmitsDevice(const SessionSpace& space, const SessionView& session, std::string_view cookie,
-                  TimeMs now) {
-  const SessionDevice device = space.DeviceOf(session);
+bool AdmitsDevice(const SessionSpace& space, const SessionSpace::Found& found,
+                  std::string_view cookie, TimeMs now) {
+  const SessionDevice device = space.DeviceOf(found.view);
   if (!device.binding) return true;
-  const std::string hash = Truncated(Sha256(cookie));
-  return std::ranges::any_of(device.binding->cookies, [&](const SessionDevice::Cookie& each) {
-    return now - session.created < each.until &&
-           (each.hash == kAnyCookie || IsSameSecret(each.hash, hash));
-  });
+  const auto is_valid = [&](std::string_view hash) {
+    for (const SessionDevice::Cookie& each : device.binding->cookies)
+      if (IsSameSecret(each.hash, hash)) return now - found.view.created < each.until;
+    return space.Find(ReplacedCookieKey(found.key, *device.binding, hash), now).state ==
+           SessionSpace::TokenState::kEnded;
+  };
+  return is_valid(Truncated(Sha256(cookie))) || is_valid(kAnyCookie);
 }
 
 }  // namespace cloakroom

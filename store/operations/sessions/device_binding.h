@@ -42,10 +42,11 @@ struct ProofRequest {
   /// Called before a signature is verified. Its error is the operation's.
   FunctionRef<Result<void>()> may_verify;
 };
-/// At most one member is set. None: the id names neither a binding nor an open offer.
+/// At most one text is set. Neither: the id names neither a binding nor an open offer.
 struct ProofResult {
-  std::string cookie{};     // the proof was accepted
-  std::string challenge{};  // the browser must sign this first
+  std::string cookie{};          // the proof was accepted
+  std::string challenge{};       // the browser must sign this first
+  bool is_registration = false;  // the proof has bound the session
 };
 /// Registers the key of an offer, or refreshes the device cookie of a binding.
 ///   found   a live session from FindByBindingId
@@ -55,7 +56,7 @@ struct ProofResult {
                                               Random& random, WriteBatch& batch);
 
 /// Whether a request with this device cookie, which may be empty, may use the session.
-[[nodiscard]] bool AdmitsDevice(const SessionSpace& space, const SessionView& session,
+[[nodiscard]] bool AdmitsDevice(const SessionSpace& space, const SessionSpace::Found& found,
                                 std::string_view cookie, TimeMs now);
 
 }  // namespace cloakroom

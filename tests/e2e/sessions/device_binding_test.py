@@ -180,7 +180,8 @@ class OneServer(InFolder, Checks):
             "bind ana 10.0.0.1 default", "wrong_device ana 10.0.0.9 refused default",
             "wrong_device ana 10.0.0.8 admitted default", "new_address ana 10.0.0.8 default",
             "wrong_device ana signature default"])
-        self.assertEqual(info(client, "stats")["wrong_device_requests"], "2")
+        self.assertEqual([info(client, "stats")[name] for name in (
+            "wrong_device_requests", "binding_offers", "binding_registrations")], ["2", "1", "1"])
 
     def test_files_and_slowlog_keep_no_secret(self) -> None:
         client = self.start("--slowlog-log-slower-than", "0")

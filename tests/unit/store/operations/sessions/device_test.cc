@@ -30,7 +30,7 @@ class DeviceTest : public SessionTest {
     return result.value();
   }
   bool Admits(std::string_view cookie) {
-    return AdmitsDevice(space(), View(token), cookie, shard.now);
+    return AdmitsDevice(space(), Get(token, false).value().found, cookie, shard.now);
   }
   /// Whether a read from `address` that does not extend the session writes.
   bool Writes(const std::string& address) {
@@ -64,10 +64,26 @@ TEST_F(DeviceTest, RequestsThatRaceTheRegistrationAreAdmitted) {
   EXPECT_TRUE(Admits("") && Admits("of the last login"));
   shard.now += 1;
   EXPECT_FALSE(Admits("") || Admits("of the last login"));
-  shard.now += 10 * kMinuteMs;
   EXPECT_TRUE(Admits(cookie));
-  shard.now += 1500;
-  EXPECT_FALSE(Admits(cookie));
+}
+
+TEST_F(DeviceTest, DeviceCookieIsAcceptedAMinuteLateAfterAnyNumberOfRefreshes) {
+  const BindingOffer offer = Offer().value();
+  Prove(offer.id, SignedProof(offer.challenge));
+  const auto refresh = [&] {
+    return Prove(offer.id, SignedProof(Prove(offer.id, std::nullopt).challenge)).cookie;
+  };
+  for (int refreshes = 0; refreshes < 4; ++refreshes) {
+    const std::string cookie = refresh();
+    shard.now += 9 * kMinuteMs;
+    for (int i = 0; i < refreshes; ++i) refresh();
+    shard.now += 2 * kMinuteMs - 1;
+    EXPECT_TRUE(Admits(cookie)) << refreshes;
+    EXPECT_FALSE(Admits("") || Admits("another"));
+    shard.now += 1;
+    EXPECT_FALSE(Admits(cookie)) << refreshes;
+    ASSERT_TRUE(Get(token, true).has_value());
+  }
 }
 
 TEST_F(DeviceTest, AChallengeLastsTwoMinutesAndOutlivesNewerOnes) {
