@@ -9,6 +9,7 @@
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/op/session_place_op.h"
 #include "store/rows/ids.h"
+#include "store/rows/user_block.h"
 #include "store/sessions/session_space.h"
 #include "store/snapshot/snapshot_loader.h"
 
@@ -21,6 +22,34 @@ void DropLiveSessions(const SnapshotPiece& piece) {
   for (const SessionKey& key : piece.Tokens())
     if (piece.keys.sessions().Find(key, piece.header.time_ms).entry != nullptr)
       Add(batch, SessionPlaceOp{.key = key});
+  piece.Apply(batch);
+}
+
+/// A user's sessions may go to any shard, so the shards cannot do this themselves.
+void LeaveOutBlockedUsers(const SnapshotPiece& piece, const BlockDeadlines& blocks,
+                          KeptBlocks& kept) {
+  const SessionSpace& sessions = piece.keys.sessions();
+  const TimeMs time = piece.header.time_ms;
+  WriteBatch batch;
+  for (const SessionKey& key : piece.Tokens()) {
+    const SessionSpace::Found found = sessions.Find(key, time);
+    if (found.entry == nullptr ||
+        !blocks.contains(BlockKey(sessions.NamespaceOf(found.view).name, found.view.user).bytes))
+      continue;
+    Add(batch, SessionPlaceOp{.key = key});
+    if (found.key == key) ++kept.sessions_left_out;
+  }
+  const auto compare = [&](const Entry& entry) {
+    const auto own = blocks.find(std::string(entry.key()));
+    if (own == blocks.end()) return;
+    batch.Delete(kBlocksDb, piece.keys.Ref(entry.key()));
+    // The same block may differ slightly, because each server converts its time.
+    if (own->second != kNoDeadline &&
+        entry.LiveAt(FromWall(own->second, piece.header.wall_offset_ms) + kSecondMs))
+      ++kept.shorter;
+  };
+  for (uint64_t cursor = 0; (cursor = piece.keys.Scan(kBlocksDb, cursor, time, compare)) != 0;) {
+  }
   piece.Apply(batch);
 }
 
@@ -97,16 +126,24 @@ Result<void> BackupSender::Check() {
   });
 }
 
-Result<void> BackupSender::Send(TargetShards& target) {
+Result<KeptBlocks> BackupSender::Send(TargetShards& target) {
+  BlockDeadlines blocks;
+  for (const TargetShard& shard : target.all()) {
+    TRY(RestoreContents contents, target.ContentsOf(shard));
+    blocks.merge(contents.blocks);
+  }
+  KeptBlocks kept{.count = blocks.size()};
   bool lacks_policies = true;
   TRY_VOID(Pass("restoring", [&](const SnapshotPiece& piece, const SlotSet& slots) {
     logins_.Resolve(piece);
     if (!options_.with_sessions) DropLiveSessions(piece);
+    if (!blocks.empty()) LeaveOutBlockedUsers(piece, blocks, kept);
     // The policies of a shard without key slots may be outdated.
     const bool with_policies = KeySlotsOf(slots).any() && std::exchange(lacks_policies, false);
     return SendPiece(piece, slots, with_policies, target);
   }));
-  return SendSequences(target);
+  TRY_VOID(SendSequences(target));
+  return kept;
 }
 
 Result<void> BackupSender::SendPiece(const SnapshotPiece& piece, const SlotSet& slots,

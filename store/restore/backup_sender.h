@@ -32,6 +32,13 @@ struct RestoreOptions {
   std::function<void(std::string_view stage, double done)> progress = [](auto, auto) {};
 };
 
+/// What has become of the blocks that the target had before a restore.
+struct KeptBlocks {
+  size_t count = 0;
+  size_t sessions_left_out = 0;
+  size_t shorter = 0;  // those that end before the backup's block of the same user would
+};
+
 /// Reads the snapshots of a backup twice: first to verify them, and then to send their entries.
 class BackupSender {
  public:
@@ -43,8 +50,8 @@ class BackupSender {
   [[nodiscard]] Result<void> Open(uint32_t databases);
   /// The first pass, which verifies every byte. It fails as Open does.
   [[nodiscard]] Result<void> Check();
-  /// The second pass.
-  [[nodiscard]] Result<void> Send(TargetShards& target);
+  /// The second pass. It leaves out the sessions and blocks of users whom the target blocks.
+  [[nodiscard]] Result<KeptBlocks> Send(TargetShards& target);
 
   /// A human-readable name that identifies the backup and the options. Valid after Open.
   [[nodiscard]] std::string Name() const;

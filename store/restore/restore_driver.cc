@@ -1,6 +1,9 @@
 #include "store/restore/restore_driver.h"
 
 #include <algorithm>
+#include <set>
+
+#include "store/base/text/utf8.h"
 
 namespace cloakroom {
 namespace {
@@ -34,15 +37,23 @@ bool IsFullyLoaded(const TargetShards& target) {
 }
 
 Result<void> CheckRestorable(TargetShards& target, const std::string& name) {
+  std::set<std::string> obstacles;
   for (const TargetShard& shard : target.all()) {
     const RestoreMark& mark = shard.status.mark;
     if (mark.exists() && mark.name != name)
       return Fail(Code::kUnavailable, "the target has an unfinished restore of {}, and this is {}",
                   mark.name, name);
-    if (!mark.exists() && !shard.status.is_empty && !IsFullyLoaded(target))
-      return Fail(Code::kUnavailable, "the target is not empty: it has keys, sessions or rows");
+    if (mark.exists() || shard.status.is_empty || IsFullyLoaded(target)) continue;
+    TRY(const RestoreContents contents, target.ContentsOf(shard));
+    obstacles.insert(contents.obstacles.begin(), contents.obstacles.end());
   }
-  return {};
+  if (obstacles.empty()) return {};
+  std::string lines;
+  for (const std::string& obstacle : obstacles) AppendPrintable(lines += "\n  ", obstacle);
+  return Fail(Code::kUnavailable,
+              "the target is not empty. It has{}\nBack that data up and delete it, which keeps the "
+              "blocks, or restore into a new server",
+              lines);
 }
 
 /// A shard may hand slots over until it is marked, so the owners are read again afterwards.
@@ -82,7 +93,7 @@ Result<RestoreReport> RestoreBackup(Disk& disk, const RestoreOptions& options,
       static_cast<void>(SendToMarked(target, {RestoreOperation::kOpen}));
     TRY_VOID(marked);
     TRY_VOID(SendToMarked(target, {RestoreOperation::kClear}));
-    TRY_VOID(backup.Send(target));
+    TRY(report.blocks, backup.Send(target));
     TRY_VOID(target.CheckOwners());
     TRY_VOID(SendToMarked(target, {RestoreOperation::kSeal}));
   }

@@ -12,6 +12,7 @@ namespace cloakroom {
 struct RestoreReport {
   std::string name;       // see BackupSender::Name
   std::string warning{};  // of the target
+  KeptBlocks blocks{};
 };
 
 /// Restores a backup into an empty target, or completes an interrupted restore of the same backup.

@@ -39,7 +39,7 @@ Result<RestoreRequest> DecodeRestoreRequest(std::string_view bytes) {
     const std::string name(in.Sized());
     request.settings[name] = in.Sized();
   }
-  if (!in.ok() || request.operation > RestoreRequest::Operation::kOpen ||
+  if (!in.ok() || request.operation > RestoreRequest::Operation::kContents ||
       request.wall_offset_ms > kDeadlineMax || request.wall_offset_ms < -kDeadlineMax)
     return MalformedRestoreMessage();
   return request;
@@ -77,6 +77,31 @@ Result<RestoreStatus> DecodeRestoreStatus(std::string_view bytes) {
   }
   if (!in.ok()) return MalformedRestoreMessage();
   return status;
+}
+
+std::string Encode(const RestoreContents& contents) {
+  std::string out;
+  AppendSized(out, contents.cursor);
+  AppendVarint(out, contents.obstacles.size());
+  for (const std::string& obstacle : contents.obstacles) AppendSized(out, obstacle);
+  for (const auto& [key, deadline] : contents.blocks) {
+    AppendSized(out, key);
+    AppendInt(out, deadline);
+  }
+  return out;
+}
+
+Result<RestoreContents> DecodeRestoreContents(std::string_view bytes) {
+  ByteReader in(bytes);
+  RestoreContents contents{.cursor = std::string(in.Sized())};
+  for (uint64_t left = in.Varint(); left > 0 && in.ok(); --left)
+    contents.obstacles.emplace_back(in.Sized());
+  while (in.ok() && in.left() > 0) {
+    const std::string key(in.Sized());
+    contents.blocks[key] = in.Int<TimeMs>();
+  }
+  if (!in.ok()) return MalformedRestoreMessage();
+  return contents;
 }
 
 }  // namespace cloakroom

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "store/base/coding.h"
 #include "store/base/log.h"
 #include "store/cluster/slots/take_state_op.h"
 #include "store/collections/value_types.h"
+#include "store/keyspace/databases.h"
 #include "store/keyspace/idle_compressor.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_place_op.h"
@@ -13,11 +15,19 @@
 namespace cloakroom {
 namespace {
 
+/// A restore neither lifts a block nor issues an id twice.
+bool OutlivesRestore(uint32_t db) { return db == kBlocksDb || db == kSequencesDb; }
+
 /// Whether an op has nothing to do in a restore.
 bool IsMootOp(const Keyspace& keys, const Op& op, TimeMs now) {
   // A record of the history comes with its token's place, which another piece may have filled.
   if (op.kind == kOpSessionPlace)
     return op.payload.starts_with(static_cast<char>(SessionPlaceOp::Form::kEmpty));
+  if (op.kind == OpKind::kPutString && op.db == kSequencesDb) {
+    const Entry* const own = keys.FindStored(op.db, keys.Ref(op.key));
+    return own != nullptr &&
+           ByteReader(own->value()).Int<int64_t>() >= ByteReader(op.payload).Int<int64_t>();
+  }
   // All fields of a hash may have expired on the way.
   return op.kind == OpKind::kSetDeadline && op.db < keys.databases() &&
          keys.Find(op.db, keys.Ref(op.key), now) == nullptr;
@@ -102,7 +112,8 @@ Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
   } else if (request.operation == kClear) {
     batch.FlushAll();
     for (uint32_t db = kUsersDb; IsRowDb(db); ++db)
-      if (keys.Size(db) > 0) batch.FlushDb(db);  // an older replica lacks some of them
+      if (keys.Size(db) > 0 && !OutlivesRestore(db))
+        batch.FlushDb(db);  // an older replica lacks some of them
   } else if (request.operation == kOpen) {
     Log(LogLevel::kNotice, "The restore {}", mark.is_partial() ? "was aborted" : "is complete");
   }
@@ -156,7 +167,47 @@ RestoreStatus RestoreTarget::Status(bool with_slots) const {
           .slots = with_slots ? OwnSlots() : SlotSet(),
           .wall = ToWall(shard_.now(), shard_.wall_offset_ms()),
           .databases = shard_.keys().databases(),
-          .is_empty = IsEmpty()};
+          .is_empty = IsEmpty() && !shard_.keys().HasBlocks()};
+}
+
+RestoreContents RestoreTarget::Contents(std::string_view cursor) const {
+  const Keyspace& keys = shard_.keys();
+  RestoreContents contents;
+  std::vector<std::string>& obstacles = contents.obstacles;
+  keys.ForEachDatabase([&](uint32_t db) {
+    if (keys.Size(db) > 0)
+      obstacles.push_back(fmt::format("keys in database {}: FLUSHALL deletes them", db));
+  });
+  if (keys.sessions().CountsOf(nullptr, shard_.now()).live > 0)
+    obstacles.emplace_back("sessions: stop the applications, and run FLUSHALL");
+  const Databases& stored = shard_.keys().stored();
+  stored.users().ForEach(nullptr, [&](std::string_view ns) {
+    obstacles.push_back(
+        fmt::format("user records in {0}: `table drop users {0}` deletes them", ns));
+  });
+  stored.friend_lists().ForEach(nullptr, [&](std::string_view ns) {
+    obstacles.push_back(
+        fmt::format("friendships in {0}: `table drop friends {0}` deletes them", ns));
+  });
+  if (obstacles.empty() && !IsEmpty())
+    obstacles.emplace_back(
+        "index entries or pending changes of rows: they go shortly after their tables");
+
+  constexpr size_t kPageBlocks = 1000;
+  const auto take = [&](const Entry& entry) {
+    contents.blocks.emplace(entry.key(), entry.deadline() == kNoDeadline
+                                             ? kNoDeadline
+                                             : ToWall(entry.deadline(), shard_.wall_offset_ms()));
+  };
+  // A page has whole slots, because the order within a slot changes at a failover.
+  uint32_t slot = cursor.empty() ? 0 : ByteReader(cursor).Int<uint32_t>();
+  for (; slot < kSlotCount && contents.blocks.size() < kPageBlocks; ++slot) {
+    if (keys.SlotSize(kBlocksDb, slot) == 0 || !keys.sessions().Owns(slot)) continue;
+    for (uint64_t at = 0; (at = keys.ScanSlot(kBlocksDb, slot, at, shard_.now(), take)) != 0;) {
+    }
+  }
+  if (slot < kSlotCount) AppendInt(contents.cursor, slot);
+  return contents;
 }
 
 bool RestoreTarget::IsSettled() const {
@@ -167,7 +218,9 @@ bool RestoreTarget::IsSettled() const {
 bool RestoreTarget::IsEmpty() const {
   const Keyspace& keys = shard_.keys();
   size_t entries = 0;
-  keys.ForEachStored([&](uint32_t db) { entries += db == kReceiptsDb ? 0 : keys.Size(db); });
+  keys.ForEachStored([&](uint32_t db) {
+    entries += db == kReceiptsDb || OutlivesRestore(db) ? 0 : keys.Size(db);
+  });
   return entries == 0 && keys.sessions().CountsOf(nullptr, shard_.now()).live == 0;
 }
 

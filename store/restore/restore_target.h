@@ -21,12 +21,14 @@ class RestoreTarget {
   ///           kInvalid             an op is malformed; those before it stay
   [[nodiscard]] Result<void> Apply(const RestoreRequest& request);
   [[nodiscard]] RestoreStatus Status(bool with_slots) const;
+  [[nodiscard]] RestoreContents Contents(std::string_view cursor) const;
   /// Expedites all changes to AckLevel::kSafe, for which every reply waits.
   void Sync() const { shard_.ExpediteSafe(shard_.last_change()); }
 
  private:
   /// Whether no rename and no change of a row is in flight from this shard.
   [[nodiscard]] bool IsSettled() const;
+  /// Whether the shard has no data other than that which a restore keeps.
   [[nodiscard]] bool IsEmpty() const;
   [[nodiscard]] SlotSet OwnSlots() const;
   [[nodiscard]] Result<void> CheckMemory(size_t bytes);

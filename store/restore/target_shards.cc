@@ -53,20 +53,47 @@ Result<void> TargetShards::Send(TargetShard& shard, RestoreRequest request) {
   request.run = run_;
   if (request.operation >= kClear) request.step = shard.status.mark.step + 1;
   const RestoreLink::Commands commands = {RestoreCommandOf(shard, request)};
-  const TimeMs began_ms = NowMs();
-  Result<std::string> reply = link_.call(commands);
-  const bool is_first_try = reply.has_value();
-  for (TimeMs pause_ms = 2; !reply; pause_ms = std::min(2 * pause_ms, kRestoreBackoffMaxMs)) {
-    if (NowMs() - began_ms >= RetrySpanOf(reply.error())) return tl::unexpected(reply.error());
-    link_.sleep(pause_ms);
-    reply = link_.call(commands);
-  }
-  TRY(shard.status, DecodeRestoreStatus(*reply));
+  Result<std::string> first = link_.call(commands);
+  const bool is_first_try = first.has_value();
+  TRY(const std::string reply, Retry(commands, std::move(first)));
+  TRY(shard.status, DecodeRestoreStatus(reply));
   if (request.operation != kOpen) return {};
   if (is_first_try && !shard.status.mark.exists())
     return Fail(Code::kUnavailable, "another run has ended the restore");
   shard.status.mark = {};
   return {};
+}
+
+Result<std::string> TargetShards::Retry(const RestoreLink::Commands& commands,
+                                        Result<std::string> reply) {
+  const TimeMs began_ms = NowMs();
+  for (TimeMs pause_ms = 2; !reply && NowMs() - began_ms < RetrySpanOf(reply.error());
+       pause_ms = std::min(2 * pause_ms, kRestoreBackoffMaxMs)) {
+    link_.sleep(pause_ms);
+    reply = link_.call(commands);
+  }
+  return reply;
+}
+
+Result<RestoreContents> TargetShards::ContentsOf(TargetShard shard) {
+  TRY_VOID(Send(shard, {}));
+  RestoreContents all;
+  for (bool more = !shard.status.is_empty; more; more = !all.cursor.empty()) {
+    const RestoreLink::Commands commands = {RestoreCommandOf(
+        shard, {.operation = RestoreRequest::Operation::kContents, .body = all.cursor})};
+    const Result<std::string> reply = Retry(commands, link_.call(commands));
+    if (!reply && reply.error().message.starts_with("ERR"))
+      return Fail(
+          Code::kUnavailable,
+          "the target is not empty: it has keys, sessions, rows or blocks. Restore into a new one, "
+          "or upgrade all its nodes to 0.5.0, which names the data and keeps blocks");
+    TRY_VOID(reply);
+    TRY(RestoreContents page, DecodeRestoreContents(*reply));
+    all.blocks.merge(page.blocks);
+    all.obstacles = std::move(page.obstacles);
+    all.cursor = std::move(page.cursor);
+  }
+  return all;
 }
 
 void TargetShards::Broadcast(RestoreRequest request) {

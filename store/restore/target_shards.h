@@ -39,6 +39,9 @@ class TargetShards {
   [[nodiscard]] Result<void> Discover();
   /// Makes a shard apply `request` exactly once and durably. Fills in the request's run and step.
   [[nodiscard]] Result<void> Send(TargetShard& shard, RestoreRequest request);
+  /// What a shard holds now, with all its blocks. Before version 0.5.0, only an empty shard
+  /// answers.
+  [[nodiscard]] Result<RestoreContents> ContentsOf(TargetShard shard);
   /// Sends an idempotent request to all shards at once, and ignores the replies.
   void Broadcast(RestoreRequest request);
   /// Fails if a slot has changed its owner since Discover, as when a shard is abandoned.
@@ -55,6 +58,9 @@ class TargetShards {
   }
 
  private:
+  /// Repeats `commands` for as long as their last `reply` is a passing error.
+  [[nodiscard]] Result<std::string> Retry(const RestoreLink::Commands& commands,
+                                          Result<std::string> reply);
   [[nodiscard]] TimeMs NowMs() const { return link_.clock.MonotonicUs() / 1000; }
 
   const RestoreLink& link_;

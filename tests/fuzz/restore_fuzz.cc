@@ -15,6 +15,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     CHECK(DecodeRestoreRequest(Encode(*request))->settings == request->settings);
   if (const auto status = DecodeRestoreStatus(input))
     CHECK(DecodeRestoreStatus(Encode(*status))->slots == status->slots);
+  if (const auto contents = DecodeRestoreContents(input))
+    CHECK(DecodeRestoreContents(Encode(*contents))->blocks == contents->blocks);
 
   ManualClock clock;
   SeededRandom random(1);

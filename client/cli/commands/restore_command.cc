@@ -11,6 +11,7 @@
 #include "client/cli/backup/catalog.h"
 #include "client/cli/cluster/cluster_link.h"
 #include "client/cli/cluster/cluster_progress.h"
+#include "client/cli/table/meter.h"
 #include "client/cli/table/requests.h"
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/command_info.h"
@@ -197,6 +198,19 @@ Result<RestoreReport> RestoreWithProgress(const RestoreArguments& arguments, Clo
   return RestoreBackup(disk, options, target);
 }
 
+void PrintKeptBlocks(const KeptBlocks& blocks) {
+  if (blocks.count > 0)
+    fmt::print("Kept the target's {}, and left out {} of those users.\n",
+               tables::Counted(blocks.count, "block"),
+               tables::Counted(blocks.sessions_left_out, "session"));
+  if (blocks.shorter > 0)
+    fmt::print("For {}, the backup had a longer block, which is not restored.\n",
+               tables::Counted(blocks.shorter, "user"));
+  fmt::print(
+      "Users who were blocked after the backup can log in again, unless the target had their "
+      "blocks. `audit --event block` lists the blocks to repeat.\n");
+}
+
 }  // namespace
 
 Result<void> RunBackupRestore(Endpoint endpoint, const RestoreArguments& arguments) {
@@ -219,13 +233,17 @@ Result<void> RunBackupRestore(Endpoint endpoint, const RestoreArguments& argumen
   TRY_VOID(report);
   if (!report->warning.empty()) fmt::print(stderr, "warning: {}.\n", report->warning);
   fmt::print("{} {}\n", arguments.abort ? "aborted the restore of" : "restored", report->name);
-  if (arguments.abort) return {};
+  if (arguments.abort) {
+    fmt::print("Policies, sequences and blocks stay, also those of the backup.\n");
+    return {};
+  }
   fmt::print("{}Sequences have skipped {} ids.\n{}\n", accounts,
              arguments.id_margin.value_or(kIdMarginDefault),
              arguments.no_sessions
                  ? "Sessions were left out, so everybody must log in again."
                  : "Sessions that ended after the backup have come back. SESSION.REVOKEALL ends "
                    "those of a namespace; --no-sessions leaves all out.");
+  PrintKeptBlocks(report->blocks);
   return {};
 }
 

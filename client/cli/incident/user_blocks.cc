@@ -9,6 +9,7 @@
 #include "client/cli/format/text_layout.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
+#include "client/cli/shell/user_tables.h"
 #include "client/cli/table/meter.h"
 #include "store/uv/uv_clock.h"
 
@@ -32,11 +33,20 @@ Result<std::string> IdToBlock(UserNames& names, const BlockRequest& request) {
   return user.id;
 }
 
-std::string BlockOutcomeAsJson(const std::string& id, const char* name, ReplyTree value) {
+std::string BlockOutcomeAsJson(const std::string& id, const char* name, ReplyTree value,
+                               const ReplyTree& replaced = {}) {
   using enum ReplyKind;
-  return ReplyText(
-      {kMap, "", {{kString, "user"}, {kString, id}, {kString, name}, std::move(value)}},
-      ReplyForm::kJson);
+  ReplyTree map{kMap, "", {{kString, "user"}, {kString, id}, {kString, name}, std::move(value)}};
+  if (replaced.is_aggregate())
+    map.elements.insert(map.elements.end(), {{kString, "replaced"}, WithMaps(replaced)});
+  return ReplyText(map, ReplyForm::kJson);
+}
+
+std::string DescribeReplacedBlock(const Result<ReplyTree>& block) {
+  if (!block) return "This replaces any earlier block, which this account may not read.\n";
+  if (!block->is_aggregate()) return "";
+  return fmt::format("This replaces the {}block {}\n",
+                     (*block)["until"].Number() == 0 ? "permanent " : "", DescribeBlock(*block));
 }
 
 }  // namespace
@@ -46,12 +56,15 @@ Result<std::string> BlockUser(Retrier& server, UserNames& names, const BlockRequ
   Conversation::ArgList args = {"SESSION.BLOCK", request.ns, id};
   if (request.span_ms) args.insert(args.end(), {"FOR", std::to_string(*request.span_ms / 1000)});
   if (!request.reason.empty()) args.insert(args.end(), {"REASON", request.reason});
+  const Result<ReplyTree> old = server.Ask({"SESSION.BLOCKED", request.ns, "USER", id});
+  if (!old && old.error().code != Code::kVerbatim) return tl::unexpected(old.error());
   TRY(const ReplyTree ended, server.Ask(args));
-  if (request.json) return BlockOutcomeAsJson(id, "revoked", ended);
+  if (request.json) return BlockOutcomeAsJson(id, "revoked", ended, old.value_or(ReplyTree()));
   return fmt::format(
-      "Blocked {} in {}{}, and ended {}{}.\n", PrintableText(id), PrintableText(request.ns),
+      "Blocked {} in {}{}, and ended {}{}.\n{}", PrintableText(id), PrintableText(request.ns),
       request.span_ms ? " until " + DescribeDate(UvClock().WallMs() + *request.span_ms) : "",
-      server.has_repeated() ? "at least " : "", tables::Counted(ended.Number(), "session"));
+      server.has_repeated() ? "at least " : "", tables::Counted(ended.Number(), "session"),
+      DescribeReplacedBlock(old));
 }
 
 Result<std::string> UnblockUser(Retrier& server, UserNames& names, const BlockRequest& request) {

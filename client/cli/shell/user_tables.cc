@@ -60,7 +60,8 @@ ReplyTree BlockOfUser(Conversation& server, const std::string& ns, const std::st
   return server.Ask({"SESSION.BLOCKED", ns, "USER", id}).value_or(ReplyTree());
 }
 
-/// Continues "blocked" in a sentence.
+}  // namespace
+
 std::string DescribeBlock(const ReplyTree& block) {
   const TimeMs until = block["until"].Number();
   const std::string& reason = block["reason"].text;
@@ -68,8 +69,6 @@ std::string DescribeBlock(const ReplyTree& block) {
       "by {} since {}{}{}", block["by"].text, DescribeDate(block["since"].Number()),
       until == 0 ? "" : " until " + DescribeDate(until), reason.empty() ? "" : ": " + reason));
 }
-
-}  // namespace
 
 Result<std::string> ListUserRows(Conversation& server, const UsersRequest& request) {
   // A scan may repeat a user. Shorter ids come first, so that numbers ascend.

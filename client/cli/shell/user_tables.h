@@ -17,6 +17,9 @@ struct UsersRequest {
   bool json = false;
 };
 
+/// Continues "blocked" in a sentence. `block` is a reply of SESSION.BLOCKED.
+[[nodiscard]] std::string DescribeBlock(const ReplyTree& block);
+
 /// The subcommands of `cloakroom-cli users`. Each returns the text to print.
 ///   errors  see Conversation::Ask
 ///           kNotFound  the user to show does not exist, or the id to erase is a user's email

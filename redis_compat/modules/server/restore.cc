@@ -112,6 +112,12 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
   if (cluster != nullptr)
     TRY_VOID(CheckSupport(cluster->topology(), Feature::kBackups, "a restore needs"));
   RestoreTarget& target = ctx.executor.restore();
+  if (request.operation == kContents) {
+    if (cluster != nullptr)
+      TRY_VOID(
+          CheckSupport(cluster->topology(), Feature::kRestoreKeepsBlocks, "keeping blocks needs"));
+    return reply.Bulk(Encode(target.Contents(request.body)));
+  }
   TRY(const bool is_new, target.Admit(request));
   RestoreStatus status = target.Status(/*with_slots=*/request.operation == kStatus);
   if (is_new) {

@@ -49,6 +49,7 @@ enum class Feature : uint8_t {
   kNamedVictims = 10,   // a cross-shard login names the sessions that it evicts
   kUpdatesByUser = 10,  // SESSION.READ and SESSION.UPDATE
   kLoginAges = 10,      // AUTHAGE
+  kRestoreKeepsBlocks = 10,
 };
 
 /// The first release that has `feature`.

@@ -81,6 +81,9 @@ class RestoreSimulator {
     WriteFixtures(world, client);
     client.Insist({"ACL", "SETUSER", "shop", "on", ">secret", "+get"});
     client.Insist({"ID.NEXT", "orders", "ABOVE", "41"});
+    for (int i = 0; i < 8; ++i)
+      client.Insist(
+          {"SESSION.PUT", "web", fmt::format("session-{}-of-the-blocked-user", i), "eve"});
     Words push = {"RPUSH", "list"};
     push.resize(2 + kListSize, std::string(1000, 'x'));
     client.Insist(push);
@@ -105,6 +108,7 @@ class RestoreSimulator {
   void Restore(World& world) {
     RespClient client(world);
     StartEmpty(world, client, 1);
+    client.Insist({"SESSION.BLOCK", "web", "eve"});
     world.Spawn([&world] { TidyNodes(world); });
     while (world.good() && !RunTool(world)) world.Count("killed restore");
     world.Heal();
@@ -117,6 +121,10 @@ class RestoreSimulator {
     if (client.Insist({"LLEN", "list"}).number() != kListSize) world.Problem("the list differs");
     if (client.Insist({"ID.NEXT", "orders"}).number() <= 42 + kIdMarginDefault)
       world.Problem("the sequence has not skipped ahead");
+    if (client.Insist({"SESSION.BLOCKED", "web", "USER", "eve"}).is_null())
+      world.Problem("the target's block is lost");
+    if (!client.Insist({"SESSION.LIST", "web", "eve"}).At(1).elements.empty())
+      world.Problem("a session of a blocked user is restored");
     if (!world.topology().settings.contains("user:shop")) world.Problem("an account is missing");
     world.closes = true;
   }
