@@ -11,6 +11,7 @@
 #include <span>
 #include <string_view>
 
+#include "client/cli/commands/access_command.h"
 #include "client/cli/commands/arguments.h"
 #include "client/cli/commands/audit_command.h"
 #include "client/cli/commands/backup_command.h"
@@ -41,6 +42,7 @@ command it opens a prompt, or runs the lines of standard input.
 Commands of the tool itself, each with its own --help:
   sessions              List or end sessions by user, address, age or device
   users                 List, search, show, block or erase users
+  access                List or reset all that has access to a server or cluster
   audit                 Merge and search the audit logs of nodes
   console               Show users, applications and the cluster in a browser
   cluster               Create, inspect and change a cluster
@@ -152,6 +154,8 @@ int RunArgs(const ShellOptions& options, const std::vector<std::string>& args) {
   const std::string& name = args.front();
   if (name.starts_with('-')) return Misused("unknown option " + name);
   if (name == "audit") return RunAuditCommand(args, options.form == ReplyForm::kJson);
+  if (name == "access")
+    return RunAccessCommand(options.endpoint, args, options.form == ReplyForm::kJson);
   if (name == "doctor")
     return RunDoctorCommand(options.endpoint, args, options.form == ReplyForm::kJson);
   int (*part)(const Endpoint&, const std::vector<std::string>&) = nullptr;
@@ -167,7 +171,8 @@ int RunArgs(const ShellOptions& options, const std::vector<std::string>& args) {
   if (part == nullptr) return RunShell(options, args);
   if (options.form == ReplyForm::kJson)
     return Misused(
-        "--json is for commands of the server, audit, doctor, sessions, users and cluster status, "
+        "--json is for commands of the server, access, audit, doctor, sessions, users and cluster "
+        "status, "
         "locate and plan");
   return part(options.endpoint, args);
 }

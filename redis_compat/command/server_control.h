@@ -148,6 +148,8 @@ class OptionControl {
   [[nodiscard]] virtual Result<JobId> Set(
       const std::vector<std::pair<std::string, std::string>>& values) = 0;
   [[nodiscard]] virtual Result<void> Rewrite() = 0;
+  /// The URL of the copy-out that a restart would begin, or "".
+  [[nodiscard]] virtual std::string_view SavedCopyOut() const { return {}; }
   /// How long a script may run before other clients get BUSY. 0: they never get it.
   [[nodiscard]] virtual TimeMs BusyThresholdMs() const = 0;
   /// The memory limit of scripts, in bytes.

@@ -6,6 +6,7 @@ void RegisterAllModules(Registry& registry) {
   RegisterConnection(registry);
   RegisterServer(registry);
   RegisterAcl(registry);
+  RegisterAccess(registry);
   RegisterCommand(registry);
   RegisterTransactions(registry);
   RegisterPubSub(registry);

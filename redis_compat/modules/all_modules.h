@@ -6,6 +6,7 @@ namespace cloakroom {
 
 void RegisterConnection(Registry& registry);
 void RegisterServer(Registry& registry);
+void RegisterAccess(Registry& registry);
 void RegisterAcl(Registry& registry);
 void RegisterCommand(Registry& registry);
 void RegisterTransactions(Registry& registry);

@@ -45,6 +45,7 @@ class BackupControl {
   /// its snapshot in its backup-dir, and the job ends when all are durable. Otherwise the job ends
   /// when the snapshots can be read. It fails with TRYAGAIN while other backups block it.
   [[nodiscard]] virtual Result<JobId> Begin(uint64_t client, std::optional<std::string> file) = 0;
+  [[nodiscard]] virtual bool IsRunning(uint64_t client) const = 0;
   ///   precondition  the job of Begin has succeeded
   [[nodiscard]] virtual const BackupInfo& InfoOf(uint64_t client) const = 0;
   /// Returns chunk `number` (from 0), which must be the previous chunk again or the next one.

@@ -68,6 +68,7 @@ class ServerOptions final : public OptionControl {
   [[nodiscard]] Result<JobId> Set(
       const std::vector<std::pair<std::string, std::string>>& values) override;
   [[nodiscard]] Result<void> Rewrite() override;
+  [[nodiscard]] std::string_view SavedCopyOut() const override { return saved_copy_out_; }
   [[nodiscard]] TimeMs BusyThresholdMs() const override { return settings().busy_reply_ms; }
   [[nodiscard]] size_t ScriptMemoryMax() const override { return settings().script_bytes_max; }
 
@@ -85,6 +86,7 @@ class ServerOptions final : public OptionControl {
   ServerEnv env_;
   Config config_;
   const std::string file_;
+  std::string saved_copy_out_ = settings().copy_out;
   const Parts parts_;
   const std::function<void()> changed_;
   // notify-keyspace-events

@@ -27,6 +27,11 @@ std::string MegabytesText(int64_t bytes) {
   return fmt::format("{:.1f} MB", static_cast<double>(bytes) / 1e6);
 }
 
+/// Parses "name=value,name=value".
+std::map<std::string, std::string> PairsOfInfoLine(const std::string& text) {
+  return absl::StrSplit(absl::StrReplaceAll(text, {{"=", ","}}), ',');
+}
+
 /// Whether a list of addresses, as in option `bind`, has only loopback addresses.
 bool IsLoopbackOnly(const std::string& addresses) {
   const std::vector<std::string> all = absl::StrSplit(addresses, ' ', absl::SkipEmpty());
@@ -95,6 +100,7 @@ class NodeExam {
     CheckDisk();
     Checked("the accounts", CheckAccounts(*link));
     CheckBackups();
+    ListCopies();
     Result<ClusterReport> report = AskReport(*link);
     if (report) {
       if (const ClusterReport::Node* const self = report->Find(report->self))
@@ -170,8 +176,9 @@ class NodeExam {
 
   /// Asks for the options by name, so that no password is sent.
   Result<void> ReadOptions(Link& link) {
-    TRY(const auto pairs, AskStrings(link, {"CONFIG", "GET", "port", "tls-port", "bind", "admin-*",
-                                            "cluster-*", "appendonly", "appendfsync", "save"}));
+    TRY(const auto pairs,
+        AskStrings(link, {"CONFIG", "GET", "port", "tls-port", "bind", "admin-*", "cluster-*",
+                          "appendonly", "appendfsync", "save", "audit-log"}));
     for (size_t i = 0; i + 1 < pairs.size(); i += 2) fields_[pairs[i]] = pairs[i + 1];
     return {};
   }
@@ -233,8 +240,7 @@ class NodeExam {
   void CheckQuotas() {
     for (const auto& [ns, text] : fields_) {
       if (!text.starts_with("live=")) continue;
-      std::map<std::string, std::string> figures =
-          absl::StrSplit(absl::StrReplaceAll(text, {{"=", ","}}), ',');
+      std::map<std::string, std::string> figures = PairsOfInfoLine(text);
       const auto figure = [&figures](const char* name) {
         int64_t number = 0;
         return ParseInteger(figures[name], number) ? static_cast<double>(number) : 0;
@@ -320,7 +326,18 @@ class NodeExam {
             "Free space or repair the disk; the node's log has the error");
   }
 
+  void ListCopies() {
+    std::map<std::string, std::string> copy = PairsOfInfoLine(fields_["copy_out"]);
+    if (copy.contains("target") && copy["state"] != "stopped" && copy["state"] != "failed")
+      Remark("copyout", fmt::format("All data is copied out to {}", copy["target"]),
+             "Unless you have started that, follow docs/incidents.md. cloakroom-cli access lists "
+             "all that has access");
+  }
+
   void CheckMonitoring() {
+    if (fields_["audit-log"].empty())
+      Add("audit", "There is no audit log, so an incident cannot be traced",
+          "Set audit-log /var/log/cloakroom/audit.log, and restart");
     if (Number("admin-port") == 0)
       Add("monitoring", "The node serves no metrics",
           "Set admin-port 9121, restart, and have Prometheus scrape it");

@@ -23,9 +23,9 @@ ArgList ArgsOf(const std::string& text) {
 /// None of these commands shows a token.
 bool IsReadOfPages(const ArgList& args) {
   constexpr std::string_view kNames[] = {
-      "FRIEND.LIST",        "INFO",         "SESSION.BLOCKED", "SESSION.ENDED", "SESSION.LIST",
-      "SESSION.NAMESPACES", "SESSION.SCAN", "SESSION.STATS",   "TIME",          "USER.COUNT",
-      "USER.FIND",          "USER.GET",     "USER.ID",         "USER.SCAN"};
+      "ACCESS.LIST",  "FRIEND.LIST",        "INFO",         "SESSION.BLOCKED", "SESSION.ENDED",
+      "SESSION.LIST", "SESSION.NAMESPACES", "SESSION.SCAN", "SESSION.STATS",   "TIME",
+      "USER.COUNT",   "USER.FIND",          "USER.GET",     "USER.ID",         "USER.SCAN"};
   if (args[0] == "SESSION.POLICY") return args.size() == 2;
   if (args[0] == "CLUSTER" && args.size() == 3) return args[1] == "KEYSLOT";
   if (args[0] == "CLUSTER") return args.size() == 2 && (args[1] == "STATUS" || args[1] == "SHARDS");

@@ -23,6 +23,7 @@ class BackupCoordinator {
   /// Fails the backup, unless it has ended.
   void Abort(std::string_view reason);
 
+  [[nodiscard]] bool has_ended() const { return phase_ == Phase::kEnded; }
   [[nodiscard]] JobId job() const { return job_; }
   [[nodiscard]] const BackupInfo& info() const { return info_; }
   [[nodiscard]] size_t MemoryBytes() const;

@@ -37,6 +37,9 @@ class Backups final : public BackupControl {
 
   // BackupControl
   [[nodiscard]] Result<JobId> Begin(uint64_t client, std::optional<std::string> file) override;
+  [[nodiscard]] bool IsRunning(uint64_t client) const override {
+    return coordinators_.contains(client) && !coordinators_.at(client).has_ended();
+  }
   [[nodiscard]] const BackupInfo& InfoOf(uint64_t client) const override {
     return coordinators_.at(client).info();
   }
