@@ -7,6 +7,7 @@
 
 #include "client/cli/commands/arguments.h"
 #include "client/cli/commands/dialog.h"
+#include "client/cli/incident/logged_sessions.h"
 #include "client/cli/incident/session_search.h"
 #include "client/cli/shell/session_tables.h"
 
@@ -17,6 +18,7 @@ namespace {
 struct SearchArguments {
   std::optional<std::string> user;
   incident::SessionFilter::Options conditions;
+  std::vector<std::string> audit_logs;
   bool revokes = false;
   bool is_dry_run = false;
   bool is_confirmed = false;
@@ -42,8 +44,10 @@ void AddSearchOptions(CLI::App& command, incident::SessionFilter::Options& condi
       ->group("Conditions, which must all hold");
 }
 
-Result<std::string> RevokeMatches(incident::SessionSearch& search, const incident::Retrier& retrier,
-                                  const SearchArguments& a, bool json, Dialog& dialog) {
+Result<std::string> RevokeMatches(incident::SessionSearch& search, incident::Retrier& retrier,
+                                  const SearchArguments& a, const SessionsRequest& request,
+                                  Dialog& dialog) {
+  const bool json = request.json;
   if (a.is_dry_run || !a.is_confirmed) {
     TRY(const uint64_t count, search.Count());
     if (a.is_dry_run && json) return fmt::format("{{\"matches\":{}}}\n", count);
@@ -56,7 +60,14 @@ Result<std::string> RevokeMatches(incident::SessionSearch& search, const inciden
     if (!dialog.Confirms(fmt::format("End {}?", search.Describe(count))))
       return Fail(Code::kInvalid, "nothing was ended");
   }
-  TRY(const auto revocation, search.Revoke());
+  TRY(auto revocation, search.Revoke());
+  if (!a.audit_logs.empty()) {
+    const incident::AuditQuery query{
+        .user = a.user, .ns = request.ns, .ip = IpRange::Parse(*a.conditions.ip)};
+    const auto warn = [&dialog](const std::string& message) { dialog.Warn(message); };
+    TRY(const uint64_t logged, RevokeLoggedSessions(retrier, a.audit_logs, query, warn));
+    revocation.ended += logged;
+  }
   if (revocation.newer > 0)
     dialog.Warn(fmt::format("not ended: {} that began meanwhile",
                             tables::Counted(revocation.newer, "matching session")));
@@ -84,7 +95,7 @@ Result<std::string> RunSearch(Conversation& server, UserNames& names,
   };
   tables::Meter meter({Progress::kLookEachMs, show, {}, {}}, "session");
   incident::SessionSearch search(retrier, meter, request.ns, a.user, filter);
-  if (a.revokes) return RevokeMatches(search, retrier, a, request.json, dialog);
+  if (a.revokes) return RevokeMatches(search, retrier, a, request, dialog);
   TRY_VOID(search.List(request.json, [&](const std::string& text) { return dialog.Print(text); }));
   return "";
 }
@@ -122,6 +133,13 @@ int RunSessionsCommand(Conversation& server, const std::vector<std::string>& arg
     dialog.AddRetryOption(*command);
     AddSearchOptions(*command, a.conditions);
   }
+  revoke
+      ->add_option(
+          "--audit-log", a.audit_logs,
+          "With --ip and --yes, also end the sessions that these logs show at that address")
+      ->type_name("FILE")
+      ->needs("--ip", "--yes")
+      ->excludes("--dry-run", "--before", "--agent", "--meta");
   if (const auto code = ParseArguments(app, args)) return *code;
   if (app.get_subcommands().empty())
     return dialog.Misused("expected list, ended or revoke. See sessions --help");
