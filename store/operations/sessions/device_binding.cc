@@ -161,7 +161,7 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
   if (!old) space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kBind});
   RecordUseInMemory(found, now);  // or a move that is withdrawn would restore the old cookie
   Add(batch, op);
-  if (old && age < old->cookies[1].until)
+  if (old && age < old->cookies[1].until && old->cookies[1].hash != kAnyCookie)
     Add(batch, SessionPlaceOp{.key = ReplacedCookieKey(found.key, *old, old->cookies[1].hash),
                               .form = SessionPlaceOp::Form::kEnded,
                               .until = session.created + old->cookies[1].until});
@@ -174,13 +174,13 @@ bool AdmitsDevice(const SessionSpace& space, const SessionSpace::Found& found,
                   std::string_view cookie, TimeMs now) {
   const SessionDevice device = space.DeviceOf(found.view);
   if (!device.binding) return true;
-  const auto is_valid = [&](std::string_view hash) {
-    for (const SessionDevice::Cookie& each : device.binding->cookies)
-      if (IsSameSecret(each.hash, hash)) return now - found.view.created < each.until;
-    return space.Find(ReplacedCookieKey(found.key, *device.binding, hash), now).state ==
-           SessionSpace::TokenState::kEnded;
-  };
-  return is_valid(Truncated(Sha256(cookie))) || is_valid(kAnyCookie);
+  const std::string hash = Truncated(Sha256(cookie));
+  for (const SessionDevice::Cookie& each : device.binding->cookies)
+    if (now - found.view.created < each.until &&
+        (each.hash == kAnyCookie || IsSameSecret(each.hash, hash)))
+      return true;
+  return space.Find(ReplacedCookieKey(found.key, *device.binding, hash), now).state ==
+         SessionSpace::TokenState::kEnded;
 }
 
 }  // namespace cloakroom

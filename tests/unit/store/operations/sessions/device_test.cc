@@ -75,6 +75,7 @@ TEST_F(DeviceTest, DeviceCookieIsAcceptedAMinuteLateAfterAnyNumberOfRefreshes) {
   };
   for (int refreshes = 0; refreshes < 4; ++refreshes) {
     const std::string cookie = refresh();
+    EXPECT_FALSE(Admits("")) << "a refresh ends the grace period of the registration";
     shard.now += 9 * kMinuteMs;
     for (int i = 0; i < refreshes; ++i) refresh();
     shard.now += 2 * kMinuteMs - 1;
