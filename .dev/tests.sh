@@ -142,7 +142,7 @@ run_all() {
   usual_seconds=$((SECONDS - begun))
   check planted -L '^planted$'
   run_users
-  run_stores debian trixie django5 django6 boot3 next
+  CLOAKROOM_PAIRS='*' run_stores debian trixie django5 django6 boot3 next
   on_platform=$(has_frameworks || echo trixie) check release -R '^manual_'
   check release -L '^chart$'
   check release -L '^systemd$'
