@@ -180,7 +180,8 @@ class DevTest(unittest.TestCase):
         ran = {test for step in steps if step != "lint" for test in Run(step).tests}
         self.assertEqual(self.all.tests - ran, {"chart_render", "chart_kubernetes", "service_units",
                                                 "shipped_Archive", "shipped_Python", "shipped_Node",
-                                                "manual_java", "manual_php_ruby",
+                                                "manual_java", "manual_php_ruby", "e2e_bound_owner",
+                                                "next_build", "next_site", "stores_next",
                                                 "replication_sim_further", "store_sim_further"})
         known = subprocess.check_output(["grep", "-rhoP", r"^add_test\((\[=\[)?\K[\w/]+",
                                          "--include=CTestTestfile.cmake", BUILD], text=True)

@@ -44,6 +44,7 @@ SECTIONS = {
         "CLUSTER DEDICATE": "tables.md#vertical-sharding",
         "CLUSTER (ABANDON|RECOVER)": "recovery.md",
     },
+    "Access": {r"ACCESS\..*": "cli.md#access"},
     "Backups": {"BACKUP|SNAPSHOT .*": "backups.md"},
     "Replication": {"CLIENT MAX-LAG|PROMOTE": "replication.md"},
     "Migration": {"COPYOUT .*": "migration.md"},

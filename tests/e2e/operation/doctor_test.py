@@ -34,7 +34,7 @@ class Doctor(TlsCase, ClusterCase):
         found = self.findings(self.enterContext(servers.cloakroom()).port)
         self.assertCountEqual(
             [line.split(":")[0] for line in found.splitlines()],
-            ["password", "tls", "memory", "monitoring", "cluster", "accounts", "backups"])
+            ["password", "tls", "memory", "monitoring", "cluster", "accounts", "backups", "audit"])
 
     def test_each_unsafe_change_is_found(self) -> None:
         server = self.enterContext(servers.cloakroom())
