@@ -143,6 +143,26 @@ class RestoreTest(ShardsCase):
                               for name in names for password in ("leaked", "fresh")
                               if logs_in(target, name, password)}, working)
 
+    def test_restore_keeps_blocks_and_names_the_data_in_its_way(self) -> None:
+        server, client = self.serve()
+        ana, eve = (client.call("SESSION.CREATE", "web", user)[1] for user in ("ana", "eve"))
+        call_all(client, [("SET", "key", 1), ("ID.NEXT", "orders"), ("FRIEND.ADD", "web", 1, 2),
+                          ("USER.CREATE", "web", 1, "FIELDS", 1, "email", "a@example.org"),
+                          ("SESSION.BLOCK", "web", 7)])
+        self.create(server)
+        call_all(client, [("ID.NEXT", "orders", "ABOVE", 10 ** 9), *(
+            ("SESSION.BLOCK", "web", user, "FOR", 3600) for user in ("eve", *range(2, 1500)))])
+        self.assertRegex(self.restore(server, code=1),
+                         "(?s)drop friends web.*database 0: FLUSHALL.*sessions.*drop users web")
+        client.call("FLUSHALL")
+        for table in ("users", "friends"):
+            self.run_tool(self.command(server, "table", "drop", table, "web", "--yes"))
+        self.assertRegex(self.restore(server), "1499 blocks.* 1 session .*\nFor 1 user, .*longer")
+        self.assertEqual([client.call("SESSION.GET", each) is None for each in (ana, eve)],
+                         [False, True])
+        self.assertIn(b"BLOCKED", client.raw("SESSION.CREATE", "web", "eve"))
+        self.assertGreater(client.call("ID.NEXT", "orders"), 10 ** 9)
+
     def test_a_refusal_changes_nothing(self) -> None:
         source, client = self.serve()
         call_all(client, [("SELECT", 3), ("SET", "key", 1), ("BACKUP", "one.img")])

@@ -65,6 +65,38 @@ class OneServer(InFolder):
         client = self.restart("--audit-log", "audit.log")
         self.assertEqual(sum(line["event"] == "login" for line in lines_of(client, self.folder)), 3)
 
+    def test_audit_log_has_each_login_that_gets_oom(self) -> None:
+        client = self.start("--audit-log", "audit.log")
+        anonymous = client.call("SESSION.ANON", "web")[1]
+        queued = self.server.connect()
+        self.addCleanup(queued.close)
+        queued.call("MULTI")
+        queued.call("SESSION.CREATE", "web", "exec")
+        client.call("CONFIG", "SET", "maxmemory", 1)
+        for login in (("SESSION.CREATE", "web", "create"), ("SESSION.PUT", "web", 32 * "a", "put"),
+                      ("SESSION.ROTATE", anonymous, "USER", "rotate"), ("SESSION.ANON", "web"),
+                      ("SESSION.SAVE", "web", "id", "USER", "save"),
+                      ("EVAL", "return redis.call('SESSION.CREATE', 'web', 'script')", 0)):
+            self.assertIn(b"OOM", client.raw(*login))
+        self.assertIn(b"OOM", queued.raw("EXEC"))
+        self.assertEqual(
+            [brief(line) for line in lines_of(client, self.folder) if line["namespace"] == "web"],
+            [f"login_refused {user} oom default"
+             for user in ("create", "put", "rotate", "save", "script", "exec")])
+
+    def test_audit_log_has_durations_erasures_exports_and_rollbacks(self) -> None:
+        client = self.start("--audit-log", "audit.log", "--log-keep", "1d")
+        for command in ("SET a 1", "SESSION.BLOCK web ana", "SESSION.BLOCK web ana FOR 60",
+                        "USER.DELETE web ana", "FRIEND.CLEAR web ana", "USER.SCAN web"):
+            client.call(*command.split())
+        lines_of(client, self.folder)
+        client = self.restart("--audit-log", "audit.log", "--recover-until", "1")
+        self.assertEqual([f"{line['event']} {line.get('duration') or line['command']}"
+                          for line in lines_of(client, self.folder) if "CONFIG" not in str(line)], [
+            "block permanent", "block 60s", "erase USER.DELETE", "erase FRIEND.CLEAR",
+            "admin USER.SCAN web", "rollback --recover-until 1"])
+        wait_for(lambda: "blocked since then can log in again" in self.server.log())
+
     def test_users_text_stays_text(self) -> None:
         client = self.start("--audit-log", "audit.log")
         users = ['a"b\\c', "a\nb\r\x1b[2J\x00\x7f", "é\u0085\u009b\u2028\u2029€"]

@@ -4,6 +4,7 @@
 import gzip
 import json
 import pathlib
+import re
 import resource
 import subprocess
 import threading
@@ -42,6 +43,11 @@ class ToolCase(CliCase):
 
 
 class SearchTest(ToolCase):
+    def test_users_block_shows_the_block_that_it_replaces(self) -> None:
+        block = ("users", "block", "web", "mallory")
+        self.assertNotIn("replaces", self.run_tool(*block, "--reason", "fraud")[0])
+        self.assertRegex(self.run_tool(*block, "--for", "1h")[0], "replaces the permanent .*fraud")
+
     def test_each_condition_selects(self) -> None:
         hour_ago = int(self.call("TIME")[0]) - 3600
         self.create("ana", "192.0.2.7", FIREFOX, "AUTHAT", hour_ago * 1000)
@@ -260,6 +266,20 @@ class AuditTest(ToolCase):
             printed = self.run_tool("audit", path, *conditions.split())[0]
             self.assertEqual("".join(each[18] for each in printed.splitlines()), seconds)
         self.assertIn("no matching line", self.run_tool("audit", path, "--user", "ana@x.org")[1])
+
+    def test_audit_takes_exactly_the_events_of_the_manual(self) -> None:
+        table = (servers.ROOT / "docs/audit-log.md").read_text().split("| `event` |")[1]
+        cells = "".join(re.findall(r"(?m)^\| (`[^|]*)", table.split("\n\n")[0]))
+        [known] = re.findall("{(.*)}", self.run_tool("audit", "-", "--event", "x", code=2)[1])
+        self.assertCountEqual(re.findall(r"\w+", known), re.findall(r"\w+", cells))
+
+    def test_audit_ip_selects_browsers_and_connections(self) -> None:
+        lines = [line(0, address="192.0.2.7"), line(1, client="192.0.2.8:4000"),
+                 line(2, address="192.0.3.1")]
+        path = self.write("a", b"".join(lines))
+        self.assertEqual(self.run_tool("audit", path, "--json", "--ip", "192.0.2.0/24")[0].encode(),
+                         b"".join(lines[:2]))
+        self.assertIn("not an address", self.run_tool("audit", path, "--ip", "x", code=2)[1])
 
     def test_what_cannot_be_read_is_named(self) -> None:
         packed = gzip.compress(line(1))
