@@ -43,7 +43,7 @@ void LeaveOutBlockedUsers(const SnapshotPiece& piece, const BlockDeadlines& bloc
     const auto own = blocks.find(std::string(entry.key()));
     if (own == blocks.end()) return;
     batch.Delete(kBlocksDb, piece.keys.Ref(entry.key()));
-    // The same block may differ slightly, because each server converts its time.
+    // Two copies of a block may differ slightly, because each server converts its time.
     if (own->second != kNoDeadline &&
         entry.LiveAt(FromWall(own->second, piece.header.wall_offset_ms) + kSecondMs))
       ++kept.shorter;

@@ -171,7 +171,7 @@ MAY_INCLUDE = {
                            "store/uv", "store/env"],
     "client/cli/incident": ["client/cli/format", "client/cli/shell", "client/cli/table",
                             "redis_compat/command/args.h", "store/table/table.h",
-                            "store/uv/uv_clock.h"],
+                            "redis_compat/command/audit_event.h", "store/uv/uv_clock.h"],
     "client/cli/shell": ["client", "client/cli/format", "redis_compat/command", "redis_compat/resp",
                          "redis_compat/modules/all_modules.h", "store/uv/uv_clock.h"],
     "client/cli/format": [],

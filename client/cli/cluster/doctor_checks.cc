@@ -429,6 +429,13 @@ class NodeExam {
                               : "See cluster status. Each shard needs two running nodes, and "
                                 "cluster set --replicas 1 or more");
     }
+    if (const ClusterReport::Node* const self = report.Find(report.self)) {
+      const auto of_shard =
+          std::ranges::count(report.nodes, self->shard, &ClusterReport::Node::shard);
+      if (Number("connected_slaves") > (self->role == "primary" ? of_shard - 1 : 0))
+        Remark("copyout", "A replica outside the cluster receives this node's data",
+               "cloakroom-cli access shows its account and address");
+    }
     if (report.moves_stopped) Add("cluster", "Slot migration is stopped", "Run cluster rebalance");
     if (fields_.contains("cluster-secret-file") && fields_["cluster-secret-file"].empty())
       Add("cluster", "Traffic between nodes is neither authenticated nor encrypted",
