@@ -41,6 +41,11 @@ class Pages(ShardsCase):
         self.page.fill(account=account, password="pw" + Keys.ENTER)
         self.page.until(lambda: self.page.texts("header + main:not([aria-busy]) h1"), "page")
 
+    def log_out(self):
+        """A background request may arrive after the logout, and is then refused."""
+        self.page.follow("Log out")
+        self.assertEqual([error for error in self.page.errors() if "of 401" not in error], [])
+
     def find(self, user, shown):
         self.page.fill(ns="shop", user=user + Keys.ENTER)
         self.page.until(lambda: shown in (text := self.page.text()) and "Loading" not in text,
@@ -245,7 +250,7 @@ class Pages(ShardsCase):
         self.assertIsNone(call("SESSION.BLOCKED", "shop", "USER", "ghost"))
 
         call("ACL", "SETUSER", "support", "+session.blocked", "(+@all ns:wiki)")
-        page.follow("Log out")
+        self.log_out()
         self.log_in("support")
         self.find("1", MARKUP)
         self.assertEqual(page.texts(".access button, main img") + page.errors(), [])
@@ -264,7 +269,7 @@ class Pages(ShardsCase):
         page.click("Sessions")
         self.filter("permission to run SESSION.REVOKEMATCH", ip="192.0.2.7")
         self.assertEqual(page.texts(".matches button:disabled")[0], "End all matches")
-        page.follow("Log out")
+        self.log_out()
         self.log_in("admin")
         page.click("Sessions")
         page.sees("This needs a filter")
@@ -281,7 +286,9 @@ class Pages(ShardsCase):
         page.sees("End 25 sessions?")
         self.check_looks("end-matches")
         self.press(Keys.ENTER)  # Cancel
-        self.assertEqual(audit.read_text().removeprefix(before), "", "looking is not audited")
+        lines = audit.read_text().removeprefix(before).split("\n")[:-1]
+        self.assertEqual([line for line in lines if "user.scan shop" not in line.lower()], [],
+                         "only the list of users is audited")
 
         revoke, missed = packed("SESSION.REVOKEMATCH"), [packed("0"), 0]
         page.execute_script(FAKE_REPLIES, revoke, [missed] * 3)
@@ -305,6 +312,103 @@ class Pages(ShardsCase):
         self.end_matches("2,475", "Ended 2,475 sessions. No match is left")
         self.assertEqual(call("SESSION.STATS", "shop")[1], len(tokens))
         self.assertEqual(page.texts("main img") + page.errors(), [])
+
+    def test_block_edits_keep_the_end_and_replace_only_the_block_shown(self):
+        port, call = single_server(self)
+        populate(call)
+        page = self.open(port)
+
+        def block():
+            return call("SESSION.BLOCKED", "shop", "USER", 1)
+
+        self.log_in("admin")
+        self.find("1", "Not blocked")
+        for button, seconds in [("Block user", 3600), ("Change block", 7200)]:
+            page.click(button)
+            call("SESSION.BLOCK", "shop", 1, "FOR", seconds, "REASON", "Spam")
+            old = block()
+            page.fill(duration="1min\n")
+            page.sees("changed in the meantime")
+            page.sees("Spam Blocked by account default", ".access")
+            self.assertEqual(block(), old)
+        page.sees("Blocked by the account “default”", "td .badge")
+        page.execute_script("const now = Date.now; Date.now = () => now() + 3_600_000")
+        page.click("Change block")
+        page.shoot("console-change-block")
+        page.fill(reason="Fraud\n")
+        page.sees("Reason Fraud")
+        since, until = block()[7::2]
+        self.assertGreaterEqual(until, old[9] - 1)
+        self.assertLessEqual(until - since, 7_200_000)
+        page.click("Change block")
+        page.fill(duration="forever\n")
+        page.sees("Until No end")
+
+        call("ACL", "SETUSER", "support", "+session.block")
+        self.log_out()
+        self.log_in("support")
+        self.find("1", "needs permission to run SESSION.BLOCKED")
+        self.assertEqual(page.texts(".access button") + page.errors(), [])
+
+    def test_session_rows_show_names_and_end_their_own_session(self):
+        port, call = single_server(self)
+        populate(call)
+        tokens = {f"guest{i}": call("SESSION.CREATE", "shop", f"guest{i}", "META", 1, "agent",
+                                    r"App [FB\1] 2")[1] for i in range(51)}
+        call("SESSION.ANON", "shop", "META", 1, "agent", FIREFOX)
+        page = self.open(port)
+        self.log_in("admin")
+        page.click("Sessions")
+        self.filter("Ana ana@example.org User 1", agent="firefox")
+        page.sees("of 2 results")
+        self.assertEqual(page.texts("td button"), ["End"])
+        self.check_looks("session-rows")
+        self.filter("No session matches", agent="firefo?")
+        self.filter("1 to 50", agent=r"[fb\1]")
+        page.click("Next")
+        page.sees("51 to 51 of 51")
+        user = page.text("td:first-child")
+        page.execute_script(FAKE_REPLIES, packed("SESSION.REVOKE"), [{"error": packed("PARTIAL")}])
+        for outcome in ("may still be logged in", "Ended"):
+            page.click("End")
+            page.click("Yes, log out")
+            page.sees(outcome)
+        self.assertEqual([name for name in tokens if not call("SESSION.GET", tokens[name])], [user])
+
+        call("ACL", "SETUSER", "support", "-session.revoke")
+        self.log_out()
+        self.log_in("support")
+        page.click("Sessions")
+        self.filter("of 1 result", agent="iphone")
+        self.assertEqual(page.texts("td:first-child, td button") + page.errors(), ["1"])
+
+    def test_access_list_is_merged_and_names_a_missing_node(self):
+        nodes = self.grow(3, 0)
+        populate(nodes[0].insist)
+        page = self.open(nodes[0].port)
+        self.log_in("admin")
+        page.click("Access")
+        page.sees("account support – 1 all nodes on, 1 password")
+        page.sees("connection admin 127.0.0.1 3 all nodes this request")
+        self.check_looks("access")
+        nodes[2].kill()
+        page.sees(f"incomplete: 127.0.0.1:{nodes[2].port} has not answered")
+        page.sees("connection admin 127.0.0.1 2 127.0.0.1:")
+        page.shoot("console-access-incomplete")
+
+    def test_access_list_of_a_single_server_says_what_is_missing(self):
+        port, call = single_server(self)
+        call("ACL", "SETUSER", "auditor", "on", ">pw", "+access.list")
+        page = self.open(port)
+        self.log_in("auditor")
+        page.sees("covers only one node")
+        call("ACL", "SETUSER", "auditor", "+cluster|status")
+        page.refresh()
+        page.sees("account default – 1 this server on, needs no password")
+        self.assertEqual(page.texts(".notice") + page.errors(), [])
+        page.execute_script(FAKE_REPLIES, packed("ACCESS.LIST"),
+                            [{"error": packed("ERR unknown command 'ACCESS.LIST'")}] * 100)
+        page.sees("this server is too old")
 
     def test_a_policy_is_edited(self):
         port, call = single_server(self)
@@ -366,14 +470,14 @@ class Pages(ShardsCase):
         self.assertEqual(page.texts("main img") + page.errors(), [])
         self.check_looks("markup")
 
-        page.follow("Log out")
+        self.log_out()
         self.log_in("reader")
         self.find("1", "Firefox on Windows")
         self.assertEqual(page.texts(".card h2, main button"), ["Find", "Devices"])
         page.fill(ns="bank" + Keys.ENTER)
         page.sees("no access to this namespace")
 
-        page.follow("Log out")
+        self.log_out()
         self.log_in("dashboard")
         self.assertEqual(page.texts("nav a"), ["Applications", "Cluster"])
         page.sees("Sessions 103")

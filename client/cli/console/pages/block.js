@@ -1,12 +1,13 @@
 // Shows whether a user is blocked and why, and sets or lifts the block.
 
 import { mayIn, verdict } from './rights.js';
-import { attempt, named } from './store.js';
+import { attempt, named, read } from './store.js';
 import {
-  TIME_UNITS, action, card, confirmThen, count, facts, failure, field, form, h, make, moment,
+  TIME_UNITS, action, card, confirmThen, count, date, facts, failure, field, form, h, make, moment,
 } from './view.js';
 
 /** @typedef {import('./user.js').User} User */
+/** @typedef {import('./store.js').Fields} Fields */
 
 /**
  * The reply of SESSION.BLOCKED, which may be an Error. Undefined: the account cannot tell.
@@ -15,28 +16,44 @@ import {
 export const blockOf = async ({ ns, id }) =>
   await mayIn(ns, 'seeBlocks') ? attempt('SESSION.BLOCKED', ns, 'USER', id) : undefined;
 
-/** The options of SESSION.BLOCK, or it throws. @param {Record<string, string>} values */
-function blockOptions({ duration, reason }) {
+/** Rounds up, and uses the server's clock if the account may read it. @param {number} until */
+async function secondsUntil(until) {
+  const time = await read('TIME');
+  const seconds = Math.ceil((until - (time ? time[0] * 1000 + time[1] / 1000 : Date.now())) / 1000);
+  if (seconds <= 0) throw new Error('The end of this block has passed. Enter a duration.');
+  return seconds;
+}
+
+/**
+ * The options of SESSION.BLOCK, or it throws.
+ * @param {Record<string, string>} values @param {number} [until] an empty duration keeps this end
+ */
+async function blockOptions({ duration, reason }, until) {
   const options = reason ? ['REASON', reason] : [];
-  if (duration.trim() === '') return options;
+  if (duration.trim().toLowerCase() === 'forever') return options;
+  if (duration.trim() === '') {
+    return until ? ['FOR', String(await secondsUntil(until)), ...options] : options;
+  }
   const [, amount, unit] = duration.toLowerCase().match(/^\s*(\d+)\s*([a-z]+)\s*$/) ?? [];
   const seconds = Number(amount) * TIME_UNITS[unit];
-  if (!seconds) throw new Error('The duration must be a time such as 30min, 12h, 7d or 2w.');
+  if (!seconds) throw new Error('The duration must be a time such as 30min, 12h, 7d or forever.');
   return ['FOR', String(seconds), ...options];
 }
 
 /**
- * @param {string} reason @param {() => void} cancel
- * @param {(options: string[]) => Promise<void>} block may throw
+ * @param {Fields | undefined} old the block to change @param {() => void} cancel
+ * @param {(values: Record<string, string>) => Promise<void>} block may throw
  */
-function blockForm(reason, cancel, block) {
+function blockForm(old, cancel, block) {
+  const { reason = '', until = 0 } = old ?? {};
+  const placeholder = until ? `Until ${date(until)}` : 'No end';
   const [notice, button] = [h('div'), h('button.danger.solid', 'Block and log out')];
   /** @param {Record<string, string>} values */
   async function submit(values) {
     notice.replaceChildren();
     button.toggleAttribute('disabled');
     try {
-      await block(blockOptions(values));
+      await block(values);
     } catch (error) {
       notice.replaceChildren(failure(error));
     }
@@ -45,15 +62,16 @@ function blockForm(reason, cancel, block) {
   return form('form.stack', submit,
     field('Reason (optional)', { name: 'reason', value: reason, autocomplete: 'off' },
       'It is shown here and in the audit log. A refused login does not reveal it.'),
-    field('Duration (optional)', { name: 'duration', placeholder: 'No end', autocomplete: 'off' },
-      'From now on, such as 30min, 12h or 7d.'),
+    field('Duration (optional)', { name: 'duration', placeholder, autocomplete: 'off' },
+      'From now on, such as 30min, 12h, 7d or forever.'
+      + (old ? ' Leave it empty to keep the current end.' : '')),
     notice, h('div.buttons', action('Cancel', cancel), button));
 }
 
-/** @param {import('./store.js').Fields} block */
+/** @param {Fields} block */
 const details = ({ reason, by, since, until }) => h('div',
   reason && facts([['Reason', h('bdi', reason)]]),
-  facts([['Blocked by', h('bdi', by)], ['Since', moment(since)],
+  facts([['Blocked by account', h('bdi', by)], ['Since', moment(since)],
     ['Until', until ? moment(until) : 'No end']]));
 
 /**
@@ -70,15 +88,16 @@ export function accessCard(user, loaded, sessionsEnded) {
       await Promise.all([blockOf(user), mayIn(ns, 'block'), mayIn(ns, 'unblock')]);
     const block = Array.isArray(reply) ? named(reply) : undefined;
     const buttons = h('div.buttons',
-      mayBlock && make('button.danger', { click: () => edit(block?.reason ?? '') },
+      mayBlock && reply !== undefined && make('button.danger', { click: () => edit(block) },
         block ? 'Change block' : 'Block user'),
       mayUnblock && reply !== null && action('Unblock', confirmUnblock));
     const box = block ? card('Blocked', buttons, details(block))
       : reply === null ? card('Not blocked', buttons)
         : card('Block', buttons, reply ? failure(reply, 'The block cannot be read. ')
-          : h('small', 'This account may not see whether the user is blocked.'));
+          : h('small', 'This account may not see whether the user is blocked.',
+            mayBlock && ' Blocking also needs permission to run SESSION.BLOCKED.'));
     box.classList.toggle('blocked', Boolean(block));
-    place.replaceChildren(...reply || buttons.hasChildNodes() ? [box] : []);
+    place.replaceChildren(...reply || mayBlock || buttons.hasChildNodes() ? [box] : []);
     loaded(Boolean(block));
   }
   /** @param {Node} notice */
@@ -89,9 +108,21 @@ export function accessCard(user, loaded, sessionsEnded) {
   }
   /** @param {string} text */
   const success = text => make('p.notice.good', { role: 'status' }, text);
-  /** @param {string} reason */
-  function edit(reason) {
-    place.replaceChildren(card('Block this user', null, blockForm(reason, show, async options => {
+  /** @param {Fields | undefined} shown */
+  function edit(shown) {
+    const title = shown ? 'Change this block' : 'Block this user';
+    place.replaceChildren(card(title, null, blockForm(shown, show, async values => {
+      // SESSION.BLOCK replaces any block, including one that was set after the page was loaded.
+      const current = await blockOf(user);
+      if (current instanceof Error) {
+        throw new Error(`Not saved: the current block cannot be read. ${current.message}`);
+      }
+      if (JSON.stringify(current ? named(current) : undefined) !== JSON.stringify(shown)) {
+        sessionsEnded();
+        await report(failure(null, 'Not saved: the block has changed in the meantime.'));
+        return;
+      }
+      const options = await blockOptions(values, shown?.until);
       const reply = await attempt('SESSION.BLOCK', ns, id, ...options);
       if (reply instanceof Error) {
         throw new Error(/^(ERR|NOPERM) /.test(reply.message) ? `Not blocked: ${reply.message}`

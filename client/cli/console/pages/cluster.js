@@ -14,7 +14,8 @@ const colour = shard => `shard${shard % 8}`;
 /** @param {number} shard */
 const shardName = shard => h('span.shard', h(`i.${colour(shard)}`), `Shard ${shard}`);
 /** @param {Fields} node */
-const address = ({ host, port }) => host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+export const address = ({ host, port }) =>
+  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 /** @param {Fields | undefined} info */
 const memory = info => info?.used_memory ? gauge(+info.used_memory, +info.maxmemory, size) : '–';
 

@@ -1,5 +1,6 @@
 // The login, and the frame around the pages that the account may see.
 
+import { accessPage, lacksAccessList } from './access.js';
 import { applicationsPage, startSampling } from './applications.js';
 import { clusterPage } from './cluster.js';
 import { policyPage } from './policy.js';
@@ -48,6 +49,7 @@ async function showConsole() {
     Sessions: sessionsPage,
     Applications: ([ns]) => ns ? policyPage(ns) : applicationsPage(),
     Cluster: clusterPage,
+    Access: accessPage,
   };
 
   function route() {
@@ -65,11 +67,15 @@ async function showConsole() {
     main.focus({ preventScroll: true });
   }
 
-  const tried = Promise.all(Object.entries(TRIALS).map(async ([name, commands]) => {
-    if (!await lacks(commands)) return;
+  /** @param {string} name @param {Promise<boolean>} isLacking */
+  async function hideIf(name, isLacking) {
+    if (!await isLacking) return;
     denied.add(name);
     if (main.hasChildNodes()) route();
-  })).then(() => main.removeAttribute('aria-busy'));
+  }
+  const tried = Promise.all([hideIf('Access', lacksAccessList()),
+    ...Object.entries(TRIALS).map(([name, commands]) => hideIf(name, lacks(commands))),
+  ]).then(() => main.removeAttribute('aria-busy'));
   await Promise.race([tried, pause(1000)]);  // a command that is allowed may wait for a dead shard
   startSampling(() => !denied.has('Applications'));
   window.onhashchange = route;

@@ -31,6 +31,8 @@ export async function lacks(commands) {
 // name. The server audits a scan at its first page, so a trial of one must not have the cursor 0.
 const NAMESPACE_TRIALS = {
   list: ['SESSION.LIST', ''],
+  end: ['SESSION.REVOKE', '', 'ALL'],
+  seeUsers: ['USER.GET', ''],
   filter: ['SESSION.SCAN', 'COUNT', '1', 'BEFORE', '0'],
   endMatches: ['SESSION.REVOKEMATCH', '', 'CURSOR', `${2 ** 52}`],
   seeBlocks: ['SESSION.BLOCKED', 'USER', '-'],

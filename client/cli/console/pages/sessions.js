@@ -1,17 +1,24 @@
 // The sessions of a namespace, filtered by address, login time, agent and meta.
 
 import { endMatches } from './end_matches.js';
-import { addressOf, deviceName, pageAddress } from './names.js';
+import { pageAddress } from './names.js';
 import { pagedList } from './paged_list.js';
 import { mayIn, verdict } from './rights.js';
+import { sessionTable } from './session_table.js';
 import { attempt, named, namespaces } from './store.js';
 import { scan, sessionCount } from './user_list.js';
-import { failure, field, form, go, h, later, make, moment, namespaceField, table }
-  from './view.js';
-import { addressList, boundBadge } from './whereabouts.js';
+import { failure, field, form, go, h, later, make, namespaceField } from './view.js';
 
-/** @typedef {import('./store.js').Fields} Fields */
 /** @typedef {{label: string, shown: string, options: string[]}} Condition */
+
+/**
+ * Matches as `--agent` does. Only * and ? are wildcards, since the agents of apps contain brackets.
+ * @param {string} pattern
+ */
+function agentGlob(pattern) {
+  const glob = pattern.replace(/[\\[]/g, '\\$&');
+  return /[*?]/.test(pattern) ? glob : `*${glob}*`;
+}
 
 /** Throws if the filter is invalid. @param {string[]} filter @returns {Condition[]} */
 function conditionsOf([ip, before, agent, meta]) {
@@ -22,7 +29,7 @@ function conditionsOf([ip, before, agent, meta]) {
   return [
     ip ? { label: 'Address', shown: ip, options: ['IP', ip] } : [],
     before ? { label: 'Logged in before', shown: time, options: ['BEFORE', before] } : [],
-    agent ? { label: 'Agent', shown: agent, options: ['AGENT', agent] } : [],
+    agent ? { label: 'Agent', shown: agent, options: ['AGENT', agentGlob(agent)] } : [],
     meta ? { label: 'Meta', shown: meta, options: ['META', '1', ...pair] } : [],
   ].flat();
 }
@@ -44,27 +51,11 @@ async function filterForm(ns, filter, names) {
     field('Address or CIDR range', { name: 'ip', value: ip, placeholder: 'Such as 192.0.2.0/24' }),
     field('Logged in before (your time zone)', { name: 'before', value: localTime(before),
       type: 'datetime-local', max: '9999-12-31T23:59' }),
-    field('Pattern for the whole agent',
-      { name: 'agent', value: agent, placeholder: 'Such as *curl*' }),
+    field('Part of the agent, or a pattern with * and ?',
+      { name: 'agent', value: agent, placeholder: 'Such as curl' }),
     field('Meta', { name: 'meta', value: meta, placeholder: 'NAME=VALUE' }),
   ] : [h('p.empty', 'Filters need version 0.4.0 on all nodes.')], h('button.solid', 'Find'));
 }
-
-/** A "remember me" login counts from its password check. @param {Fields} session */
-const loginTime = ({ user, created, auth_at }) => user ? Math.min(created, auth_at) : created;
-
-/** @param {string} ns @param {Fields[]} sessions */
-const sessionsTable = (ns, sessions) => table(
-  ['User', 'Device', 'Address', 'Logged in', 'Last used'],
-  sessions.sort((a, b) => loginTime(b) - loginTime(a)).map(each => {
-    const { agent = '' } = named(each.meta);
-    return [
-      each.user ? make('a', { href: addressOf(ns, each.user, 'id') }, h('bdi', each.user))
-        : h('span.badge', 'Anonymous'),
-      make('span', { title: agent }, h('bdi', deviceName(each)),
-        agent !== deviceName(each) && h('small', h('bdi', agent)), boundBadge(each)),
-      addressList(each), moment(loginTime(each)), moment(each.seen)];
-  }));
 
 /** If it is disabled, it says why. @param {string} ns @param {Condition[]} conditions */
 async function endButton(ns, conditions) {
@@ -83,10 +74,11 @@ async function result(ns, filter) {
   const isFiltered = options.length > 0;
   const trial = isFiltered && await attempt('SESSION.SCAN', ns, 'COUNT', '1', ...options);
   if (trial.message?.startsWith('ERR')) return failure(trial, 'The server rejects this filter. ');
+  const notice = make('div', { tabindex: -1 });
   const list = pagedList({
     title: isFiltered ? 'Matching sessions' : 'All sessions', unit: 'session', known: [],
     noun: isFiltered ? 'result' : 'session', total: isFiltered ? NaN : await sessionCount(ns),
-    table: rows => sessionsTable(ns, rows.map(row => row[1])),
+    table: await sessionTable(ns, notice),
     async step(...page) {
       /** @type {[string, any[][]] | undefined} */
       const reply = await scan(['SESSION.SCAN', ns, ...page, ...options], ['ALL']);
@@ -95,7 +87,7 @@ async function result(ns, filter) {
   }, size => size ? undefined : Promise.resolve(h('p.card.empty',
     size === undefined ? 'This account has no access to this namespace.'
       : isFiltered ? 'No session matches.' : 'This namespace has no sessions.')));
-  return h('div.stack.matches', later(endButton(ns, conditions)), list);
+  return h('div.stack.matches', later(endButton(ns, conditions)), notice, list);
 }
 
 /** @param {string[]} words the namespace, and the address, time, agent and meta of the filter */

@@ -17,6 +17,10 @@ const REASONS = {
   reuse: 'An old token was reused', absolute: 'Reached its lifetime', blocked: 'Blocked',
 };
 
+/** "Blocked by default" would read as a setting. @param {string} name */
+const byAccount = name => make('span', { title: `The account ${name}` },
+  name === 'default' ? ' by the account “default”' : ` by ${name}`);
+
 /** @param {Fields} session */
 function deviceCells(session) {
   const { agent = '' } = named(session.meta);
@@ -74,7 +78,7 @@ async function ended({ ns, id }) {
     ? h('p.empty', 'None recorded. The policy’s “history” sets how long they are kept.')
     : table(['Device', 'Address', 'Logged in', 'Ended', 'Why'], sessions.map(named).map(each => [
       ...deviceCells(each), moment(each.ended),
-      h('span.badge', REASONS[each.reason] ?? each.reason, each.by && ` by ${each.by}`)])),
+      h('span.badge', REASONS[each.reason] ?? each.reason, each.by && byAccount(each.by))])),
   cut === 1 && h('p.notice.warn', sessions.length === max
     ? 'This list is cut: older sessions were dropped. '
       + `The policy’s “history-max” keeps ${max} per user.`

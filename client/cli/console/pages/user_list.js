@@ -149,7 +149,7 @@ export async function loggedIn(ns, text) {
 /** The blocked users, with or without a record. @param {string} ns @returns {Source} */
 export const blockedUsers = ns => ({
   title: 'Blocked users', noun: 'user', unit: 'block', known: [], total: NaN,
-  table: rows => usersTable(ns, ['User', 'Reason', 'Blocked by', 'Since', 'Until'],
+  table: rows => usersTable(ns, ['User', 'Reason', 'Blocked by account', 'Since', 'Until'],
     rows.map(([user, { reason, by, since, until }]) =>
       [user, reason, h('bdi', by), moment(since), until ? moment(until) : h('span', 'No end')])),
   async step(...options) {

@@ -1,0 +1,95 @@
+// The rows of the Sessions page: each session with its user's name and a button that ends it.
+
+import { ONLY_NAMES, addressOf, deviceName, fieldsOf, userName } from './names.js';
+import { mayIn } from './rights.js';
+import { ask, attempt, named } from './store.js';
+import { confirmThen, failure, h, make, moment, table } from './view.js';
+import { addressList, boundBadge } from './whereabouts.js';
+
+/** @typedef {import('./store.js').Fields} Fields */
+
+/** A "remember me" login counts from its password check. @param {Fields} session */
+const loginTime = ({ user, created, auth_at }) => user ? Math.min(created, auth_at) : created;
+
+/** @param {string} ns @param {string} id @param {Fields} record */
+function userCell(ns, id, record = {}) {
+  if (!id) return h('span.badge', 'Anonymous');
+  const name = userName(record);
+  const lines = [record.email !== name && record.email, name && `User ${id}`].filter(Boolean);
+  return h('span', make('a', { href: addressOf(ns, id, 'id'), title: name || id },
+    h('bdi', name || id)), ...lines.map(line => make('small', { title: line }, h('bdi', line))));
+}
+
+/** @param {Fields} session */
+function deviceCell(session) {
+  const { agent = '' } = named(session.meta);
+  return make('span', { title: agent }, h('bdi', deviceName(session)),
+    agent !== deviceName(session) && h('small', h('bdi', agent)), boundBadge(session));
+}
+
+/**
+ * Returns the function that draws a page, whose rows are pairs of a handle and a session.
+ * @param {string} ns @param {HTMLElement | SVGElement} notice shows why a session was not ended
+ * @returns {Promise<import('./paged_list.js').Source['table']>}
+ */
+export async function sessionTable(ns, notice) {
+  const [mayEnd, maySeeUsers] = await Promise.all([mayIn(ns, 'end'), mayIn(ns, 'seeUsers')]);
+  /** By user id. @type {Map<string, Fields>} */
+  const records = new Map();
+  /** What replaces the End button, by handle. @type {Map<string, string>} */
+  const outcomes = new Map();
+  /** @type {Fields[]} */
+  let shown = [];
+
+  /** @param {() => void} redraw */
+  async function loadRecords(redraw) {
+    const ids = [...new Set(shown.map(each => each.user))].filter(id => id && !records.has(id));
+    if (ids.length === 0) return;
+    for (const id of ids) records.set(id, {});
+    const rows = await ask(ids.map(id => ['USER.GET', ns, id, ...ONLY_NAMES])).catch(() => []);
+    ids.forEach((id, i) => records.set(id, fieldsOf(rows[i])));
+    redraw();
+  }
+
+  /** @param {Fields} session @param {() => void} redraw */
+  async function end({ user, handle }, redraw) {
+    notice.replaceChildren();
+    outcomes.set(handle, 'Ending…');
+    redraw();
+    const reply = await attempt('SESSION.REVOKE', ns, user, 'HANDLE', '1', handle);
+    if (reply instanceof Error) {
+      outcomes.delete(handle);
+      notice.replaceChildren(
+        failure(reply, 'Failed: the user may still be logged in. Try again. '));
+      notice.focus();
+    } else outcomes.set(handle, reply ? 'Ended' : 'Not found');
+    redraw();
+  }
+
+  /** @param {Event} event @param {() => void} redraw */
+  function confirmEnd(event, redraw) {
+    // A redraw reuses a button and its listener for another row, so only its value is current.
+    const { value } = /** @type {HTMLButtonElement} */ (event.currentTarget);
+    const session = shown.find(each => each.handle === value);
+    if (!session) return;
+    confirmThen('End this session?', h('span', 'User ', h('bdi', session.user),
+      ' will be logged out of ', h('bdi', ns), ' on ', h('bdi', deviceName(session)), '.'),
+    'Yes, log out', () => end(session, redraw));
+  }
+
+  return (rows, redraw) => {
+    shown = rows.map(row => row[1]).sort((a, b) => loginTime(b) - loginTime(a));
+    if (maySeeUsers) loadRecords(redraw);
+    /** SESSION.REVOKE cannot end an anonymous session. @param {Fields} session */
+    const endCell = session => outcomes.has(session.handle)
+      ? make('span.badge', { role: 'status' }, outcomes.get(session.handle))
+      : session.user && make('button.danger', {
+        value: session.handle, click: event => confirmEnd(event, redraw),
+        'aria-label': `End: user ${session.user} on ${deviceName(session)}`,
+      }, 'End');
+    return table(['User', 'Device', 'Address', 'Logged in', 'Last used', ...mayEnd ? [''] : []],
+      shown.map(each => [userCell(ns, each.user, records.get(each.user)), deviceCell(each),
+        addressList(each), moment(loginTime(each)), moment(each.seen),
+        ...mayEnd ? [endCell(each)] : []]));
+  };
+}
