@@ -53,6 +53,7 @@ HISTORY = stated(r"SESSION.POLICY shop SET (.*)")
 PORT = int(stated(r"tls-port (\d+)"))
 SITE_PORT = 8080
 BACKUPS = "$ROOT/var/backups/cloakroom"
+FAILOVERS = "cloakroom-cli $CONNECT cluster set --failover-timeout 500"  # the default
 # A busy machine can cause a failover at any time, which fails a tool.
 RETRY = 'retry() { "$@" || { sleep 5; "$@"; } || { sleep 20; "$@"; }; }\n'
 
@@ -121,8 +122,8 @@ class Deployment:
         self.nodes = [Node(self, host) for host in stated(r'NODES="(.*)"').split()]
         self._follow_guide(options)
         self._tls = ssl.create_default_context(cafile=self.setup / "node/ca.crt")
-        self._start_site()
-        self.shell("cloakroom-cli $CONNECT cluster set --failover-timeout 500")  # the default
+        self.start_site()
+        self.shell(FAILOVERS)
 
     def shell(self, script: str) -> str:
         """Runs commands on the admin machine. Variables, functions and the directory persist."""
@@ -156,7 +157,10 @@ class Deployment:
                     print(*SCALED, *options, sep="\n", file=config)
         self.shell("".join(guide.RECIPES["# Recipes"]))
 
-    def _start_site(self) -> None:
+    def start_site(self) -> None:
+        """Starts or restarts the site, with the current password."""
+        if running := self._services.pop("site", None):
+            running.stop()
         self.shell("cloakroom-cli $CONNECT ACL SETUSER shop +incr +expire +del '~shop:*'")
         self.serve("site", SITE_PORT, "env", "STORE_USER=shop",
                    f"STORE_PASSWORD={self.password('shop')}", sys.executable, "-B",
@@ -181,13 +185,13 @@ class Deployment:
         name = "admin" if account == "default" else account
         return (self.setup / f"{name}.password").read_text().strip()
 
-    def authenticate(self, link: Connection, account: str) -> Connection:
-        link.call("AUTH", account, self.password(account))
+    def authenticate(self, link: Connection, account: str, password: str = "") -> Connection:
+        link.call("AUTH", account, password or self.password(account))
         return link
 
-    def connect(self, account: str, host: str = "127.0.0.1") -> Connection:
-        """By default through HAProxy."""
-        return self.authenticate(Connection(PORT, host, tls=self._tls), account)
+    def connect(self, account: str, host: str = "127.0.0.1", password: str = "") -> Connection:
+        """By default through HAProxy, and with the current password."""
+        return self.authenticate(Connection(PORT, host, tls=self._tls), account, password)
 
     @property
     def shards(self) -> int:

@@ -10,7 +10,7 @@ import typing
 
 import servers
 from deployment import BACKUPS, MAXMEMORY, Fault
-from ledger import Session, Span
+from ledger import Session
 from load import BATCH, DEVICE, Client, error_of
 from soak import Soak
 
@@ -54,12 +54,11 @@ def day_and_night(soak: Soak) -> None:
         soak.shop.read(crowd[-10 * BATCH::20])
         crowd += soak.wait("outage: nobody can log in", lambda: soak.shop.log_in(BATCH // 2))
         time.sleep(PAUSE_S)
-    soak.is_night = True
     morning = max(each.expired_at for each in crowd)
-    while time.monotonic() < morning:
-        soak.check()
-        time.sleep(0.5)
-    soak.is_night = False
+    with soak.without_traffic():
+        while time.monotonic() < morning:
+            soak.check()
+            time.sleep(0.5)
     soak.ended += crowd[::50]
 
 
@@ -89,9 +88,8 @@ def flood(soak: Soak) -> None:
 def revoke_all(soak: Soak) -> None:
     """Everybody is logged out at 80 % of maxmemory. The records of that do not fit."""
     crowd = fill(soak, 0.8, 'META 2 ip 192.0.2.7 agent "Shop/4.2 (iPhone; iOS 17.5; Scale/3.00)"')
-    revocations = soak.ledger.revocations
-    revocations.append(Span(time.monotonic(), math.inf))
-    revocations[-1], _ = soak.admin.insist(["SESSION.REVOKEALL shop"])
+    with soak.revoking_all():
+        soak.admin.insist(["SESSION.REVOKEALL shop"])
     soak.shop.read(crowd)
     soak.ended += crowd[::50]
     soak.await_alerts("HistoryDropped")

@@ -64,15 +64,15 @@ class Client:
                     raise Fault(f"refused request: {line.split()[0]} got {reply}")
         return span, replies
 
-    def insist(self, lines: list[str]) -> tuple[Span, list]:
-        """Repeats idempotent commands until all have succeeded."""
+    def insist(self, lines: list[str], expected: tuple[str, ...] = ()) -> tuple[Span, list]:
+        """Repeats idempotent commands until each has succeeded or got an expected error."""
         begin = time.monotonic()
         while True:
-            span, replies = self.send(lines)
-            if not (failed := next(filter(error_of, replies), None)):
+            span, replies = self.send(lines, expected)
+            if not (failed := [each for each in replies if error_of(each) in TRANSIENT]):
                 return Span(begin, span.end), replies
             if span.end - begin > self._patience_s:
-                raise Fault(f"outage: {lines[0].split()[0]} keeps getting {failed}")
+                raise Fault(f"outage: {lines[0].split()[0]} keeps getting {failed[0]}")
             time.sleep(0.1)
 
     def write(self, lines: list[str], expected: tuple[str, ...] = ()) -> tuple[Span, list, bool]:

@@ -11,6 +11,7 @@ import sys
 import time
 import typing
 
+import incidents  # noqa: F401 (registers its events)
 import servers
 from deployment import MAXMEMORY, MB, Deployment, Fault
 from drawing import draw

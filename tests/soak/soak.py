@@ -1,5 +1,7 @@
 """A running site with its traffic and its checks. Events act on it."""
 
+import contextlib
+import math
 import random
 import shutil
 import threading
@@ -9,7 +11,7 @@ import typing
 
 from alerts import Prometheus
 from deployment import HISTORY, MAXMEMORY, Deployment, Fault
-from ledger import Ledger, Session
+from ledger import Ledger, Session, Span
 from load import Client, Regulars
 from meter import Sample, Usage, excess, measure
 from shopper import Shopper
@@ -29,15 +31,15 @@ class Soak:
         self.samples: list[Sample] = []
         self.shop, self.admin = self._client("shop"), self._client("default")
         self.ended: list[Session] = []  # read again after each event
-        self.is_night = False
+        self._load_lock, self._site_lock = threading.Lock(), threading.Lock()
         self._regulars = Regulars(self._client("shop"), random.Random(seed))
         self.shopper = Shopper(self.ledger, self.errors)
         self._faults: list[str] = []
         self._stopping = threading.Event()
         self._threads = [threading.Thread(target=self._repeat, args=each, daemon=True) for each in (
-            (0.5, self._sample),
-            (0.1, lambda: self.is_night or self._regulars.step()),
-            (0.5, lambda: self.is_night or self.shopper.step()))]
+            (0.5, self._sample, contextlib.nullcontext()),
+            (0.1, self._regulars.step, self._load_lock),
+            (0.5, self.shopper.step, self._site_lock))]
 
     def _client(self, account: str) -> Client:
         return Client(lambda: self.deployment.connect(account), self.ledger, self.errors,
@@ -58,12 +60,27 @@ class Soak:
         for thread in self._threads:
             thread.join(5)
 
-    def _repeat(self, pause_s: float, step: typing.Callable[[], object]) -> None:
+    def _repeat(self, pause_s: float, step: typing.Callable[[], object],
+                lock: typing.ContextManager) -> None:
         try:
             while not self._stopping.wait(pause_s):
-                step()
+                with lock:
+                    step()
         except Exception as error:
             self._faults.append(str(error) if isinstance(error, Fault) else traceback.format_exc())
+
+    @contextlib.contextmanager
+    def without_traffic(self) -> typing.Iterator[None]:
+        with self._load_lock, self._site_lock:
+            yield
+
+    @contextlib.contextmanager
+    def revoking_all(self) -> typing.Iterator[None]:
+        """Tells the ledger that the block ends all sessions of the shop."""
+        begin = time.monotonic()
+        self.ledger.revocations.append(Span(begin, math.inf))
+        yield
+        self.ledger.revocations[-1] = Span(begin, time.monotonic())
 
     def _sample(self) -> None:
         begin = time.monotonic()

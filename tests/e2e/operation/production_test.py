@@ -1,10 +1,10 @@
-"""The commands of docs/production.md, recipes.md and incidents.md do what those pages say."""
+"""The commands of docs/production.md and recipes.md do what those pages say."""
 
 import concurrent.futures
 import re
 import unittest
 
-from guide import INCIDENTS, ON_A_NODE, PAGE, RECIPES, SETTLE, STEPS, follow
+from guide import ON_A_NODE, PAGE, RECIPES, SETTLE, STEPS, follow
 
 
 class Production(unittest.TestCase):
@@ -94,47 +94,6 @@ class Recipes(unittest.TestCase):
             [ "$secret" = "$(cat node/cluster-secret)" ]
             cloakroom-cli $CONNECT PING
             REDISCLI_AUTH=$(cat admin.password) cloakroom-cli $CONNECT PING""")
-
-    def test_each_incident_recipe_has_its_effect(self) -> None:
-        def recipe(name: str) -> str:
-            return "".join(INCIDENTS[name])
-
-        block, *investigate, unblock = INCIDENTS["A stolen account"]
-        self.run_after_production(recipe("# Incidents") + f"""
-            log_in() {{ cloakroom-cli $CONNECT SESSION.CREATE shop $1 META 1 ip $2 | sed -n 2p; }}
-            user_of() {{ cloakroom-cli $CONNECT SESSION.GET $1 BRIEF | head -n 1; }}
-            await_line() {{
-              until grep -qh "$1" $TOP/*/var/log/cloakroom/audit.log; do sleep 0.1; done
-            }}
-            cloakroom-cli $CONNECT USER.CREATE shop 7 FIELDS 1 email ana@example.org
-            thief=$(log_in 7 198.51.100.9) bot=$(log_in 8 203.0.113.5) other=$(log_in 9 192.0.2.1)
-            {block}
-            [ -z "$(user_of $thief)" ]
-            cloakroom-cli $CONNECT SESSION.CREATE shop 7 2>&1 | grep BLOCKED
-            await_line login_refused
-            {{ {"".join(investigate)} }} > seen
-            [ $(grep 198.51.100.9 seen | grep -c blocked) = 2 ]
-            {unblock}
-            owner=$(log_in 7 192.0.2.7)
-
-            {recipe("An abusive address")}
-            [ "$(user_of $bot),$(user_of $other),$(user_of $owner)" = ,9,7 ]
-
-            {recipe("A leaked database")}
-            [ -z "$(user_of $other)$(user_of $owner)" ]
-
-            cloakroom-cli $CONNECT ACL SETUSER helpdesk on '>intruder' +@all
-            cloakroom-cli $CONNECT ACL SETUSER shop '>intruder'
-            forged=$(log_in 7 198.51.100.9)
-            await_line 'SETUSER helpdesk'
-            {"".join(RECIPES["Change the administrator's password"])}
-            {{ {recipe("A leaked administrator's password")} }} > seen
-            grep 'ACL SETUSER helpdesk' seen
-            [ -z "$(user_of $forged)" ]
-            for account in helpdesk shop; do
-              REDISCLI_AUTH=intruder cloakroom-cli $CONNECT --user $account PING && exit 1
-            done
-            REDISCLI_AUTH=$(cat shop.password) cloakroom-cli $CONNECT --user shop PING""")
 
 
 if __name__ == "__main__":
