@@ -347,8 +347,8 @@ class Pages(ShardsCase):
         call("ACL", "SETUSER", "support", "+session.block")
         self.log_out()
         self.log_in("support")
-        self.find("1", "needs permission to run SESSION.BLOCKED")
-        self.assertEqual(page.texts(".access button") + page.errors(), [])
+        self.find("1", "replaces any earlier one")
+        self.assertEqual(page.texts(".access button") + page.errors(), ["Block user"])
 
     def test_session_rows_show_names_and_end_their_own_session(self):
         port, call = single_server(self)

@@ -88,14 +88,14 @@ export function accessCard(user, loaded, sessionsEnded) {
       await Promise.all([blockOf(user), mayIn(ns, 'block'), mayIn(ns, 'unblock')]);
     const block = Array.isArray(reply) ? named(reply) : undefined;
     const buttons = h('div.buttons',
-      mayBlock && reply !== undefined && make('button.danger', { click: () => edit(block) },
+      mayBlock && make('button.danger', { click: () => edit(block) },
         block ? 'Change block' : 'Block user'),
       mayUnblock && reply !== null && action('Unblock', confirmUnblock));
     const box = block ? card('Blocked', buttons, details(block))
       : reply === null ? card('Not blocked', buttons)
         : card('Block', buttons, reply ? failure(reply, 'The block cannot be read. ')
           : h('small', 'This account may not see whether the user is blocked.',
-            mayBlock && ' Blocking also needs permission to run SESSION.BLOCKED.'));
+            mayBlock && ' A new block replaces any earlier one, even a longer one.'));
     box.classList.toggle('blocked', Boolean(block));
     place.replaceChildren(...reply || mayBlock || buttons.hasChildNodes() ? [box] : []);
     loaded(Boolean(block));
