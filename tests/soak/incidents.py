@@ -3,6 +3,7 @@ shell blocks, and checks that none of it works."""
 
 import contextlib
 import functools
+import re
 import secrets
 
 import guide
@@ -173,10 +174,10 @@ def has_any(copy: Connection, keys: list[str]) -> bool:
 def is_closed(link: Connection) -> bool:
     try:
         link.send("PING")
-        while b"pong\r\n" not in link.read_raw().lower():
+        while not re.search(rb"(?i)pong\r\n|^-NOPERM", link.read_raw()):
             pass  # a monitor's earlier lines
-    except (OSError, EOFError):
-        return True
+    except (OSError, EOFError) as error:
+        return not isinstance(error, TimeoutError)
     return False
 
 
