@@ -94,9 +94,9 @@ cloakroom_script(e2e_differential_few e2e e2e/commands/differential_test.py --ro
 cloakroom_label(e2e_differential_few NEEDS cloakroom-server)
 
 # The soak test runs each event once. Its patience only keeps it from hanging. This seed adds the second
-# shard last, because two shards take twice as long to fill.
+# shard late, because two shards take twice as long to fill.
 cloakroom_script(soak_checks "soak;slow" soak/checks_test.py)
-cloakroom_script(soak_events "soak;slow" soak/run.py --seed 22 --patience 600)
+cloakroom_script(soak_events "soak;slow" soak/run.py --seed 205442 --patience 600)
 cloakroom_label(soak_events NEEDS ${programs})
 set_tests_properties(soak_events PROPERTIES TIMEOUT 3600)
 
