@@ -138,14 +138,13 @@ class Connection final : public StreamEvents {
     kClosed,      // is destroyed at the end of the iteration
   };
   Queue queue = Queue::kIdle;
-  bool leased = false;  // has replies that require the primary's lease: see ReplyWriter
-  Connection* next_in_queue = nullptr;
-  Connection* previous_in_queue = nullptr;
+  bool leased = false;      // has replies that require the primary's lease: see ReplyWriter
   bool over_limit = false;  // accepted above maxclients, so only a replica may stay
   bool peer_ended = false;
-  bool touched = false;          // LeaveArena is due at the end of the iteration
-  bool flushing = false;         // a flush is due at the end of the iteration
-  uint32_t taken = 0;            // requests that were executed since the last read
+  bool touched = false;   // LeaveArena is due at the end of the iteration
+  bool flushing = false;  // a flush is due at the end of the iteration
+  Connection* next_in_queue = nullptr;
+  Connection* previous_in_queue = nullptr;
   uint64_t iteration = 0;        // the last iteration in which it was served
   int64_t used_us = 0;           // execution time used in that iteration
   int64_t share_us = 0;          // its time slice in that iteration
@@ -164,6 +163,7 @@ class Connection final : public StreamEvents {
   };
   Memory memory;  // maintained by ClientMemory
   TimeMs closing_since_ms = 0;
+  uint32_t taken = 0;  // requests that were executed since the last read
 
  private:
   /// How much more of an incomplete request is read before it is parsed again.
@@ -171,15 +171,15 @@ class Connection final : public StreamEvents {
 
   [[nodiscard]] RequestParser::Status SkipDiscarded(const RequestLimits& limits);
 
+  bool reading_ = false;
+  bool discards_ = false;  // from DiscardRequest until the request has ended
+  bool has_discarded_ = false;
   ConnectionEvents& events_;
   StreamPtr stream_;
   InputBuffer input_;
   RequestParser parser_;
   size_t parsed_ahead_ = 0;
   size_t unfinished_bytes_ = 0;  // length of the incomplete request when it was last parsed
-  bool reading_ = false;
-  bool discards_ = false;  // from DiscardRequest until the request has ended
-  bool has_discarded_ = false;
 };
 
 }  // namespace cloakroom

@@ -20,8 +20,9 @@ constexpr size_t kListedMax = 100;
 // The first words of INFO's other fields, which are followed by "_". Fields of redis-server are
 // among them.
 constexpr std::string_view kPrefixes =
-    "acl active allocator aof arch async atomicvar audit backup blocked cgroup client clients "
-    "cloakroom cluster cmdstat config configured connected copy current db disk dump errorstat "
+    "acl active allocator aof arch async atomicvar audit backup binding blocked cgroup client "
+    "clients cloakroom cluster cmdstat config configured connected copy current db disk dump "
+    "errorstat "
     "eventloop evicted executable expire expired gcc hz image instantaneous io keyspace last "
     "latency latest lazyfree lazyfreed loading log lru master maxclients maxmemory mem migrate "
     "min module monotonic multiplexing namespaces number os pack packed process pubsub "

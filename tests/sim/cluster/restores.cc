@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "store/restore/restore_driver.h"
+#include "store/shard/shard.h"
 #include "tests/sim/cluster/backups.h"
 #include "tests/sim/cluster/clients.h"
 #include "tests/sim/cluster/nemesis.h"

@@ -69,7 +69,7 @@ void RefreshDevice(Episode& episode) {
   if (!offer.ok() || !browser.Prove(episode.client, offer["challenge"].text) ||
       !browser.Refresh(episode.client))
     return;
-  // It stops at an unknown outcome, because a session accepts only its last two cookies.
+  // It stops at an unknown outcome, because the newest cookie is then not known.
   const auto refresh = [&](RespClient& client) {
     for (int i = 0; i < 3 && browser.Refresh(client); ++i) world.SleepUpTo(20);
   };

@@ -21,16 +21,16 @@ namespace {
 // What each node of a cluster executes itself. All other commands use data that only the primary
 // has in its newest state. A new command belongs in this list, or gets a flag: see NeedsPrimary.
 const std::set<std::string_view> kHere = {
-    "auth",         "backup",       "bgrewriteaof", "bgsave",       "client",    "cluster",
-    "command",      "config",       "copyout",      "debug",        "discard",   "echo",
-    "exec",         "failover",     "hello",        "info",         "lastsave",  "memory",
-    "monitor",      "multi",        "object",       "ping",         "promote",   "psubscribe",
-    "pubsub",       "punsubscribe", "quit",         "readonly",     "readwrite", "replicaof",
-    "replicate",    "reset",        "role",         "save",         "script",    "select",
-    "shutdown",     "slaveof",      "slowlog",      "ssubscribe",   "subscribe", "sunsubscribe",
-    "time",         "unsubscribe",  "latency",      "module",       "psync",     "replconf",
-    "sync",         "acl",          "id.uuid",      "session.help", "snapshot",  "pfselftest",
-    "test.advance", "test.reset"};
+    "auth",        "backup",       "bgrewriteaof", "bgsave",       "client",    "cluster",
+    "command",     "config",       "copyout",      "debug",        "discard",   "echo",
+    "exec",        "failover",     "hello",        "info",         "lastsave",  "memory",
+    "monitor",     "multi",        "object",       "ping",         "promote",   "psubscribe",
+    "pubsub",      "punsubscribe", "quit",         "readonly",     "readwrite", "replicaof",
+    "replicate",   "reset",        "role",         "save",         "script",    "select",
+    "shutdown",    "slaveof",      "slowlog",      "ssubscribe",   "subscribe", "sunsubscribe",
+    "time",        "unsubscribe",  "latency",      "module",       "psync",     "replconf",
+    "sync",        "acl",          "id.uuid",      "session.help", "snapshot",  "pfselftest",
+    "access.list", "access.reset", "test.advance", "test.reset"};
 // Subcommands of these that are for the primary.
 const std::set<std::string_view> kForPrimary = {
     "memory|usage",  "object|encoding", "object|freq", "object|idletime", "object|refcount",

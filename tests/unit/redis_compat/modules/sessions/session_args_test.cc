@@ -38,7 +38,7 @@ TEST_F(SessionArgsTest, ErrorsNameTheArgument) {
                 "n");
   ExpectRefused("ERR ns must not be empty", "SESSION.CREATE", "", "ana");
   ExpectRefused("ERR user must not be empty", "SESSION.CREATE", "shop", "");
-  const std::string known = ", must be one of: IDLE, ABS, AUTHAT, MAX, META, FIELDS";
+  const std::string known = ", must be one of: IDLE, ABS, AUTHAT, AUTHAGE, MAX, META, FIELDS";
   ExpectRefused("ERR unknown option 'COLOUR'" + known, "SESSION.CREATE", "shop", "ana", "COLOUR",
                 "red");
   ExpectRefused("ERR unknown option 'USER'" + known, "SESSION.CREATE", "shop", "ana", "USER",
