@@ -129,7 +129,7 @@ void RevokeMatches(Episode& episode);
 /// Once SESSION.UPDATE has replied, all of the user's sessions have the change, also those that
 /// change shards meanwhile. No failover or power failure undoes it.
 void UpdateAllSessions(Episode& episode);
-/// A power failure undoes no update. It has no renewals, whose fsync would hide a missing one.
+/// A power failure undoes no update, although the policy does not ask for fsync.
 void UpdateFinally(Episode& episode);
 /// Of two updates with the same IFVER, exactly one succeeds, and SESSION.READ shows it.
 void UpdateByHandle(Episode& episode);

@@ -56,6 +56,7 @@ void UpdateAllSessions(Episode& episode) {
 }
 
 void UpdateFinally(Episode& episode) {
+  episode.ns = "final";  // other namespaces sync every write if there are power failures
   const Words ids = {episode.NewId(episode.user)};
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user}})) return;
   episode.world.SleepUpTo(1500);  // the session is often synced by then
