@@ -144,6 +144,7 @@ run_all() {
   run_users
   CLOAKROOM_PAIRS='*' run_stores debian trixie django5 django6 boot3 next
   on_platform=$(has_frameworks || echo trixie) check release -R '^manual_'
+  check release -R '^e2e_bound_owner$'
   check release -L '^chart$'
   check release -L '^systemd$'
   build fuzz fuzz_targets
