@@ -103,7 +103,7 @@ class BoundBrowserTest(ClusterCase):
         log_in(owner)
         copy_cookie(owner, other, SESSION_COOKIE)
         self.reload_until(other, REFUSED)
-        other.follow("Log in")
+        other.get(other.home + "login")  # a click would submit the form if it is shown already
         log_in(other)
         other.follow("Account")
         self.assertCountEqual(other.texts("#devices mark"),
