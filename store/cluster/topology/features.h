@@ -10,7 +10,7 @@
 namespace cloakroom {
 
 /// The build that this node announces in the topology.
-inline constexpr uint32_t kNodeBuild = 10;
+inline constexpr uint32_t kNodeBuild = 11;
 
 /// Ops, messages and settings that older nodes lack. Each value is the first build with support.
 enum class Feature : uint8_t {
@@ -50,11 +50,12 @@ enum class Feature : uint8_t {
   kUpdatesByUser = 10,  // SESSION.READ and SESSION.UPDATE
   kLoginAges = 10,      // AUTHAGE
   kRestoreKeepsBlocks = 10,
+  kStreams = 11,
 };
 
 /// The first release that has `feature`.
 [[nodiscard]] constexpr std::string_view ReleaseOf(Feature feature) {
-  static_assert(kNodeBuild == 10, "name the release of the new build");
+  static_assert(kNodeBuild == 11, "name the release of the new build");
   const auto build = static_cast<uint32_t>(feature);
   if (build <= 3) return "0.1.0";
   if (build <= 7) return "0.2.0";
