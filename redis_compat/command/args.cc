@@ -11,7 +11,7 @@ char Fold(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : 
 
 constexpr size_t kAtOnce = sizeof(uint64_t);
 
-/// Whether eight characters are equal but for the case of letters.
+/// Compares eight characters at once, ignoring case.
 bool EightEqual(const char* a, const char* b) {
   constexpr uint64_t kEach = 0x0101010101010101;
   constexpr uint64_t kCaseBits = kEach * 0x20;
@@ -19,7 +19,8 @@ bool EightEqual(const char* a, const char* b) {
   const auto first = LoadInt<uint64_t>(a);
   const uint64_t differ = first ^ LoadInt<uint64_t>(b);
   if ((differ & ~kCaseBits) != 0) return false;
-  // The sums carry into a byte's top bit when its low seven are 'a' or more, or beyond 'z'.
+  // The first sum sets a byte's top bit if its low seven bits are at least 'a'. The second sets it
+  // if they are greater than 'z'.
   const uint64_t folded = first | kCaseBits;
   const uint64_t low = folded & ~kTopBits;
   const uint64_t letters =

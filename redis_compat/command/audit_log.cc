@@ -22,22 +22,23 @@ constexpr size_t kAuditedCommandBytesMax = 4096;
 constexpr size_t kAuditedNameBytesMax = 1024;
 constexpr size_t kAuditedAddressBytesMax = 256;
 
-/// The code of an error reply in lower case, or "" for any other reply. An error's message may
-/// quote a secret.
+/// Returns the code of an error reply in lower case, or "" for any other reply. The error's message
+/// is left out because it may quote a secret.
 std::string ErrorCodeOf(std::string_view reply) {
   if (!reply.starts_with('-')) return {};
   const std::string_view code = reply.substr(1, reply.find_first_of(" \r") - 1);
   return absl::AsciiStrToLower({code.data(), code.size()});
 }
 
-/// Whether an error turns a login down, rather than reporting a mistake or asking for a retry.
+/// Whether an error code means that a login was denied, as opposed to a usage error or a request to
+/// retry.
 bool RefusesLogin(std::string_view code) {
   constexpr std::string_view kCodes[] = {"blocked", "revoked",      "sesslimit", "quota",
                                          "oom",     "usermismatch", "toobig"};
   return std::ranges::count(kCodes, code) > 0;
 }
 
-/// The arguments as redis-cli would take them, in printable ASCII.
+/// Formats the arguments as a redis-cli command line, in printable ASCII.
 std::string CommandText(Args args) {
   const auto is_plain = [](char c) { return c > ' ' && c <= '~' && c != '"' && c != '\''; };
   std::string text;
@@ -72,7 +73,8 @@ void AuditLog::Open(LineSink& sink) {
 
 void AuditLog::Flush() {
   if (lines_.empty()) return;
-  // The notice of a loss only accompanies other lines, so an idle server loses nothing more.
+  // Report dropped lines only when there are other lines to write. Otherwise an idle server would
+  // keep writing, and dropping, the report itself.
   if (const uint64_t lost = sink_->losses().lines; lost > reported_losses_) {
     const std::string reason = fmt::format("{} lines since the server started", lost);
     reported_losses_ = lost;
@@ -106,7 +108,8 @@ void AuditLog::EndRun(const ClientState& client, std::string_view reply) {
   line.account = actor_.account;
   line.client = actor_.client;
   Append(line);
-  if (line.event == AuditEvent::kErase) return;  // applications erase users routinely
+  // Applications erase users routinely, so an erasure is not copied to the server log.
+  if (line.event == AuditEvent::kErase) return;
   const std::string seconds = std::to_string(line.span_ms / kSecondMs);
   const std::string_view args[] = {
       line.event == AuditEvent::kBlock ? "SESSION.BLOCK" : "SESSION.UNBLOCK", line.ns, line.user,
@@ -124,7 +127,7 @@ void AuditLog::RecordNoMemory(const ClientState& client, const CommandSpec& spec
   });
 }
 
-/// Does nothing unless the command has tried to log a user in.
+/// Records a refused login. Does nothing if the command did not try to log a user in.
 void AuditLog::RecordRefusedLogin(const ClientState& client, const CommandSpec& spec, Args args,
                                   std::string_view error) {
   std::optional<LoginArgs> login = spec.login == nullptr ? std::nullopt : spec.login(args);
@@ -153,7 +156,8 @@ void AuditLog::BeginCommand(const ClientState& client, const Command& command, A
                           args.size() == static_cast<size_t>(std::abs(spec.arity));
   const bool continues_scan = spec.routing.has_cursor() && spec.routing.locate(args) != 0;
   if ((spec.flags & kAudited) == 0 || only_reads || continues_scan) return;
-  // The cluster's own nodes have no account, and no namespace has the empty name.
+  // Skip commands from other cluster nodes, which have no account, and commands with an empty
+  // namespace name, which is never valid.
   if (client.auth.user.empty() || (UsesNamespace(spec) && args[1].empty())) return;
   if (const auto known = commands_.find(client.id); known != commands_.end()) {
     if (known->second.command == &command) return;
@@ -200,12 +204,12 @@ void AuditLog::RecordRollback(const std::vector<std::string>& options) {
 
 void AuditLog::RecordLogin(const LoginEvent& event) {
   using enum LoginEvent::Kind;
-  // In the order of LoginEvent::Kind.
+  // The audit event for each login event, indexed by LoginEvent::Kind.
   constexpr AuditEvent kEvents[] = {
       AuditEvent::kLogin, AuditEvent::kReauth, AuditEvent::kEnd,        AuditEvent::kEnd,
       AuditEvent::kReuse, AuditEvent::kBind,   AuditEvent::kNewAddress, AuditEvent::kWrongDevice};
-  // The command's own line stands for kEndAll. A replica decides only about local events, and
-  // one without an actor comes from the trial run of a transaction.
+  // Skip kEndAll, because the command itself is already logged. A replica logs only its local
+  // events. A local event without an actor comes from the dry run of a transaction.
   if (event.kind == kEndAll || shard_.loading() ||
       (event.is_local() ? event.actor == nullptr : shard_.following()))
     return;
@@ -218,11 +222,13 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
             event.address,
             event.reason,
             event.by};
-  // SESSION.ROTATE changes the meta after it has logged the session in.
+  // Take the address from the command's arguments, because SESSION.ROTATE updates the session's
+  // metadata only after the login.
   if (event.kind != kEnd && running_ != nullptr && running_->login != nullptr)
     if (const auto login = running_->login(running_args_); login && !login->address.empty())
       line.address = login->address;
-  // A command may also free sessions that have ended without it.
+  // A command may also clean up sessions that had already ended. Do not attribute those to the
+  // command's account.
   const bool has_expired = event.reason == EndCauseName(EndCause::kIdle) ||
                            event.reason == EndCauseName(EndCause::kAbsolute);
   if (event.actor != nullptr && !has_expired &&
@@ -265,7 +271,7 @@ void AuditLog::Append(const Line& line) {
   if (lines_.size() >= kAuditBufferBytes && line.event != AuditEvent::kDropped) Flush();
 }
 
-/// Begins a line.
+/// Starts an audit log line with its timestamp.
 void AuditLog::AppendTime() {
   if (const TimeMs wall = shard_.wall(); std::exchange(time_, wall) != wall) {
     const std::string utc = UtcText(wall);

@@ -20,7 +20,7 @@ Args WithoutSecrets(const Command& command, Args args, std::vector<std::string>&
                     std::vector<std::string_view>& argv) {
   if (command.spec->redact == nullptr) return args;
   storage.assign(args.all().begin(), args.all().end());
-  // `redact` may look at the name, and the client may have used a new one.
+  // Pass the command's original name to `redact`, because the command may have been renamed.
   storage[0] = (command.parent != nullptr ? *command.parent : command).spec->name;
   command.spec->redact(storage);
   argv.assign(storage.begin(), storage.end());

@@ -9,14 +9,14 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kTypedBytesMax = 64;  // no name is longer
+constexpr size_t kTypedBytesMax = 64;  // longer than any known name
 constexpr size_t kStemBytesMin = 7;
 
 bool Same(char a, char b) { return EqualsIgnoreCase({&a, 1}, {&b, 1}); }
 
 size_t ErrorsMax(size_t letters) { return letters <= 5 ? 1 : letters <= 12 ? 2 : 3; }
 
-/// Whether one word is the beginning of the other, and long enough to mean something.
+/// Whether one word is a prefix of the other, and at least kStemBytesMin bytes long.
 bool ShareStem(std::string_view a, std::string_view b) {
   const size_t bytes = std::min(a.size(), b.size());
   return bytes >= kStemBytesMin && EqualsIgnoreCase(a.substr(0, bytes), b.substr(0, bytes));
@@ -24,7 +24,7 @@ bool ShareStem(std::string_view a, std::string_view b) {
 
 }  // namespace
 
-// Computes the table row by row. The last row is that of the whole name.
+// Computes the edit distance matrix row by row. The last row holds the distances to the whole name.
 std::vector<size_t> EditDistances(std::string_view typed, std::string_view name) {
   std::vector<size_t> before;
   std::vector<size_t> above(typed.size() + 1);

@@ -3,7 +3,7 @@
 namespace cloakroom {
 namespace {
 
-/// The first word of the error. Empty if the message has its own.
+/// Returns the prefix of an error reply, such as ERR, or "" if the message already includes one.
 std::string_view PrefixOf(Code code) {
   switch (code) {
     case Code::kInvalid:

@@ -14,7 +14,8 @@ struct Letter {
   EventClass type;
 };
 
-// The order in which Redis shows the letters. A stands for the first ten.
+// The event class letters, in the order in which Redis prints them. "A" is an alias for the first
+// ten.
 constexpr Letter kLetters[] = {
     {'g', EventClass::kGeneric},  {'$', EventClass::kString},  {'l', EventClass::kList},
     {'s', EventClass::kSet},      {'h', EventClass::kHash},    {'z', EventClass::kZset},
@@ -23,7 +24,7 @@ constexpr Letter kLetters[] = {
     {'E', EventClass::kKeyevent}, {'m', EventClass::kMiss},
 };
 constexpr size_t kLettersOfAll = 10;
-constexpr size_t kLettersHiddenByAll = 11;  // if A is shown, n is hidden, too
+constexpr size_t kLettersHiddenByAll = 11;  // when Redis prints "A", it also omits "n"
 
 constexpr uint32_t kAll = [] {
   uint32_t bits = 0;

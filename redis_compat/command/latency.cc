@@ -7,7 +7,8 @@
 namespace cloakroom {
 namespace {
 
-// Durations up to 16 us have a class each. From there on, each doubling has eight classes.
+// Each duration up to 16 us has its own histogram bucket. Above that, there are eight buckets per
+// power of two.
 size_t ClassOfDuration(int64_t duration_us) {
   const auto below = static_cast<uint64_t>(duration_us - 1);
   const int shift = std::max(static_cast<int>(std::bit_width(below)) - 4, 0);

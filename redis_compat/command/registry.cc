@@ -12,8 +12,8 @@
 namespace cloakroom {
 namespace {
 
-/// A hash that ignores the case of letters. It sets bit 5 of every byte, which merges a few other
-/// characters, too. The comparison tells those apart.
+/// A case-insensitive hash. Setting bit 5 of every byte also makes a few non-letters collide, but
+/// the full name comparison tells them apart.
 uint64_t FoldedHash(std::string_view name) {
   constexpr uint64_t kFold = 0x2020202020202020ULL;
   constexpr uint64_t kMultiplier = 0x9E3779B97F4A7C15ULL;
@@ -73,7 +73,8 @@ std::unique_ptr<Command> MakeCommand(const CommandSpec& spec, const Command* par
   return command;
 }
 
-/// The subcommand of `command` that `args` name, or `command` if they need to name none.
+/// Returns the subcommand that `args` select, or nullptr if it is unknown. Returns `command` itself
+/// if it has no subcommands or no arguments.
 const Command* SubcommandOf(const Command* command, Args args) {
   if (command == nullptr || command->subcommands.empty() || args.size() == 1) return command;
   for (const auto& sub : command->subcommands)
@@ -90,8 +91,8 @@ struct Registry::Impl {
   size_t names_bytes_max = 0;
   uint32_t next_id = 0;
 
-  // A cache. Clients write a command's name in the same case each time. So the last spelling is
-  // kept for each hash, which saves folding and comparing.
+  // A lookup cache. Clients always send a command name in the same case, so remembering the last
+  // spelling per hash avoids a case-insensitive comparison.
   struct Known {
     Spelling spelling;
     const Command* command = nullptr;
@@ -100,8 +101,8 @@ struct Registry::Impl {
 
   struct Renamed {
     std::string original;
-    std::string name;        // empty: it was removed
-    const Command* command;  // nullptr: only Redis has it
+    std::string name;        // empty if the command is disabled
+    const Command* command;  // nullptr if the command exists only in Redis
   };
   std::vector<Renamed> renamed;
   std::vector<std::unique_ptr<Command>> removed;
@@ -222,12 +223,12 @@ bool FindKeys(const CommandSpec& spec, Args args, std::vector<size_t>& keys) {
   if (range.count_arg != 0) {
     const auto at = static_cast<size_t>(range.count_arg);
     if (at >= args.size()) return false;
-    // Redis parses the number like atoi here: "1e3" is 1, and so is 2^32 + 1. Commands are
-    // stricter.
+    // When it extracts keys, Redis parses the key count like atoi: "1e3" and 2^32 + 1 both give 1.
+    // The command handlers are stricter.
     const int count = static_cast<int>(std::strtol(std::string(args[at]).c_str(), nullptr, 10));
     if (count < 1 || static_cast<size_t>(count) >= args.size() - at) return false;
     for (size_t i = 1; i <= static_cast<size_t>(count); ++i) keys.push_back(at + i);
-    // It also names the destination last if the number is not in its strict form.
+    // Redis lists the destination key last if the key count is not a canonical integer.
     if (int64_t strict = 0; range.first > 0)
       keys.insert(ParseInteger(args[at], strict) ? keys.end() - count : keys.end(),
                   static_cast<size_t>(range.first));

@@ -16,12 +16,14 @@ namespace {
 
 constexpr size_t kHeaderBytesMax = 24;  // a type byte, 20 digits, CRLF
 
-// Strings up to this size go through the buffer: another copy is cheaper than another append.
+// Short strings are assembled in a buffer first, because an extra copy is cheaper than an extra
+// append.
 constexpr size_t kShortBulkBytes = 256;
 constexpr size_t kBulkFrameBytes = 8;  // the header of a short bulk string, and CRLF
 
-/// Headers by their number: "$17" and CRLF, with the header's length in the last byte. One store
-/// writes all eight bytes. With another first byte it is an integer, or the header of an array.
+/// Precomputed bulk string headers, such as "$17" and CRLF, indexed by string length. The last byte
+/// holds the header's size, and one store writes all eight bytes. Replacing the first byte gives an
+/// integer reply or an array header.
 constexpr std::array<uint64_t, 1000> kShortHeads = [] {
   std::array<uint64_t, 1000> heads{};
   for (size_t n = 0; n < heads.size(); ++n) {
@@ -33,16 +35,16 @@ constexpr std::array<uint64_t, 1000> kShortHeads = [] {
   return heads;
 }();
 
-/// Writes `type`, `n` and CRLF to `out`, which needs space for eight bytes. `n` is an index of
-/// kShortHeads. Returns the end.
+/// Writes `type`, `n` and CRLF to `out`, which needs space for eight bytes. `n` must be a valid
+/// index into kShortHeads. Returns the end of the output.
 char* PutShortHead(char* out, char type, size_t n) {
   StoreInt(out, kShortHeads[n]);
   *out = type;
   return out + (kShortHeads[n] >> 56);
 }
 
-/// Writes a bulk string of at most kShortBulkBytes to `out`, which needs space for kBulkFrameBytes
-/// more. Returns the end.
+/// Writes a bulk string of at most kShortBulkBytes to `out`, which needs space for the string plus
+/// kBulkFrameBytes. Returns the end of the output.
 inline char* PutShortBulk(char* out, std::string_view bytes) {
   out = PutBytes(PutShortHead(out, '$', bytes.size()), bytes);
   StoreInt(out, static_cast<uint16_t>('\r' | '\n' << 8));
@@ -56,7 +58,8 @@ void Reply::Put(std::string_view bytes) {
     Flush();
     const std::string_view kept =
         bytes.substr(0, is_cut() ? 0 : std::min(bytes_max_ - out_.size(), bytes.size()) + 1);
-    // The few bytes after a large value must not double the buffer.
+    // Reserve some slack, so that a few bytes appended after a large value do not double the
+    // buffer.
     if (kept.size() > out_.capacity()) out_.reserve(out_.size() + kept.size() + kTextBytes);
     out_.append(kept);
     dropped_ += bytes.size() - kept.size();
@@ -68,7 +71,8 @@ void Reply::Put(std::string_view bytes) {
 
 void Reply::Reserve(size_t bytes_max) {
   bytes_max_ = bytes_max;
-  std::string exact;  // reserve would at least double an existing buffer
+  // Use a new string, because reserve() would at least double the existing buffer.
+  std::string exact;
   exact.reserve(bytes_max + 2 * kTextBytes);
   out_.swap(exact.append(out_));
 }

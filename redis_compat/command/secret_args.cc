@@ -33,7 +33,7 @@ bool IsSecretOption(std::string_view name) {
                                            "masteruser",        "copy-out",
                                            "tls-key-file-pass", "tls-client-key-file-pass",
                                            "primaryauth",       "primaryuser"};
-  // Many options resemble these names, so only the exact ones count.
+  // Match "user" and "rename-command" exactly, because many harmless options have similar names.
   if (EqualsIgnoreCase(name, "user") || EqualsIgnoreCase(name, "rename-command")) return true;
   return std::any_of(std::begin(kSecrets), std::end(kSecrets),
                      [name](std::string_view secret) { return Resembles(name, secret); });

@@ -7,7 +7,7 @@
 namespace cloakroom {
 namespace {
 
-// About the memory of a watched key beside its bytes: a node and its bucket, a list with one
+// The approximate memory overhead per watched key: a hash node and its bucket, a list with one
 // watcher, and the client's own entry.
 constexpr size_t kWatchBytes = 160;
 
@@ -47,8 +47,8 @@ void WatchTable::Unwatch(ClientState& client) {
     if (db->second.empty()) databases_.erase(db);
   }
   if (!client.multi.watched.empty() && databases_.empty()) shard_.keys().set_observer(nullptr);
-  client.multi.watched =
-      std::vector<ClientState::WatchedKey>();  // frees the memory, which is not counted afterwards
+  // Release the vector's capacity too, because it no longer counts toward the client's memory.
+  client.multi.watched = std::vector<ClientState::WatchedKey>();
   client.multi.watched_bytes = 0;
   client.multi.watch_dirty = false;
 }
@@ -71,8 +71,8 @@ void WatchTable::KeyTouched(uint32_t db, std::string_view key) {
   for (const Watcher& watcher : it->second) watcher.client->multi.watch_dirty = true;
 }
 
-// A client that found no key at WATCH sees no change by the flush. If the key was created since,
-// the client is dirty already.
+// A flush does not affect a client whose key did not exist at WATCH. If the key was created later,
+// the client is already marked dirty.
 void WatchTable::DatabaseFlushed(uint32_t db) {
   const auto keys = databases_.find(db);
   if (keys == databases_.end()) return;
@@ -81,8 +81,8 @@ void WatchTable::DatabaseFlushed(uint32_t db) {
       if (watcher.existed) watcher.client->multi.watch_dirty = true;
 }
 
-// This may run before or after the swap. A key that did not exist at WATCH, and exists in either
-// database, has come with the swap.
+// May be called before or after the databases are swapped. If a key was missing at WATCH but exists
+// in either database, the swap counts as creating it.
 void WatchTable::DatabasesSwapped(uint32_t db, uint32_t db2) {
   DatabaseFlushed(db);
   DatabaseFlushed(db2);

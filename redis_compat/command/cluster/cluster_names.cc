@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kOwnDigits = 16;  // of 64 bits
+constexpr size_t kOwnDigits = 16;  // hex digits in a 64-bit number
 
 }  // namespace
 
