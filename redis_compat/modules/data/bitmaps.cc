@@ -1,4 +1,4 @@
-// The commands that see a string as bits.
+// The bitmap commands, which treat a string as an array of bits.
 
 #include <algorithm>
 #include <iterator>
@@ -21,7 +21,7 @@ std::string_view BitsOf(const Entry* entry) {
   return entry == nullptr ? std::string_view() : entry->value();
 }
 
-/// The offset of a bit, which `arg` gives in units of `unit_bits`.
+/// Parses `arg` as an offset in units of `unit_bits`, and returns the offset in bits.
 Result<uint64_t> ParseOffset(const CommandContext& ctx, std::string_view arg, int unit_bits = 1) {
   int64_t offset = 0;
   if (ParseInteger(arg, offset) && !__builtin_mul_overflow(offset, unit_bits, &offset) &&
@@ -32,7 +32,8 @@ Result<uint64_t> ParseOffset(const CommandContext& ctx, std::string_view arg, in
   return Fail(Code::kOutOfRange, "bit offset is not an integer or out of range");
 }
 
-/// The number of bits of the unit in argument `i`. Without that argument the unit is a byte.
+/// Parses the optional BYTE or BIT at argument `i`, and returns the bits per unit. The default is
+/// BYTE.
 Result<int> ParseUnit(Args args, size_t i) {
   if (i >= args.size() || args.Is(i, "BYTE")) return 8;
   if (args.Is(i, "BIT")) return 1;
@@ -114,7 +115,7 @@ struct NamedOperation {
   size_t sources_min;
 };
 
-// The last four are those of Redis 8.2.
+// The operations of BITOP. The last four were added in Redis 8.2.
 constexpr NamedOperation kOperations[] = {
     {"AND", BitOperation::kAnd, 1},
     {"OR", BitOperation::kOr, 1},
@@ -139,7 +140,8 @@ Result<void> BitOp(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "BITOP {} must be called with at least two source keys.",
                 named->name);
   std::vector<std::string_view> values;
-  std::map<const Entry*, std::string> expanded;  // the keyspace keeps only two plain copies
+  // Holds decompressed values, because the keyspace caches only two of them at a time.
+  std::map<const Entry*, std::string> expanded;
   size_t longest = 0;
   for (const std::string_view source : sources) {
     TRY(const Entry* entry,
@@ -150,7 +152,8 @@ Result<void> BitOp(CommandContext& ctx, Args args, Reply& reply) {
       values.push_back(BitsOf(entry));
     longest = std::max(longest, values.back().size());
   }
-  TRY_VOID(CheckScratch(ctx, 4 * longest));  // two partial results, the result, and the batch
+  // BITOP needs memory for two partial results, the final result and the write batch.
+  TRY_VOID(CheckScratch(ctx, 4 * longest));
   const std::string bits = CombineBits(named->operation, values);
   const KeyRef key = ctx.Ref(args[2]);
   const Entry* const old = ctx.FindForWrite(key);
@@ -171,7 +174,8 @@ struct FieldStep {
   BitOverflow overflow = BitOverflow::kWrap;
 };
 
-/// A type such as i16 or u8, and an offset in bits or, after #, in fields of that type.
+/// Parses a BITFIELD type, such as i16 or u8, and its offset. The offset is in bits, or in
+/// multiples of the type's width if it starts with #.
 Result<BitField> ParseBitField(const CommandContext& ctx, std::string_view type,
                                std::string_view offset) {
   const bool is_signed = type.starts_with('i');
@@ -263,7 +267,8 @@ constexpr KeyRange kKeyOfBitField{1, 1, 1, "RW access update variable_flags", ""
 constexpr uint64_t kWritesBits = kWrite | kDenyOom;
 constexpr KeyRange kFromSecondArg{2, -1, 1};
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kBitmaps[] = {
     {"bitcount", -2, kReadonly, kFirstKey, "bitmap", "bitmap", "2.6.0",
      "Counts the bits of a string that are set", "key [start end [BYTE | BIT]]", BitCount},

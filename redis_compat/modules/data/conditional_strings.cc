@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-/// The arguments of MSETEX before its options.
+/// Returns the arguments of MSETEX up to its last key-value pair, without the options.
 Result<Args> WithoutOptions(Args args) {
   int64_t pairs = 0;
   if (args.size() < 2 || !ParseInteger(args[1], pairs) || pairs < 1 ||
@@ -107,7 +107,8 @@ Result<void> Digest(CommandContext& ctx, Args args, Reply& reply) {
   return entry == nullptr ? reply.Null() : reply.Bulk(ValueDigest(entry->value()));
 }
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kConditionalStrings[] = {
     {"delex", -2, kWrite | kFast, kFirstKey, "string", "string", "8.4.0",
      "Deletes a key, if its value meets a condition",

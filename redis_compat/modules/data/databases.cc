@@ -25,8 +25,8 @@ Result<void> SwapDb(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// Parses [ASYNC | SYNC]. The keys disappear at once in both modes. With SYNC, their memory is
-/// freed before the reply, which makes all clients wait.
+/// Parses [ASYNC | SYNC]. The keys disappear immediately in both modes. SYNC also frees their
+/// memory before replying, which blocks all clients.
 Result<void> ParseFlushMode(CommandContext& ctx, Args args) {
   if (args.size() == 1) return {};
   const bool sync = args.Is(1, "SYNC");
@@ -54,7 +54,8 @@ Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
 constexpr Routing kFlushAllRouting{.scope = Routing::Scope::kAllShards,
                                    .on_transit = Routing::OnTransit::kUntilTimeout};
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kDatabases[] = {
     {"dbsize", 1, kReadonly | kFast, kNoKeys, "keyspace", "server", "1.0.0",
      "Counts the keys of the database", "", DbSize,

@@ -19,11 +19,13 @@
 namespace cloakroom {
 namespace {
 
-/// DUMP key -> the value as a payload for RESTORE of this server or a Redis; nil if there is none.
+/// DUMP key -> the serialized value, or nil if the key is missing. RESTORE accepts the payload on
+/// both Cloakroom and Redis.
 Result<void> Dump(CommandContext& ctx, Args args, Reply& reply) {
   const Entry* entry = ctx.Plain(ctx.FindForRead(ctx.Ref(args[1])));
   if (entry == nullptr) return reply.Null();
-  TRY_VOID(CheckScratch(ctx, 4 * ctx.keys.EntryBytes(*entry)));  // for compression and growth
+  // Allow extra memory for compression and for the growth of the payload buffer.
+  TRY_VOID(CheckScratch(ctx, 4 * ctx.keys.EntryBytes(*entry)));
   std::string payload;
   const RdbTimes times{.now = ctx.now, .wall_offset_ms = ctx.wall_offset_ms};
   const bool is_timed = HasFieldDeadlines(*entry, ctx.now);
@@ -62,7 +64,7 @@ Result<RestoreOptions> ParseRestoreOptions(Args args) {
   return options;
 }
 
-/// Collects the value of a payload.
+/// Collects the value that is decoded from a RESTORE payload.
 class RestoredValue final : public RdbSink {
  public:
   explicit RestoredValue(const CommandContext& ctx) : scratch_(ctx) {}
@@ -100,7 +102,7 @@ class RestoredValue final : public RdbSink {
     return false;
   }
 
-  /// Replaces the entry at `found` by the value.
+  /// Stores the restored value, replacing any entry at `found`.
   void Store(const LocatedKey& found, TimeMs deadline, CommandContext& ctx) const {
     WriteBatch& batch = ctx.batch;
     if (type_ == ValueType::kString) return batch.PutString(found.db, found.key, string_, deadline);
@@ -116,11 +118,11 @@ class RestoredValue final : public RdbSink {
   GrowingScratch scratch_;
   ValueType type_ = ValueType::kString;
   std::string string_;
-  ElementBuffer elements_;  // their deadlines are by the wall clock
+  ElementBuffer elements_;  // element expiry times are in wall-clock time
 };
 
-/// Parses the payload, args[3]. Checks its checksum first, so that damage and a wrong format have
-/// different errors.
+/// Parses the RESTORE payload in args[3]. The checksum is verified first, so that a corrupt payload
+/// and a bad format give different errors.
 Result<RestoredValue> ReadPayload(CommandContext& ctx, Args args, const KeyRef& key) {
   if (!DumpIsIntact(args[3]))
     return Fail(Code::kInvalid, "DUMP payload version or checksum are wrong");
@@ -133,7 +135,8 @@ Result<RestoredValue> ReadPayload(CommandContext& ctx, Args args, const KeyRef& 
   return value;
 }
 
-/// The access clock that the options ask for, or nullopt if the eviction policy uses another kind.
+/// Converts IDLETIME or FREQ to an access clock value. Returns nullopt if neither applies to the
+/// current eviction policy.
 std::optional<uint32_t> ClockOf(const CommandContext& ctx, const RestoreOptions& options) {
   if (ctx.access.counts_uses() && options.frequency)
     return AccessClock::Counted(static_cast<uint32_t>(*options.frequency), ctx.now);
@@ -155,7 +158,7 @@ Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
 
   const bool lasts = deadline == 0;
   if (options.absolute) deadline = ctx.FromWall(deadline);
-  // A time span that overflows deletes the key. In Redis it wraps to the distant past.
+  // A TTL that overflows deletes the key, as in Redis, where it wraps around to the distant past.
   const bool wraps =
       !lasts && !options.absolute && __builtin_add_overflow(deadline, ctx.now, &deadline);
   if (!lasts && (wraps || deadline <= ctx.now)) {
@@ -172,7 +175,8 @@ Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kDump[] = {
     {"dump", 2, kReadonly, kFirstKey, "keyspace", "generic", "2.6.0",
      "Serializes a value for RESTORE", "key", Dump, kTipVaries},

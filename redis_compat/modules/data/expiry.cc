@@ -33,11 +33,11 @@ Result<DeadlineRule> ParseDeadlineRule(Args args) {
   return rule;
 }
 
-/// Whether the number of a command counts from now, or from 1970.
+/// Whether a time is relative to now or to the Unix epoch.
 enum class From : uint8_t { kNow, k1970 };
 
-/// Sets the expiry for the four commands. A time in the past deletes the key.
-///   unit_ms  the unit of the number, in milliseconds
+/// Implements EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT. A time in the past deletes the key.
+/// `unit_ms` is the unit of the time argument, in milliseconds.
 Result<void> SetExpiry(CommandContext& ctx, Args args, From from, int64_t unit_ms, Reply& reply) {
   TRY(const DeadlineRule rule, ParseDeadlineRule(args));
   TRY(int64_t when, args.Integer(2));
@@ -56,28 +56,28 @@ Result<void> SetExpiry(CommandContext& ctx, Args args, From from, int64_t unit_m
   return {};
 }
 
-/// EXPIRE key seconds [NX | XX | GT | LT] -> 1 if it was set, else 0.
+/// EXPIRE key seconds [NX | XX | GT | LT] -> 1 if the expiry was set, else 0.
 Result<void> Expire(CommandContext& ctx, Args args, Reply& reply) {
   return SetExpiry(ctx, args, From::kNow, 1000, reply);
 }
 
-/// PEXPIRE key milliseconds [NX | XX | GT | LT] -> 1 if it was set, else 0.
+/// PEXPIRE key milliseconds [NX | XX | GT | LT] -> 1 if the expiry was set, else 0.
 Result<void> PExpire(CommandContext& ctx, Args args, Reply& reply) {
   return SetExpiry(ctx, args, From::kNow, 1, reply);
 }
 
-/// EXPIREAT key unix-seconds [NX | XX | GT | LT] -> 1 if it was set, else 0.
+/// EXPIREAT key unix-seconds [NX | XX | GT | LT] -> 1 if the expiry was set, else 0.
 Result<void> ExpireAt(CommandContext& ctx, Args args, Reply& reply) {
   return SetExpiry(ctx, args, From::k1970, 1000, reply);
 }
 
-/// PEXPIREAT key unix-milliseconds [NX | XX | GT | LT] -> 1 if it was set, else 0.
+/// PEXPIREAT key unix-milliseconds [NX | XX | GT | LT] -> 1 if the expiry was set, else 0.
 Result<void> PExpireAt(CommandContext& ctx, Args args, Reply& reply) {
   return SetExpiry(ctx, args, From::k1970, 1, reply);
 }
 
-/// The deadline for the four commands that read it: -1 if there is none, -2 if there is no key.
-/// Seconds are rounded to the nearest.
+/// Implements TTL, PTTL, EXPIRETIME and PEXPIRETIME. Replies -1 if the key has no expiry, and -2 if
+/// it is missing. Times in seconds are rounded to the nearest second.
 Result<void> ReplyExpiry(CommandContext& ctx, Args args, From from, bool seconds, Reply& reply) {
   const Entry* entry = ctx.FindNoTouch(ctx.Ref(args[1]));
   if (entry == nullptr) return reply.Integer(-2);
@@ -87,27 +87,28 @@ Result<void> ReplyExpiry(CommandContext& ctx, Args args, From from, bool seconds
   return reply.Integer(seconds ? (ms + 500) / 1000 : ms);
 }
 
-/// TTL key -> seconds left, -1 or -2.
+/// TTL key -> the seconds left, -1 if the key has no expiry, or -2 if it is missing.
 Result<void> Ttl(CommandContext& ctx, Args args, Reply& reply) {
   return ReplyExpiry(ctx, args, From::kNow, true, reply);
 }
 
-/// PTTL key -> milliseconds left, -1 or -2.
+/// PTTL key -> the milliseconds left, -1 if the key has no expiry, or -2 if it is missing.
 Result<void> PTtl(CommandContext& ctx, Args args, Reply& reply) {
   return ReplyExpiry(ctx, args, From::kNow, false, reply);
 }
 
-/// EXPIRETIME key -> unix seconds, -1 or -2.
+/// EXPIRETIME key -> the expiry time in Unix seconds, -1 if there is none, or -2 for a missing key.
 Result<void> ExpireTime(CommandContext& ctx, Args args, Reply& reply) {
   return ReplyExpiry(ctx, args, From::k1970, true, reply);
 }
 
-/// PEXPIRETIME key -> unix milliseconds, -1 or -2.
+/// PEXPIRETIME key -> the expiry time in Unix milliseconds, -1 if there is none, or -2 for a
+/// missing key.
 Result<void> PExpireTime(CommandContext& ctx, Args args, Reply& reply) {
   return ReplyExpiry(ctx, args, From::k1970, false, reply);
 }
 
-/// PERSIST key -> 1 if it had an expiry, else 0.
+/// PERSIST key -> 1 if the key had an expiry, else 0.
 Result<void> Persist(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   const bool changed = PersistKey({ctx.db(), key, ctx.FindForWrite(key)}, ctx.batch);
@@ -115,7 +116,8 @@ Result<void> Persist(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(changed ? 1 : 0);
 }
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kExpiry[] = {
     {"expire", -3, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "1.0.0",
      "Sets the number of seconds until a key expires", "key seconds [NX | XX | GT | LT]", Expire},

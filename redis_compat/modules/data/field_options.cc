@@ -22,7 +22,7 @@ ExpiryUnit UnitOfOption(Args args, size_t arg_index) {
   return args.Is(arg_index, "PXAT") ? ExpiryUnit::kUnixMillis : ExpiryUnit::kNone;
 }
 
-/// The deadline that args[arg_index] gives. Unlike for SET, the number may be 0.
+/// Parses args[arg_index] as the expiry time of a hash field. Unlike in SET, 0 is allowed.
 Result<TimeMs> ParseFieldDeadline(const CommandContext& ctx, Args args, size_t arg_index,
                                   ExpiryUnit unit) {
   TRY(int64_t time, args.Integer(arg_index));
@@ -30,7 +30,7 @@ Result<TimeMs> ParseFieldDeadline(const CommandContext& ctx, Args args, size_t a
   const bool seconds = unit == ExpiryUnit::kSeconds || unit == ExpiryUnit::kUnixSeconds;
   const bool relative = unit == ExpiryUnit::kSeconds || unit == ExpiryUnit::kMillis;
   const TimeMs latest = kRedisFieldDeadlineMax - (relative ? ctx.ToWall(ctx.now) : 0);
-  // Valkey has no such limit, and what it sends to its replicas must be taken.
+  // Valkey has no upper limit on field expiry times, so accept any time in a replication stream.
   if (ctx.client.origin.decides_expiry && unit == ExpiryUnit::kUnixMillis)
     return StorableDeadline(ctx.FromWall(time));
   if (time > (seconds ? latest / 1000 : latest)) return InvalidExpireTime(ctx);
@@ -51,9 +51,9 @@ Result<std::span<const std::string_view>> ParseFieldsAt(Args args, size_t at,
   return args.From(at + 2);
 }
 
-/// Calls `parse`, which wants the fields last. If that fails and arguments follow the fields, calls
-/// it again with those arguments before FIELDS.
-///   stride  arguments per field
+/// Accepts options before or after the FIELDS list. `parse` expects the fields last. If it fails,
+/// it is called again with any trailing arguments moved before FIELDS. `stride` is the number of
+/// arguments per field.
 Result<FieldOptions> ParseInEitherOrder(Args args, size_t stride,
                                         FunctionRef<Result<FieldOptions>(Args)> parse) {
   Result<FieldOptions> as_given = parse(args);
@@ -74,7 +74,8 @@ Result<FieldOptions> ParseInEitherOrder(Args args, size_t stride,
   return rotated;
 }
 
-/// Adds args[arg_index] to `rule`. False: it is no condition, or contradicts `rule`.
+/// Adds the condition in args[arg_index] to `rule`. Returns false if the argument is not a
+/// condition, or conflicts with `rule`.
 bool AddCondition(Args args, size_t arg_index, DeadlineRule& rule) {
   DeadlineRule with = rule;
   if (args.Is(arg_index, "NX"))
@@ -108,7 +109,7 @@ Result<FieldOptions> ParseHGetExInOrder(const CommandContext& ctx, Args args) {
   return options;
 }
 
-/// Parses the option of HSETEX at args[at]. Returns how many arguments it has.
+/// Parses the HSETEX option at args[at]. Returns the number of arguments consumed.
 Result<size_t> ParseHSetExOption(const CommandContext& ctx, Args args, size_t at,
                                  FieldOptions& options) {
   const ExpiryUnit unit = UnitOfOption(args, at);

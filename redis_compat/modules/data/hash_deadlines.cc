@@ -1,4 +1,4 @@
-// The commands about deadlines of single hash fields, as Redis 8 has them.
+// The hash field expiration commands of Redis 8.
 
 #include <algorithm>
 #include <optional>
@@ -14,7 +14,8 @@
 namespace cloakroom {
 namespace {
 
-/// Adds the events of `changes`. `changed` is the event of a field that has another deadline.
+/// Emits the keyspace events for `changes`. `changed` is the event to use when a field's expiry
+/// time has changed.
 void NotifyFields(const CommandContext& ctx, const KeyRef& key, const FieldChanges& changes,
                   std::string_view changed) {
   if (changes.changed) ctx.Notify(EventClass::kHash, changed, key.bytes);
@@ -69,8 +70,8 @@ Result<void> HPersist(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// HTTL key FIELDS count field ... -> for each field its time, -1 if it has no deadline, or -2 if
-/// it is absent. HPTTL, HEXPIRETIME and HPEXPIRETIME differ in the unit. Seconds are rounded up.
+/// HTTL key FIELDS count field ... -> each field's TTL, -1 if it has no expiry, or -2 if it is
+/// missing. Also handles HPTTL, HEXPIRETIME and HPEXPIRETIME. Seconds are rounded up.
 template <ExpiryUnit kUnit>
 Result<void> HTtl(CommandContext& ctx, Args args, Reply& reply) {
   constexpr bool kRelative = kUnit == ExpiryUnit::kSeconds || kUnit == ExpiryUnit::kMillis;
@@ -90,7 +91,7 @@ Result<void> HTtl(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// HGETDEL key FIELDS count field ... -> a value or nil for each field, which is deleted.
+/// HGETDEL key FIELDS count field ... -> each field's value or nil. Deletes the fields.
 Result<void> HGetDel(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
@@ -155,7 +156,8 @@ constexpr uint64_t kFieldWrite = kWrite | kFast;
 constexpr uint64_t kFieldRead = kReadonly | kFast;
 constexpr std::string_view kFieldsSyntax = "key FIELDS numfields field [field ...]";
 
-// name, arity, flags, keys, ACL category, group, since, summary, syntax, handler
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kHashDeadlines[] = {
     {"hexpire", -6, kFieldWrite, kFirstKey.As("RW update"), "hash", "hash", "7.4.0",
      "Sets the number of seconds until fields expire",

@@ -17,7 +17,7 @@
 namespace cloakroom {
 namespace {
 
-/// The hash at args[1] for a read. nullptr if there is none.
+/// Looks up the hash at args[1] for reading. Returns nullptr if the key is missing.
 Result<const Entry*> ReadHash(CommandContext& ctx, Args args) {
   return ctx.FindForRead(ctx.Ref(args[1]), ValueType::kHash);
 }
@@ -53,7 +53,7 @@ Result<void> HMSet(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// HSETNX key field value -> 1 when it was set, 0 when the field exists.
+/// HSETNX key field value -> 1 if the field was set, or 0 if it already exists.
 Result<void> HSetNx(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
@@ -71,7 +71,7 @@ Result<void> HGet(CommandContext& ctx, Args args, Reply& reply) {
   return entry == nullptr ? reply.Null() : BulkOrNull(HashGet(*entry, args[2], ctx.now), reply);
 }
 
-/// HMGET key field [field ...] -> a value or nil for each.
+/// HMGET key field [field ...] -> each field's value, or nil if it is missing.
 Result<void> HMGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadHash(ctx, args));
   reply.Array(args.size() - 2);
@@ -142,7 +142,7 @@ Result<void> HStrLen(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(value ? static_cast<int64_t>(value->size()) : 0);
 }
 
-/// HINCRBY key field increment -> the sum.
+/// HINCRBY key field increment -> the new value.
 Result<void> HIncrBy(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t by, args.Integer(3));
   const KeyRef key = ctx.Ref(args[1]);
@@ -156,7 +156,7 @@ Result<void> HIncrBy(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// HINCRBYFLOAT key field increment -> the sum, as text.
+/// HINCRBYFLOAT key field increment -> the new value, as a string.
 Result<void> HIncrByFloat(CommandContext& ctx, Args args, Reply& reply) {
   long double by = 0;
   if (!ParseLongDouble(args[3], by)) return Fail(Code::kInvalid, "value is not a valid float");
@@ -250,7 +250,8 @@ constexpr uint64_t kHashShrink = kWrite | kFast;
 constexpr uint64_t kHashGrow = kWrite | kDenyOom | kFast;
 constexpr uint64_t kHashRead = kReadonly | kFast;
 
-// name, arity, flags, keys, ACL category, group, since, summary, syntax, handler
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kHashes[] = {
     {"hset", -4, kHashGrow, kFirstKey.As("RW update"), "hash", "hash", "2.0.0",
      "Sets fields of a hash, and counts the new ones", "key field value [field value ...]", HSet},

@@ -21,12 +21,14 @@ namespace {
 Result<HyperLogLog> ReadHll(const CommandContext& ctx, const Entry* entry) {
   if (entry == nullptr) return HyperLogLog();
   TRY(HyperLogLog hll, HyperLogLog::Parse(entry->value()));
-  // Redis may add to a value with damaged runs, and that must not stop a migration.
+  // Skip validation for commands that come from a Redis: Redis can update a corrupt sparse value,
+  // and that must not stop a migration.
   if (!ctx.client.origin.decides_expiry) TRY_VOID(hll.CheckRuns());
   return hll;
 }
 
-/// Always logs the header, because a Redis that receives a copy may have cached its own count.
+/// Stores the HyperLogLog. The header is always written to the log, because a Redis that is the
+/// target of copy-out may have cached its own count there.
 void WriteHll(CommandContext& ctx, const KeyRef& key, const Entry* entry, const HyperLogLog& hll) {
   PatchString({ctx.db(), key, entry}, hll.bytes(), HyperLogLog::kHeaderBytes, ctx.batch);
 }
@@ -66,7 +68,8 @@ Result<void> PfAdd(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(1);
 }
 
-/// A script may be read-only, and writing to a compressed value takes memory.
+/// Whether PFCOUNT may cache its result in the value. It may not in a script, which could be
+/// read-only, or over the memory limit, because writing to a compressed value allocates memory.
 bool MayCacheCount(const CommandContext& ctx) {
   return ctx.client.origin.decides_expiry ||
          (ctx.executor.gate().MayWrite() && !ctx.client.origin.is_script &&
@@ -89,14 +92,15 @@ Result<void> PfCount(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(count);
 }
 
-/// The counts of several slots cannot be added up, so the forwarding node reads each value.
+/// Splits PFCOUNT into one GET per key, because estimates from different slots cannot be summed.
 std::vector<CommandPart> OneGetPerKey(const CommandSpec& /*spec*/, Args args) {
   std::vector<CommandPart> parts;
   for (const std::string_view key : args.From(1)) parts.push_back({SlotOf(key), {"GET", key}, {}});
   return parts;
 }
 
-/// The first key that fails decides the error, as on a standalone server.
+/// Counts the union of the HyperLogLogs that the shards returned. As on a standalone server, the
+/// first failing key determines the error.
 std::string CountUnion(const ShardReplies& replies) {
   HyperLogLog::Registers registers{};
   const auto merge = [&registers](std::string_view bytes) -> Result<void> {
@@ -132,7 +136,8 @@ Result<void> PfMerge(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// A source may be dense by the time that PFMERGE runs.
+/// Builds the largest write that PFMERGE could make, because a source may become dense before the
+/// command runs.
 void PossibleHllMerge(CommandContext& ctx, Args args, bool /*done*/) {
   ctx.batch.Clear();
   ctx.batch.WriteString(ctx.db(), ctx.Ref(args[1]), 0, std::string(HyperLogLog::kDenseBytes, '\0'));
@@ -162,7 +167,7 @@ Result<void> PfDebug(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// PFSELFTEST -> OK if both encodings give the same counts, within 5 % of the truth.
+/// PFSELFTEST -> OK if both encodings give the same estimates, within 5% of the true count.
 Result<void> PfSelfTest(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   constexpr size_t kSparseBytes = 3000;
   HyperLogLog sparse, dense;
@@ -181,7 +186,8 @@ Result<void> PfSelfTest(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 
 constexpr uint64_t kWritesHll = kWrite | kDenyOom | kCopiesValues;
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kHyperLogLogs[] = {
     {"pfadd", -2, kWritesHll | kFast, kFirstKey.As("RW insert"), "hyperloglog", "hyperloglog",
      "2.8.9", "Adds elements to a HyperLogLog", "key [element [element ...]]", PfAdd},

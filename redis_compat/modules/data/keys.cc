@@ -19,8 +19,8 @@ namespace {
 
 constexpr std::string_view kSameObject = "source and destination objects are the same";
 
-/// DEL key [key ...] -> how many keys were deleted. UNLINK does no more, because large values are
-/// always freed in slices.
+/// DEL key [key ...] -> the number of keys deleted. UNLINK is identical, because large values are
+/// always freed incrementally.
 Result<void> Del(CommandContext& ctx, Args args, Reply& reply) {
   int64_t deleted = 0;
   FirstOccurrences occurrences(args.From(1), 1, ctx.Ref(args[1]).position.hash);
@@ -132,7 +132,7 @@ Result<void> Copy(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(1);
 }
 
-/// MOVE key db -> 1, or 0 if the key does not exist here, or exists there.
+/// MOVE key db -> 1, or 0 if the key is missing or already exists in the target database.
 Result<void> Move(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const uint32_t db, ParseDatabase(ctx, args, 2));
   if (db == ctx.db()) return Fail(Code::kInvalid, kSameObject);
@@ -156,9 +156,11 @@ Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
     if (entry == nullptr) return reply.Null();
     if (IsListed(ctx, args, entry->key())) return reply.Bulk(entry->key());
   }
-  // The account may see few keys, or none. So all are searched in slices, from a random place on.
+  // The account may have access to few keys or none, so scan the whole table in slices, starting at
+  // a random position.
   constexpr size_t kSliceKeys = 20'000;
-  auto& [cursor, ends] = ctx.client.wait.Progress<Wait::Job>();  // how often the table has ended
+  // `ends` counts how many times the scan has reached the end of the table.
+  auto& [cursor, ends] = ctx.client.wait.Progress<Wait::Job>();
   if (cursor == 0 && ends == 0) cursor = ctx.random.Below(kScanCursorEnd);
   const Entry* chosen = nullptr;
   uint64_t listed = 0;
@@ -172,11 +174,12 @@ Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
     if (cursor == 0) ++ends;
   }
   if (chosen == nullptr && ends < 2) return ctx.RetryAfter(1);
-  ctx.client.wait.End();  // a transaction or script may call it again
+  ctx.client.wait.End();  // a transaction or script may call RANDOMKEY again
   return chosen == nullptr ? reply.Null() : reply.Bulk(chosen->key());
 }
 
-// By the time that RENAME, COPY or MOVE runs, it may find a source, or its destination free.
+// Worst-case writes of RENAME, COPY and MOVE. By the time the command runs, a missing source may
+// have been created, or an existing destination deleted.
 
 void PossibleRename(CommandContext& ctx, Args args, bool /*done*/) {
   if (ctx.batch.empty()) ctx.batch.Rename(ctx.db(), ctx.Ref(args[1]), ctx.db(), ctx.Ref(args[2]));
@@ -195,7 +198,8 @@ void PossibleMove(CommandContext& ctx, Args args, bool done) {
 constexpr KeyRange kAllKeys{1, -1, 1};
 constexpr std::string_view kTipSum = "request_policy:multi_shard response_policy:agg_sum";
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kKeys[] = {
     {.name = "copy",
      .arity = -3,

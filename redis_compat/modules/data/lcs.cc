@@ -60,7 +60,7 @@ Result<void> WriteRuns(const std::vector<CommonRun>& runs, const LcsOptions& opt
 }
 
 /// LCS key1 key2 [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN] -> the subsequence, its length, or the
-/// places of its runs. A missing key counts as an empty string.
+/// positions of the matches. A missing key counts as an empty string.
 Result<void> Lcs(CommandContext& ctx, Args args, Reply& reply) {
   const Entry* const entries[] = {ctx.FindForRead(ctx.Ref(args[1])),
                                   ctx.FindForRead(ctx.Ref(args[2]))};
@@ -72,7 +72,8 @@ Result<void> Lcs(CommandContext& ctx, Args args, Reply& reply) {
     values[i] = ctx.Plain(entries[i])->value();
   }
   TRY(const LcsOptions options, ParseLcsOptions(args));
-  // The table has a bit for each pair of bytes. An index adds 256 rows, and rows are padded.
+  // The LCS table needs one bit per pair of input bytes, plus row padding and up to 256 rows for an
+  // index.
   if (values[0].size() * values[1].size() <= kSubsequenceProductMax)
     TRY_VOID(CheckScratch(ctx, (values[0].size() + std::min<size_t>(values[0].size(), 256)) *
                                    (values[1].size() / 8 + 8)));

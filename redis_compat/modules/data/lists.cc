@@ -15,7 +15,8 @@ Result<End> ParseEnd(Args args, size_t i) {
   return Fail(Code::kInvalid, "syntax error");
 }
 
-/// The index of an element that `arg` counts from the front, or if negative from the back.
+/// Resolves a list index. A negative index counts from the tail. Returns nullopt if it is out of
+/// range.
 std::optional<size_t> IndexIn(const ItemView& list, int64_t arg) {
   const size_t index = static_cast<size_t>(arg) + (arg < 0 ? list.size() : 0);
   return index < list.size() ? std::optional(index) : std::nullopt;
@@ -28,7 +29,7 @@ size_t Magnitude(int64_t number) {
 std::string_view PushEvent(End end) { return end == End::kFront ? "lpush" : "rpush"; }
 std::string_view PopEvent(End end) { return end == End::kFront ? "lpop" : "rpop"; }
 
-/// LPUSH key element [element ...] -> the new length; and RPUSH, LPUSHX and RPUSHX.
+/// LPUSH key element [element ...] -> the new length. Also handles RPUSH, LPUSHX and RPUSHX.
 template <End kEnd, bool kCreates>
 Result<void> Push(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
@@ -41,7 +42,8 @@ Result<void> Push(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// Pops `count` elements and writes them as an array. No value: pops one, and writes it alone.
+/// Pops `count` elements and replies with an array. Without `count`, pops one element and replies
+/// with a bulk string.
 Result<void> PopElements(CommandContext& ctx, const PopSource& source, End end,
                          std::optional<size_t> count, Reply& reply) {
   const ItemView list(source.entry);
@@ -55,7 +57,7 @@ Result<void> PopElements(CommandContext& ctx, const PopSource& source, End end,
   return {};
 }
 
-/// LPOP key [count] -> an element or nil; with a count, up to so many; and RPOP.
+/// LPOP key [count] -> an element or nil, or up to `count` elements. Also handles RPOP.
 template <End kEnd>
 Result<void> Pop(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3)
@@ -80,14 +82,14 @@ Result<void> PopFirstList(CommandContext& ctx, Args args, const PopKeys& keys, E
   return PopElements(ctx, source, end, count, reply);
 }
 
-/// BLPOP key [key ...] timeout -> a key and an element, or nil; and BRPOP.
+/// BLPOP key [key ...] timeout -> a key and an element, or nil. Also handles BRPOP.
 template <End kEnd>
 Result<void> BlockingPop(CommandContext& ctx, Args args, Reply& reply) {
   return PopFirstList(ctx, args, {ValueType::kList, 1, args.size() - 2}, kEnd, std::nullopt, reply);
 }
 
-/// LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count] -> a key and elements, or nil; and
-/// BLMPOP.
+/// LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count] -> a key and elements, or nil. Also
+/// handles BLMPOP.
 Result<void> LMPop(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const MultiPop pop, ParseMultiPop(ctx, args, ValueType::kList, "LEFT", "RIGHT"));
   return PopFirstList(ctx, args, pop.keys, pop.end, pop.count, reply);
@@ -107,14 +109,14 @@ Result<void> MoveBetween(CommandContext& ctx, Args args, End from_end, End to_en
   return {};
 }
 
-/// LMOVE source destination LEFT | RIGHT LEFT | RIGHT -> the element, or nil; and BLMOVE.
+/// LMOVE source destination LEFT | RIGHT LEFT | RIGHT -> the element, or nil. Also handles BLMOVE.
 Result<void> LMove(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const End from_end, ParseEnd(args, 3));
   TRY(const End to_end, ParseEnd(args, 4));
   return MoveBetween(ctx, args, from_end, to_end, reply);
 }
 
-/// RPOPLPUSH source destination -> the element, or nil; and BRPOPLPUSH.
+/// RPOPLPUSH source destination -> the element, or nil. Also handles BRPOPLPUSH.
 Result<void> RPopLPush(CommandContext& ctx, Args args, Reply& reply) {
   return MoveBetween(ctx, args, End::kBack, End::kFront, reply);
 }
@@ -147,8 +149,8 @@ Result<void> LRange(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// LPOS key element [RANK rank] [COUNT count] [MAXLEN len] -> an index or nil; with a count, up to
-/// so many.
+/// LPOS key element [RANK rank] [COUNT count] [MAXLEN len] -> an index or nil. With COUNT, returns
+/// up to `count` indexes.
 Result<void> LPos(CommandContext& ctx, Args args, Reply& reply) {
   int64_t rank = 1;
   std::optional<size_t> count;
@@ -217,8 +219,8 @@ Result<void> LInsert(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(list.size() + 1));
 }
 
-/// LREM key count element -> how many were removed. A negative count begins at the back, and 0
-/// removes all.
+/// LREM key count element -> the number of elements removed. A negative count searches from the
+/// tail, and 0 removes all matches.
 Result<void> LRem(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t count, args.Integer(2));
   const KeyRef key = ctx.Ref(args[1]);
@@ -254,7 +256,8 @@ constexpr KeyRange kMovedKeys = kFirstTwoKeys.As("RW access delete", "RW insert"
 constexpr uint64_t kListPush = kWrite | kDenyOom | kFast;
 constexpr uint64_t kListMove = kWrite | kDenyOom | kCopiesValues;
 
-// name, arity, flags, keys, ACL category, group, since, summary, syntax, handler
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kListCommands[] = {
     {"lpush", -3, kListPush, kPushedKey, "list", "list", "1.0.0",
      "Adds elements at the front of a list", "key element [element ...]", Push<End::kFront, true>},

@@ -35,7 +35,7 @@ Result<void> ObjectIdleTime(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(AccessClock::IdleSeconds(*entry, ctx.now));
 }
 
-/// OBJECT FREQ key -> the logarithmic counter of its uses, or nil.
+/// OBJECT FREQ key -> the key's logarithmic access counter, or nil.
 Result<void> ObjectFreq(CommandContext& ctx, Args args, Reply& reply) {
   const Entry* entry = ctx.FindNoTouchNoEvent(ctx.Ref(args[2]));
   if (entry == nullptr) return reply.Null();
@@ -46,11 +46,11 @@ Result<void> ObjectFreq(CommandContext& ctx, Args args, Reply& reply) {
               "time to adjust.");
 }
 
-/// OBJECT REFCOUNT key -> 1, or nil. For small integers it is the largest number, as in Redis,
-/// which shares them. Some clients check that.
+/// OBJECT REFCOUNT key -> 1, or nil. Small integers return INT32_MAX, as in Redis, where they are
+/// shared objects. Some clients check for that.
 Result<void> ObjectRefCount(CommandContext& ctx, Args args, Reply& reply) {
   constexpr int64_t kShared = std::numeric_limits<int32_t>::max();
-  constexpr size_t kSharedDigitsMax = 4;  // 0 to 9999
+  constexpr size_t kSharedDigitsMax = 4;  // Redis shares the integers 0 to 9999
   const Entry* entry = ctx.FindNoTouchNoEvent(ctx.Ref(args[2]));
   if (entry == nullptr) return reply.Null();
   const bool shared = entry->type() == ValueType::kString &&
@@ -59,7 +59,7 @@ Result<void> ObjectRefCount(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(shared ? kShared : 1);
 }
 
-/// OBJECT HELP
+/// OBJECT HELP -> a description of each subcommand.
 Result<void> ObjectHelp(CommandContext&, Args, Reply& reply) {
   return ReplyHelp(reply, "OBJECT",
                    {{"ENCODING <key>", "The name of the encoding that the value has."},
@@ -70,7 +70,8 @@ Result<void> ObjectHelp(CommandContext&, Args, Reply& reply) {
 
 constexpr KeyRange kKey{2, 2, 1, "RO"};
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kObjectSubcommands[] = {
     {"encoding", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3",
      "Returns how a value is encoded", "key", ObjectEncoding, kTipVaries},

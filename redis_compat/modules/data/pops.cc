@@ -16,7 +16,7 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
     if (is_blocked && client.wait.pop().ready_key.value_or(arg) != arg) continue;
     const KeyRef key = ctx.Ref(arg);
     const Entry* const entry = ctx.FindForWrite(key);
-    // A key of another type does not end a wait.
+    // A key of the wrong type does not unblock a waiting client.
     if (entry == nullptr || (is_blocked && entry->type() != keys.type)) continue;
     TRY_VOID(CommandContext::Typed(entry, keys.type));
     return PopSource{key, entry};
@@ -28,7 +28,7 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
                          .type = keys.type,
                          .first_key = keys.first,
                          .keys = keys.count};
-    // The iteration's time is rounded down, and the wait must not be too short.
+    // Add 1 ms because the cached time is rounded down, and the timeout must not fire early.
     if (timeout_ms != 0) client.wait.until_ms = ctx.shard.steady() + timeout_ms + 1;
   }
   return ctx.Suspend(await::Keys{});

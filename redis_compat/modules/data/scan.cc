@@ -32,7 +32,7 @@ Result<void> Keys(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// Whether SCAN returns `entry`. An unknown TYPE matches nothing, and is no error.
+/// Whether `entry` passes SCAN's filters. An unknown TYPE matches nothing and is not an error.
 bool Shows(const ScanOptions& options, const Entry& entry) {
   if (options.type && !EqualsIgnoreCase(*options.type, TypeName(entry.type()))) return false;
   return options.Matches(entry.key());
@@ -51,7 +51,7 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
 
   std::string found;
   Reply keys(found, reply.protocol());
-  // COUNT is only a hint, so a page ends before it outgrows the limit of the reply.
+  // COUNT is only a hint, so end the page early rather than exceed the reply size limit.
   const size_t bytes_max =
       (reply.bytes_max() - std::min(reply.bytes_max(), reply.out().size())) / 2;
   size_t shown = 0;
@@ -65,7 +65,8 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
   };
   while (buckets_left-- > 0 && seen < options.count && found.size() <= bytes_max) {
     const uint64_t before = cursor;
-    // A cluster-aware client scans each shard by itself. For others, the next shard continues.
+    // A cluster-aware client scans each shard separately. For other clients, the scan stops where
+    // this shard's slots end, and continues on the next shard.
     cursor = ctx.client.origin.cluster_aware ? ctx.keys.Scan(ctx.db(), cursor, ctx.now, show)
                                              : ctx.keys.ScanOwnRun(ctx.db(), cursor, ctx.now, show);
     if (cursor == 0 || cursor == before) break;
@@ -81,7 +82,8 @@ constexpr Routing kScanRouting{.scope = Routing::Scope::kCursor, .locate = [](Ar
                                  return std::optional(args.size() > 1 ? SlotOfCursor(args[1]) : 0);
                                }};
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kScan[] = {
     {"keys", 2, kReadonly | kExemptAsListing, kNoKeys, "keyspace dangerous", "generic", "1.0.0",
      "Lists all keys that match a pattern", "pattern", Keys,

@@ -30,7 +30,7 @@ Result<ScanOptions> ParseScanOptions(Args args, size_t from, Scanned scanned) {
     } else if ((scanned == Scanned::kFields && args.Is(i, "NOVALUES")) ||
                (scanned == Scanned::kScores && args.Is(i, "NOSCORES"))) {
       options.no_values = true;
-      --i;  // it has no value
+      --i;  // NOVALUES and NOSCORES take no argument
     } else {
       return Fail(Code::kInvalid, "syntax error");
     }

@@ -27,7 +27,7 @@ Result<Sent> AwaitSent(CommandContext& ctx) {
   return known == OutgoingValues::Outcome::kDone ? Sent::kDone : Sent::kNotDone;
 }
 
-/// See ValueOffer::ops.
+/// Encodes the value or set member to send to another shard, in the format of ValueOffer::ops.
 std::optional<std::string> OpsToSend(const CommandContext& ctx, Args args, const Entry& source,
                                      ValueOffer::Way way) {
   if (way != ValueOffer::Way::kMember) return OpsOfValue(ctx.keys, source, ctx.now);
@@ -53,12 +53,13 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
   ClusterControl* const cluster = ctx.server.cluster;
   const Topology* const topology = cluster == nullptr ? nullptr : cluster->topology();
   if (topology == nullptr || topology->shards.size() < 2) {
-    // The memory of a value stands for its size, because that is known at once.
+    // Use the value's memory usage as an estimate of its encoded size, because it is cheap to get.
     if ((is_member ? args[3].size() : ctx.keys.EntryBytes(*source)) > ValueOffer::kBytesMax)
       static_cast<void>(ctx.executor.forecast().Refuses(ctx.command, Obstacle::kLargeValue));
     return Sent::kHere;
   }
-  // These hold for two slots of one shard, too: where slots are must not matter to a client.
+  // The cross-slot limits apply even if one shard owns both slots, so that clients do not depend on
+  // slot placement.
   TRY_VOID(CheckSupport(topology, Feature::kRenames, "CROSSSLOT Keys of two slots need",
                         Code::kVerbatim));
   std::optional<std::string> ops = OpsToSend(ctx, args, *source, offer.way);

@@ -37,7 +37,7 @@ enum class Operation { kIntersect, kUnite, kSubtract };
 
 Result<MemberList> Compute(Operation operation, const CommandContext& ctx, Args args,
                            std::vector<const Entry*> sets) {
-  if (sets.size() > 2) {  // a repeated key changes only the cost
+  if (sets.size() > 2) {  // drop duplicate keys, which add work but do not change the result
     std::unordered_set<const Entry*> seen;
     sets.erase(std::remove_if(sets.begin() + 1, sets.end(),
                               [&seen](const Entry* set) { return !seen.insert(set).second; }),
@@ -53,7 +53,7 @@ Result<MemberList> Compute(Operation operation, const CommandContext& ctx, Args 
           operation == Operation::kUnite || sets[0] == nullptr ? SIZE_MAX : SetSize(*sets[0]));
   }
   TRY_VOID(CheckScratch(ctx, scratch));
-  // The hash of the first key seeds temporary tables, because clients cannot know it.
+  // Seed the temporary hash tables with the first key's hash, which clients cannot predict.
   const uint64_t seed = ctx.Ref(args[1]).position.hash;
   switch (operation) {
     case Operation::kIntersect:
@@ -132,7 +132,7 @@ Result<void> SDiffStore(CommandContext& ctx, Args args, Reply& reply) {
   return Store(Operation::kSubtract, ctx, args, reply);
 }
 
-/// SINTERCARD numkeys key [key ...] [LIMIT limit] -> how many members all of them hold.
+/// SINTERCARD numkeys key [key ...] [LIMIT limit] -> the size of the intersection.
 Result<void> SInterCard(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const size_t count, KeyCount(args));
   int64_t limit = 0;

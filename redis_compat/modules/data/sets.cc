@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-/// The set at args[1] for a read. nullptr if there is none.
+/// Looks up the set at args[1] for reading. Returns nullptr if the key is missing.
 Result<const Entry*> ReadSet(CommandContext& ctx, Args args) {
   return ctx.FindForRead(ctx.Ref(args[1]), ValueType::kSet);
 }
@@ -24,7 +24,8 @@ Result<void> WriteMembers(const MemberList& members, Reply& reply) {
   return {};
 }
 
-/// Adds the events for `count` removed members. The key is deleted with the last one.
+/// Emits the keyspace events for removing `count` members, including `del` if the set becomes
+/// empty.
 void NotifyRemoved(const CommandContext& ctx, std::string_view event, const KeyRef& key,
                    const Entry& entry, size_t count) {
   ctx.Notify(EventClass::kSet, event, key.bytes);
@@ -64,7 +65,7 @@ Result<void> SIsMember(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(entry != nullptr && SetContains(*entry, args[2]) ? 1 : 0);
 }
 
-/// SMISMEMBER key member [member ...] -> 1 or 0 for each.
+/// SMISMEMBER key member [member ...] -> 1 or 0 for each member.
 Result<void> SMIsMember(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadSet(ctx, args));
   reply.Array(args.size() - 2);
@@ -100,7 +101,7 @@ Result<void> SMove(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(moved ? 1 : 0);
 }
 
-/// SPOP key [count] -> a member or nil; with a count, up to so many.
+/// SPOP key [count] -> a member or nil, or up to `count` members.
 Result<void> SPop(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return Fail(Code::kInvalid, "syntax error");
   int64_t count = 1;
@@ -170,7 +171,8 @@ constexpr uint64_t kSetGrow = kWrite | kDenyOom | kFast;
 constexpr uint64_t kSetStore = kWrite | kDenyOom | kCopiesValues;
 constexpr uint64_t kSetRead = kReadonly | kFast;
 
-// name, arity, flags, keys, ACL category, group, since, summary, syntax, handler
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kSets[] = {
     {"sadd", -3, kSetGrow, kFirstKey.As("RW insert"), "set", "set", "1.0.0",
      "Adds members to a set, and counts the new ones", "key member [member ...]", SAdd},

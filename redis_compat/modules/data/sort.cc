@@ -21,21 +21,22 @@
 namespace cloakroom {
 namespace {
 
-// GET may name one large value for each element, so a short command could use up all memory.
+// Limits the result of SORT STORE. A GET pattern can fetch the same large value for every element,
+// so a short command could otherwise exhaust memory.
 constexpr size_t kStoredBytesMax = size_t{1} << 30;
 
 struct SortOptions {
   bool descending = false;
   bool alpha = false;
-  bool keeps_order = false;  // BY has a pattern without a star
+  bool keeps_order = false;  // true if the BY pattern contains no '*'
   int64_t offset = 0;
-  int64_t limit = -1;  // negative: none
+  int64_t limit = -1;  // negative means no limit
   std::optional<std::string_view> by;
   std::vector<std::string_view> gets;
   std::optional<std::string_view> store;
 };
 
-/// Whether all keys of a pattern with a star are in the slot of `key`.
+/// Whether every key that the wildcard `pattern` can produce hashes to the same slot as `key`.
 bool StaysInSlot(std::string_view pattern, std::string_view key) {
   const std::string_view fixed = pattern.substr(0, pattern.find('*'));
   const size_t open = fixed.find('{');
@@ -89,8 +90,9 @@ Result<SortOptions> ParseSortOptions(const CommandContext& ctx, Args args) {
   return options;
 }
 
-/// What `pattern` names if its star is replaced by `element`: a string, or with "->" a field of a
-/// hash. "#" is the element itself. The view is valid until the next lookup.
+/// Substitutes `element` for the '*' in `pattern`, and looks up the resulting string key, or hash
+/// field if the pattern contains "->". The pattern "#" returns the element itself. The view is
+/// valid until the next lookup.
 std::optional<std::string_view> LookUpPattern(CommandContext& ctx, std::string_view pattern,
                                               std::string_view element) {
   if (pattern == "#") return element;
@@ -111,13 +113,15 @@ std::optional<std::string_view> LookUpPattern(CommandContext& ctx, std::string_v
 struct SortItem {
   std::string_view element;
   double number = 0;
-  std::optional<std::string_view> text{};  // with BY and ALPHA; valid within SortItems
+  // The sort key when both BY and ALPHA are given. Valid only inside SortItems().
+  std::optional<std::string_view> text{};
 };
 
 Result<void> SortItems(CommandContext& ctx, const SortOptions& options,
                        std::vector<SortItem>& items) {
   GrowingScratch scratch(ctx);
-  std::map<std::string_view, std::string> texts;  // by element, because a list may repeat one
+  // Caches each element's sort key, because a list may contain duplicates.
+  std::map<std::string_view, std::string> texts;
   for (SortItem& item : items) {
     const auto weight = options.by ? LookUpPattern(ctx, *options.by, item.element) : item.element;
     if (options.alpha && options.by && weight) {
@@ -158,13 +162,15 @@ Result<void> StoreSorted(CommandContext& ctx, std::string_view name, const Eleme
 }
 
 /// SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE key] ->
-/// the elements of a list, set or sorted set, or what GET names; with STORE how many; and SORT_RO.
+/// the sorted elements of a list, set or sorted set, or the values that GET selects. With STORE,
+/// returns the number of elements stored. Also handles SORT_RO.
 Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
   TRY(SortOptions options, ParseSortOptions(ctx, args));
   const Entry* const entry = ctx.FindForRead(ctx.Ref(args[1]));
   const ValueType type = entry == nullptr ? ValueType::kList : entry->type();
   if (type != ValueType::kSet && !IsSequence(type)) return Fail(Code::kWrongType, "");
-  // The order of a set differs between servers. What is stored, or a script sees, must not.
+  // A set's iteration order differs between servers, so sort it anyway if the result is stored or
+  // returned to a script.
   if (options.keeps_order && type == ValueType::kSet &&
       (options.store || ctx.client.origin.is_script)) {
     options.keeps_order = false;
@@ -179,7 +185,8 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
         CheckScratch(ctx, 2 * size * kScratchBytesPerElement + 3 * ctx.keys.EntryBytes(*entry)));
   ElementBuffer elements;
   std::vector<SortItem> items;
-  if (options.keeps_order && IsSequence(type)) {  // a page costs no more than its elements
+  // If no sorting is needed, read only the requested range.
+  if (options.keeps_order && IsSequence(type)) {
     TRY_VOID(CheckScratch(ctx, 2 * count * kScratchBytesPerElement));
     const ItemRange page{options.descending ? size - first - count : first, count};
     ItemView(entry).ForEach(page, options.descending, [&](std::string_view item) {
@@ -197,8 +204,8 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
   ElementBuffer stored;
   GrowingScratch scratch(ctx);
   const MemoryBudget& budget = ctx.shard.budget();
-  const bool is_limited =
-      budget.limited() && !ctx.client.origin.decides_expiry;  // no Redis is refused
+  // Commands that come from a Redis are exempt from the memory limit.
+  const bool is_limited = budget.limited() && !ctx.client.origin.decides_expiry;
   if (!options.store) reply.Array(count * options.gets.size());
   for (const SortItem& item : std::span(items).subspan(first, count)) {
     for (const std::string_view pattern : options.gets) {
@@ -216,7 +223,7 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
   return options.store ? StoreSorted(ctx, *options.store, stored, reply) : Result<void>();
 }
 
-/// The key, and that behind the last STORE.
+/// Finds the keys of SORT: the source, and the destination of the last STORE option.
 bool FindSortKeys(Args args, std::vector<size_t>& keys) {
   size_t store = 0;
   for (size_t i = 2; i + 1 < args.size(); ++i) {

@@ -20,7 +20,7 @@ struct Combination {
   std::vector<WeightedSet> sets;
   Aggregate aggregate = Aggregate::kSum;
   bool with_scores = false;
-  size_t limit = 0;  // 0: none
+  size_t limit = 0;  // 0 means no limit
 };
 
 Result<std::vector<WeightedSet>> ReadInputs(CommandContext& ctx, Args args, size_t count_at) {
@@ -88,7 +88,7 @@ size_t ScratchOf(const CommandContext& ctx, const Combination& given, Combine co
 Result<void> AnswerCombination(CommandContext& ctx, Args args, Combine combine, Reply& reply) {
   const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_arg);
   TRY(Combination given, ParseCombination(ctx, args, combine, count_at));
-  // The hash of the first key seeds temporary tables, because clients cannot know it.
+  // Seed the temporary hash tables with the first key's hash, which clients cannot predict.
   const uint64_t seed = ctx.Ref(args[count_at + 1]).position.hash;
   TRY_VOID(CheckScratch(ctx, ScratchOf(ctx, given, combine)));
   const ScoredList result = combine == Combine::kUnion
@@ -103,8 +103,8 @@ Result<void> AnswerCombination(CommandContext& ctx, Args args, Combine combine, 
   return WriteAllScored(result.members, ScoresIf(given.with_scores, reply), reply);
 }
 
-/// ZUNION numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE how] [WITHSCORES] -> the members;
-/// and the others. With a destination before numkeys they store the result, and answer its size.
+/// ZUNION numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE how] [WITHSCORES] -> the members.
+/// Also handles ZINTER, ZDIFF and their STORE variants, which store the result and return its size.
 template <Combine kCombine>
 Result<void> ZCombine(CommandContext& ctx, Args args, Reply& reply) {
   return AnswerCombination(ctx, args, kCombine, reply);
@@ -120,7 +120,7 @@ constexpr KeyRange kTargetAndInputs{.first = 1,
 constexpr uint64_t kCombines = kReadonly | kMovableKeys;
 constexpr uint64_t kStoresScores = kWrite | kDenyOom | kMovableKeys | kCopiesValues;
 
-// name, arity, flags, keys, since, summary, syntax, handler
+// Command table columns: name, arity, flags, keys, first version, summary, syntax, handler.
 constexpr CommandSpec kSortedAlgebraCommands[] = {
     SortedRow("zunion", -3, kCombines, kInputs, "6.2.0", "Returns the union of sorted sets",
               "numkeys key [key ...] [WEIGHTS weight [weight ...]] "

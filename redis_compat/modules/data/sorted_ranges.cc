@@ -1,4 +1,4 @@
-// The commands of sorted sets that name a range of ranks, scores or members.
+// The sorted set commands that operate on a range of ranks, scores or members.
 
 #include <optional>
 #include <utility>
@@ -31,14 +31,14 @@ bool ParseBound(std::string_view arg, MemberBound& bound) {
   return arg == "+" || arg == "-";
 }
 
-/// The two ends of a range, of which one pair counts.
+/// The bounds of a range. `by` selects whether the rank, score or member bounds apply.
 struct Bounds {
   By by;
   int64_t start = 0, stop = 0;
   ScoreBound min_score{}, max_score{};
   MemberBound min_member{}, max_member{};
 
-  /// Reads the arguments at `min` and `max`.
+  /// Parses the bounds from args[min] and args[max].
   [[nodiscard]] Result<void> Parse(Args args, size_t min, size_t max) {
     if (by == By::kRank) {
       TRY(start, args.Integer(min));
@@ -58,25 +58,27 @@ struct Bounds {
   }
 };
 
-/// What ZRANGE and its relatives ask for.
+/// The parsed arguments of ZRANGE and related commands.
 struct RangeQuery {
   Bounds bounds;
   bool backwards = false;
   bool with_scores = false;
   int64_t offset = 0;
-  int64_t limit = -1;  // negative: none
+  int64_t limit = -1;  // negative means no limit
 
   [[nodiscard]] ItemRange RanksIn(const ItemView& set) const {
     const ItemRange all = bounds.RanksIn(set);
     if (bounds.by == By::kRank)
       return {backwards ? set.size() - all.first - all.count : all.first, all.count};
-    const size_t skipped = std::min(static_cast<size_t>(offset), all.count);  // all, if negative
+    // A negative offset skips all members.
+    const size_t skipped = std::min(static_cast<size_t>(offset), all.count);
     const size_t count = std::min(static_cast<size_t>(limit), all.count - skipped);
     return {all.first + (backwards ? all.count - skipped - count : skipped), count};
   }
 };
 
-/// Parses the arguments after the key at `key_at`. Options may set what the command has left open.
+/// Parses the arguments after the key at `key_at`. BYSCORE, BYLEX and REV are accepted only if the
+/// command does not already fix `by` or `backwards`.
 Result<RangeQuery> ParseQuery(Args args, size_t key_at, std::optional<By> by,
                               std::optional<bool> backwards) {
   RangeQuery query{.bounds = {By::kRank}};
@@ -130,7 +132,7 @@ Result<void> ZRange(CommandContext& ctx, Args args, Reply& reply) {
   return AnswerRange(ctx, args, std::nullopt, std::nullopt, reply);
 }
 
-/// ZRANGEBYSCORE, ZREVRANGE and the others whose names say what options of ZRANGE do.
+/// Handles ZRANGEBYSCORE, ZREVRANGE and the other commands that are ZRANGE with fixed options.
 template <By kBy, bool kBackwards>
 Result<void> ZRangeBy(CommandContext& ctx, Args args, Reply& reply) {
   return AnswerRange(ctx, args, kBy, kBackwards, reply);
@@ -147,7 +149,8 @@ Result<void> ZRangeStore(CommandContext& ctx, Args args, Reply& reply) {
   members.reserve(ranks.count);
   set.ForEach(ranks, query.backwards,
               [&](std::string_view item) { members.push_back(Scored::Of(item)); });
-  // Redis adds them one by one, so the first ones lose the sign of a zero.
+  // Redis inserts members one by one, and turns a score of -0 into 0 while the destination is still
+  // a listpack.
   for (Scored& each :
        std::span(members).first(ListpackPrefix(nullptr, members, ctx.keys.compact_limits())))
     if (each.score == 0) each.score = 0;
@@ -155,7 +158,7 @@ Result<void> ZRangeStore(CommandContext& ctx, Args args, Reply& reply) {
   return StoreScored(ctx, args, members, reply);
 }
 
-/// ZCOUNT key min max -> how many members are in the range; and ZLEXCOUNT.
+/// ZCOUNT key min max -> the number of members in the range. Also handles ZLEXCOUNT.
 template <By kBy>
 Result<void> ZCount(CommandContext& ctx, Args args, Reply& reply) {
   Bounds bounds{kBy};
@@ -164,7 +167,8 @@ Result<void> ZCount(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(bounds.RanksIn(ItemView(entry)).count));
 }
 
-/// ZREMRANGEBYSCORE key min max -> how many were removed; and those by ranks and by members.
+/// ZREMRANGEBYSCORE key min max -> the number of members removed. Also handles ZREMRANGEBYRANK and
+/// ZREMRANGEBYLEX.
 template <By kBy>
 Result<void> ZRemRange(CommandContext& ctx, Args args, Reply& reply) {
   Bounds bounds{kBy};
@@ -182,7 +186,7 @@ Result<void> ZRemRange(CommandContext& ctx, Args args, Reply& reply) {
 
 constexpr KeyRange kCutKey = kFirstKey.As("RW delete");
 
-// name, arity, flags, keys, since, summary, syntax, handler
+// Command table columns: name, arity, flags, keys, first version, summary, syntax, handler.
 constexpr CommandSpec kSortedRangeCommands[] = {
     SortedRow("zrange", -4, kReadonly, kFirstKey, "1.2.0",
               "Returns a range of ranks, of scores or of members",

@@ -1,4 +1,4 @@
-// The commands of sorted sets that name members or ends.
+// The sorted set commands that operate on individual members, or pop the lowest or highest ones.
 
 #include <cmath>
 #include <limits>
@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-/// The sorted set at args[1] for a read. nullptr if there is none.
+/// Looks up the sorted set at args[1] for reading. Returns nullptr if the key is missing.
 Result<const Entry*> ReadSorted(CommandContext& ctx, Args args) {
   return ctx.FindForRead(ctx.Ref(args[1]), ValueType::kSortedSet);
 }
@@ -27,7 +27,7 @@ Result<void> WriteScore(std::optional<double> score, Reply& reply) {
 
 struct AddOptions {
   ScoreRules rules;
-  bool counts_changes = false;  // CH
+  bool counts_changes = false;  // set by the CH option
   size_t first_score = 2;
 };
 
@@ -57,8 +57,8 @@ Result<AddOptions> ParseAddOptions(Args args, bool increments) {
   return options;
 }
 
-/// ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...] -> how many are new;
-/// with INCR the score, or nil; and ZINCRBY key increment member.
+/// ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...] -> the number of new
+/// members. With INCR, returns the new score or nil. Also handles ZINCRBY.
 template <bool kIncrements>
 Result<void> ZAdd(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const AddOptions options, ParseAddOptions(args, kIncrements));
@@ -108,7 +108,7 @@ Result<void> ZScore(CommandContext& ctx, Args args, Reply& reply) {
   return WriteScore(SortedScore(entry, args[2]), reply);
 }
 
-/// ZMSCORE key member [member ...] -> the score or nil for each.
+/// ZMSCORE key member [member ...] -> each member's score, or nil if it is missing.
 Result<void> ZMScore(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ReadSorted(ctx, args));
   reply.Array(args.size() - 2);
@@ -116,7 +116,8 @@ Result<void> ZMScore(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// ZRANK key member [WITHSCORE] -> the rank, perhaps with the score, or nil; and ZREVRANK.
+/// ZRANK key member [WITHSCORE] -> the rank and optionally the score, or nil. Also handles
+/// ZREVRANK.
 template <End kFrom>
 Result<void> ZRank(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 4)
@@ -134,7 +135,7 @@ Result<void> ZRank(CommandContext& ctx, Args args, Reply& reply) {
   return with_score ? reply.Double(*score) : Result<void>();
 }
 
-/// Pops `range`, which is at `end` and not empty, and writes its members.
+/// Pops the non-empty `range` from one end of the sorted set, and replies with its members.
 Result<void> PopScored(CommandContext& ctx, const PopSource& source, End end, ItemRange range,
                        Scores scores, Reply& reply) {
   const ItemView set(source.entry);
@@ -146,7 +147,7 @@ Result<void> PopScored(CommandContext& ctx, const PopSource& source, End end, It
   return {};
 }
 
-/// ZPOPMIN key [count] -> members with their scores; and ZPOPMAX.
+/// ZPOPMIN key [count] -> members with their scores. Also handles ZPOPMAX.
 template <End kEnd>
 Result<void> ZPop(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return Fail(Code::kInvalid, "syntax error");
@@ -160,7 +161,7 @@ Result<void> ZPop(CommandContext& ctx, Args args, Reply& reply) {
   return PopScored(ctx, {key, entry}, kEnd, range, scores, reply);
 }
 
-/// BZPOPMIN key [key ...] timeout -> a key, a member and its score, or nil; and BZPOPMAX.
+/// BZPOPMIN key [key ...] timeout -> a key, a member and its score, or nil. Also handles BZPOPMAX.
 template <End kEnd>
 Result<void> BZPop(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PopSource source,
@@ -172,7 +173,8 @@ Result<void> BZPop(CommandContext& ctx, Args args, Reply& reply) {
                    Scores::kFlat, reply);
 }
 
-/// ZMPOP numkeys key [key ...] MIN | MAX [COUNT count] -> a key and pairs, or nil; and BZMPOP.
+/// ZMPOP numkeys key [key ...] MIN | MAX [COUNT count] -> a key and member-score pairs, or nil.
+/// Also handles BZMPOP.
 Result<void> ZMPop(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const MultiPop pop, ParseMultiPop(ctx, args, ValueType::kSortedSet, "MIN", "MAX"));
   TRY(const PopSource source, FindPopSource(ctx, args, pop.keys));
@@ -184,8 +186,8 @@ Result<void> ZMPop(CommandContext& ctx, Args args, Reply& reply) {
   return PopScored(ctx, source, pop.end, range, Scores::kPaired, reply);
 }
 
-/// ZRANDMEMBER key [count [WITHSCORES]] -> a member or nil; with a count, different members. If the
-/// count is negative, members may repeat.
+/// ZRANDMEMBER key [count [WITHSCORES]] -> a member or nil, or up to `count` distinct members. If
+/// the count is negative, members may repeat.
 Result<void> ZRandMember(CommandContext& ctx, Args args, Reply& reply) {
   constexpr int64_t kPairsMax = std::numeric_limits<int64_t>::max() / 2;
   TRY(const int64_t count, args.size() > 2 ? SignedCount(args, 2) : Result<int64_t>(1));
@@ -229,7 +231,7 @@ Result<void> ZScan(CommandContext& ctx, Args args, Reply& reply) {
   const bool with_scores = !options.no_values;
   reply.Array((with_scores ? 2 : 1) * found.size());
   for (const Scored& each : found) {
-    // Redis has whole scores of a listpack as integers, and shows them so here.
+    // Redis stores whole-number scores in a listpack as integers, and ZSCAN prints them that way.
     const bool is_integer =
         is_small && std::abs(each.score) <= 0x1p62 && each.score == std::trunc(each.score);
     reply.Bulk(each.member);
@@ -243,7 +245,7 @@ Result<void> ZScan(CommandContext& ctx, Args args, Reply& reply) {
 constexpr uint64_t kScoresPut = kWrite | kDenyOom | kFast;
 constexpr uint64_t kScoresRead = kReadonly | kFast;
 
-// name, arity, flags, keys, since, summary, syntax, handler
+// Command table columns: name, arity, flags, keys, first version, summary, syntax, handler.
 constexpr CommandSpec kSortedSetCommands[] = {
     SortedRow("zadd", -4, kScoresPut, kFirstKey.As("RW update"), "1.2.0",
               "Adds members to a sorted set, or changes their scores",

@@ -23,7 +23,7 @@ Result<void> Get(CommandContext& ctx, Args args, Reply& reply) {
   return entry == nullptr ? reply.Null() : reply.Bulk(entry->value());
 }
 
-/// Adds the events of a `set` whose key was not looked up.
+/// Emits the keyspace events for a SET that skipped the key lookup.
 void NotifySetUnseen(const CommandContext& ctx, const KeyRef& key) {
   if (ctx.events != nullptr) [[unlikely]]
     ctx.NotifyWrite(EventClass::kString, "set", key, ctx.FindNoEffects(key));
@@ -169,7 +169,7 @@ Result<void> NeedPairs(const CommandContext& ctx, Args args) {
   return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", ctx.command.full_name);
 }
 
-/// Adds the events of MSET's pairs. A repeated key is new only once.
+/// Emits the keyspace events for MSET. A repeated key gets only one `new` event.
 void NotifyPairs(const CommandContext& ctx, Args args) {
   FirstOccurrences occurrences(args.From(1), 2, ctx.Ref(args[1]).position.hash);
   for (size_t i = 1; i < args.size(); i += 2) {
@@ -232,7 +232,7 @@ Result<void> SetRange(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(length));
 }
 
-/// GETRANGE key start end -> those bytes. SUBSTR is its old name.
+/// GETRANGE key start end -> the substring. SUBSTR is the command's old name.
 Result<void> GetRange(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t first, args.Integer(2));
   TRY(const int64_t last, args.Integer(3));
@@ -257,23 +257,23 @@ Result<void> Add(CommandContext& ctx, std::string_view name, int64_t by, Reply& 
   return reply.Integer(sum);
 }
 
-/// INCR key -> the sum.
+/// INCR key -> the new value.
 Result<void> Incr(CommandContext& ctx, Args args, Reply& reply) {
   return Add(ctx, args[1], 1, reply);
 }
 
-/// DECR key -> the sum.
+/// DECR key -> the new value.
 Result<void> Decr(CommandContext& ctx, Args args, Reply& reply) {
   return Add(ctx, args[1], -1, reply);
 }
 
-/// INCRBY key increment -> the sum.
+/// INCRBY key increment -> the new value.
 Result<void> IncrBy(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t by, args.Integer(2));
   return Add(ctx, args[1], by, reply);
 }
 
-/// DECRBY key decrement -> the sum.
+/// DECRBY key decrement -> the new value.
 Result<void> DecrBy(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t by, args.Integer(2));
   if (by == std::numeric_limits<int64_t>::min())
@@ -281,7 +281,7 @@ Result<void> DecrBy(CommandContext& ctx, Args args, Reply& reply) {
   return Add(ctx, args[1], -by, reply);
 }
 
-/// INCRBYFLOAT key increment -> the sum, as it is stored.
+/// INCRBYFLOAT key increment -> the new value, as a string.
 Result<void> IncrByFloat(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kString));
@@ -297,7 +297,7 @@ std::string_view KeyUseOfSet(Args args) {
   return args.Has(3, "GET") ? "RW access update" : "OW update";
 }
 
-/// The value may be longer by the time that APPEND runs.
+/// Builds the worst-case write of APPEND, because the value may grow before the command runs.
 void PossibleAppend(CommandContext& ctx, Args args, bool /*done*/) {
   ctx.batch.Clear();
   ctx.batch.AppendString(ctx.db(), ctx.Ref(args[1]), 0, args[2]);
@@ -306,7 +306,8 @@ void PossibleAppend(CommandContext& ctx, Args args, bool /*done*/) {
 constexpr KeyRange kKeyOfSet{1, 1, 1, "RW access update variable_flags", "", KeyUseOfSet};
 constexpr uint64_t kStore = kWrite | kDenyOom;
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, ACL categories, group, first version, summary,
+// syntax, handler.
 constexpr CommandSpec kStrings[] = {
     {.name = "append",
      .arity = 3,
