@@ -54,7 +54,7 @@ void AckWaiter::AdoptTokens(Connection& connection) {
 
 void AckWaiter::CheckAcks() {
   waits_ = false;
-  // The list may grow, because this can publish messages.
+  // Iterate by index: checking a reply can publish messages, which appends to the list.
   for (size_t i = 0; i < replies_.flushing().size(); ++i) {
     Connection& connection = *replies_.flushing()[i];
     if (!connection.output.awaits_replicas()) continue;
@@ -69,25 +69,28 @@ void AckWaiter::CheckAcks() {
   }
   std::vector<ReplicaHold> orphaned = std::exchange(orphaned_, {});
   for (ReplicaHold& hold : orphaned) {
-    // Without a client, the wait must end at some time.
+    // The client has disconnected, so a wait without a timeout must not go on forever.
     if (hold.timeout_ms == 0) hold.until_us = 0;
     if (!Check(hold)) orphaned_.push_back(std::move(hold));
   }
   waits_ = waits_ || !orphaned_.empty();
 }
 
-/// When the wait for replicas ends. In a cluster, it restarts after a node was busy.
+/// Returns the deadline for the replicas' acknowledgements. In a cluster, it is extended if a busy
+/// node has delayed them.
 int64_t AckWaiter::DeadlineOf(const ReplicaHold& hold) const {
   constexpr int64_t kStepUs = 50'000;
-  constexpr int64_t kExtensionMaxUs = 10'000'000;  // a busy primary, and then a busy replica
+  // The maximum extension allows for a busy primary followed by a busy replica.
+  constexpr int64_t kExtensionMaxUs = 10'000'000;
   const int64_t now_us = meter_.since_us();
   const bool is_extended = now_us >= hold.until_us && control_.cluster != nullptr &&
                            control_.cluster->WereAcksDelayed(hold.timeout_ms);
   return is_extended ? std::min(now_us + kStepUs, hold.until_us + kExtensionMaxUs) : hold.until_us;
 }
 
-/// Decides about one reply. Replicas that are disconnected may return, so it waits until its time
-/// is over, or until this node ceases to be the primary.
+/// Checks a reply that waits for replicas. Returns "" to release it, an error to replace it, or
+/// nullopt to keep waiting. Disconnected replicas may come back, so the wait lasts until the
+/// timeout, or until this node stops being the primary.
 std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
   Shard& shard = dispatcher_.shard();
   if (hold.error.empty()) {
@@ -127,12 +130,12 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
                           : fmt::format("NOREPLICAS {} only {} within {} ms (ack-timeout-ms)",
                                         outcome, had, hold.timeout_ms)});
   }
-  // The error tells what was done about the token, so it must be as durable as any reply.
+  // The error reports that the token was rolled back, so hold it until the rollback is durable.
   if (!shard.HasReached(shard.durability().promised(), hold.undo_record)) return std::nullopt;
   return std::move(hold.error);
 }
 
-/// Decides about a reply that waits for other shards.
+/// Checks whether a reply that waits for other shards can be released.
 std::optional<std::string> AckWaiter::CheckDelivery(const ReplicaHold& hold) {
   const Delivery& delivery = *hold.delivery;
   if (delivery.poll) {
@@ -157,7 +160,7 @@ std::optional<std::string> AckWaiter::CheckDelivery(const ReplicaHold& hold) {
                          : "the change was applied, and will reach that shard automatically");
 }
 
-/// Whether a record can be made for a token that no client will get.
+/// Whether the log can accept a record that rolls back a token which was never delivered.
 bool AckWaiter::CanUndo() const {
   constexpr uint64_t kRecordBytes = 256;
   const Shard& shard = dispatcher_.shard();
@@ -166,7 +169,8 @@ bool AckWaiter::CanUndo() const {
   return !stopped_ && !shard.loading() && !paused && shard.durability().CanAccept(kRecordBytes);
 }
 
-/// On a replica the logins are only forgotten: the primary undoes them.
+/// Rolls back the logins whose tokens were never delivered. A replica just drops the list, because
+/// the primary rolls them back.
 void AckWaiter::UndoLogins() {
   const bool mine = !dispatcher_.shard().following();
   if (mine && !CanUndo()) return;

@@ -43,7 +43,7 @@ void BlockedClients::Suspend(Connection& connection, const Command* command, Arg
   if (!on_keys) return;
   Add(connection, args);
   client.wait.pop().request_bytes = bytes;
-  // A node sends a request after a blocking command only to end its wait.
+  // A forwarding node sends another request after a blocking command only to cancel the wait.
   const bool is_recalled = client.origin.is_forwarded && connection.input().size() > bytes;
   const TimeMs until_ms = client.wait.until_ms;
   if (is_recalled || (until_ms != kNoDeadline && until_ms <= shard_.steady()))
@@ -73,10 +73,10 @@ void BlockedClients::CloseGone(Connection& connection) {
   replies_.CloseAfterReply(connection);
 }
 
-/// Appends a client to the queues of the keys that its Wait::pop names in `args`, unless it is
-/// already in them.
+/// Adds a client to the wait queue of each key that it blocks on, unless it is already queued.
 void BlockedClients::Add(Connection& connection, Args args) {
-  constexpr size_t kBytesPerKey = 64;  // at least: clients of the same key share a list
+  // A lower bound on the memory per key, because clients that wait for the same key share one list.
+  constexpr size_t kBytesPerKey = 64;
   if (waiters_.empty()) shard_.keys().AddChangeObserver(*this);
   const auto [at, is_new] = waiters_.try_emplace(&connection);
   if (!is_new) return;
@@ -86,7 +86,8 @@ void BlockedClients::Add(Connection& connection, Args args) {
     Lines::value_type& line =
         *lines_.try_emplace(NameOf(client.db, client.wait.pop().type, key)).first;
     std::list<Connection*>& clients = line.second.clients;
-    if (!clients.empty() && clients.back() == &connection) continue;  // the key is named twice
+    // Skip a key that appears twice in the command.
+    if (!clients.empty() && clients.back() == &connection) continue;
     at->second.emplace_back(&line, clients.insert(clients.end(), &connection));
     connection.blocked_bytes += kBytesPerKey + key.size();
   }
@@ -98,17 +99,17 @@ void BlockedClients::Remove(Connection& connection) {
   for (const auto& [line, place] : at->second) {
     const bool was_first = place == line->second.clients.begin();
     line->second.clients.erase(place);
-    if (line->second.clients.empty())
-      lines_.erase(lines_.find(line->first));
+    if (line->second.clients.empty()) lines_.erase(lines_.find(line->first));
+    // Recheck the key: it may have elements, and the removed client may have held up its queue.
     else if (was_first)
-      MarkReady(*line);  // the key may exist, and Serve may have waited for this client
+      MarkReady(*line);
   }
   connection.blocked_bytes = 0;
   waiters_.erase(at);
   if (waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
 }
 
-// Keys that become ready
+// Detecting keys that can unblock a waiting client.
 
 void BlockedClients::WillApply(const Op& op) {
   if (op.kind == OpKind::kListSplice) {
@@ -149,7 +150,8 @@ void BlockedClients::Serve(FunctionRef<void(Connection&, std::string_view key)> 
                  (first.queue == Queue::kSuspended || first.queue == Queue::kFresh) &&
                  std::exchange(last, &first) != &first) {
         run(first, key.bytes);
-      } else {  // there is nothing to pop, or the first client cannot yet and will run again
+      } else {
+        // Either there is nothing to pop, or the first client cannot run yet and will retry later.
         line->second.is_ready = false;
         break;
       }

@@ -13,15 +13,16 @@ bool IsReplicating(const ClientState& client) {
   return client.auth.user.empty() || client.options.takes_dump;
 }
 
-/// The input that cannot be executed yet: an incomplete request, or all after a blocking command.
+/// Returns the size of the input that cannot run yet: an incomplete request, or everything queued
+/// behind a blocking command.
 size_t RequestBytes(const Connection& connection) {
   const bool blocks = connection.client.wait.pop_stage() != Wait::Pop::kNone;
   return blocks ? connection.input().size() : connection.parser().known_bytes();
 }
 
-/// Counts a check. Returns whether the peer, and not this server, has held the connection up for
-/// kStuckMs. Early replies of other shards count too: the reply that they wait for may need their
-/// memory.
+/// Updates the connection's stall counter, and returns whether the peer, not this server, has
+/// stalled it for kStuckMs. Buffered out-of-order replies from other shards also count as a stall,
+/// because the reply that must precede them may need their memory.
 bool CheckStuck(Connection& connection) {
   const ClientState& client = connection.client;
   const size_t unwritten = connection.stream().Unwritten();
@@ -44,7 +45,7 @@ bool CheckStuck(Connection& connection) {
 
 ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
   constexpr size_t kFinisherBytesMax = size_t{8} << 20;
-  constexpr size_t kBytesPerArg = 128;  // for the parser, the handler and routing
+  constexpr size_t kBytesPerArg = 128;  // per-argument overhead of parsing, routing and execution
   const ClientState& client = connection.client;
   const InputBuffer& input = connection.input();
   const size_t request = RequestBytes(connection);
@@ -54,9 +55,11 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
       IsReplicating(client) || connection.parser().discards())
     return Fit::kNow;
   memory_.Count(connection);
-  if (connection.AwaitsReader()) return Fit::kNow;  // see MayReadAhead
+  // The input of a stalled connection is limited by MayReadAhead() instead.
+  if (connection.AwaitsReader()) return Fit::kNow;
   const size_t missing = request - std::min(request, input.own_bytes());
-  // Execution copies a request into a batch, and a queue also into the record and the logs.
+  // Execution copies a request into a write batch. A queued transaction is also copied into the log
+  // record and the log buffers.
   const size_t copies = 2 * request + 6 * queued + kBytesPerArg * connection.parser().arg_count();
   // Eviction can free memory for a value of up to maxmemory.
   const bool may_evict = settings_.eviction.policy != EvictionPolicy::kNone;
@@ -68,7 +71,7 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
   const size_t of_others = budget_.used() - client.usage.buffer_bytes;
   const size_t slack = BufferBudget::SlackFor(of_others);
   if (peak + slack <= budget_.HardCapacity()) {
-    // Each client leaves a part of its own size free, so the largest ones wait first.
+    // Require headroom in proportion to the client's memory, so the largest clients wait first.
     const bool fits =
         peak + 4 * slack <= budget_.HardCapacity() &&
         (client.options.no_evict || missing + held / 8 <= budget_.CapacityFor(client, value_bytes));
@@ -80,7 +83,8 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
       finisher_commands_ = client.usage.commands;
     }
     if (fits || (may_finish && finisher_ == &connection)) {
-      connection.GrowInput();  // at once, or many clients would be promised the same memory
+      // Allocate now, so that the same free memory is not promised to several clients.
+      connection.GrowInput();
       memory_.Count(connection);
       return Fit::kNow;
     }
@@ -104,7 +108,7 @@ void ClientEvictor::ResumeReads() {
   std::erase_if(paused_, [this](const Paused& each) {
     Connection& connection = *each.connection;
     if (connection.queue == Connection::Queue::kScript) return false;
-    // In the later queues, Iteration decides whether a connection is read.
+    // For connections in the queues after kScript, Iteration decides when reading resumes.
     if (connection.queue > Connection::Queue::kScript) return true;
     const Fit fit = Admit(connection);
     if (fit == Fit::kLater && shard_.steady() - each.since_ms < 2 * kStuckMs) return false;
@@ -136,7 +140,8 @@ void ClientEvictor::EndIteration() {
   const size_t capacity = budget_.Capacity(0);
   if (budget_.used() <= capacity) return;
   const std::vector<Connection*> large = memory_.Above(BufferBudget::kSmallBytes / 2);
-  for (size_t i = 1; i < large.size(); ++i) {  // the largest one may have a burst
+  // Skip the largest client, which is allowed a temporary burst.
+  for (size_t i = 1; i < large.size(); ++i) {
     if (budget_.used() - large[0]->client.usage.buffer_bytes <= capacity) return;
     const ClientState& client = large[i]->client;
     if (large[i]->stream().Unwritten() > 0 && !client.origin.is_forwarded && !IsReplicating(client))

@@ -65,7 +65,8 @@ std::vector<Connection*> ClientMemory::Above(size_t bytes) const {
 }
 
 size_t ClientMemory::LimitOf(const Settings& settings) {
-  constexpr size_t kLimitMin = size_t{128} << 10;  // below this, even CONFIG SET would fail
+  // With a client memory limit below this minimum, even CONFIG SET would fail.
+  constexpr size_t kLimitMin = size_t{128} << 10;
   const int64_t wanted = settings.clients_memory_max;
   if (wanted == 0 || (wanted < 0 && settings.memory_bytes_max == 0)) return 0;
   const double part = static_cast<double>(settings.memory_bytes_max) / -100.0;

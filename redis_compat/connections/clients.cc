@@ -12,9 +12,11 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kClosingMaxMs = 30'000;  // for a peer to take the last replies
-constexpr size_t kVisitsMin = 5;          // in each call of VisitSome
-// How long a connection above maxclients may take until its first request, and until it has become
+// How long a closing connection may take to read its last replies.
+constexpr TimeMs kClosingMaxMs = 30'000;
+// The minimum number of clients that each call of VisitSome() checks.
+constexpr size_t kVisitsMin = 5;
+// A connection above maxclients has kQuietMs to send its first request, and kOverLimitMs to become
 // a replica.
 constexpr TimeMs kQuietMs = 500;
 constexpr TimeMs kOverLimitMs = 2000;
@@ -46,7 +48,8 @@ void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
   const size_t files =
       connections_.size() - over_limit_.size() - forwarded_ + kReplicaFiles * replicas;
   const bool full = files >= settings_.clients_max;
-  // The peer may be a replica. Its first request will show that.
+  // Allow a few connections above maxclients: only the first request shows whether the peer is a
+  // replica.
   const size_t late = kReplicaFiles * (over_limit_.size() + 1);
   if (full && (replication_ == nullptr || files + late > settings_.clients_max + kOverLimitFiles)) {
     if (!with_tls) static_cast<void>(stream->TryWrite(kTooManyClients));
@@ -71,8 +74,8 @@ void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
   connection.over_limit = full;
   if (full) over_limit_.push_back(&connection);
   Log(LogLevel::kVerbose, "Accepted {}", connection.client.origin.address);
-  if (denied)
-    iteration_.replies().RefuseConnection(connection, kProtectedMode);  // sent after the handshake
+  // On a TLS connection, the protected mode error is sent after the handshake.
+  if (denied) iteration_.replies().RefuseConnection(connection, kProtectedMode);
 }
 
 /// Logs a client in as the user that its certificate names, if tls-auth-clients-user asks for that.
@@ -118,8 +121,8 @@ ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& gr
   client.origin.takes_write_marks = greeting.shard != kNoShard;
   client.reply.loss = greeting.last_write.loss;
   client.reply.written = greeting.last_write.sequence;
-  // WAIT must cover what the client has written to an earlier primary, which was before this
-  // record.
+  // WAIT must also cover the client's writes to a previous primary. They all precede the newest log
+  // record, so wait for that record.
   if (greeting.has_written && greeting.last_write == LastWrite())
     client.reply.written = dispatcher_.shard().newest().sequence;
   return client;
@@ -171,8 +174,8 @@ void Clients::Visit(Connection& connection, TimeMs now) {
   using Queue = Connection::Queue;
   if (connection.queue == Queue::kClosed) return;
   if (connection.PendingBytes() > 0 && iteration_.replies().CheckOutputLimit(connection)) return;
-  if (connection.AwaitsReader())
-    iteration_.replies().NeedsFlush(connection);  // its share may have grown
+  // Retry a stalled client, because its share of the buffer budget may have grown.
+  if (connection.AwaitsReader()) iteration_.replies().NeedsFlush(connection);
   if (connection.queue == Queue::kClosing && now - connection.closing_since_ms > kClosingMaxMs) {
     iteration_.queues().Close(connection);
     return;
@@ -235,7 +238,8 @@ size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
       continue;
     }
     iteration_.queues().Close(*connection);
-    dispatcher_.executor().Leave(connection->client);  // PUBLISH must not count it any more
+    // Unsubscribe the client now, so that PUBLISH no longer counts it as a receiver.
+    dispatcher_.executor().Leave(connection->client);
   }
   return killed + peers_.Kill(filter);
 }

@@ -36,7 +36,8 @@ RequestParser::Status Connection::ParseNext(const RequestLimits& limits, Request
 
 bool Connection::DiscardRequest() {
   if (parsed_ahead_ != 0 || !parser_.Discard()) return false;
-  static_cast<void>(SkipDiscarded({.arg_bytes_max = UINT32_MAX}));  // ParseNext repeats an error
+  // A parse error can be ignored here, because ParseNext() reports it again.
+  static_cast<void>(SkipDiscarded({.arg_bytes_max = UINT32_MAX}));
   input_.ShrinkToFit();
   return true;
 }

@@ -15,39 +15,42 @@
 namespace cloakroom {
 namespace {
 
-// The sizes of an entry's key and value have 32 bits.
+// An entry stores its key size and value size in 32 bits each.
 constexpr uint64_t kArgBytesMax = UINT32_MAX;
-// After a larger request, the client's memory is counted at once.
+// A request of at least this size triggers an immediate recount of the client's memory.
 constexpr size_t kLargeRequest = size_t{64} << 10;
-// A larger argument buffer is freed before the next group.
+// An argument buffer above this capacity is freed before the next group of requests.
 constexpr size_t kArgsKept = size_t{64} << 10;
 // The work budget for expiring entries before an iteration executes commands.
 constexpr size_t kDueBudget = 256;
 
-// A browser that was tricked into sending a form to this server begins with one of these words.
+// Detects cross-protocol attacks: a browser that is tricked into posting a form to this server
+// sends lines that start with POST or Host:.
 bool IsHttp(std::string_view arg) {
   return EqualsIgnoreCase(arg, "POST") || EqualsIgnoreCase(arg, "HOST:");
 }
 
-/// Whether the command may take long, and would be sent again if this primary were lost.
+/// Whether the command may be slow, and would be retried on the next primary after a failover.
 bool MayStallNextPrimary(const Command* command) {
   if (command == nullptr || (command->spec->flags & kFast) != 0) return false;
   return IsRepeatable(*command->spec) || command->spec->routing.asks_all();
 }
 
-/// Gives the watchdog the request as the forwarding node keeps it: for EXEC, the whole transaction.
+/// Tells the watchdog which request is running, in the form that the forwarding node stores. For
+/// EXEC, that is the whole transaction.
 void NameRunningRequest(ClusterControl& cluster, const Command& command, Connection& connection,
                         size_t size_bytes) {
   if ((command.spec->flags & kRunsQueue) == 0)
     return cluster.SetRunningRequest(connection.input().unread().substr(0, size_bytes));
   const MultiQueue& queue = connection.client.multi.queue;
-  if (queue.AnyHas(kWrite | kMayReplicate)) return;  // it is never sent again
+  if (queue.AnyHas(kWrite | kMayReplicate)) return;  // a transaction that writes is never retried
   std::string bytes = "MULTI\r\n";
   queue.ForEach([&bytes](const Command& /*each*/, Args args) { AppendCommand(bytes, args.all()); });
   cluster.SetRunningRequest(bytes += "EXEC\r\n");
 }
 
-/// A replica's clients add nothing to the log, so they go on while its disk is behind.
+/// Whether commands must wait for a congested log. A replica's clients do not write to the log, so
+/// they keep running while its disk is behind.
 bool WaitsForLog(const Shard& shard) {
   return shard.durability().Congested() && !shard.following();
 }
@@ -154,7 +157,8 @@ void Iteration::RunBusy() {
 }
 
 void Iteration::AnswerBusy(Connection& connection) {
-  if (connection.client.wait.suspended()) {  // BUSY would deny what its command has started
+  // A suspended command may already have had effects, so it waits instead of failing with BUSY.
+  if (connection.client.wait.suspended()) {
     connection.client.wait.reason = await::Event::kScriptEnded;
     return waiters_.Suspend(connection);
   }
@@ -180,8 +184,8 @@ void Iteration::AnswerBusy(Connection& connection) {
   AfterGroup();
 }
 
-// Ends what is due, so that a client gets the `expired` event before it can find the key gone.
-// Nothing ends during CLIENT PAUSE.
+// Expires overdue entries, so that a client gets the `expired` event before it sees that the key is
+// gone. Nothing expires during CLIENT PAUSE.
 void Iteration::EndDue() {
   Shard& shard = dispatcher_.shard();
   if (!stopped_ && !shard.loading() && control_.clients.paused() == PauseMode::kOff)
@@ -200,8 +204,8 @@ void Iteration::FillGroup() {
   items_.clear();
   visits_.clear();
   args_.Clear();
-  if (args_.views.capacity() > kArgsKept)
-    std::vector<std::string_view>().swap(args_.views);  // an assignment would keep the memory
+  // Swap with an empty vector to release the capacity, which assignment would keep.
+  if (args_.views.capacity() > kArgsKept) std::vector<std::string_view>().swap(args_.views);
   while (items_.size() < kGroup) {
     Connection* const connection = Pick();
     if (connection == nullptr) return;
@@ -216,7 +220,7 @@ void Iteration::Parse(Connection& connection) {
   const RequestLimits limits{
       .arg_bytes_max = static_cast<int64_t>(std::min(settings_.bulk_bytes_max, kArgBytesMax)),
       .unauthenticated = !connection.client.auth.logged_in && control_.users.PasswordRequired()};
-  // If this request is AUTH, the next ones have other limits.
+  // Parse one request at a time before authentication, because AUTH changes the size limits.
   const size_t items_max = limits.unauthenticated ? items_.size() + 1 : kGroup;
   const size_t items_before = items_.size();
   while (items_.size() < items_max) {
@@ -247,7 +251,7 @@ inline RequestParser::Status Iteration::ParseItem(Item& item, const RequestLimit
   return status;
 }
 
-/// Refuses a connection above maxclients if it sends any other command than REPLICATE and AUTH.
+/// Refuses a connection above maxclients if it sends any command other than REPLICATE or AUTH.
 void Iteration::Admit(Connection& connection, size_t first_item) {
   const auto first = items_.begin() + static_cast<std::ptrdiff_t>(first_item);
   const bool follows = std::all_of(first, items_.end(), [](const Item& item) {
@@ -342,22 +346,23 @@ void Iteration::Execute(const Item& item) {
     return;
   }
   if (item.bytes >= kLargeRequest) [[unlikely]] {
-    client_memory_.Count(connection);  // the command has consumed the request's memory
+    // Recount the client's memory now that the large request has been consumed.
+    client_memory_.Count(connection);
     ReportMemory();
   }
   Finish(connection, outcome, start);
 }
 
-/// Forwards a request to the primary, or has it wait for earlier replies of the primary. Returns
-/// false if it is to be executed here.
+/// Forwards a request to the primary, or suspends it until the primary's earlier replies arrive.
+/// Returns false if the request should run locally.
 bool Iteration::Forwards(const Item& item) {
   Connection& connection = *item.connection;
   const Command* command = item.malformed ? nullptr : item.prepared.command;
   if (command != nullptr &&
       forwarder_->IsLocalFastPath(connection, *command->spec, item.prepared.first_key)) [[likely]]
     return false;
-  // SCRIPT KILL is meant for the script that makes this node answer BUSY. So like an unknown
-  // command, it only waits for earlier replies.
+  // SCRIPT KILL targets the script that is blocking this node, so do not forward it. Like an
+  // unknown command, it only waits for earlier replies.
   if (command != nullptr && (command->spec->flags & kAllowBusy) != 0 &&
       command->spec->routing.asks_all() && dispatcher_.busy())
     command = nullptr;
@@ -371,7 +376,8 @@ bool Iteration::Forwards(const Item& item) {
       return true;
     case Forwarder::Verdict::kWait:
       Suspend(item, Queue::kForwarding);
-      if (connection.AwaitsReader()) replies_.NeedsFlush(connection);  // to read ahead
+      // The flush decides whether to keep reading from a stalled client.
+      if (connection.AwaitsReader()) replies_.NeedsFlush(connection);
       return true;
     case Forwarder::Verdict::kForwarded:
       dispatcher_.executor().Abandon(connection.client);
@@ -397,7 +403,7 @@ void Iteration::Suspend(const Item& item, Queue queue) {
   blocked_.Suspend(*item.connection, command, ArgsOf(item), item.bytes, queue);
 }
 
-/// Runs the commands of those blocked clients again whose keys have come.
+/// Retries the commands of blocked clients whose keys are now ready.
 void Iteration::ServeBlocked() {
   if (stopped_ || dispatcher_.busy()) return;
   blocked_.Serve([this](Connection& connection, std::string_view key) {
@@ -426,11 +432,11 @@ bool Iteration::Unblock(Connection& connection, bool with_error) {
   return true;
 }
 
-/// Marks a connection whose next reply only the primary may send.
+/// Marks a connection whose next reply may be sent only while this node holds the primary's lease.
 void Iteration::RecordLease(const Item& item) {
   if (item.prepared.command == nullptr) return;
   const CommandSpec& spec = *item.prepared.command->spec;
-  // The queue of EXEC may have commands for the primary.
+  // EXEC needs the lease too, because its transaction may contain commands that need the primary.
   if (NeedsPrimary(spec) || (spec.flags & kRunsQueue) != 0) item.connection->leased = true;
 }
 
@@ -442,7 +448,7 @@ size_t Iteration::BeginMark(const Command* command, std::string& out) {
   return out.size() - 1 - LastWrite::kBytes;
 }
 
-/// Fills the mark in, or removes it if no reply follows.
+/// Fills in the write mark that BeginMark() reserved, or removes it if no reply follows.
 void Iteration::EndMark(const ClientState& client, size_t at, std::string& out) {
   if (out.size() == at + 1 + LastWrite::kBytes) return out.resize(at);
   const LastWrite write{dispatcher_.shard().newest().epoch, client.reply.written, client.LossNow()};
@@ -479,7 +485,7 @@ void Iteration::Finish(Connection& connection, const Dispatcher::Outcome& outcom
   }
   if (out.size() <= ReplyWriter::kOutputUnchecked || replies_.CheckOutputLimit(connection)) return;
   client_memory_.Count(connection);
-  // The flush decides whether it must wait.
+  // Stall a client with a lot of pending output. The next flush decides whether it can continue.
   if (out.size() >= ReplyWriter::kOutputEnough || connection.output.queued_bytes() > 0 ||
       replies_.IsThrottled(connection)) {
     connection.ParseAgain();
@@ -507,7 +513,7 @@ void Iteration::AfterGroup() {
   // Goes through the visits backwards, because connections that continue are moved to the front.
   for (size_t i = visits_.size(); i-- > 0;) {
     Connection& connection = *visits_[i].connection;
-    if (connection.queue == Queue::kBacklog) {  // interrupted before its last request
+    if (connection.queue == Queue::kBacklog) {  // the connection was interrupted with requests left
       if (visits_[i].fresh) queues_.MoveTo(connection, Queue::kFresh, true);
       continue;
     }
@@ -542,7 +548,8 @@ void Iteration::Readable(Connection& connection, size_t new_bytes) {
       [[unlikely]] {
     blocked_.CloseGone(connection);
   } else if (connection.client.origin.is_forwarded && connection.client.is_blocked()) [[unlikely]] {
-    waiters_.Wake(connection);  // see BlockedClients::Suspend
+    // New input cancels a forwarded blocking command. See BlockedClients::Suspend().
+    waiters_.Wake(connection);
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
     queues_.MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
@@ -554,8 +561,9 @@ void Iteration::Readable(Connection& connection, size_t new_bytes) {
   if (client_memory_.budget().limited()) evictor_.CheckRequests(connection);
 }
 
-// A client may send logouts and close without reading. A single server has executed them before its
-// first write fails, so requests that wait for other nodes are finished too.
+// A client may send logouts and disconnect without reading the replies. A standalone server
+// executes them before it notices the disconnect, so a cluster node also completes the requests
+// that wait for other nodes.
 void Iteration::Lost(Connection& connection) {
   const bool is_unfinished = connection.input().size() > 0 || connection.forwarded_bytes > 0;
   if (forwarder_ == nullptr || !is_unfinished || connection.client.origin.is_forwarded ||

@@ -29,9 +29,9 @@ void LoopMeter::Begin(int64_t now_us) {
   if (since_mark_us_ >= kMarkUs) Mark();
 }
 
-// An iteration cannot use more CPU time than it lasts, so only one that lasts longer than the
-// current maximum needs a reading. The iterations since the mark are assumed to have used the CPU
-// throughout. They are short, so the error is small.
+// Tracks the maximum CPU time of an iteration. CPU time cannot exceed elapsed time, so the CPU
+// clock is read only after an iteration that lasts longer than the current maximum. The iterations
+// since the last reading are assumed to be fully CPU-bound. They are short, so the error is small.
 void LoopMeter::RecordCpu(int64_t span_us) {
   if (span_us <= metrics_.iteration_max_cpu_us) {
     since_mark_us_ += span_us;
@@ -48,7 +48,7 @@ void LoopMeter::IterationEnded(uint32_t commands, bool goes_on) {
   const int64_t now_us = clock_.MonotonicUs();
   const int64_t span_us = now_us - since_us_;
   ++metrics_.iterations;
-  size_t bound = 0;  // nearly always the first: iterations are short
+  size_t bound = 0;  // a linear search is fine: most iterations fall in the first bucket
   while (bound < LoopMetrics::kIterationBoundsUs.size() &&
          span_us > LoopMetrics::kIterationBoundsUs[bound])
     ++bound;

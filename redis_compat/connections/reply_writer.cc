@@ -19,8 +19,8 @@ ReplyWriter::ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& schedu
       client_memory_(client_memory),
       counters_(counters) {}
 
-// Like the reply to a read, a message depends on the newest change before it. So a client that is
-// notified of a change can read it, even after a crash.
+// A pushed message, like the reply to a read, is held until the latest change is durable. A client
+// that is notified of a change can therefore read it, even after a crash.
 void ReplyWriter::Push(Connection& connection, std::string_view message) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
   const AckLevel level = shard_.durability().promised();
@@ -38,8 +38,8 @@ void ReplyWriter::Push(Connection& connection, std::string_view message) {
     CheckOutputLimit(connection, !connection.client.options.takes_dump);
 }
 
-/// Once other clients hold much memory, the subscribers share one copy of a large message. Returns
-/// false if the client was closed.
+/// Appends a message to a client's output. When client buffers use a lot of memory, subscribers
+/// share one copy of a large message. Returns false if the client was closed.
 bool ReplyWriter::AppendMessage(Connection& connection, std::string_view message) {
   BufferBudget& budget = client_memory_.budget();
   const ClientState& client = connection.client;
@@ -78,7 +78,8 @@ void ReplyWriter::RefuseConnection(Connection& connection, std::string_view erro
 }
 
 size_t ReplyWriter::LimitedReplyBytes(const Connection& connection) const {
-  constexpr size_t kKernelBytes = size_t{8} << 20;  // leave at once, before clients are evicted
+  // An allowance for output that the kernel accepts immediately, before clients are evicted.
+  constexpr size_t kKernelBytes = size_t{8} << 20;
   size_t most = kAnyReplyBytes;
   if (const uint64_t hard_bytes = LimitOf(connection).hard_bytes; hard_bytes != 0)
     most = std::clamp<size_t>(hard_bytes, kOutputUnchecked, most);
@@ -101,7 +102,8 @@ void ReplyWriter::CloseForReply(Connection& connection, size_t reply_bytes) {
 
 bool ReplyWriter::CheckOutputLimit(Connection& connection, bool is_pushed) {
   const size_t pending_bytes = connection.PendingBytes();
-  // Subscribers and monitors get output without requests, so not serving them does not stop it.
+  // Subscribers and monitors get output without sending requests, so throttling their requests does
+  // not limit their buffers.
   const bool unasked =
       is_pushed || connection.client.options.monitor || connection.client.subscribed();
   const bool hopeless = unasked && TooMuchUnsent(connection);
@@ -135,7 +137,8 @@ bool ReplyWriter::AdmitMessage(Connection& connection, size_t bytes) {
   return true;
 }
 
-/// Whether a message of `bytes` may take `allocated` more memory. If not, closes its receiver.
+/// Whether the output buffer may grow by `allocated` bytes to hold a message of `bytes`. If not,
+/// closes the client.
 bool ReplyWriter::AdmitGrowth(Connection& connection, size_t bytes, size_t allocated) {
   BufferBudget& budget = client_memory_.budget();
   const ClientState& client = connection.client;
@@ -147,7 +150,7 @@ bool ReplyWriter::AdmitGrowth(Connection& connection, size_t bytes, size_t alloc
   const bool is_small =
       pending + bytes <= BufferBudget::kSmallBytes &&
       (budget.HardCapacity() > 0 || budget.used() <= BufferBudget::kReservedBytes);
-  // Each client leaves a part of its backlog free, so the slowest one is closed first.
+  // Require headroom in proportion to the client's backlog, so the slowest client is closed first.
   if (is_small || allocated + pending / 2 <= available) return true;
   CloseForReply(connection, pending + bytes);
   return false;
@@ -181,12 +184,12 @@ void ReplyWriter::CloseUnanswered() {
   if (HoldsLease() || InjectBug(Bug::kServesLate)) return;
   for (Connection* const connection : flushing_) {
     if (connection->leased && connection->PendingBytes() > 0) {
-      // The other node answers the client.
+      // Tell the forwarding node that the replies are lost, so that it can answer its client.
       if (connection->client.origin.is_forwarded)
         static_cast<void>(connection->stream().TryWrite({&kRepliesLost, 1}));
       queues_.Close(*connection);
     }
-    connection->leased = false;  // what follows are the replies of another primary
+    connection->leased = false;  // any later replies come from another primary
   }
 }
 
@@ -207,9 +210,9 @@ void ReplyWriter::Answered(Connection& connection, bool continues) {
 
 void ReplyWriter::EndForwarded(Connection& connection) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
-  // The script of this client has not ended, so it cannot be said whether it is executed.
+  // The client's script is still running and its outcome is unknown, so close without kFarewell.
   if (connection.queue == Queue::kScript) return queues_.Close(connection);
-  // A blocked command has no reply yet, so the farewell needs no lease.
+  // With no reply pending, as for a blocked command, kFarewell can be sent without the lease.
   if (connection.PendingBytes() == 0) connection.leased = false;
   const bool has_begun = connection.client.wait.has_call();
   connection.output.Writer(pool_).push_back(has_begun ? kRepliesLost : kFarewell);
@@ -218,7 +221,7 @@ void ReplyWriter::EndForwarded(Connection& connection) {
 
 void ReplyWriter::Drained(Connection& connection) {
   meter_.Wake();
-  ++counters_.writes;  // the kernel had not taken these bytes at once
+  ++counters_.writes;  // count the deferred write that has just completed
   NeedsFlush(connection);
   scheduler_.RequestIteration();
 }
@@ -248,7 +251,8 @@ void ReplyWriter::EndIteration() {
     if (connection.queue == Queue::kClosed) continue;
     Flush(connection);
     const bool waits = connection.leased && !answers_;
-    if (connection.output.held() || waits) NeedsFlush(connection);  // retried in the next iteration
+    // Retry held replies in the next iteration.
+    if (connection.output.held() || waits) NeedsFlush(connection);
   }
   flushing_.erase(flushing_.begin(), flushing_.begin() + static_cast<std::ptrdiff_t>(count));
   in_iteration_ = false;

@@ -41,9 +41,10 @@ void Waiters::Forget(Connection& connection) {
 
 void Waiters::Wake(Connection& connection) {
   Forget(connection);
-  if (connection.queue != Queue::kSuspended) return;  // it is being closed
+  if (connection.queue != Queue::kSuspended) return;  // the connection is being closed
   queues_.Resume(connection);
-  // Such a command is retried in every iteration, so it must neither go first nor request another.
+  // A command that waits for capacity is retried in every iteration, so it must neither get
+  // priority nor trigger another iteration.
   if (connection.client.wait.capacity() != nullptr)
     return queues_.MoveTo(connection, Queue::kBacklog);
   scheduler_.RequestIteration();

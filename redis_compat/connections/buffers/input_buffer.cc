@@ -9,10 +9,9 @@
 namespace cloakroom {
 namespace {
 
-// A longer request is read into memory of its own from the start.
+// A request above this size is read directly into a private buffer instead of the shared arena.
 constexpr size_t kLarge = size_t{64} << 10;
-// Up to this many unread bytes are copied into the arena, so that the next read can follow them
-// there.
+// Up to this many unread bytes are copied into the arena, so that the next read can append to them.
 constexpr size_t kCopyMax = size_t{4} << 10;
 
 char* Allocate(size_t bytes) {
@@ -44,7 +43,8 @@ void InputBuffer::MoveToOwn(size_t capacity) {
 // Doubles the capacity, so that each byte of a large request is copied O(1) times. It grows only as
 // input arrives, and not beyond the end of a request whose length is known.
 void InputBuffer::EnsureCapacity(size_t needed) {
-  if (capacity_ >= end_ + ReadArena::kSpaceMin && begin_ < size()) return;  // not worth a move
+  // Skip compaction if there is enough free space and moving the data would gain little.
+  if (capacity_ >= end_ + ReadArena::kSpaceMin && begin_ < size()) return;
   if (capacity_ > 0 && begin_ > 0) {
     std::memmove(data_, data_ + begin_, size());
     end_ -= begin_;

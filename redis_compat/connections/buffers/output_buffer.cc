@@ -33,7 +33,7 @@ void StringPool::Give(std::string text) {
   free_.push_back(std::move(text));
 }
 
-// Stays out of line, so that Writer is inlined.
+// Kept out of line so that Writer() is small enough to be inlined.
 [[gnu::noinline]] void OutputBuffer::TakeMemory(StringPool& pool) {
   if (text_.empty()) text_ = pool.Take();
 }
@@ -122,7 +122,8 @@ size_t OutputBuffer::FlushQueue(Stream& stream, Reached reached) {
     } else {
       const std::string_view rest = std::string_view(*chunk.shared).substr(chunk.shared_sent);
       const size_t taken = stream.TryWrite(rest);
-      // The stream reports free space only after it has written a buffer of its own.
+      // Queue one piece with Write(), because the stream signals that it has drained only after a
+      // buffered write.
       const std::string_view piece = rest.substr(taken, kSharedPieceBytes - 1);
       if (!piece.empty()) Write(stream, std::string(piece), 0);
       backlog_->bytes -= taken + piece.size();

@@ -11,7 +11,8 @@ bool ReplicaHolds::CheckAcks(Verdict verdict) {
     std::optional<std::string> error = verdict(hold);
     if (!error) break;
     if (error->empty()) continue;
-    if (!failed_.empty() && failed_.back().from == hold.from) failed_.pop_back();  // held twice
+    // If two holds on the same reply fail, keep only the later error.
+    if (!failed_.empty() && failed_.back().from == hold.from) failed_.pop_back();
     failed_.push_back({hold.from, hold.to, std::move(*error)});
   }
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(checked));
@@ -20,7 +21,7 @@ bool ReplicaHolds::CheckAcks(Verdict verdict) {
 
 size_t ReplicaHolds::PutErrors(std::string& text, size_t ready) {
   std::string told;
-  size_t done = 0;  // so much of `text` is copied
+  size_t done = 0;  // the number of bytes of `text` copied so far
   size_t put = 0;
   for (; put < failed_.size() && failed_[put].from < ready; ++put) {
     told.append(text, done, failed_[put].from - done).append(failed_[put].error);
@@ -31,7 +32,7 @@ size_t ReplicaHolds::PutErrors(std::string& text, size_t ready) {
   told.append(text, done, ready - done);
   const size_t told_bytes = told.size();
   text.replace(0, ready, told);
-  // The difference may be negative. Unsigned numbers wrap around, so the sums are right.
+  // The size difference may be negative, but unsigned wraparound still gives the correct offsets.
   Left(ready - told_bytes);
   return told_bytes;
 }

@@ -5,7 +5,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kListenersUsual = 3;  // kOwnFiles includes these
+constexpr size_t kListenersUsual = 3;  // the number of listeners that kOwnFiles already includes
 
 }  // namespace
 

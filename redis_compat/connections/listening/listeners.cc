@@ -11,8 +11,8 @@
 namespace cloakroom {
 namespace {
 
-// How many clients with TLS one poll accepts. A handshake takes as long as hundreds of commands,
-// and connected clients wait meanwhile.
+// The maximum number of TLS connections accepted per poll. A handshake takes as long as hundreds of
+// commands, and delays the connected clients.
 constexpr int kTlsAcceptBatch = 2;
 
 Error Describe(const ListenAddress& address, Error error) {
@@ -30,7 +30,8 @@ bool IsOfThisMachine(std::string_view host) {
 
 }  // namespace
 
-/// Names and addresses that are not plainly this machine's own count as others.
+/// Warns if other machines can reach the server without a password. Any bind address that is not
+/// clearly local counts as reachable.
 void WarnWithoutPassword(const Settings& settings) {
   if (MainPortOf(settings) == 0) return;
   const bool needs_certificate =
@@ -51,7 +52,8 @@ void WarnWithoutPassword(const Settings& settings) {
                               : "whoever can connect may read, change and end every session");
 }
 
-/// Only cluster-client-port speaks as the others do.
+/// Returns a listener's accept callback. Only cluster-client-port uses TlsMode::kAsOthers, so that
+/// mode identifies cluster-aware clients.
 std::function<void(StreamPtr)> Listeners::Acceptor(TlsMode tls_mode) const {
   return [this, tls_mode](StreamPtr stream) {
     accepted_(std::move(stream), tls_mode, /*cluster_aware=*/tls_mode == TlsMode::kAsOthers);
@@ -67,7 +69,7 @@ Result<void> Listeners::ListenAt(const Settings& settings, uint16_t port, TlsMod
   address.port = port;
   if (tls_mode != TlsMode::kClear && settings.tls.port != 0) address.batch = kTlsAcceptBatch;
   for (const std::string& host : settings.bind) {
-    const bool optional = host.starts_with('-');  // this machine may lack such an address
+    const bool optional = host.starts_with('-');  // a leading '-' means the address may not exist
     address.host = optional ? host.substr(1) : host;
     Result<ListenerPtr> listener = network_.Listen(address, Acceptor(tls_mode));
     if (listener) {
@@ -77,7 +79,7 @@ Result<void> Listeners::ListenAt(const Settings& settings, uint16_t port, TlsMod
     const bool absent = listener.error().code == Code::kUnavailable;
     if (absent && optional) continue;
     Error error = Describe(address, std::move(listener).error());
-    // The files of Redis 6.0 and older have "127.0.0.1 ::1" also on machines without IPv6.
+    // Config files from Redis 6.0 and older bind "127.0.0.1 ::1" even on machines without IPv6.
     const bool spare = settings.bind.size() > 1 && (host == "::1" || host == "::");
     if (!absent || !spare) return tl::unexpected(std::move(error));
     Log(LogLevel::kWarning, "{}: continuing without IPv6", error.message);

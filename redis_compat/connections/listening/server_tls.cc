@@ -16,10 +16,11 @@
 namespace cloakroom {
 namespace {
 
-// Anybody can cause failed handshakes. So only one in this time is logged as a warning.
+// Anyone can cause failed handshakes, so at most one per interval is logged as a warning.
 constexpr int64_t kFailureQuietUs = 10'000'000;
 constexpr size_t kPeersMax = 1000;
-constexpr TimeMs kExpiredPeerKeptMs = 86'400'000;  // then the client is taken to be retired
+// A client is assumed to be retired one day after its certificate has expired.
+constexpr TimeMs kExpiredPeerKeptMs = 86'400'000;
 
 ServerTls::Loaded WithoutCertificates(const Settings& settings) {
   ServerTls::Loaded loaded;
@@ -154,7 +155,8 @@ void ServerTls::Reload() {
     Log(LogLevel::kWarning, "Keeping the current certificates: {}", error);
 }
 
-/// Unchanged files keep their contexts, and so the sessions that clients may resume.
+/// Reloads the TLS files only if they have changed. Keeping the old contexts lets clients resume
+/// their TLS sessions.
 Result<void> ServerTls::ReloadIfChanged() {
   Loaded loaded = loaded_;
   TlsFiles files(loaded.settings);
@@ -188,7 +190,7 @@ StreamPtr ServerTls::Accept(StreamPtr stream, TlsMode tls_mode,
 
 void ServerTls::LogFailure(const std::string& peer, const std::string& reason) {
   const int64_t now_us = clock_.MonotonicUs();
-  // A peer that only tries whether the port is open has done nothing wrong.
+  // Do not warn about a peer that only checks whether the port is open.
   const bool aloud = reason != kTlsPeerSaidNothing &&
                      (!failure_logged_us_ || now_us - *failure_logged_us_ >= kFailureQuietUs);
   if (aloud) failure_logged_us_ = now_us;
@@ -204,7 +206,8 @@ void ServerTls::RecordPeer(const TlsPeer& peer) {
       peers_, {}, [now](const auto& each) { return std::abs(each.second.at_ms - now); }));
 }
 
-/// Those of the files, and as "peer" the first among the clients.
+/// Returns the expiry times of the configured certificates, plus the earliest expiry of any client
+/// certificate under the name "peer".
 std::map<std::string_view, CertificateExpiry> ServerTls::Expiries() const {
   std::map<std::string_view, CertificateExpiry> all = loaded_.expiries;
   const TimeMs retired_ms = clock_.WallMs() - kExpiredPeerKeptMs;

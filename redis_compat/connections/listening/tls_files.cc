@@ -27,8 +27,8 @@ TlsInput InputOf(std::string_view option, const std::string& value) {
 
 void Wipe(TlsInput& key) { OPENSSL_cleanse(key.text.data(), key.text.size()); }
 
-/// Returns why `fd` cannot be read into `text`, or nullptr. The bytes are not copied on the way,
-/// because they may be a key.
+/// Reads all of `fd` into `text`. Returns an error message, or nullptr on success. No intermediate
+/// buffer is used, because the file may contain a private key.
 const char* ReadWhole(int fd, std::string& text) {
   struct stat file {};
   if (fd < 0 || ::fstat(fd, &file) != 0) return std::strerror(errno);
@@ -45,7 +45,8 @@ const char* ReadWhole(int fd, std::string& text) {
 Result<void> ReadInput(std::string_view option, const std::string& path, TlsInput& input) {
   if (path.empty()) return {};
   input.name = InputOf(option, path).name;
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);  // a pipe must not block
+  // O_NONBLOCK keeps open() from hanging if the path is a named pipe.
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   const char* const why = ReadWhole(fd, input.text);
   if (fd >= 0) ::close(fd);
   if (why != nullptr) return Fail(Code::kInvalid, "{} cannot be read: {}", input.name, why);
@@ -54,8 +55,8 @@ Result<void> ReadInput(std::string_view option, const std::string& path, TlsInpu
 
 std::string DigestOf(std::string_view text) { return fmt::format("{:016x}", HashBytes(text, 0)); }
 
-/// A digest of the files in which OpenSSL looks for authorities, such as "5ad8a5d6.0". Empty: there
-/// are none.
+/// Returns a digest of the hashed CA files in a directory, such as "5ad8a5d6.0", or "" if there are
+/// none.
 Result<std::string> DigestOfFolder(const TlsInput& folder) {
   DIR* const listing = ::opendir(folder.text.c_str());
   if (listing == nullptr)
