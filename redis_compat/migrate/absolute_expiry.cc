@@ -26,8 +26,8 @@ Args AbsoluteExpiry::Rewrite(Args args, TimeMs now) {
   }
 }
 
-/// Copies the arguments, and makes the TTL at index `arg_index` absolute. False: it is not a valid
-/// TTL.
+/// Copies the arguments, and converts the TTL at `arg_index` to an absolute time. Returns false if
+/// the TTL is invalid.
 bool AbsoluteExpiry::Replace(Args args, size_t arg_index, int64_t unit_ms, TimeMs now) {
   int64_t span = 0;
   if (arg_index >= args.size() || !ParseInteger(args[arg_index], span)) return false;
@@ -39,7 +39,7 @@ bool AbsoluteExpiry::Replace(Args args, size_t arg_index, int64_t unit_ms, TimeM
   return true;
 }
 
-/// Rewrites EX or PX among the options, which begin at index `from`.
+/// Rewrites an EX or PX option as PXAT. The options begin at index `from`.
 Args AbsoluteExpiry::Options(Args args, size_t from, TimeMs now) {
   for (size_t i = from; i + 1 < args.size(); ++i) {
     const bool seconds = args.Is(i, "EX");
@@ -51,7 +51,7 @@ Args AbsoluteExpiry::Options(Args args, size_t from, TimeMs now) {
   return args;
 }
 
-/// SETEX key span value -> SET key value PXAT instant
+/// Rewrites "SETEX key ttl value" as "SET key value PXAT time".
 Args AbsoluteExpiry::SetWithTime(Args args, int64_t unit_ms, TimeMs now) {
   if (args.size() != 4 || !Replace(args, 2, unit_ms, now)) return args;
   args_ = {"SET", args[1], args[3], "PXAT", instant_};

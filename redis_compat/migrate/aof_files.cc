@@ -16,8 +16,8 @@ namespace {
 constexpr std::string_view kManifestEnd = ".manifest";
 constexpr uint64_t kManifestBytesMax = uint64_t{1} << 20;
 
-/// The names of the files in `directory` that end with one of `ends`. Empty if there is no such
-/// directory. Names that begin with "temp-" are of unfinished files, and are left out.
+/// Lists the files in `directory` whose names end with one of `ends`. Returns an empty list if the
+/// directory does not exist. Skips unfinished files, whose names start with "temp-".
 Result<std::vector<std::string>> ListEnding(Disk& disk, const std::string& directory,
                                             std::initializer_list<std::string_view> ends) {
   Result<std::vector<std::string>> names = disk.ListNow(directory);
@@ -31,7 +31,8 @@ Result<std::vector<std::string>> ListEnding(Disk& disk, const std::string& direc
   return names;
 }
 
-/// Returns `wanted` if it is among `names`, or the only name, or nullopt if there is none.
+/// Chooses the append-only file to import: `wanted` if it is in `names`, otherwise the only
+/// candidate. Returns nullopt if `names` is empty.
 Result<std::optional<std::string>> Choose(const std::string& directory,
                                           const std::vector<std::string>& names,
                                           const std::string& wanted) {

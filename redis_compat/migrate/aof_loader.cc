@@ -11,10 +11,9 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kSweepUnits = 4096;  // entries to free after each slice
-constexpr size_t kTouchUnits = 4096;  // entries in a slice of TouchKeys
-constexpr uint64_t kFirstBytes = 6;   // enough to distinguish a dump from commands
-// If a command does not end, at most this many of the bytes after it are searched for other
-// commands.
+constexpr size_t kTouchUnits = 4096;  // entries to visit per call of TouchKeys()
+constexpr uint64_t kFirstBytes = 6;   // enough bytes to tell an RDB file from commands
+// After an incomplete command, at most this many bytes are searched for further commands.
 constexpr uint64_t kTailBytesMax = uint64_t{16} << 20;
 
 constexpr std::string_view kWhatToDo =
@@ -55,7 +54,7 @@ Result<void> AofLoader::Open() {
 Result<bool> AofLoader::Step(uint64_t bytes) {
   if (target_ == nullptr) {
     if (SweepExpired() || TouchKeys()) return true;
-    dispatcher_.executor().ResetStats();  // these commands are not from clients
+    dispatcher_.executor().ResetStats();  // imported commands must not count in the statistics
     return false;
   }
   if (const Result<void> done = Read(bytes); !done)
@@ -66,7 +65,7 @@ Result<bool> AofLoader::Step(uint64_t bytes) {
   if (at_ < parts_.size()) return true;
   if (const uint64_t commands = target_->skipped().commands; commands > 0)
     Log(LogLevel::kWarning, "Left out: {} commands in all", commands);
-  target_.reset();  // time continues
+  target_.reset();  // destroying the import target lets the shard's clock advance again
   return true;
 }
 
@@ -113,7 +112,8 @@ Result<void> AofLoader::FeedDump(std::string_view& input) {
   return {};
 }
 
-/// Whether everything is read, or the current command cannot end within this part.
+/// Whether the current file has been read to its end, or is too short to complete the current
+/// command.
 bool AofLoader::AtEnd() const {
   const uint64_t size_bytes = parts_[at_].size_bytes;
   return read_ == size_bytes || stream_->position() + stream_->BytesNeeded() > size_bytes;
@@ -132,8 +132,8 @@ Result<void> AofLoader::EndPart() {
   return {};
 }
 
-/// Decides about the bytes after the last complete command or transaction. In the last part they
-/// may be a torn end. Otherwise the part is damaged.
+/// Checks the bytes after the last complete command or transaction. The last file may end in a
+/// truncated write. In any other file, leftover bytes mean corruption.
 Result<void> AofLoader::JudgeTail() {
   const Part& part = parts_[at_];
   const uint64_t from = stream_->applied();

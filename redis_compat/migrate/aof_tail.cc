@@ -8,8 +8,8 @@ namespace {
 
 constexpr size_t kDigitsMax = 9;
 
-/// Removes "<mark><number>\r\n" from the front of `text`. Returns the number, or 0 if the text
-/// begins otherwise.
+/// Removes "<mark><number>\r\n" from the front of `text`. Returns the number, or 0 if the text does
+/// not match.
 size_t TakeCount(std::string_view& text, char mark) {
   if (!text.starts_with(mark)) return 0;
   size_t count = 0;

@@ -13,10 +13,10 @@ namespace {
 
 constexpr uint32_t kDumpedDatabasesMax = 1024;
 constexpr size_t kRecordedNameBytes =
-    72;  // about what a set needs for a name, beside its characters
+    72;  // The approximate memory overhead per key name in a hash set.
 constexpr size_t kLoggedKeysMax = 20;
 
-/// The other database of MOVE, or of COPY ... DB.
+/// Returns the destination database of MOVE, or of COPY with the DB option.
 std::optional<uint32_t> OtherDatabase(std::string_view name, Args args) {
   size_t at = name == "move" ? 2 : 0;
   for (size_t i = 3; name == "copy" && i + 1 < args.size(); ++i)
@@ -82,7 +82,7 @@ Result<void> ChangedKeys::Execute(const StreamCommand& command) {
 void ChangedKeys::AddKeysOf(const StreamCommand& command, const CommandSpec& spec) {
   const Args args = command.args;
   indexes_.clear();
-  // A newer server may accept arguments that the command does not accept here.
+  // A newer Redis may accept syntax that Cloakroom does not. If so, treat every argument as a key.
   if (!ArityFits(spec.arity, args.size()) || !FindKeys(spec, args, indexes_))
     for (size_t i = 1; i < args.size(); ++i) indexes_.push_back(i);
   for (const size_t i : indexes_) Add(command.db, args[i]);
@@ -101,7 +101,7 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
     case kAdds:
     case kTakes:
     case kWritesNoKey:
-      // Any other error would be taken for a damaged stream.
+      // Use kUnavailable, because the caller treats any other error code as a corrupt stream.
       if (const auto taken = Unsupported(command.db, key.value_or(""), unsupported.type); !taken)
         return Fail(Code::kUnavailable, "command {}: {}", args[0], taken.error().message);
       break;
@@ -109,7 +109,8 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
       if (key) Add(command.db, *key);
       break;
     case kEmptiesSlots:
-      // The slots have moved as a whole. Their next owner has hidden the keys from SCAN so far.
+      // The slots were migrated atomically, and their new owner has hidden their keys from SCAN
+      // until now.
       any_deleted_ = any_written_ = true;
       break;
     case kScript:
@@ -118,7 +119,7 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
                   "lua-replicate-commands yes on the source",
                   args[0]);
     case kUnknown:
-      // It may be FLUSHALL under another name.
+      // An unknown command may be a renamed FLUSHALL.
       any_deleted_ |= args.size() == 1 || args.Is(1, "SYNC") || args.Is(1, "ASYNC");
       for (const std::string_view arg : args.From(1)) Add(command.db, arg);
       break;

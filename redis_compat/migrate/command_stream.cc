@@ -10,12 +10,13 @@
 namespace cloakroom {
 namespace {
 
-// A larger buffer, which a huge transaction has left, is freed.
+// A buffer that has grown above this size during a huge transaction is freed afterwards.
 constexpr size_t kKeepBytesMax = size_t{1} << 20;
 
 enum class StreamKind : uint8_t { kChange, kSelect, kPing, kReplconf, kMulti, kExec, kPublish };
 
-/// Most commands are changes, which their length alone shows.
+/// Classifies a command by its name. Most commands are data changes, which the length of the name
+/// is enough to recognize.
 StreamKind KindOf(std::string_view name) {
   const auto is = [name](std::string_view arg) { return EqualsIgnoreCase(name, arg); };
   switch (name.size()) {
@@ -48,7 +49,7 @@ size_t CommentBytes(std::string_view input) {
   return at;
 }
 
-/// Whether `input` begins like an array, as far as it goes.
+/// Whether `input`, which may be incomplete, could be the start of a RESP array.
 bool MayBeginArray(std::string_view input) {
   return input.empty() ||
          (input[0] == '*' && (input.size() == 1 || (input[1] >= '1' && input[1] <= '9')));

@@ -13,8 +13,8 @@ bool IsAny(Args args, size_t i, std::initializer_list<std::string_view> argv) {
   return std::any_of(argv.begin(), argv.end(), [&](auto arg) { return args.Is(i, arg); });
 }
 
-/// The index after the count at index `i` and the pairs that it counts. Without a valid count, the
-/// end of the arguments.
+/// Skips the count at index `i` and that many pairs of arguments, and returns the next index.
+/// Returns args.size() if the count is invalid.
 size_t AfterPairs(Args args, size_t i) {
   int64_t pairs = 0;
   if (i >= args.size() || !ParseInteger(args[i], pairs) || pairs < 0 ||
@@ -25,7 +25,7 @@ size_t AfterPairs(Args args, size_t i) {
 
 /// An option among the arguments of a command.
 struct ArgRun {
-  size_t end;  // the index after its last argument
+  size_t end;  // the index after the option's last argument
   bool decided;
 };
 
@@ -59,7 +59,7 @@ Args DecidedConditions::Rewrite(Args args) {
 /// Removes the conditions among the options, which begin at index `from`.
 Args DecidedConditions::Options(Args args, size_t from) {
   const auto argv = args.all();
-  size_t copied = 0;  // the arguments before this index are in args_, or removed
+  size_t copied = 0;  // arguments before this index have been copied to args_ or dropped
   args_.clear();
   for (size_t i = from; i < args.size();) {
     const ArgRun option = OptionAt(args, i);

@@ -11,12 +11,13 @@
 namespace cloakroom {
 namespace {
 
-// If the primary's clock differs by less than this, the clocks are assumed to be equal. The
-// difference may only be the delay of the answer.
+// A clock offset from the primary below this threshold is ignored, because it may just be network
+// latency.
 constexpr TimeMs kSameClockMs = 500;
-// How many old entries to free for each record of a dump. A record has fewer new ones.
+// How many old entries to free per log record while loading a dump. This is more than a record
+// adds.
 constexpr size_t kFreeEach = 4096;
-// About how large the records are that delete the keys of slots.
+// The approximate size of each log record when the keys of whole slots are deleted.
 constexpr size_t kDeletionBytes = size_t{64} << 10;
 
 /// The first argument, which is nearly always a key. Errors show a key's prefix, but never a value.
@@ -24,14 +25,16 @@ std::optional<std::string_view> FirstKey(Args args) {
   return args.size() > 1 ? std::optional(args[1]) : std::nullopt;
 }
 
-/// The error for a command that cannot be executed here. The copy would be wrong after it.
+/// Returns the error for a command that Cloakroom cannot execute, and without which the copy would
+/// diverge from the source.
 tl::unexpected<Error> Refused(const StreamCommand& command, std::optional<std::string_view> key,
                               std::string_view why) {
   return Fail(Code::kUnavailable, "command {}{}{} (db {}) {}", command.args[0],
               key ? " of key " : "", key ? RedactedKey(*key) : "", command.db, why);
 }
 
-/// The error for EVAL, which a Redis below 7 sends if lua-replicate-commands is off.
+/// Returns the error for a replicated EVAL, which Redis before 7 sends if lua-replicate-commands is
+/// off.
 Result<void> RefuseScript(const StreamCommand& command) {
   return Fail(
       Code::kUnavailable,
@@ -87,7 +90,8 @@ void ShardTarget::BeginFullSync() {
   EndAllKeys();
 }
 
-// A loading shard is not swept. Without this, memory would hold the old keys and the new ones.
+// Commits a batch, and frees old entries during a full sync. A loading shard is not swept, so
+// memory would otherwise hold both the old and the new keys.
 void ShardTarget::Commit(WriteBatch& batch) {
   shard_.Commit(batch);
   if (!syncing_) return;
@@ -135,8 +139,9 @@ void ShardTarget::EndSlots(const SlotSet& slots) {
   if (!batch_.empty()) shard_.Commit(batch_);
 }
 
-/// The command that does here what `args` did in the Redis, or nullptr if there is none. A Redis
-/// has no sessions, its cluster is not ours, and a script may change other keys here than there.
+/// Returns the local equivalent of a replicated Redis command, or nullptr. Session commands are
+/// excluded because Redis has no sessions, cluster commands because they concern the source's
+/// cluster, and scripts because they might change different keys here.
 const Command* ShardTarget::Resolve(Args args) const {
   const Command* const found = dispatcher_.registry().ResolveOriginal(args);
   const bool foreign = found != nullptr && (found->full_name.starts_with("session.") ||
@@ -191,7 +196,7 @@ Result<void> ShardTarget::Admit(const StreamCommand& command) const {
                      "); option import-other-types skip leaves such commands out");
 }
 
-/// Executes `args`, which are `command` in the form that `found` takes.
+/// Executes a replicated write. `args` is `command`, rewritten for the local command `found`.
 Result<void> ShardTarget::Change(const StreamCommand& command, Args args, const Command& found) {
   if (&found == flush_all_) {
     EndAllKeys();
@@ -214,7 +219,7 @@ Result<void> ShardTarget::Change(const StreamCommand& command, Args args, const 
   return Refused(command, FirstKey(args), "fails here: " + ErrorLine(done.error()));
 }
 
-/// Brings about what is known of a command that cannot be executed here, if Admit allows it.
+/// Applies the known effects of an unsupported command, if Admit() allows skipping it.
 Result<void> ShardTarget::TakeUnsupported(const StreamCommand& command) {
   TRY_VOID(Admit(command));
   const UnsupportedCommand& unsupported = FindUnsupportedCommand(command.args);

@@ -15,8 +15,8 @@ bool IsOneOf(std::string_view name, std::initializer_list<std::string_view> name
   return std::find(names.begin(), names.end(), name) != names.end();
 }
 
-/// The type of the old values from which a command computes new ones, if such a value can be left
-/// out.
+/// Returns the type of the existing values that a command's result depends on, if the import can
+/// skip values of that type.
 std::optional<ValueType> TypeThatIsRead(const CommandSpec& spec) {
   if (spec.group == "list") return ValueType::kList;
   if (spec.group == "sorted-set") return ValueType::kSortedSet;
@@ -76,7 +76,8 @@ void SkippedKeys::Doubt(uint32_t db, std::string_view key) {
   Remember(db, key, info);
 }
 
-/// The deadline for a time in a command. It is not past, because only the primary ends keys.
+/// Converts a command's time argument to an expiry time. The result is always in the future,
+/// because only the primary may expire keys.
 TimeMs SkippedKeys::StoreTime(std::string_view arg, int64_t unit_ms, TimeMs wall_offset_ms) const {
   int64_t time = 0;
   if (!ParseInteger(arg, time) || __builtin_mul_overflow(time, unit_ms, &time)) time = 0;
@@ -115,14 +116,14 @@ SkippedKeys::Verdict SkippedKeys::Take(uint32_t db, Args args, const CommandSpec
   return Write(db, args, spec);
 }
 
-/// Takes a new deadline. The primary sends it only for a key that it has.
+/// Records a new expiry time for a skipped key. The primary sends one only if the key exists there.
 SkippedKeys::Verdict SkippedKeys::Expire(uint32_t db, std::string_view key, TimeMs deadline) {
   if (Stored(db, key) != nullptr) return {};
   Remember(db, key, {.type = InfoOf(db, key).type, .deadline = deadline});
   return {.done = true};
 }
 
-/// Takes RENAME, RENAMENX, COPY or MOVE.
+/// Updates the skipped keys for RENAME, RENAMENX, COPY or MOVE.
 SkippedKeys::Verdict SkippedKeys::Transfer(uint32_t db, Args args, std::string_view name) {
   const std::string_view to = name == "move" ? args[1] : args[2];
   std::optional<uint32_t> to_db = name == "move" ? DatabaseOf(args[2]) : db;
@@ -150,7 +151,8 @@ SkippedKeys::Verdict SkippedKeys::Restore(uint32_t db, Args args, TimeMs wall_of
   return {.done = true, .left_out = args[1]};
 }
 
-/// Takes any other command. Mostly it replaces or deletes its keys, or shows that they had gone.
+/// Updates the skipped keys for a general write command. Most writes replace or delete their keys,
+/// or imply that the keys no longer existed.
 SkippedKeys::Verdict SkippedKeys::Write(uint32_t db, Args args, const CommandSpec& spec) {
   keys_.clear();
   if (!FindKeys(spec, args, keys_) || keys_.empty()) return {};
@@ -162,7 +164,7 @@ SkippedKeys::Verdict SkippedKeys::Write(uint32_t db, Args args, const CommandSpe
   const std::string_view first = args[keys_[0]];
   const std::optional<ValueType> read = TypeThatIsRead(spec);
   const auto is_left_out = [read](const KeyInfo& info) { return read && info.type == read; };
-  const bool merges = spec.name == "pfmerge";  // also reads its destination
+  const bool merges = spec.name == "pfmerge";  // PFMERGE also reads its destination
   const bool stores =
       merges || spec.name == "bitop" || (spec.flags & (kStoresUnion | kStoresSubset)) != 0;
   if (spec.name == "sort" && keys_.size() > 1 && InfoOf(db, first).type) {
@@ -184,7 +186,7 @@ SkippedKeys::Verdict SkippedKeys::Write(uint32_t db, Args args, const CommandSpe
   return {};
 }
 
-/// Sets each of keys_ to the argument after it. A key whose expiry time is in doubt is skipped.
+/// Applies SET or MSETEX with KEEPTTL. A key whose expiry time is uncertain is skipped.
 SkippedKeys::Verdict SkippedKeys::SetKeepingDeadlines(uint32_t db, Args args) {
   Verdict verdict{.done = true};
   for (const size_t i : keys_) {

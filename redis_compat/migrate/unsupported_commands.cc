@@ -10,8 +10,8 @@ namespace {
 
 using enum UnsupportedCommand::Effect;
 
-// What Redis 6 to 8.8 and Valkey 7 to 9.1 send. They rewrite their other commands into these, or
-// into commands that there are here: GEOADD into ZADD, MIGRATE into DEL, INCREX into SET.
+// The unsupported commands that Redis 6 to 8.8 and Valkey 7 to 9.1 replicate. They rewrite other
+// commands as listed or supported ones: GEOADD as ZADD, MIGRATE as DEL, INCREX as SET.
 constexpr UnsupportedCommand kUnsupported[] = {
     {"geosearchstore", kStores, "geo"},
     {"georadius", kStores, "geo", 6, true},
@@ -47,7 +47,7 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"cms.", kAdds, "sketch"},
     {"topk.", kAdds, "sketch"},
     {"tdigest.", kAdds, "sketch"},
-    // Other commands of the search module may write or delete hashes.
+    // Only search commands that change no keys are listed. The others may write or delete hashes.
     {"ft.create", kWritesNoKey, "search index"},
     {"ft._createifnx", kWritesNoKey, "search index"},
     {"ft.alter", kWritesNoKey, "search index"},
@@ -67,7 +67,7 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"eval", kScript},
     {"evalsha", kScript},
     {"fcall", kScript},
-    // A node of a cluster tells its replicas of slots that move. Keys follow as commands.
+    // A Redis Cluster node tells its replicas about slot migrations. The keys follow as commands.
     {"cluster|setslot", kNothing},
     {"cluster|syncslots", kNothing},
     {"cluster|flushslot", kEmptiesSlots},
@@ -75,7 +75,7 @@ constexpr UnsupportedCommand kUnsupported[] = {
 };
 constexpr UnsupportedCommand kNotListed;
 constexpr UnsupportedCommand kNoFunctions{"function|restore", kNothing};
-constexpr size_t kEmptyPayloadBytes = 10;  // a version and a checksum
+constexpr size_t kEmptyPayloadBytes = 10;  // an empty payload has only a version and a checksum
 
 bool IsNamed(Args args, std::string_view name) {
   if (name.ends_with('.')) return EqualsIgnoreCase(args[0].substr(0, name.size()), name);
@@ -110,7 +110,7 @@ const UnsupportedCommand& FindUnsupportedCommand(Args args) {
 std::optional<std::string_view> WrittenKey(const UnsupportedCommand& command, Args args) {
   if (command.effect == kWritesNoKey || command.key >= args.size()) return std::nullopt;
   if (!command.after_store) return args[command.key];
-  // The last STORE counts. A key may be called "store", too.
+  // The last STORE option wins. Skip its argument, because a key may itself be named "store".
   std::optional<std::string_view> key;
   for (size_t i = command.key; i + 1 < args.size(); ++i) {
     if (args.Is(i, "STORE") || args.Is(i, "STOREDIST")) key = args[++i];

@@ -53,7 +53,7 @@ void CommandSink::EndMany() {
   ++commands_;
 }
 
-/// Sends the remaining time, because the other wall clock may differ from ours.
+/// Sends the expiry as a relative TTL, because the target's clock may differ from ours.
 void CommandSink::Expire(std::string_view key, TimeMs deadline) {
   if (deadline != kNoDeadline) Add({"PEXPIRE", key, std::to_string(deadline - now_)});
 }
@@ -123,7 +123,8 @@ void CommandSink::RemoveElement(uint32_t db, const Entry& entry, std::string_vie
   Add({RedisFormOf(entry.type()).remove_command(), entry.key(), name});
 }
 
-// Redis inserts and removes by value. So the elements that go are first given a value of their own.
+// Redis inserts and removes list elements by value, not by index. Elements to be removed are
+// therefore first overwritten with a unique placeholder.
 void CommandSink::SpliceList(uint32_t db, std::string_view key, size_t index, size_t removed,
                              std::span<const std::string_view> elements) {
   Select(db);
@@ -151,9 +152,10 @@ void CommandSink::TrimList(uint32_t db, std::string_view key, size_t first, size
   Add({"LTRIM", key, std::to_string(first), std::to_string(first + kept - 1)});
 }
 
-// As in a dump file, a key of database 0 that has the session's name takes precedence.
+// Sends a session as a hash. As in an RDB export, a plain key with the same name in database 0
+// takes precedence.
 void CommandSink::PutSessionPart(const StatePart& part) {
-  CHECK(part.kind == StatePart::Kind::kSession);  // only a copy of slots gets the others
+  CHECK(part.kind == StatePart::Kind::kSession);  // other kinds occur only in slot migration
   const SessionKey session = SessionKey::FromBytes(part.key);
   const std::string key = RdbSessionKey(session);
   if (keys_.Find(0, keys_.Ref(key), now_) != nullptr) return;

@@ -86,7 +86,8 @@ Result<bool> CopierLink::Work(TimeMs now, TimeMs time, TimeMs wall_offset_ms) {
       return false;
     return Fail(Code::kUnavailable, "no connection within {} s", options_.copier.timeout_ms / 1000);
   }
-  // No transaction is made before the last ones are sent, so a slow Redis costs no memory.
+  // Build more transactions only after the previous ones are sent, so that a slow target does not
+  // cause buffering.
   const int64_t began_us = clock_.MonotonicUs();
   for (bool more = true; stream_->Send(copier_->output()) && more;) {
     if (clock_.MonotonicUs() - began_us >= kSliceUs) return true;

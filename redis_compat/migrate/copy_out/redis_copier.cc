@@ -17,15 +17,16 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kUnderWayMax = 8;  // transactions without a reply
+constexpr size_t kUnderWayMax = 8;  // the maximum number of unacknowledged transactions
 constexpr size_t kTextBytes = size_t{64} << 10;
 constexpr size_t kChangesMax = 1024;
 constexpr size_t kWalkedMax = 256;
-// While there are fewer changes, they are collected until the last transaction has arrived.
+// With fewer pending changes than this, keep batching until the previous transaction is
+// acknowledged.
 constexpr size_t kFewChanges = 256;
 constexpr TimeMs kQuietMs = 1000;
 
-/// The text of an error that the Redis has answered, for the status.
+/// Converts an error reply from the target into text for the copy-out status.
 std::string_view RefusalText(std::string_view error) {
   if (error.starts_with("ERR unknown command") &&
       error.find(kExpireFieldCommand) != std::string_view::npos)
@@ -72,7 +73,7 @@ void RedisCopier::Connected(TimeMs now) {
                                      Answer::kLastDb, Answer::kKeyspace});
 }
 
-/// The last database that has held a key.
+/// Returns the highest index of any database that has held a key.
 uint32_t RedisCopier::LastDb() const {
   uint32_t last = 0;
   keys_.ForEachDatabase([&last](uint32_t db) { last = std::max(last, db); });
@@ -86,7 +87,8 @@ void RedisCopier::Disconnected() {
 }
 
 Result<size_t> RedisCopier::Feed(std::string_view input, TimeMs now) {
-  constexpr size_t kTokenBytesMax = size_t{1} << 20;  // no reply that the copier asks for is longer
+  // An upper bound on the size of any reply that the copier expects.
+  constexpr size_t kTokenBytesMax = size_t{1} << 20;
   std::string_view rest = input;
   while (!done_) {
     const ReplyToken token = TakeReplyToken(rest);
@@ -100,7 +102,7 @@ Result<size_t> RedisCopier::Feed(std::string_view input, TimeMs now) {
   return input.size() - rest.size();
 }
 
-// The handshake
+// The handshake with the target.
 
 Result<void> RedisCopier::TakeAnswer(const ReplyToken& token) {
   const Answer answer = expected_.front();
@@ -135,11 +137,12 @@ Result<void> RedisCopier::TakeServer(std::string_view info) {
   return {};
 }
 
-/// A server outside of a cluster answers an error. INFO of a cluster's node knows only one shard,
-/// so the keys of each database are counted again.
+/// Handles the reply with the target's cluster epochs, which is an error on a standalone server. A
+/// cluster node's INFO covers only one shard, so the keys of each database are then recounted.
 Result<void> RedisCopier::TakeEpochs(const ReplyToken& token) {
   const std::string_view epochs = token.is_error() ? std::string_view() : token.text;
-  // A failover may have lost what had arrived. The marker tells nothing of other shards.
+  // Start a full copy if the target has failed over, which can lose acknowledged writes, or if a
+  // flush was in flight, because the marker key does not show what other shards have executed.
   const bool any_flush = std::any_of(sent_.begin(), sent_.end(),
                                      [](const Transaction& each) { return !each.flushed.empty(); });
   if (epochs != epochs_ || (!epochs.empty() && any_flush)) needs_full_copy_ = true;
@@ -193,23 +196,24 @@ Result<void> RedisCopier::Begin() {
     const uint64_t count =
         std::accumulate(remote_keys_.begin(), remote_keys_.end(), uint64_t{0},
                         [](uint64_t sum, const auto& db) { return sum + db.second; });
-    // A cluster may have executed other commands of a transaction, and not that for the marker.
+    // A cluster may have executed part of a transaction without writing the marker key.
     const bool lacks_marker = begun() && !epochs_.empty() && marker_.empty();
     if (count > 0 && !ours && !lacks_marker && !options_.replace)
       return Fail(
           Code::kUnavailable,
           "it holds {} keys that were not copied from this server; REPLACE would delete them",
           count);
-    options_.replace = false;  // after another loss, the data may not be ours
+    // REPLACE applies only once: after a later reconnect, the target may hold someone else's data.
+    options_.replace = false;
     StartFullCopy();
   }
   state_ = State::kCopying;
   return {};
 }
 
-/// Continues after a lost connection. The transactions up to `arrived` have been executed, but
-/// their replies are lost. So their parts are sent again, which does no harm. Databases are not
-/// flushed again.
+/// Resumes after a lost connection. The transactions up to `arrived` were executed, but their
+/// replies were lost. Their keys are sent again, which is harmless, but their flushes are not
+/// repeated.
 void RedisCopier::Continue(uint64_t arrived) {
   for (Transaction& transaction : sent_) {
     if (transaction.number > arrived) copier_.changes().flushed.merge(transaction.flushed);
@@ -239,7 +243,7 @@ TimeMs RedisCopier::LagMs(TimeMs now) const {
   return following_ ? std::max<TimeMs>(now - synced_ms_, 0) : 0;
 }
 
-// Sending
+// Sending transactions to the target.
 
 bool RedisCopier::HasWork() const {
   return copier_.changes().any() || copier_.has_pieces() || copier_.walking();
@@ -264,7 +268,7 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs wall_offset_ms) {
   const bool few =
       !copier_.walking() && !copier_.has_pieces() && copier_.changes().size() < kFewChanges;
   if (few && !sent_.empty()) return false;
-  // An empty transaction now and then shows that the Redis still accepts writes.
+  // Send an empty transaction periodically to check that the target still accepts writes.
   if (!work && !finishing_ && made_ms_ != 0 && now - made_ms_ < kQuietMs) return false;
 
   CommandSink commands(keys_, options_.first_db, time, wall_offset_ms, !epochs_.empty());
@@ -272,12 +276,13 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs wall_offset_ms) {
   transaction.executed = !epochs_.empty();
   AddFlushes(commands, transaction);
   AddChanges(commands, transaction, time);
-  // If the transaction is lost, the whole value is sent again.
+  // Remember the key of a value that is sent in pieces, so that the whole value is sent again if
+  // the transaction is lost.
   if (copier_.has_pieces()) transaction.names.push_back(copier_.SendPiece(time, commands));
   AddWalk(commands, transaction, time);
   transaction.number = next_number_++;
   transaction.guards = commands.TakeGuards();
-  // Sessions that a revocation has ended are reported later.
+  // Revoked sessions are reported only as they are freed, so the copy is incomplete until then.
   transaction.complete = !HasWork() && !keys_.sessions().IsFreeingRevoked();
   transaction.last = finishing_ && transaction.complete && transaction.guards.empty();
   transaction.made_ms = made_ms_ = now;
@@ -286,7 +291,8 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs wall_offset_ms) {
                                                  transaction.number));
   transaction.commands = commands.commands();
   output_ += commands.TakeText();
-  if (sent_.empty()) last_contact_ms_ = now;  // the Redis had nothing to answer
+  // Restart the reply timeout if no reply was outstanding.
+  if (sent_.empty()) last_contact_ms_ = now;
   sent_.push_back(std::move(transaction));
   return !few && sent_.size() < kUnderWayMax;
 }
@@ -321,7 +327,7 @@ void RedisCopier::AddWalk(CommandSink& commands, Transaction& transaction, TimeM
   }
 }
 
-/// Sends a part, unless it would overwrite the marker.
+/// Sends a key or session, unless it would overwrite the copy's marker key.
 void RedisCopier::AddPart(std::string name, CommandSink& commands, Transaction& transaction,
                           TimeMs time) {
   const StatePart part = StatePart::Of(name);
@@ -329,14 +335,14 @@ void RedisCopier::AddPart(std::string name, CommandSink& commands, Transaction& 
   if (copier_.Send(name, time, commands)) transaction.names.push_back(std::move(name));
 }
 
-// Replies
+// Handling the target's replies.
 
 Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
   if (sent_.empty()) return Fail(Code::kInvalid, "it sent an unexpected reply: {}", token.text);
   Transaction& transaction = sent_.front();
   if (transaction.executed) {
-    if (token.kind == ReplyKind::kArray && token.number == 1)
-      return {};  // HPEXPIRE's array: its element follows
+    // HPEXPIRE replies with a one-element array. Skip the header and count only the element.
+    if (token.kind == ReplyKind::kArray && token.number == 1) return {};
     TakeResult(transaction, token);
     if (++transaction.replies < transaction.commands) return {};
     if (!epochs_.empty() && token.text != epochs_ && transaction.error.empty())
@@ -344,7 +350,7 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
           "a shard has failed over and may have lost keys, so everything is copied again";
     return Arrived();
   }
-  // The replies are that of MULTI, one for each queued command, and the array of EXEC.
+  // A transaction gets one reply for MULTI, one for each queued command, and an array for EXEC.
   if (transaction.replies <= transaction.commands) {
     ++transaction.replies;
     if (token.is_error() && transaction.error.empty()) transaction.error = RefusalText(token.text);
@@ -361,7 +367,7 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
 void RedisCopier::TakeResult(Transaction& transaction, const ReplyToken& token) {
   const std::vector<CommandSink::Guard>& guards = transaction.guards;
   if (token.is_error() && token.text.starts_with("WRONGTYPE") && !guards.empty()) {
-    // The key has another type there, so the whole value must be sent.
+    // The key has a different type on the target, so send the whole value.
     for (const CommandSink::Guard& guard : guards) copier_.changes().Add(guard.name);
     return;
   }
@@ -375,7 +381,7 @@ Result<void> RedisCopier::Arrived() {
   Transaction transaction = std::move(sent_.front());
   sent_.pop_front();
   arrived_ = transaction.number;
-  if (!transaction.error.empty()) {  // all other commands were executed
+  if (!transaction.error.empty()) {  // a command failed, but the rest of the transaction ran
     if (!transaction.flushed.empty()) needs_full_copy_ = true;
     SendAgain(transaction);
     return Fail(Code::kUnavailable, "{}", transaction.error);
