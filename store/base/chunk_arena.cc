@@ -31,7 +31,7 @@ constexpr size_t kPagesAChunk = ChunkArena::kChunkBytes / 4096;
 
 uintptr_t AddressOf(const void* at) { return reinterpret_cast<uintptr_t>(at); }
 
-/// Maps memory that core dumps leave out, because the names of keys may be logins.
+/// Maps memory that is excluded from core dumps, because key names may contain session ids.
 char* MapAnywhere(size_t bytes) {
   void* at = mmap(nullptr, bytes, PROT_READ | PROT_WRITE,
                   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -40,9 +40,9 @@ char* MapAnywhere(size_t bytes) {
   return static_cast<char*>(at);
 }
 
-/// Two MiB, aligned to their size, or nullptr. Kernels from 6.7 on choose such an address
-/// themselves. If there are too many mappings to unmap the rest, it stays unused, which costs
-/// nothing.
+/// Maps a 2 MiB region aligned to its size, or returns nullptr. Linux 6.7 and later align it
+/// automatically. If the mapping limit prevents unmapping the excess, it stays untouched and uses
+/// no memory.
 char* MapRegion() {
   constexpr size_t kBytes = ChunkArena::kRegionBytes;
   char* at = MapAnywhere(kBytes);
@@ -61,10 +61,10 @@ char* MapRegion() {
 struct ChunkArena::Region {
   char* base = nullptr;
   Use use = Use::kWhole;
-  bool huge = false;       // is a huge page; false once a chunk was given back
-  bool ever_huge = false;  // is or was a huge page
-  uint32_t used = 0;       // a bit for each chunk
-  uint32_t dirty = 0;      // chunks that are free and not given back yet
+  bool huge = false;       // whether the region is a huge page; releasing a chunk clears this
+  bool ever_huge = false;  // whether the region has ever been a huge page
+  uint32_t used = 0;       // a bitmap of the chunks in use
+  uint32_t dirty = 0;      // free chunks not yet returned to the kernel
   Region* previous = nullptr;
   Region* next = nullptr;
   Region* previous_dirty = nullptr;
@@ -73,7 +73,7 @@ struct ChunkArena::Region {
   [[nodiscard]] uint32_t count() const { return static_cast<uint32_t>(std::popcount(used)); }
 };
 
-// The kernel takes back only whole pages, so chunks must not share one.
+// Memory is returned to the kernel in whole pages, so chunks must not share a page.
 ChunkArena::ChunkArena() { CHECK(kChunkBytes % static_cast<size_t>(getpagesize()) == 0); }
 
 ChunkArena::~ChunkArena() {
@@ -82,7 +82,8 @@ ChunkArena::~ChunkArena() {
 }
 
 ChunkArena& ChunkArena::Get() {
-  static auto* const arena = new ChunkArena;  // never freed: tables may outlive everything else
+  // The arena is never freed, because tables may outlive all other objects.
+  static auto* const arena = new ChunkArena;
   return *arena;
 }
 
@@ -138,7 +139,7 @@ ChunkArena::Region* ChunkArena::NewRegion(Use use) {
   auto made = std::make_unique<Region>();
   Region* region = made.get();
   region->use = use;
-  AskForHugePage();  // adds a page that is ready by now
+  AskForHugePage();  // Collect the requested huge page if it is ready.
   if (use == Use::kWhole && ready_ != nullptr) {
     region->base = static_cast<char*>(std::exchange(ready_, nullptr));
     region->huge = region->ever_huge = true;
@@ -157,8 +158,8 @@ void ChunkArena::AskForHugePage() {
   if (on_wants_huge_page_ && WantsHugePage()) on_wants_huge_page_();
 }
 
-// Unmapping a part of a mapping can fail, if there are too many mappings. Then the region stays,
-// empty, for the next one that is needed.
+// Unmapping part of a mapping can fail if the process has too many mappings. The empty region is
+// then kept for reuse.
 void ChunkArena::FreeRegion(Region* region) {
   const bool unmapped = munmap(region->base, kRegionBytes) == 0;
   if (!unmapped) {
@@ -178,7 +179,7 @@ void ChunkArena::FreeRegion(Region* region) {
 
 void* ChunkArena::MapForHugePage() {
   char* const at = MapRegion();
-  // If the kernel refuses, the thread that touches the page notices that it is no huge page.
+  // If madvise fails, the thread that touches the memory detects that it is not a huge page.
   if (at != nullptr) (void)madvise(at, kRegionBytes, MADV_HUGEPAGE);
   return at;
 }
@@ -192,8 +193,8 @@ void ChunkArena::AddHugePage(void* page) {
   ++ever_huge_regions_;
 }
 
-// Called before chunks are given back. Otherwise the kernel would fill the holes by making the
-// region a huge page again.
+// Disables huge pages for a region before its chunks are released. Otherwise the kernel would fill
+// the holes by collapsing the region into a huge page again.
 void ChunkArena::SplitHugePage(Region* region) {
   if (!region->huge) return;
   (void)madvise(region->base, kRegionBytes, MADV_NOHUGEPAGE);
@@ -214,9 +215,9 @@ void ChunkArena::PurgeAll() {
   while (first_dirty_ != nullptr) GiveBack(first_dirty_, kChunks);
 }
 
-// Returns how many chunks were given back, at least one. Unmapping 512 small pages at once would
-// take longer than a slice of upkeep may last. So even an unused region goes back chunk by chunk. A
-// huge page is one page, and goes back at once.
+// Releases chunks to the kernel and returns how many, at least one. Unmapping 512 small pages at
+// once would exceed the time slice for maintenance, so even an unused region is released chunk by
+// chunk. An unused huge page is released in one call.
 size_t ChunkArena::GiveBack(Region* region, size_t chunks_max) {
   if (region->used == 0 && region->huge) {
     FreeRegion(region);

@@ -13,12 +13,12 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint32_t kPolynomial = 0x82f63b78;  // bits reversed: the lowest stands for x^31
+constexpr uint32_t kPolynomial = 0x82f63b78;  // The polynomial is bit-reversed: bit 0 is x^31.
 constexpr size_t kWordBytes = 8;
 
 using Tables = std::array<std::array<uint32_t, 256>, kWordBytes>;
 
-/// tables[k][b]: how byte b changes the sum if k more bytes follow it in the word.
+/// tables[k][b] is the contribution of byte b to the CRC when k more bytes follow it in the word.
 constexpr Tables MakeCrc32cTables() {
   Tables tables{};
   for (uint32_t byte = 0; byte < 256; ++byte) {
@@ -50,7 +50,7 @@ __attribute__((target("sse4.2"))) uint32_t ByInstruction(std::string_view bytes,
 
 const bool kHasInstruction = __builtin_cpu_supports("sse4.2") != 0;
 #elif defined(__aarch64__)
-// In assembly, because g++ and clang enable the intrinsics for one function in different ways.
+// Uses inline assembly, because g++ and clang enable per-function intrinsics in different ways.
 uint32_t ByInstruction(std::string_view bytes, uint32_t crc) {
   const char* at = bytes.data();
   const char* const end = at + bytes.size();
@@ -73,7 +73,7 @@ uint32_t Crc32cByTable(std::string_view bytes, uint32_t crc) {
   const char* at = bytes.data();
   const char* const end = at + bytes.size();
   uint32_t sum = ~crc;
-  // Eight bytes at a time ("slicing", Kounavis and Berry, 2005).
+  // Process eight bytes at a time (slicing-by-8, Kounavis and Berry, 2005).
   for (; end - at >= static_cast<ptrdiff_t>(kWordBytes); at += kWordBytes) {
     const uint64_t word = LoadInt<uint64_t>(at) ^ sum;
     sum = 0;

@@ -35,7 +35,8 @@ uint16_t Crc16(std::string_view bytes) {
   const auto* p = reinterpret_cast<const unsigned char*>(bytes.data());
   size_t left = bytes.size();
   uint16_t crc = 0;
-  // The odd bytes come first. While the CRC is 0, none of them depends on the one before.
+  // Process the first size % 8 bytes separately. The CRC starts at 0, so their lookups are
+  // independent.
   while (left % 8 != 0) crc ^= kCrc16Tables[--left % 8][*p++];
   while (left > 0) {
     crc = static_cast<uint16_t>(

@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-// Longer texts are refused, as in Redis. The largest long double has 4,933 digits.
+// Redis has the same limit on the length of a number. The largest long double has 4,933 digits.
 constexpr size_t kLongDoubleCharsMax = 5 * 1024 - 1;
 
 }  // namespace
@@ -38,7 +38,7 @@ bool ParseInteger(std::string_view text, int64_t& out) {
 bool ParseLongDouble(std::string_view text, long double& out) {
   if (text.empty() || text.size() > kLongDoubleCharsMax) return false;
   if (std::isspace(static_cast<unsigned char>(text[0]))) return false;
-  char buffer[kLongDoubleCharsMax + 1];  // strtold wants a terminator
+  char buffer[kLongDoubleCharsMax + 1];  // strtold requires a null-terminated string.
   std::memcpy(buffer, text.data(), text.size());
   buffer[text.size()] = '\0';
 
@@ -62,7 +62,7 @@ bool ParseLooseDouble(std::string_view text, double& out) {
   const char* const text_end = text.data() + text.size();
   const auto [end, error] = std::from_chars(text.data(), text_end, out);
   if (error == std::errc{} && end == text_end) return !std::isnan(out);
-  const std::string terminated(text);  // only strtod reads "+1" and "0x1p3"
+  const std::string terminated(text);  // Only strtod parses forms such as "+1" and "0x1p3".
   char* rest = nullptr;
   out = std::strtod(terminated.c_str(), &rest);
   return *rest == '\0' && !std::isnan(out);

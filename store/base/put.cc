@@ -9,8 +9,9 @@ namespace {
 
 constexpr uint64_t kEightDigits = 100'000'000;
 
-/// The eight digits of `value`, below kEightDigits, one in each byte, the first in the lowest. Each
-/// step divides all parts at once, by a multiplication that is exact for numbers of their size.
+/// Converts `value`, which is below kEightDigits, to eight digits, one per byte, with the leading
+/// digit in the lowest byte. Each step divides all lanes at once, using a multiplication that is
+/// exact for their range.
 inline uint64_t SpreadDigits(uint64_t value) {
   const uint64_t fours = value / 10'000 | value % 10'000 << 32;
   const uint64_t hundreds = (fours * 10'486 >> 20) & 0x7F0000007F;
@@ -21,13 +22,13 @@ inline uint64_t SpreadDigits(uint64_t value) {
 
 constexpr uint64_t kEachZero = 0x3030303030303030;
 
-/// Writes all eight digits of `value`, which is below kEightDigits. Returns their end.
+/// Writes `value`, which is below kEightDigits, as exactly eight digits. Returns the end pointer.
 inline char* PutEight(char* out, uint64_t value) {
   StoreInt(out, SpreadDigits(value) | kEachZero);
   return out + 8;
 }
 
-/// Writes `value`, which is below kEightDigits, without leading zeros. Returns its end.
+/// Writes `value`, which is below kEightDigits, without leading zeros. Returns the end pointer.
 inline char* PutFirst(char* out, uint64_t value) {
   const uint64_t digits = SpreadDigits(value);
   const int leading_zeros = std::countr_zero(digits | uint64_t{1} << 56) / 8;

@@ -11,11 +11,11 @@
 namespace cloakroom {
 namespace {
 
-/// The units of time in a name, the largest first.
+/// The date and time specifiers allowed in a file name, from year to second.
 constexpr std::string_view kDateUnits = "YmdHMS";
 constexpr std::string_view kTaken = "%Y %m %d %H %M %S %F and %%";
 
-/// The values of the units. A unit that the name does not have gets the smallest value.
+/// The date and time fields of a file name. A missing field defaults to its minimum value.
 using Fields = std::array<int64_t, kDateUnits.size()>;
 constexpr Fields kEarliest = {1970, 1, 1, 0, 0, 0};
 
@@ -30,7 +30,7 @@ Fields FieldsOf(TimeMs time) {
           clock.hours().count(), clock.minutes().count(), clock.seconds().count()};
 }
 
-/// The time that `fields` mean. For a date that does not exist, it is some other time.
+/// Converts `fields` to a timestamp. An invalid date yields an unspecified time.
 TimeMs TimeFrom(const Fields& fields) {
   const std::chrono::year_month_day date{std::chrono::year(static_cast<int>(fields[0])),
                                          std::chrono::month(static_cast<unsigned>(fields[1])),
@@ -102,8 +102,8 @@ std::string DatedName::At(TimeMs time) const {
   return name;
 }
 
-// The name of the parsed time must be `name` again. That refuses dates such as February 31, and
-// names in which a unit has two values.
+// Formatting the parsed time must reproduce `name`. This rejects dates such as February 31, and
+// names that give one field two different values.
 std::optional<TimeMs> DatedName::TimeOf(std::string_view name) const {
   Fields fields = kEarliest;
   std::string_view rest = name;

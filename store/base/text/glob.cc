@@ -9,14 +9,14 @@
 namespace cloakroom {
 namespace {
 
-using CodeRange = std::pair<uint32_t, uint32_t>;  // both ends are included
+using CodeRange = std::pair<uint32_t, uint32_t>;  // an inclusive range of character codes
 
 template <typename Char>
 uint32_t CodeOf(Char c) {
   return static_cast<std::make_unsigned_t<Char>>(c);
 }
 
-/// Removes the members of a set and its `]` from `pattern`. Returns them as disjoint ranges.
+/// Consumes a character class and its `]` from `pattern`. Returns the class as disjoint ranges.
 template <typename Char>
 std::vector<CodeRange> TakeSetMembers(std::basic_string_view<Char>& pattern) {
   std::vector<CodeRange> members;
@@ -63,7 +63,7 @@ size_t Glob::memory_bytes() const {
          sizeof(uint32_t) * (literals_.capacity() + fallbacks_.capacity() + bounds_.capacity());
 }
 
-// Compiling
+// Compiling patterns
 
 template <typename Char>
 void Glob::Compile(std::basic_string_view<Char> pattern) {
@@ -112,7 +112,8 @@ void Glob::Compile(std::basic_string_view<Char> pattern) {
 }
 
 void Glob::BuildMasks(const std::vector<Toggle>& toggles) {
-  std::array<bool, 257> is_known = {true};  // spares sorting the repetitions of a long pattern
+  // Skip duplicate characters, so that a long pattern leaves less to sort.
+  std::array<bool, 257> is_known = {true};
   for (const Toggle& toggle : toggles)
     if (toggle.code >= is_known.size() || !std::exchange(is_known[toggle.code], true))
       bounds_.push_back(toggle.code);
@@ -138,7 +139,7 @@ void Glob::BuildFallbacks(const Part& part) {
   }
 }
 
-// Matching
+// Matching patterns
 
 inline size_t Glob::ClassOf(uint32_t code) const {
   if (code < byte_classes_.size()) return byte_classes_[code];
@@ -155,7 +156,7 @@ bool Glob::StartsWith(std::basic_string_view<Char> text, const Part& part) const
   return true;
 }
 
-// The algorithm of Knuth, Morris and Pratt.
+// Searches for a literal with the Knuth-Morris-Pratt algorithm.
 template <typename Char>
 size_t Glob::FindLiteral(std::basic_string_view<Char> text, const Part& part) const {
   const char32_t* const wanted = &literals_[part.begin];
@@ -168,7 +169,8 @@ size_t Glob::FindLiteral(std::basic_string_view<Char> text, const Part& part) co
   return 0;
 }
 
-// The Shift-And algorithm: an element's bit is set if the part, up to that element, ends here.
+// Searches with the Shift-And algorithm. An element's bit is set if the pattern up to that element
+// matches the text that ends at the current position.
 template <typename Char>
 size_t Glob::FindWildcards(std::basic_string_view<Char> text, const Part& part) const {
   const size_t first_word = part.begin / 64;

@@ -10,9 +10,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr unsigned kMappedBits = 96;  // before the IPv4 address in its mapped form
+constexpr unsigned kMappedBits = 96;  // the prefix length of an IPv4-mapped IPv6 address
 
-/// Strips spaces, brackets, the port and the zone.
+/// Strips spaces, brackets, the port and the zone from an IP address.
 std::string_view BareAddress(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(" ["), text.size()));
   const bool has_port = std::ranges::count(text, ':') == 1;

@@ -8,7 +8,7 @@ namespace cloakroom {
 std::string_view NextLine(std::string_view& text) {
   const std::string_view line = text.substr(0, text.find_first_of("\r\n"));
   text.remove_prefix(line.size());
-  // A file that was converted twice has CR CR LF.
+  // Lines end in CR CR LF if a file was converted to Windows line endings twice.
   const size_t end_bytes = text.starts_with("\r\r\n") ? 3 : text.starts_with("\r\n") ? 2 : 1;
   text.remove_prefix(std::min(end_bytes, text.size()));
   return line;
