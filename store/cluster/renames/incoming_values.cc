@@ -11,8 +11,8 @@
 namespace cloakroom {
 namespace {
 
-/// What is added to the deadlines of an offer. If the wall clocks agree, clients see the same times
-/// of day as before. If not, the value keeps the time that it had left.
+/// Returns the offset to add to a transferred value's deadlines. If the shards' wall clocks agree,
+/// the absolute expiry times are preserved. Otherwise the remaining TTL is preserved.
 TimeMs ShiftOfOffer(const ValueOffer& offer, const Shard& shard) {
   const bool agree = std::abs(shard.wall() - offer.wall) <= kOtherShardMs;
   return (agree ? FromWall(offer.wall, shard.wall_offset_ms()) : shard.now()) - offer.now;

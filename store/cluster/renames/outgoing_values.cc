@@ -11,12 +11,13 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kKeptFreeUs = 300'000;  // longer than the pause between two offers
+// A contended key stays unlocked for longer than the interval between retries of an offer.
+constexpr int64_t kKeptFreeUs = 300'000;
 constexpr int64_t kKeptForMoveUs = 20'000;
-constexpr size_t kTagBytes = 4;  // see RowKey::In
-// What follows the tag in kReceiptsDb.
+constexpr size_t kTagBytes = 4;  // the size of the hash tag that RowKey::In adds
+// In the keys of kReceiptsDb, a type byte follows the hash tag.
 constexpr char kReceiptMark = 'r';
-constexpr char kDropMark = 'n';  // in the source's slot: the receipt behind it is to be dropped
+constexpr char kDropMark = 'n';  // Marks a row in the source's slot that names a receipt to delete.
 
 constexpr std::string_view kStaysLocked =
     "TRYAGAIN The key's value is migrating to another shard, which does not answer";
@@ -25,7 +26,7 @@ RowKey LockOf(std::string_view key) { return RowKey::In(kLocksDb, SlotOf(key), k
 
 }  // namespace
 
-// Commands that meet a lock
+// Commands on locked keys
 
 bool OutgoingValues::IsLocked(const Keyspace& keys, std::string_view key) {
   return keys.Size(kLocksDb) > 0 && LockOf(key).Find(keys) != nullptr;
@@ -44,8 +45,8 @@ Result<bool> OutgoingValues::Await(uint64_t client, std::string_view key, bool o
   return false;
 }
 
-// Two offers may each have the other's source as their target. So only those wait whose source has
-// the lesser name. The others give their locks up, and begin anew.
+// Two renames can deadlock if each targets the other's source. To prevent that, only the rename
+// whose source key sorts first waits. The other releases its lock and starts over.
 std::optional<RowAnswer> OutgoingValues::AnswerIfLocked(const ValueOffer& offer) {
   const int64_t now_us = context_.clock.MonotonicUs();
   std::erase_if(wanted_until_us_,
@@ -67,7 +68,7 @@ bool OutgoingValues::KeepsSlots(const SlotSet& slots) {
   return keeps;
 }
 
-// Sending
+// Sending values
 
 bool OutgoingValues::MayBegin(const Source& source) {
   const int64_t now_us = context_.clock.MonotonicUs();
@@ -114,7 +115,7 @@ void OutgoingValues::Call(const Name& name, RowRequest request) {
                                    .until_us = context_.DeadlineUs()});
 }
 
-/// Has the target refuse the value for good, unless it has taken it.
+/// Tells the target shard to reject the value permanently, unless it has already accepted it.
 void OutgoingValues::Ask(Sendings::iterator sending) {
   Call(sending->first,
        {.operation = RowRequest::Operation::kHasReceipt, .other = sending->second.receipt});
@@ -174,7 +175,7 @@ void OutgoingValues::Unlock(Sendings::iterator sending, bool was_taken) {
   const Keyspace& keys = context_.keys();
   DCHECK(context_.Serves(slot));
   const KeyRef key = keys.Ref(name);
-  // The source may have expired, or have been flushed or evicted.
+  // The source key may have expired, or been flushed or evicted.
   const Entry* const source = was_taken ? keys.Find(its.db, key, context_.shard.now()) : nullptr;
   const bool renames = source != nullptr && its.way == ValueOffer::Way::kRename;
   const bool removes = source != nullptr && its.way == ValueOffer::Way::kMember;
@@ -192,7 +193,7 @@ void OutgoingValues::Unlock(Sendings::iterator sending, bool was_taken) {
   if (was_taken) DropReceipt(marker.bytes);
 }
 
-/// The request leaves when no failover can bring the lock back.
+/// The request to delete the receipt is sent only once no failover can restore the lock.
 void OutgoingValues::DropReceipt(std::string_view marker) {
   const RowKey key{kReceiptsDb, std::string(marker)};
   const auto answered = [this, key](const RowAnswer& /*answer*/) {
@@ -207,7 +208,7 @@ void OutgoingValues::DropReceipt(std::string_view marker) {
                                  .pauses_first = true});
 }
 
-// Failovers and moves
+// Failover and slot migration
 
 void OutgoingValues::Rescan() {
   for (auto next = sendings_.begin(); next != sendings_.end();) {
@@ -219,7 +220,7 @@ void OutgoingValues::Rescan() {
                                "may or may not have been executed"));
     sendings_.erase(sending);
   }
-  // There are about as many entries as commands were under way.
+  // A full scan is cheap, because there is about one entry per interrupted command.
   const auto for_each = [this](uint32_t db, FunctionRef<void(const Entry&)> visit) {
     uint64_t cursor = 0;
     if (context_.keys().Size(db) == 0) return;

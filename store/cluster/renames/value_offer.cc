@@ -20,7 +20,7 @@ std::optional<std::string> OpsOfValue(const Keyspace& keys, const Entry& entry, 
     return ops.bytes();
   }
   const CollectionType& type = TypeOf(plain.type());
-  size_t bytes = type.Size(plain, now);  // each element takes one for its size
+  size_t bytes = type.Size(plain, now);  // Each element needs at least one length byte.
   if (bytes > ValueOffer::kBytesMax) return std::nullopt;
   ElementBuffer elements;
   type.ForEach(plain, now, [&](const Element& each) {

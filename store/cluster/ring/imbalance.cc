@@ -8,9 +8,9 @@
 namespace cloakroom {
 namespace {
 
-/// How many slots each shard is to have. Rounding every share down leaves some slots over. They go,
-/// one each, to shards whose share has a fraction. First come the shards that have more than the
-/// floor already, which saves a move each.
+/// Returns the target slot count of each shard. Rounding every share down leaves some slots over,
+/// which go, one each, to shards with a fractional share. Shards that already exceed their rounded
+/// share are preferred, because that saves a move.
 std::vector<uint32_t> LevelTargets(std::span<const WeightedShard> shards,
                                    std::span<const uint64_t> shares,
                                    std::span<const uint32_t> count,

@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-/// The slots from `first` to before `end`, which one shard still has.
+/// A range of slots [first, end) that one shard still owns.
 struct OfferedRange {
   uint32_t first = 0;
   uint32_t end = 0;
@@ -17,8 +17,8 @@ struct OfferedRange {
   [[nodiscard]] uint32_t size() const { return end - first; }
 };
 
-/// Picks the slots of one plan. Ranges lose slots only at their ends. Shards are named as in
-/// Imbalance.
+/// Picks the slots to move in a rebalancing plan. Ranges lose slots only at their ends. Shards are
+/// numbered as in Imbalance.
 class RangePicker {
  public:
   explicit RangePicker(Imbalance& imbalance) : imbalance_(imbalance) {
@@ -32,7 +32,8 @@ class RangePicker {
     });
   }
 
-  /// The steps are in the order of their cost: a range fewer, none more, one more.
+  /// Prefers moves that reduce the number of slot ranges, then moves that keep it, and finally
+  /// moves that add a range.
   void Pick() {
     for (const OfferedRange& range : ranges_) GiveWhole(range);
     for (OfferedRange& range : ranges_) GiveToNeighbours(range);
@@ -42,7 +43,7 @@ class RangePicker {
   }
 
  private:
-  // In the following, the slot before 0 is UINT32_MAX. Like kSlotCount, it has no owner.
+  // Slot numbers wrap: the slot before 0 is UINT32_MAX, which, like kSlotCount, has no owner.
 
   [[nodiscard]] uint32_t NeedAt(uint32_t slot) const {
     return slot < kSlotCount ? imbalance_.NeedOf(imbalance_.OwnerOf(slot)) : 0;
@@ -51,25 +52,25 @@ class RangePicker {
     return slot < kSlotCount ? imbalance_.SurplusOf(imbalance_.OwnerOf(slot)) : 0;
   }
 
-  /// Has `taker` take slots from `slot` on, for as long as it needs them and their owners can spare
-  /// them.
+  /// Moves consecutive slots to `taker`, starting at `slot`, while it needs more and their owners
+  /// have a surplus.
   void Grow(uint32_t taker, uint32_t slot, bool upwards) {
     for (; imbalance_.NeedOf(taker) > 0 && SurplusAt(slot) > 0; upwards ? ++slot : --slot)
       imbalance_.Move(slot, taker);
   }
-  /// Lets the owner of `slot` grow from there.
+  /// Extends the range that ends at `slot`, if its owner needs more slots.
   void GrowFrom(uint32_t slot, bool upwards) {
     if (NeedAt(slot) > 0) Grow(imbalance_.OwnerOf(slot), upwards ? slot + 1 : slot - 1, upwards);
   }
 
-  /// Drops the slots that have moved. Returns whether the range has more to give.
+  /// Removes moved slots from the range. Returns whether the range still has surplus slots.
   bool Trim(OfferedRange& range) const {
     while (range.size() > 0 && imbalance_.OwnerOf(range.first) != range.owner) ++range.first;
     while (range.size() > 0 && imbalance_.OwnerOf(range.end - 1) != range.owner) --range.end;
     return range.size() > 0 && imbalance_.SurplusOf(range.owner) > 0;
   }
 
-  /// Gives the range to a neighbour, if that can take all of it.
+  /// Moves a whole range to the owner of an adjacent range, if that shard needs enough slots.
   void GiveWhole(const OfferedRange& range) {
     if (range.size() > imbalance_.SurplusOf(range.owner)) return;
     const bool upwards = NeedAt(range.first - 1) >= range.size();
@@ -79,15 +80,15 @@ class RangePicker {
       imbalance_.Move(upwards ? range.first + i : range.end - 1 - i, taker);
   }
 
-  /// Returns whether the range has more to give.
+  /// Moves slots to the owners of adjacent ranges. Returns whether surplus slots remain.
   bool GiveToNeighbours(OfferedRange& range) {
     if (Trim(range)) GrowFrom(range.first - 1, /*upwards=*/true);
     if (Trim(range)) GrowFrom(range.end, /*upwards=*/false);
     return Trim(range);
   }
 
-  /// Begins a range for the first shard in need. At the border of two shards that have a surplus,
-  /// one range takes from both.
+  /// Starts a new range for the first shard that needs slots. At the boundary between two shards
+  /// with a surplus, the new range takes slots from both.
   void BeginRangeIn(const OfferedRange& range) {
     while (imbalance_.NeedOf(next_taker_) == 0) ++next_taker_;
     const bool upwards = SurplusAt(range.first - 1) > SurplusAt(range.end);
@@ -97,8 +98,8 @@ class RangePicker {
   }
 
   Imbalance& imbalance_;
-  std::vector<OfferedRange> ranges_;  // of the shards that had a surplus, the shortest first
-  uint32_t next_taker_ = 0;           // no shard before it is in need
+  std::vector<OfferedRange> ranges_;  // the ranges of shards with a surplus, shortest first
+  uint32_t next_taker_ = 0;           // Shards below this index need no more slots.
 };
 
 }  // namespace

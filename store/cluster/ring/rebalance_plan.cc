@@ -13,8 +13,8 @@
 namespace cloakroom {
 namespace {
 
-/// The virtual nodes of the shards in need, in ring order. When a shard is full, its nodes are
-/// skipped by links that lead past them (path halving, as in union-find).
+/// The virtual nodes of the shards that need slots, in ring order. Once a shard has enough slots,
+/// its nodes are bypassed with skip links (path halving, as in union-find).
 class NeedyRing {
  public:
   NeedyRing(std::vector<uint32_t> shard_of_node, const Imbalance& imbalance)
@@ -24,8 +24,8 @@ class NeedyRing {
     std::iota(next_.begin(), next_.end(), 0U);
   }
 
-  // How many nodes there are from `node` clockwise to the first one in need. Precondition: a shard
-  // is in need.
+  // Returns the clockwise distance from `node` to the first virtual node whose shard needs slots.
+  // At least one shard must need slots.
   uint32_t StepsFrom(uint32_t node) {
     const auto size = static_cast<uint32_t>(shard_of_node_.size());
     const uint32_t found = Find(node);
@@ -36,7 +36,7 @@ class NeedyRing {
   }
 
  private:
-  // The first node at or after `node` whose shard is in need; one past the last if there is none.
+  // Returns the first node at or after `node` whose shard needs slots, or the node count if none.
   uint32_t Find(uint32_t node) {
     while (node < shard_of_node_.size()) {
       if (next_[node] == node) {
@@ -54,8 +54,8 @@ class NeedyRing {
   std::vector<uint32_t> next_;
 };
 
-/// Adjacent slots with one owner and one next virtual node. Candidates move in ascending order.
-/// Those at their natural owner come last, then the way along the ring and the slot number decide.
+/// A run of adjacent slots with the same owner and next virtual node. Runs that the ring assigns to
+/// their current owner move last. Ties are broken by ring distance, then by slot number.
 struct RingCandidate {
   bool at_natural;
   uint32_t steps;
@@ -66,8 +66,8 @@ struct RingCandidate {
   }
 };
 
-/// Moves the slot with the shortest way to a shard in need, until none is in need. A way only grows
-/// longer as shards are filled. So an outdated candidate is queued again with its new way.
+/// Repeatedly moves the slot that is closest on the ring to a shard that needs slots. Distances
+/// only grow as shards fill up, so a stale candidate is requeued with its new distance.
 void MoveAlongRing(Imbalance& imbalance, NeedyRing needy, std::span<const uint32_t> first_node) {
   std::priority_queue<RingCandidate, std::vector<RingCandidate>, std::greater<>> queue;
   for (uint16_t end = 0; end < kSlotCount;) {

@@ -33,7 +33,7 @@ void IdSkipper::OnTopologyChanged(const Topology& newest) {
 bool IdSkipper::Step(bool serves) {
   const Shard& shard = context_.shard;
   if (rollback_ && shard.following() && shard.newest().sequence != rollback_->sequence)
-    rollback_.reset();  // another node has become the primary, and its state counts
+    rollback_.reset();  // Another node has become the primary, and its state is authoritative.
   for (const auto& [client, deadline_us] : deadlines_us_)
     if (context_.NowUs() >= deadline_us) context_.woken.insert(client);
   if (!serves || !due_) return false;
@@ -53,7 +53,7 @@ void IdSkipper::WriteSome(Run& run) {
   WriteBatch batch;
   for (int i = 0; i < kSequencesPerRecord && !run.unwritten.empty(); ++i) {
     const auto sequence = run.unwritten.extract(run.unwritten.begin());
-    // The floor covers a sequence without a row.
+    // An id sequence without a row needs no update, because the floor for new ids applies to it.
     const RowKey key = SequenceKey(sequence.key());
     if (context_.Serves(key.slot()) && key.Find(context_.keys()) != nullptr)
       SkipIds(context_.keys(), sequence.key(), sequence.mapped(), batch);
@@ -66,7 +66,7 @@ void IdSkipper::WriteSome(Run& run) {
 
 bool IdSkipper::Change(Topology& next) {
   if (rollback_) {
-    // All shards report, because the rows of one that starts later may name higher ids.
+    // Every shard must report its ids, because a shard that starts later may refer to higher ones.
     for (const TopologyShard& shard : next.shards)
       SetIdSkip(next, shard.id, IdSkip{rollback_->margin, next.shards.size() > 1});
     return true;

@@ -9,14 +9,14 @@ namespace {
 
 constexpr size_t kEntriesAStep = 1024;
 
-/// The name of the call that delivers an entry.
+/// Returns the name of the remote call that delivers an outbox entry.
 std::string DeliveryCallOf(const RowKey& key) {
   return (key.db == kFriendOutboxDb ? 'p' : 'u') + key.bytes;
 }
 
 }  // namespace
 
-// Changes
+// Queueing changes
 
 void Outbox::PutPair(const FriendPair& pair, const FriendRow& row, WriteBatch& batch) {
   const Keyspace& keys = context_.keys();
@@ -50,7 +50,7 @@ void Outbox::Enqueue(RowKey key) {
   queued_.push_back(std::move(key));
 }
 
-// Replies that wait
+// Replies that wait for delivery
 
 Delivery& Outbox::CurrentDelivery() {
   if (delivery_ == nullptr) delivery_ = std::make_shared<Delivery>();
@@ -59,14 +59,15 @@ Delivery& Outbox::CurrentDelivery() {
 
 void Outbox::Await(const FriendPair& pair) {
   RowKey key = KeyOf(pair);
-  const bool is_queued = !queued_.empty() && queued_.back() == key;  // its batch may be open
+  // Check the queue too, because the batch that writes the entry may not be committed yet.
+  const bool is_queued = !queued_.empty() && queued_.back() == key;
   if (!is_queued && key.Find(context_.keys()) == nullptr) return;
   ++CurrentDelivery().pairs_left;
   AddWaiter(std::move(key), delivery_);
 }
 
 void Outbox::AddWaiter(RowKey key, std::weak_ptr<Delivery> delivery) {
-  // While a shard is away, the oldest replies of a pair have ended without it.
+  // Remove waiters whose replies have timed out. They pile up while a shard is unreachable.
   auto oldest = waiters_.lower_bound(key.bytes);
   while (oldest != waiters_.end() && oldest->first == key.bytes && oldest->second.expired())
     oldest = waiters_.erase(oldest);
@@ -114,7 +115,7 @@ void Outbox::TellOfFullShard(const RowKey& key) {
   waiters_.erase(first, end);
 }
 
-/// Asks the owner of an entry's slot when the entry is gone, if a reply waits for that here.
+/// If a reply is waiting for an outbox entry, asks the slot's owner to confirm its delivery.
 void Outbox::AskOwner(const RowKey& key) {
   if (key.db != kFriendOutboxDb || !waiters_.contains(key.bytes)) return;
   const auto answered = [this, key](const RowAnswer& answer) {
@@ -127,7 +128,7 @@ void Outbox::AskOwner(const RowKey& key) {
                 .until_us = context_.DeadlineUs()});
 }
 
-// Delivering
+// Delivering outbox entries
 
 void Outbox::Rescan() {
   std::erase_if(waiters_, [](const auto& each) { return each.second.expired(); });
@@ -162,7 +163,7 @@ bool Outbox::Step() {
   return std::exchange(has_settled_, false) || (any_done && !idle());
 }
 
-/// Does what an entry needs as things are. False: that is not possible now.
+/// Processes an outbox entry according to the current state. Returns false if it must wait.
 bool Outbox::Deliver(const RowKey& key) {
   const Keyspace& keys = context_.keys();
   const uint32_t owner_slot = key.slot();
@@ -181,7 +182,7 @@ bool Outbox::Deliver(const RowKey& key) {
     request = RowRequest::Of(RowRequest::Operation::kPutRow, {name.ns, name.rest, name.user});
     request.row = FindFriendRow(keys, {name.ns, name.user, name.rest}).Mirrored();
   } else if (is_claimed_(name) && !InjectBug(Bug::kFreesWhileClaiming)) {
-    return true;  // the claim queues the entry again when it ends
+    return true;  // The entry is queued again when the claim on the unique value ends.
   } else if (UserRow::At(keys, UserKey(name.ns, name.user)).Has(name.ns, name.rest)) {
     if (!context_.MayLog()) return false;
     Erase(key);

@@ -17,7 +17,7 @@ void ShardRows::EndCommand(uint64_t client) {
   outgoing_.EndCommand(client);
   skipper_.EndCommand(client);
   scans_.erase(client);
-  static_cast<void>(outbox_.TakeDelivery());  // a command that has failed leaves one
+  static_cast<void>(outbox_.TakeDelivery());  // Discard any delivery left by a failed command.
 }
 
 void ShardRows::OnTopologyChanged(const Topology& newest) {

@@ -45,7 +45,8 @@ Result<bool> UniqueClaims::Claim(uint64_t client, const RowKey& user,
   return false;
 }
 
-/// False: another shard must be asked, or another command is claiming a value.
+/// Claims unique values locally. Returns false if another shard must be asked, or if another
+/// command is claiming one of the values.
 Result<bool> UniqueClaims::ClaimHere(const RowKey& user, std::span<const UniqueValue> values,
                                      WriteBatch& batch) const {
   const Keyspace& keys = context_.keys();
@@ -61,14 +62,14 @@ Result<bool> UniqueClaims::ClaimHere(const RowKey& user, std::span<const UniqueV
   }
   for (const UniqueValue& value : values) {
     if (HolderOf(keys, value.index) != name.user) value.index.Put(keys, name.user, batch);
-    if (keys.Size(kUserOutboxDb) > 0)  // the value may have been given up a moment ago
+    if (keys.Size(kUserOutboxDb) > 0)  // The unique value may have just been released.
       outbox_.Enqueue(RowKey::Of(kUserOutboxDb, {name.ns, name.user, value.index.bytes}));
   }
   return true;
 }
 
 void UniqueClaims::ClaimNext(Lock& lock) {
-  DCHECK(context_.Owns(lock.user.slot()));  // the next owner does not know of the lock
+  DCHECK(context_.Owns(lock.user.slot()));  // Locks are not transferred when a slot migrates.
   if (lock.asked == lock.values.size()) return End(lock, {});
   const RowName name = lock.NameOf(lock.asked++);
   outbox_.Enqueue(RowKey::Of(kUserOutboxDb, name));
@@ -97,7 +98,8 @@ void UniqueClaims::OnAnswer(Lock& lock, const RowRequest& request, const RowAnsw
       return End(lock, Taken(lock.values[lock.asked - 1], request.user));
     case RowAnswer::Verdict::kTaken:
       return Ask(lock, RowRequest::Of(Operation::kLookUp, {name.ns, answer.text, name.rest}));
-    case RowAnswer::Verdict::kLacks:  // the holder's shard frees the entry
+    // The previous holder's shard frees the stale index entry, so retry the claim.
+    case RowAnswer::Verdict::kLacks:
       return Ask(lock, RowRequest::Of(Operation::kClaim, name), true);
     case RowAnswer::Verdict::kFull:
       return End(lock, Fail(Code::kNoMemory, ""));
@@ -156,8 +158,8 @@ void UniqueClaims::Step() {
   });
 }
 
-/// Hands the claimed values that the row does not have to the outbox. If the log is full, their
-/// index entries stay until another user claims them.
+/// Releases, through the outbox, the claimed unique values that the row does not use. If the log is
+/// full, their index entries remain until another user claims them.
 void UniqueClaims::Unlock(Lock& lock) {
   const UserRow row = UserRow::At(context_.keys(), lock.user);
   WriteBatch batch;
@@ -173,7 +175,7 @@ void UniqueClaims::Unlock(Lock& lock) {
 }
 
 void UniqueClaims::OnTopologyChanged() {
-  deadlines_us_.clear();  // a command that goes elsewhere does not end here
+  deadlines_us_.clear();  // A command that is rerouted to another node never finishes on this one.
   if (InjectBug(Bug::kClaimSurvivesMove)) return;
   std::erase_if(locks_, [this](const auto& each) {
     const Lock& lock = each.second;

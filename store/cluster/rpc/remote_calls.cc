@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-// A held slot is free again in a moment, but a full disk may stay so. So the pause doubles.
+// Retries back off exponentially: a migrating slot is blocked briefly, but a disk may stay full.
 constexpr int64_t kPauseFirstUs = 2000;
 constexpr size_t kRequestsAStep = 1024;
 
@@ -101,7 +101,8 @@ void RemoteCalls::Advance(Calls::iterator open) {
   if (its.reply && may_act) return Deliver(open, *its.reply);
   if (call.until_us.value_or(INT64_MAX) <= context_.NowUs())
     return Extract(open).mapped().call.on_timeout(its.was_sent);
-  // An ordered request for a held slot is not queued, because a later command could overtake it.
+  // An ordered request is not queued while migration blocks its slot, because a later command could
+  // overtake it.
   const bool is_local = call.execute_here && context_.Owns(call.slot);
   if (!may_act || (is_local && !context_.Serves(call.slot))) return Pause(open);
   Schedule(open, its.retry_us);

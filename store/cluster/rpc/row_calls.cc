@@ -9,7 +9,7 @@ namespace cloakroom {
 
 RowCalls::RowCalls(ShardRpc& rpc, Execute execute) : rpc_(rpc), execute_(std::move(execute)) {
   rpc.transport.SetHandler(NodeMessageKind::kRowAnswers, [&rpc](const auto& message) {
-    // An earlier process of this node may have used a number, but not with this version.
+    // Request numbers can repeat after a restart, so the version must match as well.
     if (const auto answers = DecodeRowAnswers(message.payload))
       for (const RowAnswer& each : *answers)
         if (each.stamp.version == rpc.version)

@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-/// Reads a varint from `min` to `max`.
+/// Reads a varint, and fails unless it is between `min` and `max`.
 template <typename T>
 T ReadBetween(ByteReader& in, T min, T max) {
   const uint64_t number = in.Varint();

@@ -3,7 +3,7 @@
 namespace cloakroom {
 
 void RpcTransport::OnMessage(const NodeMessage& message) {
-  constexpr size_t kInboxMax = 32'768;  // the senders retry
+  constexpr size_t kInboxMax = 32'768;  // Excess messages are dropped, and their senders retry.
   if (inbox_.size() >= kInboxMax || !handlers_.contains(message.kind)) return;
   inbox_.push_back({message.from, message.kind, std::string(message.payload), context_.NowUs()});
   dispatch_us_ = 0;
@@ -29,7 +29,7 @@ void RpcTransport::Send(NodeId to, NodeMessageKind kind, std::string payload, Ac
       Send(to, kind, std::move(held), AckLevel::kMemory);
     });
   if (to == context_.peers.node) return OnMessage({.kind = kind, .from = to, .payload = payload});
-  // Only the encoding of row messages allows batches.
+  // Only row messages have an encoding that supports batching.
   if (kind != NodeMessageKind::kRowRequests && kind != NodeMessageKind::kRowAnswers)
     return context_.peers.post(to, kind, payload);
   constexpr size_t kBatchBytes = 64 << 10;

@@ -8,7 +8,8 @@ namespace cloakroom {
 namespace {
 
 constexpr std::string_view kRestSetting = "slots-rest:";
-constexpr TimeMs kFileBeginsMs = 1000;  // a file begins within this time, unless it waits
+// Writing a backup file starts within this time, unless the job has to wait.
+constexpr TimeMs kFileBeginsMs = 1000;
 
 }  // namespace
 

@@ -6,14 +6,15 @@
 namespace cloakroom {
 namespace {
 
-// A node has clients if it takes so many requests a second. Monitoring does not count then.
+// A node counts as serving clients at this many requests per second, which monitoring alone does
+// not reach.
 constexpr int64_t kRequestsMin = 500;
 constexpr int64_t kCountUs = 100'000;
-// The share of its time that a node with clients gives to moves. Idle time is no measure here,
-// because a move also loads the logs and replicas of both shards.
+// The fraction of its time that a node serving clients spends on slot migration. Idle time would be
+// a poor guide, because migration also loads the logs and replicas of both shards.
 constexpr double kShare = 0.15;
-constexpr double kSavedUs = 300;  // unused time is kept up to this: the share of two timer ticks
-constexpr double kSavedS = 0.05;  // bandwidth that was not used is kept for so long
+constexpr double kSavedUs = 300;  // Unused time accumulates for at most two timer ticks.
+constexpr double kSavedS = 0.05;  // Unused bandwidth accumulates for at most this many seconds.
 constexpr size_t kSmallBytes = size_t{8} << 10;
 constexpr size_t kLargeBytes = size_t{64} << 10;
 
@@ -43,7 +44,7 @@ bool MovePace::MayWork() {
 }
 
 void MovePace::Worked(int64_t duration_us) {
-  // A process that has stood still meanwhile has not worked for so long.
+  // Cap the time charged for one step, because the process may have been suspended during it.
   constexpr int64_t kStepUsMax = 2000;
   if (has_clients_) time_us_ -= static_cast<double>(std::min(duration_us, kStepUsMax));
 }

@@ -19,7 +19,7 @@ void OpSink::PutString(uint32_t db, const Entry& entry) {
 
 void OpSink::PutBytes(uint32_t db, std::string_view key, uint64_t offset, std::string_view bytes,
                       TimeMs deadline) {
-  CHECK(deadline == kNoDeadline);  // SlotSender holds it back
+  CHECK(deadline == kNoDeadline);  // SlotSender sends the deadline separately.
   out_.WriteString(db, keys_.Ref(key), offset, bytes);
 }
 
@@ -71,7 +71,8 @@ void OpSink::PutSessionPart(const StatePart& part) {
   }
 }
 
-/// A loss concerns all slots, but the receiver accepts only records of the slots that migrate.
+/// A marker for lost history applies to all slots. It is sent under a migrating slot, because the
+/// receiver rejects records for other slots.
 void OpSink::PutLoss(std::string_view ns) {
   uint16_t slot = 0;
   while (slot < kSlotCount && !slots_[slot]) ++slot;

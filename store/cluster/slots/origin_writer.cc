@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-/// Whether all nodes know the op, and a recovery needs more than the data.
+/// Whether recovery needs the topology to be logged with the data, and all nodes support that op.
 bool NeedsOrigin(const Topology& topology) {
   const auto survives = [](const auto& setting) {
     const bool is_default =
@@ -25,7 +25,7 @@ bool NeedsOrigin(const Topology& topology) {
          (topology.shards.size() > 1 || std::ranges::any_of(topology.settings, survives));
 }
 
-/// What a recovery takes from the origin of shard `self`.
+/// Returns the parts of shard `self`'s logged topology that recovery uses.
 auto OriginInfo(const Topology& origin, ShardId self) {
   SlotSet arrived;
   for (const TopologyShard& shard : origin.shards)
@@ -33,8 +33,8 @@ auto OriginInfo(const Topology& origin, ShardId self) {
   return std::tuple(origin.cluster, SlotsOwnedBy(origin, self), arrived, origin.settings);
 }
 
-/// Whether moves have ended that `written` does not show. Every shard logs that, so that all nodes
-/// agree on whether they can go back to a time.
+/// Whether slot migrations have finished since the topology `written` was logged. Every shard logs
+/// their completion, so that all nodes agree on which points in time can be recovered.
 bool LacksEndedMoves(const Topology& written, const Topology& newest) {
   const auto is_idle = [](const TopologyShard& each) { return each.transfer.to == kNoShard; };
   return std::ranges::all_of(newest.shards, is_idle) &&
@@ -63,7 +63,7 @@ void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
       !LacksEndedMoves((*written)->topology, newest))
     return;
   const Result<TopologyDocumentPtr> document = EncodeTopology(std::move(origin));
-  CHECK(document.has_value());  // it is a valid one, less some transfers
+  CHECK(document.has_value());  // Removing transfers from a valid topology keeps it valid.
   CommitOrigin(shard, (*document)->bytes);
 }
 

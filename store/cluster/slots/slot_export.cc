@@ -9,16 +9,19 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kPieceBytesMax = size_t{128} << 10;  // of one message
-constexpr size_t kUnderWayMax = 16;                   // messages that are not applied yet
-constexpr size_t kFewChanges = 256;                   // so many are sent while the slots are held
-constexpr size_t kManyChanges = 100'000;  // so many are a reason for haste during the walk
-constexpr int64_t kHasteUs = 250'000;     // from one level of haste to the next
+constexpr size_t kPieceBytesMax = size_t{128} << 10;  // the maximum payload of one message
+constexpr size_t kUnderWayMax = 16;                   // the maximum number of messages in flight
+// Slots are blocked for the handover once at most this many changes remain to be sent.
+constexpr size_t kFewChanges = 256;
+// A backlog of this many changes during the scan speeds up the migration.
+constexpr size_t kManyChanges = 100'000;
+constexpr int64_t kHasteUs = 250'000;  // the interval between increases in migration speed
 constexpr int64_t kHasteMax = 4;
 constexpr int64_t kRepeatUs = 300'000;
 // The first message is dropped if it overtakes the topology that announces the transfer.
 constexpr int64_t kFirstRepeatUs = 10'000;
-// A hold includes a sync. Its limit doubles after each timeout, until a slow disk fits in.
+// Blocking slots for a handover includes an fsync. The time limit doubles after each timeout, so
+// that the handover eventually succeeds on a slow disk.
 constexpr int64_t kHoldFirstUs = 300'000;
 constexpr int64_t kHoldMaxUs = 16 * kHoldFirstUs;
 constexpr int64_t kHoldAgainUs = 1'000'000;
@@ -52,15 +55,16 @@ bool SlotExport::Step(int64_t slice_us, FunctionRef<bool()> may_hold, MovePace& 
   return more;
 }
 
-/// How many changes may be left when the hold begins. A longer hold is better than no end.
+/// Returns how many changes may remain unsent when the slots are blocked. The limit grows, because
+/// a longer pause is better than a migration that never finishes.
 size_t SlotExport::FewChanges() const { return kFewChanges << (3 * haste_ / 2); }
 
-/// Begins to hold the slots when little is left, and lets clients continue if that takes too long.
+/// Blocks the slots once few changes remain, and unblocks them if the handover takes too long.
 void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
-  DCHECK(holds_ || !committed_);  // the slots stay held until the outcome is known
+  DCHECK(holds_ || !committed_);  // The slots stay blocked until the handover is decided.
   const int64_t now_us = clock_.MonotonicUs();
   if (!holds_) {
-    // If the other shard lacked its replicas, clients would wait in vain.
+    // Do not block clients while the receiving shard lacks the replicas to finish the handover.
     const bool keeps_up = IsStillSafe() && last_ > 0 && unsent_.empty();
     const bool few = sender_.walked() && sender_.waiting() <= FewChanges();
     if (!few || !keeps_up || now_us < held_us_ || shard_.keys().sessions().IsFreeingRevoked() ||
@@ -69,7 +73,7 @@ void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
     holds_ = true;
     held_us_ = now_us;
     sender_.Finish();
-    // The answer to this message tells that the other shard had everything while we held.
+    // The reply to this message confirms that the receiver had all data while the slots were held.
     filled_ = shard_.now();
     return SendPiece();
   }
@@ -80,8 +84,8 @@ void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
   sender_.Resume();
 }
 
-/// Whether neither shard can lose what was sent. One record may change two slots, as a login does.
-/// If this shard lost it after one of them has left, half of it would stay.
+/// Whether the data sent so far is durable on both shards. One record, such as a login, may change
+/// two slots. If this shard lost the record after one slot migrated, half the change would survive.
 bool SlotExport::IsStillSafe() const {
   return safe_ >= awaited_ && shard_.HasReached(AckLevel::kSafe, record_);
 }
@@ -94,7 +98,8 @@ bool SlotExport::is_safe() const {
 bool SlotExport::SendNext(MovePace& pace) {
   if (unsent_.empty()) {
     if (sender_.is_void() || (holds_ && InjectBug(Bug::kDropsLastChanges))) return false;
-    // Few changes gather until the other shard has all the rest. Then the slots can be held.
+    // Let a few changes accumulate until the receiver has caught up, so that the handover can
+    // start.
     const size_t gathered = !holds_ && !IsStillSafe() ? FewChanges() : 0;
     if (sender_.walked() && sender_.waiting() <= gathered && last_ > 0) return false;
     batch_.Clear();
@@ -111,10 +116,11 @@ void SlotExport::SendPiece() {
   const std::string_view piece = unsent_.substr(0, kPieceBytesMax);
   unsent_.remove_prefix(piece.size());
   sent_bytes_ += piece.size();
-  if (sent_.empty())
-    last_contact_us_ = clock_.MonotonicUs();  // the other shard had nothing to answer
+  // Restart the timeout, because the receiver had no message to acknowledge until now.
+  if (sent_.empty()) last_contact_us_ = clock_.MonotonicUs();
   ++last_;
-  // Expiry and eviction go on in held slots, and would keep the hold from ever ending.
+  // Do not wait for changes made after the copy is complete. Expiry and eviction continue in
+  // blocked slots, and would delay the handover forever.
   if (!is_complete_) {
     awaited_ = last_;
     const SyncFor waiter = holds_ ? SyncFor::kReply : SyncFor::kBackground;
@@ -144,7 +150,7 @@ void SlotExport::Answered(const SlotsAnswer& answer) {
   if (answer.state == SlotsAnswer::State::kAnew) failed_ = true;
   if (answer.safe > safe_) last_contact_us_ = clock_.MonotonicUs();
   safe_ = std::max(safe_, InjectBug(Bug::kMovesBeforeCopiesHaveIt) ? answer.taken : answer.safe);
-  // The answer that tells what is safe may be lost. So the newest message is repeated until then.
+  // An acknowledgement may be lost, so the newest message is resent until it is confirmed durable.
   const uint64_t done = safe_ < last_ ? std::min(answer.taken, last_ - 1) : answer.taken;
   while (!sent_.empty() && sent_.front().sequence <= done) {
     sent_.pop_front();

@@ -16,11 +16,12 @@ namespace {
 
 constexpr size_t kQueueMax = 64;
 constexpr int64_t kOwnerChangeUs = 1'000'000;
-constexpr int64_t kMeasuredUs = 150'000;  // after that, memory outside of the tables is counted
-// Two wall clocks count as the same if a message that took so long could explain the difference.
+// Memory allocated outside the tables shows up in measurements within this time.
+constexpr int64_t kMeasuredUs = 150'000;
+// Two wall clocks are treated as equal if a message delay up to this long explains the difference.
 constexpr TimeMs kSameOffsetMs = 50;
 
-/// The sender deletes its copy afterwards, and that may have been on its disk for years.
+/// Imported data must be durable, because the sender then deletes its own durable copy.
 AckLevel ImportLevel() {
   return InjectBug(Bug::kMovesBeforeSync) ? AckLevel::kReplicas : AckLevel::kSafe;
 }
@@ -60,7 +61,7 @@ void SlotImports::CountSlots() {
   for (const auto& [from, import] : imports_) slots_ |= import.slots;
 }
 
-/// How many messages may wait. With a low limit of memory, their own size counts.
+/// Returns how many messages may be queued. Under a low memory limit, this depends on their size.
 size_t SlotImports::QueueMax(const Import& import, const SlotsMessage& message) const {
   if (import.state == SlotsAnswer::State::kFull) return 1;
   if (!shard_.budget().limited()) return kQueueMax;
@@ -68,7 +69,7 @@ size_t SlotImports::QueueMax(const Import& import, const SlotsMessage& message) 
   return std::clamp<uint64_t>(bytes_max / (message.ops.size() + 1), 2, kQueueMax);
 }
 
-/// What was applied a moment ago is also in the log's memory, which is not measured at once.
+/// Recently imported data also occupies log buffers, whose memory is measured with a delay.
 bool SlotImports::HasMemoryFor(size_t bytes) {
   if (!shard_.budget().limited()) return true;
   if (const int64_t span_us = clock_.MonotonicUs() - recent_us_; span_us > kMeasuredUs) {
@@ -79,7 +80,7 @@ bool SlotImports::HasMemoryFor(size_t bytes) {
   const MemoryBudget& budget = shard_.Measure();
   const bool has_capacity =
       budget.Available() >= 2 * bytes + unmeasured + budget.limit() / kFreePart;
-  // Values arrive plain, and may fit only compressed.
+  // Values arrive uncompressed, and may fit in memory only after compression.
   if (std::exchange(had_capacity_, has_capacity) && !has_capacity)
     shard_.keys().compressor().Hurry();
   return has_capacity;
@@ -91,7 +92,7 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   const bool fits = sender != nullptr && epoch_ != 0 && attempt.to_epoch == epoch_ &&
                     sender->epoch == attempt.epoch && sender->transfer.to == self_ &&
                     sender->transfer.number == attempt.number;
-  if (!fits) return;  // one of the two does not have the newest topology yet
+  if (!fits) return;  // Either the sender or the receiver has an outdated topology.
   const auto [at, is_first] = imports_.try_emplace(attempt.from);
   Import& import = at->second;
   if (is_first || import.attempt < attempt) {
@@ -110,7 +111,7 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
     import.queue.push_back(
         {std::string(message.ops), message.now, message.wall, message.goes_on, message.holds});
   else
-    import.answers = true;  // it has come before
+    import.answers = true;  // Acknowledge a duplicate message again.
 }
 
 bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
@@ -118,10 +119,10 @@ bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
   for (auto& [shard, import] : imports_) {
     if (!import.queue.empty())
       import.behind = std::min(import.behind, shard_.now() - import.queue.back().now);
-    // What an earlier attempt has left must go first.
+    // Data left by an earlier migration attempt must be deleted first.
     const bool ready = (context_.may_write || InjectBug(Bug::kLogsWhilePaused)) &&
                        sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
-    bool is_first = true;  // each sender gets on, however short the slice is
+    bool is_first = true;  // Every sender makes progress, however short the time slice is.
     while (ready && !import.queue.empty() &&
            (import.hurries || (until_us && (is_first || clock_.MonotonicUs() < *until_us)))) {
       is_first = false;
@@ -131,7 +132,8 @@ bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
       import.answers = true;
     }
     if (!import.queue.empty() && ready && import.state != SlotsAnswer::State::kFull) more = true;
-    // The nodes of a shard that leaves may be the replicas that this one lacks.
+    // Do not wait for replicas if the sending shard is being removed, because its nodes may be
+    // needed as those replicas.
     if (has_replicas || topology_.FindShard(shard)->leaves) RecordSafe(import);
     if (!std::exchange(import.answers, false)) continue;
     DCHECK(import.safe <= import.taken);
@@ -141,8 +143,8 @@ bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
   return more;
 }
 
-/// A shard without slots gets its policies from one sender at a time. Another one might have older
-/// ones.
+/// A shard without slots imports policies from one sender at a time, because a second sender's
+/// policies might be older.
 bool SlotImports::WaitsForAnother(ShardId from) const {
   return !has_slots_ && imports_.at(from).taken == 0 &&
          std::ranges::any_of(imports_, [this](const auto& each) {
@@ -186,13 +188,13 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
     return true;
   }
   const size_t bytes = import.begun.size() + message.ops.size();
-  // The sweep would not drop history as fast as the slots arrive.
+  // Evict session history here, because the background sweep cannot keep up with incoming slots.
   constexpr size_t kRecordBytesMin = 64;
   if (shard_.budget().limited()) shard_.EvictOrdinaryHistory(2 * bytes, bytes / kRecordBytesMin);
   if (!HasMemoryFor(bytes) || !context_.MayLog(bytes)) {
     import.answers = import.answers || import.state != SlotsAnswer::State::kFull;
     import.state = SlotsAnswer::State::kFull;
-    import.queue.resize(1);  // the others take memory, too, and will be sent again
+    import.queue.resize(1);  // Drop the later messages to save memory. They will be resent.
     return false;
   }
   if (import.state == SlotsAnswer::State::kFull) import.state = SlotsAnswer::State::kOk;
@@ -211,8 +213,9 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
   return true;
 }
 
-/// What is added to the sender's times. It includes the way of the fastest message. If the wall
-/// clocks agree, they tell it without that, and clients see the same times as before.
+/// Returns the offset to add to the sender's timestamps. The measured offset includes the lowest
+/// message latency. If the wall clocks agree, they give the exact offset instead, so that clients
+/// see unchanged times.
 TimeMs SlotImports::ShiftOf(const Import& import, const Queued& message) const {
   if (InjectBug(Bug::kSendsAbsoluteTimes)) return 0;
   const TimeMs by_wall = FromWall(message.wall, shard_.wall_offset_ms()) - message.now;
@@ -231,10 +234,10 @@ bool SlotImports::ApplyOps(const Import& import, const Queued& message, std::str
   return reader.ok();
 }
 
-/// Applies an op with the times of this shard. Returns false if the state here does not fit: then
-/// something has changed it that did not come from the other shard.
+/// Applies an op after converting its timestamps to this shard's clock. Returns false if the op
+/// conflicts with the local state, which means that something besides the sender has changed it.
 bool SlotImports::ApplyOp(const Import& import, const Op& op, TimeMs shift) {
-  // A shard with slots gets each policy from the client, and so may have a newer one.
+  // A shard that owns slots receives policies directly from clients, so its policy may be newer.
   if (op.kind == kOpSessionPolicy && has_slots_) return true;
   batch_.Clear();
   if (!TakeStateOp(std::as_const(shard_).keys(), shard_.now(), import.slots, op, shift, batch_))
@@ -243,8 +246,8 @@ bool SlotImports::ApplyOp(const Import& import, const Op& op, TimeMs shift) {
   return true;
 }
 
-// What this shard changes by itself. Clients do not use the slots yet, but a flush or a revocation
-// reaches everything, and memory may be short.
+// Local changes to slots being imported. Clients cannot use these slots yet, but flushes,
+// revocations and evictions still affect them.
 
 void SlotImports::Spoil(uint32_t slot) {
   for (auto& [from, import] : imports_) {
@@ -266,7 +269,7 @@ void SlotImports::WillApply(const Op& op) {
   if (op.kind == OpKind::kFlushDb || op.kind == OpKind::kFlushAll || op.kind == OpKind::kSwapDb ||
       op.kind == kOpSessionMarkNamespace)
     return SpoilAll();
-  // Other ops of sessions reach the slots only by ending sessions: see SessionEnded.
+  // Other session ops affect imported slots only by ending sessions, which SessionEnded handles.
   if (op.key.empty() || (op.ForSessions() && op.kind != kOpSessionPlace)) return;
   const uint32_t slot =
       op.ForSessions() ? SessionKey::FromBytes(op.key).slot() : SlotIn(op.db, SlotOf(op.key));

@@ -14,15 +14,18 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kAgainUs = 100'000;  // after an attempt that has failed
-// After a longer time without a full slice, sending has paused.
+constexpr int64_t kAgainUs = 100'000;  // the delay before retrying a failed transfer
+// Sending counts as paused if it has not filled a time slice for this long.
 constexpr int64_t kFlowsUs = 100'000;
-// Clients change what has been sent, and a slow transfer is longer at risk of a failover.
+// Transfers are smaller under client load, because clients modify data that was already sent, and a
+// slow transfer is more likely to be interrupted by a failover.
 constexpr uint64_t kSmallerForClients = 4;
-// Revocations at the receiver void attempts. If they are frequent, only short ones get through.
+// Transfers shrink after a failure. A revocation on the receiver aborts a transfer, so only short
+// transfers succeed when revocations are frequent.
 constexpr size_t kSmallerAfterFailure = 4;
-constexpr size_t kSweepStepsMax = 16;  // per iteration
-// In a large cluster each report goes to some nodes, and all have one before their last expires.
+constexpr size_t kSweepStepsMax = 16;  // the sweep limit per event loop iteration
+// In a large cluster, progress reports go to a rotating subset of nodes. Each node gets a new
+// report before its previous one expires.
 constexpr size_t kReportedMin = 8;
 constexpr size_t kReportRounds = 8;
 
@@ -56,10 +59,10 @@ void SlotMoves::OnTopologyChanged() {
   has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;
   const SlotSet before = std::exchange(own_, SlotsOwnedBy(*newest, member_.shard()));
   imports_.OnTopologyChanged(*newest, member_.shard(), member_.led_epoch());
-  DCHECK((imports_.slots() & own_).none());  // a slot has one owner
+  DCHECK((imports_.slots() & own_).none());  // A slot has only one owner.
   UpdateOrigin();
   if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
-  // Another primary may have left anything.
+  // A new primary sweeps all slots that it does not own, since its predecessor may have left data.
   const bool is_new = std::exchange(swept_epoch_, member_.led_epoch()) != member_.led_epoch();
   if (member_.led_epoch() != 0) sweeper_.Add(is_new ? ~own_ : before);
   if (!InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Spare(own_);
@@ -71,7 +74,7 @@ void SlotMoves::UpdateOrigin() {
               [this](ShardId from) { return imports_.IsWhole(from); });
 }
 
-/// Whether the topology still knows the transfer, between the same two primaries.
+/// Whether the topology still lists the transfer, between the same two primaries.
 bool SlotMoves::Fits(const Topology& topology, const SlotAttempt& attempt) const {
   const TopologyShard* const from = topology.FindShard(attempt.from);
   if (from == nullptr || from->transfer.number != attempt.number || from->transfer.to != to_)
@@ -112,7 +115,8 @@ bool SlotMoves::ChangeTransfer(Topology& next) {
   if (own == nullptr || member_.led_epoch() == 0 || own->epoch != member_.led_epoch()) return false;
   bool changes = false;
   SlotTransfer& transfer = own->transfer;
-  // An earlier proposal to hand the slots over has lost against the topology that began the rest.
+  // Cancelling the transfer is safe, because the topology that paused migration has superseded any
+  // earlier handover proposal.
   if (MigrationPause::IsOn(next) ||
       (HasRestoreMark(shard_.keys()) && !InjectBug(Bug::kRestoreLetsSlotsMove))) {
     transfer.slots.clear();
@@ -139,13 +143,13 @@ bool SlotMoves::ChangeTransfer(Topology& next) {
     changes = true;
   }
   if (transfer.to != kNoShard || !MayMoveSlots(next)) return changes;
-  // The plan is too much work for each call. It depends on nothing but the topology.
+  // Planning is expensive and depends only on the topology, so skip a version known to be balanced.
   const bool is_newest = next == *member_.topology();
   if (is_newest && next.version == level_version_) return changes;
   const uint64_t each = EntryBytes();
   const uint64_t bytes_max =
       options_.transfer_bytes / (pace_.has_clients() ? kSmallerForClients : 1);
-  // With clients, a transfer also has only that part of the slots, and so of their changes.
+  // Under client load, also limit the number of slots per transfer, and thus the rate of changes.
   const uint64_t least =
       pace_.has_clients() ? options_.transfer_bytes / (CountSlotNumbers(own_) + 1) : 0;
   std::optional<SlotTransfer> following = plan_.Next(
@@ -158,21 +162,21 @@ bool SlotMoves::ChangeTransfer(Topology& next) {
   return true;
 }
 
-/// Whether the slots may change their owner. A replica that misses that change must have stopped
-/// reading them, so read leases are recalled as soon as the slots are held.
+/// Whether the slots may change owner. A replica that misses the change must already have stopped
+/// serving reads from them, so read leases are recalled as soon as the slots are blocked.
 bool SlotMoves::MayCommit() {
   return held_.any() && (InjectBug(Bug::kMovesWithoutRecall) || member_.RecallReads()) &&
          export_->is_safe();
 }
 
-/// How many entries move with a slot of the topology.
+/// Returns the number of entries that migrate with `slot`.
 uint64_t SlotMoves::EntriesIn(uint32_t slot) const {
   const Keyspace& keys = std::as_const(shard_).keys();
   const bool has_follower = slot < kSlotCount && member_.topology()->friend_slots.empty();
   return keys.EntriesIn(slot) + (has_follower ? keys.EntriesIn(kSlotCount + slot) : 0);
 }
 
-/// About how many bytes one entry takes.
+/// Returns the approximate average size of an entry, in bytes.
 uint64_t SlotMoves::EntryBytes() const {
   const Keyspace& keys = std::as_const(shard_).keys();
   uint64_t entries = keys.sessions().CountsOf(nullptr, 0).live;
@@ -200,7 +204,8 @@ bool SlotMoves::Step(int64_t slice_us) {
   const int64_t began_us = clock_.MonotonicUs();
   const int64_t until_us = began_us + slice_us;
   bool more = imports_.Step(has_time ? std::optional(until_us) : std::nullopt, HasReplicas());
-  if (!has_time && held_.none()) return false;  // if slots are held, clients wait for the move
+  // Ignore the rate limit while slots are blocked, because clients are waiting for the handover.
+  if (!has_time && held_.none()) return false;
   if (!export_) BeginExport();
   const bool sends = export_ && StepExport(slice_us);
   if (sends) sent_us_ = began_us;
@@ -221,7 +226,7 @@ bool SlotMoves::Sweep(int64_t until_us) {
   return true;
 }
 
-/// Tells other nodes how much is left.
+/// Reports to other nodes how much data remains to be migrated.
 void SlotMoves::Report() {
   const Topology& newest = *member_.topology();
   const SlotTransfer& transfer = newest.FindShard(member_.shard())->transfer;
@@ -242,7 +247,7 @@ void SlotMoves::Report() {
                            .is_full = export_ && export_->is_full()};
   reports_.Take(report);
   const size_t nodes = newest.nodes.size();
-  // Empty slots are not worth a connection to every node.
+  // Progress reports about empty slots do not justify connecting to every node.
   if (bytes_left == 0 && !report.is_full && !IsFullMesh(newest)) return;
   for (size_t left = std::min(nodes, kReportedMin + nodes / kReportRounds); left > 0; --left)
     if (const TopologyNode& node = newest.nodes[reported_++ % nodes]; node.id != member_.node())
@@ -276,7 +281,7 @@ void SlotMoves::BeginExport() {
 }
 
 bool SlotMoves::StepExport(int64_t slice_us) {
-  DCHECK(Fits(*member_.topology(), export_->attempt()));  // a failover voids the attempt
+  DCHECK(Fits(*member_.topology(), export_->attempt()));  // A failover cancels the transfer.
   const int64_t now_us = clock_.MonotonicUs();
   if (export_->has_failed() && !export_->committed()) {
     begins_from_us_ = now_us + kAgainUs;
@@ -284,7 +289,7 @@ bool SlotMoves::StepExport(int64_t slice_us) {
     Release();
     return false;
   }
-  // The next owner would execute the writes that CLIENT PAUSE holds back here.
+  // Do not hand slots over during CLIENT PAUSE, or the new owner would execute the paused writes.
   const auto may_hold = [this] { return context_.may_write && !is_busy_(export_->slots()); };
   const bool more = export_->Step(slice_us, may_hold, pace_);
   if (export_->holds() != held_.any()) {

@@ -14,7 +14,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kMemoryMibMax = uint64_t{1} << 23;  // more counts as this, so no share overflows
+// Memory sizes are capped so that computing a shard's share cannot overflow.
+constexpr uint64_t kMemoryMibMax = uint64_t{1} << 23;
 
 /// Rounds memory to one of eight steps for each doubling, so that small differences between
 /// machines move no slots.
@@ -24,7 +25,7 @@ uint64_t Rounded(uint64_t mib) {
   return (mib + (uint64_t{1} << (shift - 1))) >> shift << shift;
 }
 
-/// The MiB of the shard's smallest node. 0: not known.
+/// Returns the memory of the shard's smallest node in MiB, or 0 if it is unknown.
 uint64_t MemoryOf(const Topology& topology, const TopologyShard& shard) {
   uint64_t least = UINT64_MAX;
   for (const ShardReplica& copy : shard.replicas) {
@@ -42,7 +43,7 @@ bool GetsSlots(const Topology& topology, const TopologyShard& shard, bool has_sl
   return has_slots || in_sync >= ShardRules::Of(topology).replication_factor();
 }
 
-/// Gives `shard` those of `slots` that are among the kSlotCount from `first` on.
+/// Assigns to `shard` the members of `slots` that lie in [first, first + kSlotCount).
 void AssignOwners(SlotMap& owners, uint32_t first, const std::vector<SlotSpan>& slots,
                   ShardId shard) {
   for (const SlotSpan& span : slots)
@@ -52,7 +53,7 @@ void AssignOwners(SlotMap& owners, uint32_t first, const std::vector<SlotSpan>& 
 
 enum class Transfers : uint8_t { kUndone, kDone };
 
-/// The moves that level the cluster. There are none if no shard gets slots.
+/// Returns the slot moves that balance the cluster, or none if no shard can receive slots.
 std::vector<SlotMove> MovesOf(const Topology& topology, Transfers transfers = Transfers::kUndone) {
   const SlotPlacement placement = SlotPlacementOf(topology);
   std::vector<SlotMove> moves;
@@ -75,7 +76,7 @@ std::vector<SlotMove> MovesOf(const Topology& topology, Transfers transfers = Tr
   return moves;
 }
 
-/// Whether `shard` owns more than its share, rounded down. Far cheaper than a plan.
+/// Whether `shard` owns more slots than its share, rounded down. Far cheaper than computing a plan.
 bool MayHaveSurplus(const Topology& topology, ShardId shard, bool of_friends) {
   const uint64_t owned = CountSlots(of_friends ? topology.friend_slots : topology.slots, shard);
   if (owned == 0) return false;
@@ -151,7 +152,7 @@ Topology ForecastGrowth(Topology topology, size_t count) {
   for (TopologyShard& shard : topology.shards) {
     // New nodes first cancel the removal of departing shards.
     if (count > 0 && std::exchange(shard.leaves, false)) --count;
-    // Every shard counts as ready for slots.
+    // The forecast assumes that every shard is ready to receive slots.
     for (ShardReplica& replica : shard.replicas) replica.in_sync = true;
     while (!shard.replicas.empty() && shard.replicas.size() < replicas)
       shard.replicas.push_back(shard.replicas.front());
@@ -206,8 +207,8 @@ std::optional<SlotTransfer> SlotPlan::Next(const Topology& topology, ShardId fro
   if (topology.shards.size() < 2) return std::nullopt;
   if (!MayHaveSurplus(topology, from, false) && !MayHaveSurplus(topology, from, true))
     return std::nullopt;
-  // Each transfer is planned anew, with those under way counted as done. So shards that plan at
-  // different times never give a taker more than it needs.
+  // Replan before each transfer, treating transfers in progress as complete. Shards that plan at
+  // different times then never send a receiver more slots than it needs.
   moves_ = MovesOf(topology, Transfers::kDone);
   const SlotSet own = SlotsOwnedBy(topology, from);
   std::erase_if(moves_, [&](const SlotMove& move) { return move.from != from || !own[move.slot]; });

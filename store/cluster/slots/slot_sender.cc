@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-// A scan may find nothing to send, and there may be many of them.
+// Limit the scan steps per call, because many consecutive steps may find nothing to send.
 constexpr size_t kScansAtOnce = 16;
 
 }  // namespace
@@ -17,7 +17,7 @@ SlotSender::SlotSender(Keyspace& keys, const SlotSet& slots, uint64_t hash_seed,
       copier_(keys, {.hash_seed = hash_seed, .slots = &slots, .holds_back_deadlines = true}) {
   copier_.WalkAll();
   keys.sessions().namespaces().ForEachByName([&](const Namespace& ns) {
-    // Policies go first, because sessions may expire at the other shard as soon as they arrive.
+    // Send policies first, because sessions may expire on the receiver as soon as they arrive.
     if (with_policies && ns.policy)
       copier_.AddFound({.kind = StatePart::Kind::kPolicy, .key = ns.name});
     if (keys.sessions().users().RevokedAt(ns, kEveryUser, keys.applied_time()) != 0)
@@ -68,7 +68,7 @@ void SlotSender::Send(const std::string& name, TimeMs now, CopySink& sink) {
   if (finishing_) undated_.insert(name);
 }
 
-/// Sets or takes back the deadline of a key that was sent in pieces.
+/// Sets or clears the deadline of a key that was sent in pieces.
 void SlotSender::SendDeadline(const std::string& name, TimeMs now, CopySink& sink,
                               WriteBatch& out) {
   const StatePart part = StatePart::Of(name);

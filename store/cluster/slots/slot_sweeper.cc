@@ -54,7 +54,7 @@ void SlotSweeper::SweepSessions() {
   cursor_ = sessions.ScanSlots(passing_, cursor_, [&](const SessionKey& key) {
     SessionPlaceOp op;
     op.key = key;
-    // Whoever shows an older token of a session that has gone must not get another session.
+    // A client that presents an old token of a migrated session must not get a different session.
     const SessionSpace::Found found = sessions.Find(key, shard_.now());
     if (found.entry != nullptr && found.key == key)
       op.until = sessions.OrphanDeadline(found.view, shard_.now());

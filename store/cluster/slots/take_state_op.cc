@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-/// Takes an op of a collection: see TakeStateOp.
+/// Implements TakeStateOp for collection ops.
 void TakeCollectionOp(const Op& op, const KeyRef& key, TimeMs shift, WriteBatch& out) {
   if (op.kind != OpKind::kHashDeadlines) return out.Repeat(op, key);
   std::vector<FieldDeadline> fields;
@@ -35,13 +35,14 @@ bool HasDistinctTokens(const SessionPlaceOp& place) {
          std::ranges::all_of(place.tokens, is_distinct);
 }
 
-/// If this clock is behind, a rotation seems to lie in the future. That must not extend its grace.
+/// If the local clock is behind, a token rotation appears to be in the future. That must not extend
+/// the grace period.
 void CapGrace(PlacedToken& token, TimeMs now) {
   const TimeMs grace_ms = std::max<TimeMs>(token.grace_until - token.rotated_at, 0);
   token.grace_until = std::min(token.grace_until, now + grace_ms);
 }
 
-/// Takes an op of a session: see TakeStateOp.
+/// Implements TakeStateOp for session ops.
 bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slots, const Op& op,
                    TimeMs shift, WriteBatch& out) {
   if (op.kind == kOpSessionPlace) {
@@ -75,13 +76,14 @@ bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slot
   }
   if (SessionForgetOp forget; op.kind == kOpSessionForget) {
     if (!Decode(op, forget)) return false;
-    // Only the records of these slots are meant. An op for the whole user would also be sent on by
-    // a move out of this shard, and two moves in opposite directions would never end.
+    // Erase only the history records in the imported slots. An op for the whole user would be
+    // forwarded by any outgoing migration, so two migrations in opposite directions would never
+    // end.
     sessions.history().ForEachOfUser(forget.ns, forget.user, [&](std::string_view bytes) {
       if (const EndedSession record = ViewEnded(bytes); slots[record.key.slot()])
         Add(out, SessionForgetOp{forget.ns, forget.user, record.handle});
     });
-    // Sessions that have expired and are not freed yet have records, too.
+    // Expired sessions that have not been freed yet also count as history records.
     const Namespace* const ns = sessions.FindNamespace(forget.ns);
     if (ns == nullptr) return true;
     for (const SessionKey& key : sessions.users().DeadOf(*ns, forget.user, now))
@@ -115,8 +117,8 @@ bool DisplacesTwin(const SessionSpace& sessions, TimeMs now, const SlotSet& impo
       for (const SessionKey& key : sessions.users().DeadOf(*ns, place.user, now))
         if (is_kept(key) && sessions.View(*sessions.At(key)).handle() == place.handle) return true;
   }
-  // If the session lives well after its record was made, only an abandoned copy has ended. Such a
-  // record must not block the move.
+  // If a session is still live well after its history record was written, the record describes an
+  // abandoned copy, and must not block the migration.
   const bool is_parked = !place.tokens.empty() && place.tokens.back().nonce.chosen() &&
                          place.tokens.back().nonce.leaves();
   bool has_ended = false;
