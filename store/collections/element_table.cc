@@ -12,7 +12,7 @@
 namespace cloakroom {
 namespace {
 
-// No sweep compacts the insides of collections. So each removal compacts a little.
+// The background sweep does not compact a collection's table, so each removal compacts a little.
 constexpr size_t kCompactPerRemoval = 2;
 
 class ElementCapture final : public Collection::Capture, private TableCapture::Sink {
@@ -37,7 +37,7 @@ class ElementCapture final : public Collection::Capture, private TableCapture::S
 
 /// The elements that have a deadline, earliest first. Two of them may have equal positions.
 struct ElementTable::Deadlines : absl::btree_multiset<std::pair<TimeMs, BriefPosition>> {
-  /// The first element that lives at `now`.
+  /// Returns the first element that has not expired at `now`.
   [[nodiscard]] const_iterator After(TimeMs now) const { return lower_bound({now + 1, {}}); }
 };
 

@@ -26,14 +26,14 @@ void PutTableFields(CollectionEdit& edit, ElementReader elements) {
   }
 }
 
-// Compact hashes whose fields have deadlines, or get them
+// Compact hashes with field deadlines
 
 std::vector<Element>::iterator FindField(std::vector<Element>& fields, std::string_view name) {
   return std::find_if(fields.begin(), fields.end(),
                       [name](const Element& each) { return each.name == name; });
 }
 
-/// The live fields of the compact hash. Those that it leaves out count as expired.
+/// Returns the live fields of a compact hash, and counts the other fields as expired.
 std::vector<Element> LiveFields(CollectionEdit& edit) {
   std::vector<Element> fields;
   HashForEach(*edit.entry(), kBeforeAllDeadlines, [&](const Element& field) {
@@ -45,7 +45,7 @@ std::vector<Element> LiveFields(CollectionEdit& edit) {
   return fields;
 }
 
-/// Encodes `fields`, which may point into the entry. Without a deadline they get the plain form.
+/// Encodes `fields`, which may point into the entry. Uses the plain form if none has a deadline.
 void WriteFields(CollectionEdit& edit, std::span<const Element> fields, bool wide) {
   const bool timed = std::any_of(fields.begin(), fields.end(), [](const Element& field) {
     return field.deadline != kNoDeadline;
@@ -99,7 +99,7 @@ bool DeleteTimedFields(CollectionEdit& edit, ElementReader names) {
 
 // Compact hashes without deadlines
 
-/// Sets a field in place, or adds it at the end. True: the field is new. O(size).
+/// Overwrites or appends a field of a compact hash, in O(size). Returns true if the field is new.
 bool CompactPut(std::string& compact, std::string_view field, std::string_view value) {
   CompactItem name, old;
   if (!CompactFind(compact, field, 2, name, &old)) {
@@ -126,8 +126,8 @@ std::unique_ptr<ElementTable> TableOfFields(std::string_view compact, uint64_t s
   return table;
 }
 
-/// Makes the commonest change of a compact hash in place: one field gets a value of the same size.
-/// False: `elements` is another change.
+/// The fast path for compact hashes: overwrites one field in place with a value of the same size.
+/// Returns false if `elements` describes any other change.
 bool OverwriteField(Entry& entry, ElementReader elements) {
   const std::string_view field = elements.Next();
   const std::string_view value = elements.Next();
@@ -140,9 +140,9 @@ bool OverwriteField(Entry& entry, ElementReader elements) {
   return true;
 }
 
-// The ops
+// Applying hash ops
 
-/// `elements`: field, value, field, ...
+/// Sets hash fields. `elements` alternates between field names and values.
 void PutFields(CollectionEdit& edit, ElementReader elements) {
   Entry* const entry = edit.entry();
   if (entry != nullptr) {
@@ -170,7 +170,7 @@ void PutFields(CollectionEdit& edit, ElementReader elements) {
   edit.WriteBack(wide ? Encoding::kWide : Encoding::kPlain);
 }
 
-/// `elements`: field, deadline, field, ...
+/// Sets the deadlines of hash fields. `elements` alternates between field names and deadlines.
 void PutFieldDeadlines(CollectionEdit& edit, ElementReader elements) {
   const TimeMs now = edit.context().now;
   if (edit.is_large()) {

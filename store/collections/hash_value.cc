@@ -30,7 +30,8 @@ Element PickFromTable(const Entry& entry, TimeMs now, RandomBits random) {
     CHECK(picked != nullptr);
     if (picked->LiveAt(now)) return ElementTable::ElementOf(*picked);
   }
-  // Nearly all fields are dead and not freed yet. So take a live one after a random place.
+  // Nearly all fields have expired but are not freed yet, so scan from a random position until a
+  // live field is found.
   std::optional<Element> found;
   for (uint64_t cursor = random() >> (64 - kFieldCursorBits); !found;)
     cursor = HashScan(entry, now, cursor, [&](const Element& field) { found = field; });

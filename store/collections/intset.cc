@@ -27,7 +27,7 @@ int64_t Load(const char* at, size_t width) {
   return LoadInt<int64_t>(at);
 }
 
-// The first `width` bytes of a little-endian integer that fits them are that integer.
+// Integers are little-endian, so copying the first `width` bytes preserves a value that fits.
 void Store(char* at, size_t width, int64_t value) { std::memcpy(at, &value, width); }
 
 /// The index of the first integer that is not below `value`.

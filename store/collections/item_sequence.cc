@@ -6,7 +6,7 @@
 
 namespace cloakroom {
 
-/// Hands out the items of a snapshot, and frees what it is done with.
+/// Emits the items of a tree snapshot, and frees the nodes that it has finished reading.
 class ItemCollection::ItemCapture final : public Capture {
  public:
   ItemCapture(ItemCollection& of, TakeElement take)
@@ -113,7 +113,7 @@ ItemRange RangeOf(const Op& op, size_t size) {
 bool EraseRange(const Op& op, CollectionEdit& edit) {
   const size_t size = ItemView(edit.entry()).size();
   const ItemRange range = RangeOf(op, size);
-  if (range.count == size) return false;  // the keyspace frees it in slices
+  if (range.count == size) return false;  // The keyspace frees the whole value incrementally.
   if (edit.is_large()) {
     ItemCollection::Of(*edit.entry()).tree().Erase(range.first, range.count);
     return true;

@@ -18,7 +18,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kNodeBytes = 1024;
-constexpr size_t kLeafItemsMax = 64;  // an item is found by stepping over those before it
+constexpr size_t kLeafItemsMax = 64;  // Leaves are small because they are searched linearly.
 constexpr size_t kFanout = 42;
 
 void* Allocate(void* block, size_t bytes) {
@@ -27,7 +27,7 @@ void* Allocate(void* block, size_t bytes) {
   return allocated;
 }
 
-/// Most of a node is read. So its cache misses should overlap.
+/// Prefetches a whole node. Most of the node will be read, so its cache misses should overlap.
 void PrefetchNode(const void* node) {
   constexpr size_t kLineBytes = 64;
 #pragma GCC unroll 16
@@ -38,24 +38,25 @@ void PrefetchNode(const void* node) {
 }  // namespace
 
 struct ItemTree::Node {
-  uint16_t owners = 1;  // how many trees and inner nodes point here
-  uint8_t count = 0;    // items or children
+  uint16_t owners = 1;  // reference count, from trees and inner nodes
+  uint8_t count = 0;    // the number of items or children
   bool is_leaf = false;
   LeafId id = 0;
 
   [[nodiscard]] Leaf& leaf();
   [[nodiscard]] Inner& inner();
   [[nodiscard]] size_t BlockBytes();
-  /// Whether one node could hold the contents of this and `other`, and a quarter more.
+  /// Whether the contents of this node and `other` fit in one node, with room for 25% more.
   [[nodiscard]] bool FitsWith(Node& other);
   [[nodiscard]] size_t CountBytes();
 };
 
 struct ItemTree::Leaf : Node {
-  uint64_t gap : 16 = 0;    // unused bytes, which follow; only leaves up to kNodeBytes have any
-  uint64_t bytes : 48 = 0;  // of the items, which follow those
+  // Unused bytes between the header and the items. Always 0 in leaves larger than kNodeBytes.
+  uint64_t gap : 16 = 0;
+  uint64_t bytes : 48 = 0;  // the total size of the items
 
-  /// The sizes of blocks are sizes that malloc has.
+  /// Returns the allocation size of a leaf, rounded up to one of malloc's size classes.
   [[nodiscard]] static size_t BlockFor(size_t item_bytes) {
     const size_t whole = sizeof(Leaf) + item_bytes;
     const size_t step = std::max(kNodeBytes, std::bit_ceil(whole)) / 8;
@@ -73,8 +74,8 @@ struct ItemTree::Inner : Node {
   std::array<double, kFanout> keys;
   std::array<Node*, kFanout> children;
 
-  /// The child that has the item at `index` of this node's `total`, or the last child if the two
-  /// are equal. Makes `index` that within the child.
+  /// Returns the child that holds item `index` of this node's `total` items, or the last child if
+  /// `index` equals `total`. Makes `index` relative to that child.
   [[nodiscard]] size_t ChildAt(size_t total, size_t& index) const {
     size_t child = 0;
     if (index < total / 2) {
@@ -125,7 +126,7 @@ size_t ItemTree::Node::CountBytes() {
 ItemTree::ItemTree(Order* order) : order_(order), root_(NewInner()) {}
 ItemTree::~ItemTree() { Release(root_); }
 
-// Nodes and their memory
+// Node allocation
 
 ItemTree::Inner* ItemTree::NewInner() {
   static_assert(sizeof(Inner) <= kNodeBytes);
@@ -165,7 +166,7 @@ ItemTree::Node& ItemTree::Unshare(Node*& node) {
   return *node;
 }
 
-/// Gives a leaf that is not shared `bytes` for its items, and no gap. Keeps their beginning.
+/// Resizes an unshared leaf to hold `bytes` of items, and closes its gap. Keeps the leading bytes.
 ItemTree::Leaf& ItemTree::Resize(Node*& leaf, size_t bytes) {
   const size_t before = leaf->BlockBytes();
   const size_t after = Leaf::BlockFor(bytes);
@@ -182,7 +183,7 @@ ItemTree::Leaf& ItemTree::Resize(Node*& leaf, size_t bytes) {
   return leaf->leaf();
 }
 
-/// Takes a node and all below it out of this tree.
+/// Removes a node and its descendants from the tree.
 void ItemTree::Discard(Node* node) {
   Forget(*node);
   Release(node);
@@ -217,7 +218,7 @@ std::unique_ptr<ItemTree> ItemTree::Snapshot() {
 
 size_t ItemTree::CountNodeBytes() const { return root_->CountBytes(); }
 
-// Reading
+// Reading items
 
 ItemRun ItemTree::LeafAt(size_t index) const {
   DCHECK(index < size_);
@@ -244,7 +245,7 @@ ItemRun ItemTree::LeafBefore(double key, FunctionRef<bool(std::string_view)> is_
     size_t child = 0;
     for (size_t left = inner.count; left > 1; left -= left / 2) {
       const double middle = inner.keys[child + left / 2];
-      size_t is_less = middle < key ? 1 : 0;  // a branch on this would be mispredicted
+      size_t is_less = middle < key ? 1 : 0;  // Arithmetic avoids a mispredicted branch.
       if (!std::islessgreater(middle, key)) [[unlikely]]
         is_less = first_is_before(inner.children[child + left / 2]) ? 1 : 0;
       child += is_less * (left / 2);
@@ -261,7 +262,7 @@ std::string_view ItemTree::ItemsOf(LeafId leaf) const {
   return leaves_[leaf]->items();
 }
 
-// Inserting
+// Inserting items
 
 void ItemTree::Insert(size_t index, std::string_view item) {
   DCHECK(index <= size_);
@@ -276,8 +277,8 @@ void ItemTree::Insert(size_t index, std::string_view item) {
   ++size_;
 }
 
-/// Inserts below a node that has space for another child. False: a node was split instead, and the
-/// caller must try again.
+/// Inserts an item below a node that has space for another child. Returns false if a node was split
+/// instead, in which case the caller must retry.
 bool ItemTree::InsertBelow(Inner& node, size_t total, size_t index, std::string_view item,
                            bool at_an_end) {
   size_t at = node.ChildAt(total, index);
@@ -310,7 +311,7 @@ bool ItemTree::InsertBelow(Inner& node, size_t total, size_t index, std::string_
   return true;
 }
 
-/// Adds `bytes` to a leaf, before its item at `index`. Returns where they begin.
+/// Makes room for `bytes` in a leaf, before the item at `index`. Returns a pointer to the space.
 char* ItemTree::OpenGap(Node*& node, size_t index, size_t bytes) {
   const size_t before = node->leaf().bytes;
   if (Leaf& leaf = node->leaf(); index == 0 && leaf.gap >= bytes) {
@@ -340,10 +341,10 @@ inline void ItemTree::UpdateKey(Inner& parent, size_t child) const {
       node.is_leaf ? order_->KeyOf(CompactAt(node.leaf().items(), 0).bytes) : node.inner().keys[0];
 }
 
-// Splitting and merging
+// Splitting and merging nodes
 
-/// Moves the contents of a node, from `first` on, to the end of another. Neither is shared. Returns
-/// how many items have moved.
+/// Moves a node's contents, starting at `first`, to the end of another node. Both nodes must be
+/// unshared. Returns the number of items moved.
 size_t ItemTree::MoveTail(Node*& from, size_t first, Node*& to) {
   const size_t count = from->count - first;
   size_t items = 0;
@@ -370,7 +371,7 @@ size_t ItemTree::MoveTail(Node*& from, size_t first, Node*& to) {
   return items;
 }
 
-/// Moves the contents of an unshared child, from `first` on, to a new child after it.
+/// Splits an unshared child, moving its contents from index `first` onward to a new right sibling.
 void ItemTree::Split(Inner& parent, size_t child, size_t first) {
   Node* right = parent.children[child]->is_leaf ? NewLeaf() : NewInner();
   const size_t items = MoveTail(parent.children[child], first, right);
@@ -382,7 +383,7 @@ void ItemTree::Split(Inner& parent, size_t child, size_t first) {
 /// Merges a child that is nearly empty with a neighbour, if the two fit together.
 void ItemTree::MergeAround(Inner& parent, size_t child) {
   Node& node = *parent.children[child];
-  if (!node.FitsWith(node)) return;  // spares the neighbours' cache misses
+  if (!node.FitsWith(node)) return;  // Returning early avoids cache misses on the neighbours.
   const bool with_left = child > 0 && node.FitsWith(*parent.children[child - 1]);
   if (!with_left && (child + 1 == parent.count || !node.FitsWith(*parent.children[child + 1])))
     return;
@@ -394,12 +395,12 @@ void ItemTree::MergeAround(Inner& parent, size_t child) {
   parent.Detach(left + 1);
 }
 
-// Erasing
+// Erasing items
 
 void ItemTree::Erase(size_t index, size_t count) {
   DCHECK(index + count <= size_);
   if (count == 0) return;
-  // The first nodes of a queue will soon be empty. To merge them would only move items.
+  // The first nodes of a queue will soon be empty, so merging them would be wasted work.
   EraseBelow(Own(root_).inner(), size_, index, count, /*merges=*/index > 0);
   size_ -= count;
   while (root_->count == 1 && !root_->inner().children[0]->is_leaf) {

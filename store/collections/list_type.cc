@@ -49,7 +49,7 @@ void SpliceList(const Op& op, CollectionEdit& edit) {
     for (size_t at = range.first; elements.more(); ++at) tree.Insert(at, elements.Next());
     return;
   }
-  // Only what is inserted at the very front fills its leaves.
+  // Insert each element at index 0, in reverse order, so that the leaves end up full.
   std::vector<std::string_view> front(op.count);
   for (std::string_view& element : front) element = elements.Next();
   for (; !front.empty(); front.pop_back()) tree.Insert(0, front.back());

@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBucketSlotsMax = 16;  // on average
+constexpr size_t kBucketSlotsMax = 16;  // the upper limit on the average bucket size
 constexpr size_t kBucketSlotsMin = 6;
 constexpr size_t kSlotStep = 4;
 
@@ -20,8 +20,8 @@ uint32_t MemberIndex::MaskOf(uint32_t hash) const {
   return upper_half < bucket_count_ ? mask : mask >> 1;
 }
 
-// Counts up from the highest bit of the mask to the lowest. So the two halves of a split bucket
-// follow each other.
+// Increments the cursor in reverse bit order, so that the two halves of a split bucket are visited
+// consecutively.
 uint32_t MemberIndex::After(uint32_t cursor) const {
   const uint32_t mask = MaskOf(cursor);
   cursor &= mask;

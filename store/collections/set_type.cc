@@ -15,13 +15,13 @@
 namespace cloakroom {
 namespace {
 
-/// A set that is still small, while members are added to it.
+/// A set in one of the compact encodings, to which members are being added.
 struct SmallSet {
   std::string& bytes;
-  Encoding form;  // kIntset or kPlain
+  Encoding form;  // The encoding is kIntset or kPlain.
   size_t size;
 
-  /// Adds `member`. False: the set cannot stay small with it.
+  /// Adds `member`. Returns false if the set would outgrow its compact encoding.
   [[nodiscard]] bool Add(std::string_view member, uint32_t intset_max) {
     int64_t value = 0;
     if (form == Encoding::kIntset) {
@@ -172,7 +172,7 @@ class SetType final : public NamedType {
           known += member.name.size() + ElementTable::kElementBytes;
       });
     }
-    // The integers of an intset may widen to eight bytes each, or become digits.
+    // The integers of an intset may widen to eight bytes each, or be converted to decimal text.
     return {.known_bytes = known,
             .element_bytes = ElementTable::kElementBytes,
             .widened_bytes = size_t{8} * op.count + (before.is_unchanged ? before.bytes : 0),

@@ -22,8 +22,8 @@ void RemoveFromSmall(SmallItems& items, std::string_view member) {
     items.Splice({SortedRank(items.view(), {member, *score}), 1});
 }
 
-/// Puts members into a small set. If it cannot stay small, it becomes large, and the rest of
-/// `pairs` is left.
+/// Adds members to a small sorted set. If the set outgrows the compact encoding, converts it and
+/// leaves the remaining `pairs` unread.
 void PutIntoSmall(CollectionEdit& edit, ElementReader& pairs) {
   const CompactLimits& limits = edit.context().limits;
   bool is_wide = edit.entry() != nullptr && edit.entry()->encoding() == Encoding::kWide;

@@ -12,7 +12,7 @@ auto IsBefore(const Scored& scored) {
   return [&scored](std::string_view item) { return Scored::Of(item) < scored; };
 }
 
-/// The last bytes of a text that has enough.
+/// Returns the last four bytes of `text`, which must be at least that long.
 uint32_t TailOf(std::string_view text) {
   return LoadInt<uint32_t>(text.data() + text.size() - sizeof(uint32_t));
 }
@@ -20,7 +20,7 @@ uint32_t TailOf(std::string_view text) {
 }  // namespace
 
 std::optional<double> FindScore(std::string_view compact, std::string_view member) {
-  // Members mostly differ at their ends.
+  // Compare the last bytes first, because members usually differ at the end.
   const bool has_tail = member.size() >= sizeof(uint32_t);
   const uint32_t tail = has_tail ? TailOf(member) : 0;
   CompactWalk walk(compact);
@@ -72,7 +72,7 @@ uint64_t LargeSortedSet::Scan(uint64_t cursor, FunctionRef<void(const Scored&)> 
 }
 
 void LargeSortedSet::Put(const Scored& scored, std::string& scratch) {
-  // The leaf of the new place is prefetched while the old place is looked for.
+  // Prefetch the leaf for the member's new rank while looking up its old rank.
   const ItemView set(tree());
   const ItemRun run = set.RunBefore(scored.score, IsBefore(scored));
   const std::optional<double> old = ScoreOf(scored.member);
@@ -97,7 +97,7 @@ void LargeSortedSet::PrefetchFront() const {
 }
 
 Table::Memory LargeSortedSet::memory() const {
-  constexpr size_t kDequeBytes = 640;  // that an index takes beside its buckets
+  constexpr size_t kDequeBytes = 640;  // the fixed overhead of the member index
   Table::Memory sum = ItemCollection::memory();
   sum.index_bytes += kDequeBytes + index_.memory_bytes();
   return sum;
