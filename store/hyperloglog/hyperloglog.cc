@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::string_view kHllMagic = "HYLL";
 constexpr std::string_view kCorruptHll = "INVALIDOBJ Corrupted HLL object detected";
-constexpr size_t kRankBits = 50;  // of the hash
+constexpr size_t kRankBits = 50;  // the number of hash bits that determine a register's value
 
 uint64_t HashOfElement(std::string_view element) {
   constexpr uint64_t kFactor = 0xc6a4a7935bd1e995;
@@ -32,7 +32,7 @@ uint64_t HashOfElement(std::string_view element) {
   return fold(fold(hash) * kFactor);
 }
 
-/// Consecutive registers of one rank in a sparse value.
+/// A run of consecutive registers with the same value in a sparse HyperLogLog.
 struct SparseRun {
   static constexpr uint8_t kRankMax = 32;
   static constexpr size_t kRankedLengthMax = 4;
@@ -59,13 +59,13 @@ std::string EncodeSparseRun(size_t rank, size_t length) {
   return {static_cast<char>(0x40 + last / 256), static_cast<char>(last)};
 }
 
-/// Four dense registers fill three bytes. These are the bits of such a group.
+/// Loads a group of four dense registers, which are packed into three bytes.
 uint32_t LoadRegisterGroup(const char* group) {
   return LoadInt<uint16_t>(group) | uint32_t{static_cast<uint8_t>(group[2])} << 16;
 }
 
-// The series sigma and tau of Otmar Ertl's estimator correct for empty and for saturated registers.
-// Equal counts with Redis depend on the order of the floating-point operations.
+// The sigma and tau series of Otmar Ertl's estimator correct for empty and saturated registers. The
+// order of the floating-point operations matters, because the counts must match Redis's.
 
 double ErtlSigma(double share) {
   double sum = share;
@@ -191,7 +191,7 @@ bool HyperLogLog::RaiseDense(size_t index, uint8_t rank) {
 bool HyperLogLog::Raise(size_t index, uint8_t rank, size_t sparse_bytes_max) {
   if (rank > SparseRun::kRankMax) MakeDense();
   if (is_dense()) return RaiseDense(index, rank);
-  size_t offset = index;  // from the start of the run at `at`
+  size_t offset = index;  // the register's offset within the current run
   for (size_t at = kHeaderBytes, previous = at; at < bytes_.size();) {
     const SparseRun run = SparseRun::At(bytes_, at);
     if (offset >= run.length) {
@@ -214,7 +214,7 @@ bool HyperLogLog::Raise(size_t index, uint8_t rank, size_t sparse_bytes_max) {
   return false;
 }
 
-/// Joins neighbouring runs of one rank. Redis stops after five steps, and the bytes must be equal.
+/// Merges adjacent runs of equal value. Stops after five steps, to produce the same bytes as Redis.
 void HyperLogLog::JoinRuns(size_t at) {
   for (int step = 0; step < 5 && at + 1 < bytes_.size(); ++step) {
     const SparseRun run = SparseRun::At(bytes_, at), next = SparseRun::At(bytes_, at + 1);
