@@ -18,7 +18,7 @@ using PartKind = StatePart::Kind;
 
 // Above this size, sending a changed part is cheaper than sending the whole value.
 constexpr size_t kLargeBytes = size_t{64} << 10;
-// About the memory that a set takes for a name, beside its characters.
+// The approximate memory overhead of each name in a set, excluding its characters.
 constexpr size_t kNameBytes = 72;
 
 }  // namespace
@@ -111,7 +111,7 @@ void ChangedParts::RecordFlushed(uint32_t db) {
 }
 
 void ChangedParts::Clear() {
-  // Frees the memory, which may be large.
+  // Replace the sets instead of clearing them, to release their memory.
   recorded_ = Names(0, recorded_.hash_function());
   taken_ = Names(0, taken_.hash_function());
   mirrors_.clear();
@@ -128,7 +128,7 @@ void ChangedParts::WillApply(const Op& op) {
       if (slots_ != nullptr || !IsRowDb(op.db)) RecordFlushed(op.db);
       break;
     case OpKind::kFlushAll:
-      flushed.insert(0);  // the sessions are copied there
+      flushed.insert(0);  // Sessions are copied to database 0.
       keys_.ForEachDatabase([this](uint32_t db) { RecordFlushed(db); });
       break;
     case OpKind::kSwapDb:
@@ -150,7 +150,7 @@ void ChangedParts::WillApply(const Op& op) {
   }
 }
 
-/// Lists the changed part of a large value, or the whole key of a small one.
+/// Records the changed part of a large value, or the whole key if the value is small.
 void ChangedParts::RecordValue(const Op& op) {
   const Entry* const entry = keys_.Find(op.db, keys_.Ref(op.key), keys_.applied_time());
   StatePart part{.db = op.db, .key = op.key};
@@ -189,7 +189,8 @@ void ChangedParts::RecordSession(const Op& op) {
     return Add(part);
   if (SessionPolicyOp next; slots_ != nullptr && op.kind == kOpSessionPolicy) {
     CHECK(Decode(op, next));
-    // These two decide what remains of every session that expires or has ended, also in the copy.
+    // The tombstone and history settings determine what each ended or expired session leaves
+    // behind, in the copy as well.
     const SessionPolicy& old = keys_.sessions().PolicyOf(keys_.sessions().FindNamespace(next.ns));
     if (old.tombstone_ms != next.policy.tombstone_ms || old.history_ms != next.policy.history_ms ||
         old.history_max != next.policy.history_max)
@@ -205,12 +206,13 @@ void ChangedParts::RecordSession(const Op& op) {
     CHECK(Decode(op, forget));
     if (!forget.handle) Add({.kind = PartKind::kHistory, .key = forget.user, .element = forget.ns});
   }
-  if (op.kind != kOpSessionRotate) return;  // SessionEnded reports the end of sessions
+  if (op.kind != kOpSessionRotate) return;  // SessionEnded reports sessions that end.
   Add(part);
   SessionRotateOp rotate;
   CHECK(Decode(op, rotate));
   if (slots_ != nullptr && Concerns(part)) {
-    // The copy under the old token may expire before it is replaced, and leave a false record.
+    // The copy of the session under its old token may expire before it is replaced, which would
+    // leave a false history record.
     const SessionSpace& sessions = keys_.sessions();
     const SessionView old = sessions.View(*sessions.At(rotate.key));
     const Namespace& ns = sessions.NamespaceOf(old);

@@ -18,7 +18,7 @@ void Database::Flush(DetachedTables& detached) {
   detached.Add(std::move(field_timers_), {});
 }
 
-// Collections
+// Access to collections
 
 void Database::Count(const Entry* entry) {
   if (entry != nullptr && entry->encoding() == Encoding::kTable)
@@ -60,7 +60,7 @@ bool Database::Apply(const Op& op, const KeyRef& key, CollectionEdit& edit) {
   return any_left;
 }
 
-// The deadlines of hash fields
+// Hash field expiry
 
 void Database::FreeDeadFields(const KeyRef& key, CollectionEdit& edit, size_t budget) {
   Uncount(edit.entry());
@@ -94,7 +94,7 @@ bool Database::FireFieldTimers(TimeMs now, size_t budget, std::vector<std::strin
   });
 }
 
-// Upkeep and memory
+// Background maintenance and memory accounting
 
 bool Database::Compact(size_t budget) {
   return table_->Compact(budget) && (field_timers_ == nullptr || field_timers_->Compact(budget));

@@ -11,10 +11,10 @@
 namespace cloakroom {
 namespace {
 
-// A string of this size or more gets a new block if one of another size replaces it. Resizing the
-// block might copy the old string for nothing.
+// When a string of at least this size is overwritten with one of a different size, a new block is
+// allocated. Resizing the old block might copy its contents needlessly.
 constexpr size_t kCopyBytesMax = 4096;
-constexpr size_t kCompactBytesAUnit = 256;  // of a compact hash, per unit of a sweep's budget
+constexpr size_t kCompactBytesAUnit = 256;  // bytes of a compact hash swept per unit of budget
 
 Position LocateWithSeed(const void* hash_seed, std::string_view key) {
   return LocateKey(key, *static_cast<const uint64_t*>(hash_seed));
@@ -37,7 +37,7 @@ Databases::~Databases() {
   detached_.FreeAll();
 }
 
-// The ops
+// Applying ops
 
 void Databases::ApplyToKey(const Op& op, const KeyRef& key) {
   NamespaceCounts* const counts = CountsOf(op.db);
@@ -147,7 +147,7 @@ void Databases::SetDeadline(const Op& op, const KeyRef& key) {
   ReportTouched(op.db, key.bytes);
 }
 
-/// A command may name a key twice (DEL a a), so its absence is no error.
+/// A command may name a key twice (DEL a a), so a missing key is not an error.
 void Databases::Delete(const Op& op, const KeyRef& key) {
   Database& database = Writable(op.db);
   Entry* const entry = Live(database, key);
@@ -180,8 +180,9 @@ void Databases::EditCollection(const Op& op, const KeyRef& key) {
     InitClock(*edit.entry());
   else if (known->effect == Effect::kPut)
     UpdateClock(*edit.entry());
+  // Recompress the value, because deletions are allowed even at the memory limit.
   else if (known->effect == Effect::kRemove && was_compressed)
-    table.Compress(key, edit.entry(), 0, dictionary);  // a full server takes deletions too
+    table.Compress(key, edit.entry(), 0, dictionary);
   ReportTouched(op.db, key.bytes);
 }
 
@@ -192,7 +193,8 @@ Entry* Databases::MakeTarget(const Op& op, const KeyRef& key, const KeyRef& key2
   CHECK(source != nullptr);
   if (op.db == op.db2 && key.bytes == key2.bytes) return nullptr;
   if (Entry* const old = Live(to, key2)) to.Erase(key2, old, detached_);
-  source = from.table()->Find(key);  // each change of a table may move its entries
+  // Look the source up again, because changing a table may move its entries.
+  source = from.table()->Find(key);
   return to.table()->Insert(key2, source->type(), source->encoding(), source->value_size());
 }
 
@@ -218,7 +220,8 @@ void Databases::Copy(const Op& op, const KeyRef& key, const KeyRef& key2) {
   Database& to = At(op.db2);
   const Entry* const source = At(op.db).table()->Find(key);
   if (source->encoding() == Encoding::kTable) {
-    // Otherwise a transaction that replaces a key again and again would keep every copy.
+    // Free detached values now, or a transaction that overwrites a key repeatedly would keep every
+    // copy in memory.
     detached_.Drain(2 * CollectionOf(*source)->size());
     GiveCollection(*made, CollectionOf(*source)->Copy());
   } else {
@@ -256,7 +259,7 @@ void Databases::Load(uint32_t db, const KeyRef& key, TimeMs deadline,
   if (deadline != kNoDeadline) database.table()->SetDeadline(key, entry, deadline);
 }
 
-// Steps of several ops
+// Helpers shared by several ops
 
 Database& Databases::Writable(uint32_t db) {
   Database& database = At(db);
@@ -301,7 +304,7 @@ void Databases::ReportExpiredFields(const Database& database, std::string_view k
     settings_.event_observer->FieldsExpired(NumberOf(database), key, key_ends);
 }
 
-// Freeing what is dead
+// Freeing expired keys and fields
 
 size_t Databases::FireDue(TimeMs now, size_t budget, bool& done) {
   for (size_t i = 0; i < used_.size() && budget > 0; ++i) {
@@ -327,8 +330,8 @@ size_t Databases::FireKeys(Database& database, TimeMs now, size_t slice, bool& d
   return all ? std::min(slice, fired + 1) : slice;
 }
 
-// A timer is erased when it fires, and made again for the fields that are left. So a hash with very
-// many dead fields is due again at once, and is continued by the next slice.
+// A timer is removed when it fires, and rescheduled for the remaining fields. A hash with many
+// expired fields is therefore due again immediately, and the next slice continues with it.
 size_t Databases::FireFields(Database& database, TimeMs now, size_t slice, bool& done) {
   std::vector<std::string> due;
   const bool all = database.FireFieldTimers(now, (slice + 1) / 2, due);

@@ -7,7 +7,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kFreeAtOnce = 64;  // a collection of so few entries is freed at once
+constexpr size_t kFreeAtOnce = 64;  // Collections up to this size are freed immediately.
 
 }  // namespace
 
@@ -34,7 +34,7 @@ void DetachedTables::Add(std::unique_ptr<Collection> collection) {
   collections_.push_back(std::move(collection));
 }
 
-// Collections go first. Draining a database adds collections, and this way they never pile up.
+// Collections are freed first so that they never pile up, since draining a database adds more.
 size_t DetachedTables::Drain(size_t budget) {
   TakeUpHeld();
   while (budget > 0 && !Drained())
@@ -42,8 +42,8 @@ size_t DetachedTables::Drain(size_t budget) {
   return budget;
 }
 
-// Looks at the oldest held table of each kind. If its capture is done, the table can be drained.
-// Otherwise the table goes to the end of the line.
+// Checks the oldest held table of each kind. If its capture has finished, the table can be drained.
+// Otherwise it moves to the back of the queue.
 void DetachedTables::TakeUpHeld() {
   if (!held_databases_.empty()) {
     Flushed database = std::move(held_databases_.front());

@@ -11,16 +11,17 @@ namespace {
 
 constexpr uint8_t kReadsOfWanted = CompressedTrailer::kReadsMax;
 constexpr size_t kWantedMax = 1024;
-constexpr size_t kCompressedBytesAUnit = 256;  // that are compressed in a microsecond
-constexpr size_t kVisitsAUnit = 8;             // entries that are looked at in a microsecond
-constexpr size_t kQueuedAhead = 4;             // whose buckets are prefetched
-constexpr TimeMs kPassesAnIdleTime = 8;        // at most
-constexpr uint64_t kVisitsAPauseMs = 1000;     // the pause behind a pass is several times its walk
+constexpr size_t kCompressedBytesAUnit = 256;  // bytes compressed per microsecond
+constexpr size_t kVisitsAUnit = 8;             // entries examined per microsecond
+constexpr size_t kQueuedAhead = 4;             // bucket prefetch distance, in entries
+constexpr TimeMs kPassesAnIdleTime = 8;        // the maximum number of passes per idle period
+// Entries visited per millisecond of pause. The pause is several times longer than the pass.
+constexpr uint64_t kVisitsAPauseMs = 1000;
 
-/// Whether the entry's type and size allow to compress it.
+/// Whether the entry's type and size allow compression.
 bool MayCompress(const Entry& entry) {
   const uint32_t size = entry.value_size();
-  // A session's head may grow while its values stay compressed.
+  // Leave a margin, because a session's header may grow while its values stay compressed.
   constexpr uint32_t kSizeMax = CompressedTrailer::kPlainBytesMax - 767;
   if (size < CompressedValues::kPlainBytesMin || size > kSizeMax) return false;
   if (entry.type() == ValueType::kHash)
@@ -52,9 +53,10 @@ void IdleCompressor::set_options(const CompressOptions& options) {
   settled_overhead_ = values_.figures().overhead_bytes;
 }
 
-// Entries
+// Selecting entries to compress
 
-// A pass walks the numbered databases, the users and the sessions. Other rows are too short.
+// A compression pass covers the numbered databases, user records and sessions. Other rows are too
+// short to compress.
 uint32_t IdleCompressor::sessions_table() const { return kUsersDb + 1; }
 
 uint32_t IdleCompressor::TableAfter(uint32_t number) const {
@@ -99,7 +101,7 @@ std::optional<IdleCompressor::Idle> IdleCompressor::AsIdle(const Entry& entry, T
   return idle;
 }
 
-// Entries that are in use again
+// Decompressing entries that are in use again
 
 void IdleCompressor::RecordRead(uint32_t db, const Entry& entry) {
   const uint8_t reads = entry.trailer().reads;
@@ -131,7 +133,7 @@ size_t IdleCompressor::ExpandWanted(size_t& free_bytes) {
   return 1 + size / kCompressedBytesAUnit / 2;
 }
 
-// A pass
+// Compression passes
 
 bool IdleCompressor::IsPassDue(TimeMs now) const {
   if (!options_.idle_ms) return false;
@@ -145,10 +147,11 @@ bool IdleCompressor::IsDue(TimeMs now) const {
   return in_pass_ || !wanted_.empty() || kinds_.learns() || values_.may_free() || IsPassDue(now);
 }
 
-// A pass ends before the state has grown by a sixteenth of the limit, even if entries are small.
+// Compression is paced so that a pass finishes before the loaded data grows by a sixteenth of the
+// memory limit, even if entries are small.
 bool IdleCompressor::CompressWhileLoading(size_t used_bytes, bool is_complete) {
   constexpr size_t kGrownBytesAUnit = 20;
-  constexpr size_t kLastUnits = 2000;  // for each call when the state is complete
+  constexpr size_t kLastUnits = 2000;  // the work budget per call once loading has finished
   const size_t limit = options_.table_bytes_max;
   if (limit == 0 || !options_.idle_ms) return false;
   const size_t grown =
@@ -194,7 +197,7 @@ void IdleCompressor::BeginPass(TimeMs now) {
 void IdleCompressor::EndPass(TimeMs now) {
   in_pass_ = false;
   ++passes_;
-  std::vector<Queued>().swap(queue_);  // an assignment would keep the memory
+  std::vector<Queued>().swap(queue_);  // Swapping releases the memory, unlike assignment.
   std::string().swap(queued_keys_);
   if (const std::optional<TimeMs> needed = kinds_.EndPass()) {
     repeats_ = repeats_ || *needed <= began_;
@@ -282,10 +285,11 @@ size_t IdleCompressor::CompressQueued(TimeMs now) {
 bool IdleCompressor::Step(TimeMs now, size_t budget, size_t free_bytes) {
   size_t work = 0;
   while (!wanted_.empty() && work < budget) work += ExpandWanted(free_bytes);
-  if (values_.may_free()) ++changes_;  // a pass ends the kinds whose values are gone
+  // Request a pass, which removes the value kinds that no longer have any values.
+  if (values_.may_free()) ++changes_;
   values_.FreeUnused();
   if (kinds_.learns() && kinds_.Learn(now, relieves_)) repeats_ = true;
-  // A pass that begins before the dictionaries are learned would have to be repeated.
+  // A compression pass that starts before the dictionaries are trained would have to be repeated.
   if (!in_pass_ && !kinds_.learns()) {
     hurries_ = hurries_ && repeats_;
     if (IsPassDue(now)) BeginPass(now);

@@ -17,7 +17,7 @@ namespace {
 constexpr int kPickTries = 100;
 constexpr unsigned kCursorBits = 53;
 
-/// Calls `use` with `slots` as the table of `db` knows them.
+/// Calls `use` with `slots` translated to the slot numbering of database `db`.
 template <typename Use>
 uint64_t WithSlotsOf(uint32_t db, const SlotSet& slots, const Use& use) {
   return SlotIn(db, 0) == 0 ? use(slots) : use(FriendSlotsOf(slots));
@@ -36,7 +36,7 @@ struct Keyspace::Impl {
   }
   size_t SweepDue(TimeMs now, size_t budget, bool& done);
 
-  CompressedValues compressed;  // outlives all tables
+  CompressedValues compressed;  // The compression state must outlive all tables.
   SessionSpace sessions;
   Databases databases;
   IdleCompressor compressor{databases, sessions, compressed};
@@ -44,7 +44,8 @@ struct Keyspace::Impl {
   const SlotSet* own_slots = nullptr;
   const SlotSet* held_slots = nullptr;
   ChangeObservers change_observers;
-  ChangeObserver* change_observer = nullptr;  // change_observers, or nullptr if there are none
+  // Points to change_observers, or is nullptr if there are no observers.
+  ChangeObserver* change_observer = nullptr;
 };
 
 Keyspace::Keyspace(uint32_t databases, uint64_t hash_seed)
@@ -75,7 +76,7 @@ void Keyspace::LoadOrigin(std::string_view origin) { impl_->origin = origin; }
 
 TimeMs Keyspace::applied_time() const { return impl_->databases.time(); }
 
-// Reading
+// Reading keys
 
 KeyRef Keyspace::Ref(std::string_view key) const { return impl_->databases.Ref(key); }
 
@@ -233,7 +234,8 @@ const Entry* Keyspace::Pick(uint32_t db, TimeMs now, RandomBits random) const {
     const Entry* const entry = table->Pick(random);
     if (entry != nullptr && KeyLives(*entry, now) && is_own(*entry)) return entry;
   }
-  // Nearly all entries are dead and not freed yet. So take the first live one after a random place.
+  // Nearly all entries have expired but are not freed yet, so take the first live entry after a
+  // random position.
   const Entry* found = nullptr;
   const auto take_first = [&](Entry& entry) {
     if (found == nullptr && KeyLives(entry, now) && is_own(entry)) found = &entry;
@@ -277,7 +279,7 @@ void Keyspace::PrefetchEntry(uint32_t db, const Position& position) const {
   if (table != nullptr) table->PrefetchEntry(position);
 }
 
-// Changing
+// Applying log records
 
 void Keyspace::Apply(const RecordHeader& header, std::string_view ops,
                      std::span<const Position> positions) {
@@ -324,14 +326,14 @@ void Keyspace::Apply(const RecordHeader& header, std::string_view ops,
         dbs.ApplyToKey(op, known.Of(op.key));
     }
   }
-  // The ops are well-formed: whoever gets them from outside first checks them with an OpReader.
+  // The ops are well-formed, because ops from external sources are validated with an OpReader.
   CHECK(reader.ok());
 }
 
-// Freeing
+// Freeing memory
 
-// Each kind of work has a share of the budget, so that none can starve another. What is left over
-// goes to those that have more to do.
+// Each kind of work gets a share of the budget, so that none can starve another. Unused budget goes
+// to whichever kinds have work left.
 bool Keyspace::Sweep(TimeMs now, size_t budget) {
   Impl& impl = *impl_;
   DetachedTables& detached = impl.databases.detached();
@@ -347,13 +349,13 @@ bool Keyspace::Sweep(TimeMs now, size_t budget) {
   return none_due && compact && detached.Drained() && !ChunkArena::Get().NeedsPurge();
 }
 
-/// Frees due entries, alternating between databases and sessions. Returns the remaining budget.
+/// Frees expired entries, alternating between databases and sessions. Returns the unused budget.
 size_t Keyspace::Impl::SweepDue(TimeMs now, size_t budget, bool& done) {
   done = false;
   while (!done && budget > 0) {
     done = true;
     budget = databases.FireDue(now, budget, done);
-    // The sessions get a unit even if idle databases have used up the budget.
+    // Sessions get at least one unit of work, even if idle databases have used up the budget.
     const size_t slice = std::clamp<size_t>(budget, 1, Databases::kSlice);
     const bool sessions_done = sessions.Sweep(now, slice);
     budget -= std::min<size_t>(budget, sessions_done ? 1 : slice);
@@ -387,7 +389,7 @@ void Keyspace::DrainDetached(size_t budget) { (void)impl_->databases.detached().
 
 size_t Keyspace::Detached() const { return impl_->databases.detached().size(); }
 
-// Parts and settings
+// Accessors and settings
 
 Databases& Keyspace::stored() { return impl_->databases; }
 
@@ -421,7 +423,7 @@ const IdleCompressor& Keyspace::compressor() const { return impl_->compressor; }
 AccessClock& Keyspace::access_clock() { return impl_->databases.settings().access; }
 const AccessClock& Keyspace::access_clock() const { return impl_->databases.settings().access; }
 
-// Figures
+// Keyspace statistics
 
 Keyspace::Counters Keyspace::counters() const {
   Databases& dbs = impl_->databases;
@@ -461,7 +463,7 @@ size_t Keyspace::CountBlockBytes() const {
 }
 
 size_t Keyspace::EntryBytes(const Entry& entry) const {
-  constexpr size_t kIndexBytes = 12;  // a place in the index, at its usual fill
+  constexpr size_t kIndexBytes = 12;  // index memory per entry at the typical load factor
   const size_t block = SlabHeap::RoundUp(entry.BlockBytes()) + kIndexBytes;
   if (entry.encoding() != Encoding::kTable) return block;
   return block + Collection::kObjectBytes + CollectionOf(entry)->memory().Total();

@@ -16,14 +16,14 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kPartBytes = 64 << 10;  // longer strings are handed out in parts
-constexpr size_t kBytesAUnit = 1 << 10;  // of a string, for one unit of the budget
-constexpr size_t kElementsAtOnce = 64;   // a collection with no more elements is handed out at once
+constexpr size_t kPartBytes = 64 << 10;  // Strings above this size are emitted in parts.
+constexpr size_t kBytesAUnit = 1 << 10;  // string bytes emitted per unit of budget
+constexpr size_t kElementsAtOnce = 64;   // Collections up to this size are emitted in one step.
 
 }  // namespace
 
 struct KeyspaceCapture::Impl {
-  /// One database, under the number that it had when the capture began.
+  /// The scan of one database, which keeps the number that it had when the capture began.
   struct DatabaseWalk final : TableCapture::Sink {
     DatabaseWalk(Impl& capture, uint32_t number, Table& of)
         : owner(capture), db(number), table(of), walk(of, *this) {}
@@ -36,8 +36,8 @@ struct KeyspaceCapture::Impl {
     TableCapture walk;
   };
 
-  /// A large string, of which `done` bytes are handed out. It is read where it is stored until it
-  /// changes.
+  /// A large string whose first `done` bytes have been emitted. The string is read in place until
+  /// it is modified.
   struct LongString {
     DatabaseWalk* database;
     std::string key;
@@ -46,7 +46,7 @@ struct KeyspaceCapture::Impl {
     size_t size;
     size_t done;
     bool copied;
-    std::string rest;  // if copied: the bytes from `rest_at` on
+    std::string rest;  // Once the string is copied, holds its bytes from offset `rest_at`.
     size_t rest_at;
 
     [[nodiscard]] KeyRef ref() const { return {key, position}; }
@@ -88,7 +88,7 @@ struct KeyspaceCapture::Impl {
     database.walk.Watch(position);
   }
 
-  /// Hands out a collection element by element: at once if they are few, else in steps.
+  /// Emits a collection's elements: all at once if there are few, otherwise incrementally.
   void TakeElements(uint32_t db, const Entry& entry) {
     const CollectionType& type = TypeOf(entry.type());
     const auto take = [&to = sink, number = begun, of = entry.type()](const Element& element) {
@@ -108,7 +108,7 @@ struct KeyspaceCapture::Impl {
         {begun++, db, entry.key(), entry.type(), entry.encoding(), entry.deadline(), size});
   }
 
-  /// Copies the rest of the strings at `position`, because they are about to change.
+  /// Copies the unread part of each string at `position`, because the string is about to change.
   void CopyRest(DatabaseWalk& database, const Position& position) {
     for (LongString& string : strings) {
       if (string.copied || string.database != &database || string.position != position) continue;
@@ -135,8 +135,8 @@ struct KeyspaceCapture::Impl {
   CaptureSink& sink;
   SessionCapture sessions;
   size_t expected = 0;
-  uint64_t begun = 0;                                    // how many large entries have begun
-  std::vector<std::unique_ptr<DatabaseWalk>> databases;  // those that are not done
+  uint64_t begun = 0;                                    // the number of large entries started
+  std::vector<std::unique_ptr<DatabaseWalk>> databases;  // databases not yet fully scanned
   std::deque<std::unique_ptr<Collection::Capture>> insides;
   std::deque<LongString> strings;
 };
@@ -146,7 +146,7 @@ KeyspaceCapture::KeyspaceCapture(Keyspace& keys, TimeMs time, CaptureSink& sink)
 
 KeyspaceCapture::~KeyspaceCapture() = default;
 
-// Finishes large entries before it begins others, so that few are under way at once.
+// Finishes large entries before starting new ones, so that few are in progress at a time.
 bool KeyspaceCapture::Step(size_t budget) {
   Impl& impl = *impl_;
   while (budget > 0) {

@@ -22,7 +22,7 @@
 namespace cloakroom {
 namespace {
 
-/// A sum of 128-bit hashes. The order in which things are added makes no difference.
+/// An order-independent sum of 128-bit hashes.
 struct Sum {
   uint64_t high = 0;
   uint64_t low = 0;
@@ -49,14 +49,14 @@ enum class Part : char {
   kEnded
 };
 
-/// The bytes that are hashed: numbers and sized texts in a row.
+/// Builds the input of a hash from numbers and length-prefixed strings.
 class Fingerprint {
  public:
   Fingerprint& Begin(Part part) {
     bytes_.assign(1, static_cast<char>(part));
     return *this;
   }
-  /// Adds the sum of the whole that this is a part of.
+  /// Adds the hash of the enclosing object to the fingerprint.
   Fingerprint& Of(const Sum& whole) { return Number(whole.high).Number(whole.low); }
   Fingerprint& Number(uint64_t value) {
     AppendVarint(bytes_, value);
@@ -73,7 +73,8 @@ class Fingerprint {
   std::string bytes_;
 };
 
-/// The history of a namespace. Which of a user's records count is known only when all have come.
+/// Buffers a namespace's session history, because the digest can select a user's newest records
+/// only after seeing all of them.
 struct DigestedHistory {
   struct Record {
     uint64_t user_hash;
@@ -82,8 +83,8 @@ struct DigestedHistory {
     bool is_gap;
   };
 
-  /// Covers the records that KeepNewest leaves of each user. Gaps do not count, because older
-  /// versions have none.
+  /// Sums the hashes of the history records that KeepNewest would keep for each user. Gap markers
+  /// are excluded, because older versions do not have them.
   [[nodiscard]] Sum SumOfNewest(size_t records_max) {
     std::ranges::sort(records, std::greater(),
                       [](const Record& each) { return std::tie(each.user_hash, each.order); });
@@ -116,7 +117,7 @@ class DigestSink final : public CaptureSink {
   void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override {
     names_.emplace(id, name);
     if (policy != nullptr) history_max_.emplace(name, policy->history_max);
-    // Every keyspace begins with this policy, so it does not count.
+    // Every keyspace starts with the default policy, so the digest excludes it.
     const bool from_the_start =
         name == kDefaultNamespace && policy != nullptr && *policy == SessionPolicy();
     if (policy == nullptr || from_the_start) return;
@@ -215,11 +216,11 @@ class DigestSink final : public CaptureSink {
 
   Sum sum_;
   Fingerprint fingerprint_;
-  std::unordered_map<uint32_t, std::string> names_;         // of namespaces
-  std::unordered_map<uint64_t, Large> large_;               // by their numbers
-  std::map<std::string, size_t, std::less<>> history_max_;  // of the namespaces with a policy
-  std::map<std::string, DigestedHistory> histories_;        // by namespace
-  size_t records_ = 0;                                      // in all histories
+  std::unordered_map<uint32_t, std::string> names_;         // namespace names by id
+  std::unordered_map<uint64_t, Large> large_;               // large entries by capture number
+  std::map<std::string, size_t, std::less<>> history_max_;  // history limits by namespace
+  std::map<std::string, DigestedHistory> histories_;        // session histories by namespace
+  size_t records_ = 0;                                      // the total number of history records
 };
 
 void DigestSink::OnSession(const CapturedSession& session) {

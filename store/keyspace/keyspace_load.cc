@@ -122,9 +122,11 @@ Result<void> KeyspaceLoader::AddElement(uint64_t number, const Element& element,
 Result<void> KeyspaceLoader::End(uint64_t number) {
   const auto it = large_.find(number);
   Large& large = it->second;
-  TRY_VOID(CheckNew(large.db, large.key, large.deadline));  // the key may be taken since Begin
+  // The key may have been created since Begin was called.
+  TRY_VOID(CheckNew(large.db, large.key, large.deadline));
   Stored stored{large.db, large.key, large.type, large.encoding, large.deadline, large.bytes};
-  const Collection* const collection = large.collection.release();  // the entry will own it
+  // The entry takes ownership of the collection.
+  const Collection* const collection = large.collection.release();
   if (collection != nullptr)
     stored.value = {reinterpret_cast<const char*>(&collection), sizeof(void*)};
   Insert(stored);

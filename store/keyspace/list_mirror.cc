@@ -26,7 +26,7 @@ void ListMirror::WillApply(const Op& op, const Entry& list) {
     RecordInside(first, removed, op.payload, list);
     end_ = end_ - removed + op.count;
   }
-  // To send the list again may be less work than to send its changes.
+  // Resending the whole list may be cheaper than sending its changes.
   if (empty() || splice_bytes_ > CollectionOf(list)->memory().block_bytes) *this = {};
 }
 

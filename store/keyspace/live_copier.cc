@@ -37,7 +37,7 @@ LiveCopier::LiveCopier(Keyspace& keys, const Options& options)
       options_(options),
       changes_(keys, options.hash_seed, options.changes_bytes_max, options.slots) {}
 
-// The walk
+// Scanning the keyspace
 
 void LiveCopier::WalkAll() {
   changes_.Clear();
@@ -55,7 +55,8 @@ void LiveCopier::WalkAll() {
     return;
   }
   walks_.push_back({.of = Walk::Of::kRevocations});
-  walks_.push_back({.of = Walk::Of::kHistory});  // has the sessions that were freed meanwhile
+  // The history is scanned last, to include sessions that were freed during the earlier scans.
+  walks_.push_back({.of = Walk::Of::kHistory});
 }
 
 void LiveCopier::WalkAgain(const Walk& walk) {
@@ -107,7 +108,7 @@ bool LiveCopier::TakeFound(std::string& name) {
   return true;
 }
 
-// Sending
+// Sending keys and sessions
 
 bool LiveCopier::Send(const std::string& name, TimeMs now, CopySink& sink) {
   const StatePart part = StatePart::Of(name);
@@ -132,7 +133,7 @@ bool LiveCopier::Send(const std::string& name, TimeMs now, CopySink& sink) {
   return true;
 }
 
-/// Sends a key that is absent or small.
+/// Sends a small value in one piece, or a deletion if the key does not exist.
 void LiveCopier::SendWhole(const StatePart& part, const Entry* stored, TimeMs now,
                            CopySink& sink) const {
   if (stored == nullptr) return sink.Delete(part.db, part.key);
@@ -151,8 +152,8 @@ std::string LiveCopier::SendPiece(TimeMs now, CopySink& sink) {
   return name;
 }
 
-/// Returns true if all is sent, or if the value has been replaced. In that case ChangedParts lists
-/// the key again.
+/// Sends the next piece of a large value. Returns true once the value is fully sent, or if it has
+/// been replaced, in which case ChangedParts lists the key again.
 bool LiveCopier::SendPieceOf(const std::string& name, Progress& progress, TimeMs now,
                              CopySink& sink) {
   const StatePart part = StatePart::Of(name);

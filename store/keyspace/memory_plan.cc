@@ -18,27 +18,27 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kStep = 16;          // blocks come in steps of this, and so do malloc's small ones
-constexpr size_t kIndexBytes = 16;    // an entry's place in a segment that has just split
-constexpr size_t kBytesPerTimer = 8;  // in the expiry wheel
-constexpr size_t kTableBytes = 4096;  // an empty collection
-constexpr size_t kSessionBytes = 256;  // a session without fields, with its user's index
+constexpr size_t kStep = 16;           // size granularity of slab and small malloc blocks
+constexpr size_t kIndexBytes = 16;     // index memory per entry just after a segment split
+constexpr size_t kBytesPerTimer = 8;   // memory per timer in the expiry wheel
+constexpr size_t kTableBytes = 4096;   // the size of an empty collection
+constexpr size_t kSessionBytes = 256;  // the size of an empty session and its user index
 constexpr size_t kMergeBytes = 64;
 
-/// How much malloc allocates for `bytes`. It has four sizes between a power of two and the next.
+/// Returns the size that malloc allocates for `bytes`. It has four size classes per power of two.
 size_t Allocated(size_t bytes) {
   const size_t step = std::max(kStep, std::bit_ceil(bytes) / 8);
   return (bytes + step - 1) / step * step;
 }
 
-/// The most that `entry` takes: its block, its place in the index and what it points to.
+/// An upper bound on the memory of `entry`, including its index space and any collection it owns.
 size_t Held(const Entry& entry) {
   const size_t bytes = entry.BlockBytes() + kIndexBytes;
   if (entry.encoding() != Encoding::kTable) return bytes;
   return bytes + Collection::kObjectBytes + CollectionOf(entry)->memory().InUse();
 }
 
-/// a - b, or 0 if `b` is larger.
+/// Returns a - b, or 0 if `b` is larger.
 size_t SubtractSaturated(size_t a, size_t b) { return a - std::min(a, b); }
 
 size_t EntryMemory(size_t key_bytes, size_t value_bytes) {
@@ -58,7 +58,7 @@ size_t MemoryForSession(const SessionSpace& sessions, const Op& op, bool follows
   if (op.kind == kOpSessionRotate)
     return whole + sessions.SavedBytes(SessionKey::FromBytes(op.key));
   if (op.kind == kOpSessionPolicy) return whole;
-  // Ends, marks, slides and deletions of fields free as much as they take.
+  // Ending, revoking or extending sessions and deleting fields need no additional memory.
   if (op.kind != kOpSessionMerge) return 0;
   SessionMergeOp merge;
   CHECK(Decode(op, merge, strings));
@@ -97,7 +97,7 @@ const MemoryPlan::Planned* MemoryPlan::Find(uint32_t db, const KeyRef& key) cons
   return at == others_.end() ? nullptr : &at->second;
 }
 
-/// The plan for `key`, whose present entry is `entry`.
+/// Returns the planned memory use of `key`, whose current entry is `entry`.
 MemoryPlan::Planned& MemoryPlan::Of(uint32_t db, const KeyRef& key, const Entry* entry) {
   const uint64_t id = IdOf(db, key);
   if (first_id_ == id) return first_;
@@ -116,7 +116,7 @@ MemoryPlan::Planned& MemoryPlan::Of(uint32_t db, const KeyRef& key) {
 
 void MemoryPlan::Claim(Planned& at, size_t holds, size_t claimed) {
   at.holds = holds;
-  if (holds <= at.reserved) return;  // the block can stay where it is
+  if (holds <= at.reserved) return;  // The value fits in the block already reserved.
   bytes_ += SubtractSaturated(claimed, at.reserved);
   at.reserved = std::max(claimed, at.reserved);
 }
@@ -184,8 +184,8 @@ void MemoryPlan::AddMove(const Op& op, const KeyRef& key, const KeyRef& key2) {
   if (op.kind == OpKind::kRename) from = {};
 }
 
-/// How much more `at` will hold with the elements of `op`.
-///   entry  the present entry of `key` if it is such a collection, else nullptr
+/// Returns the additional memory that `at` needs for the elements of `op`. `entry` is the key's
+/// current entry if that is a collection of `type`, and nullptr otherwise.
 size_t MemoryPlan::MemoryForElements(const Op& op, const KeyRef& key, ValueType type,
                                      const Entry* entry, Planned& at) const {
   const size_t bytes = op.payload.size();
@@ -207,7 +207,7 @@ size_t MemoryPlan::MemoryForElements(const Op& op, const KeyRef& key, ValueType 
   }
   if (need.known_bytes >= bytes) return 0;
   size_t wide = old + need.widened_bytes;
-  if (at.timed) wide += op.count;  // each field says whether it has a deadline
+  if (at.timed) wide += op.count;  // Each field needs a byte to say whether it has a deadline.
   return SubtractSaturated(EntryMemory(key.bytes.size(), wide + bytes - need.known_bytes),
                            at.holds);
 }
@@ -216,19 +216,19 @@ void MemoryPlan::AddElements(const Op& op, const KeyRef& key, ValueType type) {
   const Entry* entry = keys_.FindStored(op.db, key);
   Planned& at = Of(op.db, key, entry);
   if (entry != nullptr && entry->type() != type) {
-    // The entry is dead, or an earlier op deletes it.
+    // The entry has expired, or an earlier op deletes it.
     if (at.holds == Held(*entry)) at = {.reserved = at.reserved};
     entry = nullptr;
   }
-  if (at.holds == 0) entry = nullptr;  // an earlier op renames it
+  if (at.holds == 0) entry = nullptr;  // An earlier op renames the key.
   Expand(at);
   if (entry != nullptr) entry = &keys_.Plain(*entry);
   const size_t holds = at.holds + MemoryForElements(op, key, type, entry, at);
   Claim(at, holds, holds);
 }
 
-/// Plans the present entry of `key` instead of none. What is stored after a deletion is mostly what
-/// was there before it.
+/// Plans a deletion as if the key kept its current entry, because a value stored after a deletion
+/// is usually the one that was there before.
 void MemoryPlan::AddDelete(const Op& op, const KeyRef& key) {
   const Entry* const entry = keys_.FindStored(op.db, key);
   Planned& at = Of(op.db, key, entry);
@@ -281,7 +281,7 @@ void MemoryPlan::Add(std::string_view ops, std::span<const Position> positions) 
       AddString(op, known.Of(op.key));
     } else if (op.kind != OpKind::kFlushDb && op.kind != OpKind::kFlushAll &&
                op.kind != OpKind::kSwapDb && op.kind != OpKind::kSetOrigin) {
-      (void)Of(op.db, known.Of(op.key));  // removals need no memory
+      (void)Of(op.db, known.Of(op.key));  // Removals need no memory.
     }
   }
   CHECK(reader.ok());

@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kCountedNamespaceBytes = 128;  // without the name
+constexpr size_t kCountedNamespaceBytes = 128;  // memory per namespace, excluding its name
 constexpr size_t kCountedSlotBytes = 12;
 
 std::string_view NamespaceOfRow(const KeyRef& key) {

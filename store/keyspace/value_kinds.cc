@@ -10,21 +10,22 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kSamplesMax = 1000;
-constexpr size_t kSampleBytesMax = 4 << 10;     // of one; the rest of a longer value is left out
-constexpr size_t kKindSampleBytes = 240 << 10;  // of all samples of a kind
+constexpr size_t kSampleBytesMax = 4 << 10;     // Samples are truncated to this size.
+constexpr size_t kKindSampleBytes = 240 << 10;  // the total sample size per value kind
 constexpr size_t kSamplersMax = 4;
-constexpr size_t kTableBytesAKind = 4 << 20;      // so dictionaries stay a small part of it
-constexpr size_t kLessonBytes = size_t{1} << 20;  // at most, without the samples
-constexpr size_t kTestEach = 4;  // one sample in so many is not learned from, but tests the result
+// Table memory required per value kind, which keeps the overhead of dictionaries small.
+constexpr size_t kTableBytesAKind = 4 << 20;
+constexpr size_t kLessonBytes = size_t{1} << 20;  // peak training memory, excluding samples
+constexpr size_t kTestEach = 4;  // One in this many samples is held out to test the dictionary.
 
-// These compare the bytes that values take with a dictionary.
-constexpr double kUseful = 0.95;        // to those without one
-constexpr double kClearlyBetter = 0.9;  // to those with the old one
-constexpr double kWorse = 1.15;         // to those in its test
+// Thresholds for the ratio of the compressed size with a dictionary to a baseline.
+constexpr double kUseful = 0.95;        // The baseline is the size without a dictionary.
+constexpr double kClearlyBetter = 0.9;  // The baseline is the size with the old dictionary.
+constexpr double kWorse = 1.15;  // The baseline is the dictionary's result on its test samples.
 
-// Numbers of values. Both double each time that a new dictionary was no better.
-constexpr uint64_t kWindowMin = 256;   // over which the ratio is watched
-constexpr uint64_t kReviewMin = 2048;  // after which a new dictionary is tried in any case
+// The window and the retraining interval double whenever a new dictionary is no improvement.
+constexpr uint64_t kWindowMin = 256;   // the number of values per measurement of the ratio
+constexpr uint64_t kReviewMin = 2048;  // the number of values after which retraining is forced
 constexpr unsigned kDoublingsMax = 7;
 
 constexpr size_t kPrefixBytesMax = 64;
@@ -54,7 +55,7 @@ std::string_view KeyPrefix(std::string_view key) {
     end = colon + 1;
   }
   if (end > 0) return key.substr(0, end);
-  // An id may contain these marks too, so only the first one counts.
+  // An id may also contain separator characters, so only the first separator ends the prefix.
   const size_t mark = key.find_first_of("_-./|");
   const std::string_view prefix = key.substr(0, mark);
   if (mark == key.npos || !std::all_of(prefix.begin(), prefix.end(), IsSmallLetter)) return {};
@@ -63,7 +64,8 @@ std::string_view KeyPrefix(std::string_view key) {
 
 namespace {
 
-/// Values in one block. The allocator would keep the memory of many small strings.
+/// Stores samples in one buffer, because the allocator would retain the memory of many small
+/// strings.
 struct Samples {
   std::string bytes;
   std::vector<uint32_t> ends;
@@ -89,36 +91,36 @@ struct ValueKinds::Kind {
   std::string name;
   State state = State::kSampling;
   std::optional<uint8_t> dictionary;
-  bool suspended = false;       // values wait for the next dictionary, since this one got worse
-  bool incompressible = false;  // the last samples did not shrink
-  unsigned futile = 0;          // lessons in a row that have brought nothing
+  bool suspended = false;       // The ratio has worsened, so values await a new dictionary.
+  bool incompressible = false;  // The latest samples did not compress.
+  unsigned futile = 0;          // consecutive training runs without an improvement
   Samples samples;
   size_t sample_bytes = 0;
   TimeMs rests_until = 0;
-  uint64_t sampled_changes = 0;  // of the keyspace, when the last samples were taken
-  uint64_t sampled_values = 0;   // that were idle in the pass that took them
+  uint64_t sampled_changes = 0;  // the keyspace's change count at the last sampling
+  uint64_t sampled_values = 0;   // the number of idle values at the last sampling
 
-  // The dictionary's record.
+  // How well the current dictionary compresses.
   double tested_ratio = 1;
-  uint64_t values = 0;  // since the last lesson
+  uint64_t values = 0;  // the number of values since the last training
   uint64_t window_values = 0;
   uint64_t window_plain_bytes = 0;
   uint64_t window_stored_bytes = 0;
 
-  // In this pass.
+  // The state of the current compression pass.
   uint64_t offered = 0;
-  bool rested = false;  // from its beginning on
+  bool rested = false;  // Sampling has been paused since the pass began.
   bool is_new = true;
   bool seen = false;
-  bool passed_over = false;  // a value was neither compressed nor sampled
+  bool passed_over = false;  // Some value was neither compressed nor sampled.
   bool retries = false;
   bool retries_next = false;
 };
 
-/// The work of learning one dictionary. Another thread may do it, and outlive the keyspace.
+/// A dictionary training job. It may run on another thread and outlive the keyspace.
 struct ValueKinds::Training {
   Samples samples;
-  std::shared_ptr<const Dictionary> old;  // nullptr: the kind has none
+  std::shared_ptr<const Dictionary> old;  // the previous dictionary, or nullptr
 
   std::shared_ptr<const Dictionary> learned;
   double learned_ratio = 1;
@@ -157,7 +159,7 @@ ValueKinds::ValueKinds(CompressedValues& values, const CompressOptions& options)
     : values_(values), options_(options) {}
 ValueKinds::~ValueKinds() = default;
 
-// Kinds
+// Grouping values into kinds
 
 ValueKinds::Kind* ValueKinds::Find(ValueType type, std::string_view name) {
   for (const std::unique_ptr<Kind>& kind : kinds_)
@@ -196,7 +198,7 @@ ValueKinds::Kind& ValueKinds::Of(ValueType type, std::string_view name, bool cou
     Kind* const shared = Find(type, {});
     if (counts && !name.empty() && HasCapacityForKind() && IsCommon(type, name)) {
       kind = &Make(type, name);
-      // The shared kind has got the first values of the new one.
+      // Discard the shared kind's samples, because they include the first values of the new kind.
       if (shared != nullptr && shared->state == KindState::kSampling) {
         StopSampling(*shared);
         shared->is_new = true;
@@ -224,7 +226,7 @@ void ValueKinds::Clear() {
   training_kind_ = nullptr;
 }
 
-// A pass
+// Compression passes
 
 void ValueKinds::BeginPass(TimeMs now, uint64_t changes, bool wakes) {
   pass_began_ = now;
@@ -302,7 +304,7 @@ std::optional<TimeMs> ValueKinds::EndPass() {
     } else if (kind.is_new || kind.passed_over) {
       need(pass_began_);
     } else if (!kind.name.empty()) {
-      // The kind is too small after all. It ends, and its values go to the shared one.
+      // Remove a kind that has too few values for its own dictionary. They join the shared kind.
       if (std::exchange(kind.seen, false)) need(pass_began_);
     }
   }
@@ -315,7 +317,7 @@ std::optional<TimeMs> ValueKinds::EndPass() {
   return next;
 }
 
-// Learning
+// Dictionary training
 
 bool ValueKinds::Learn(TimeMs now, bool at_once) {
   if (lesson_ == nullptr) {
