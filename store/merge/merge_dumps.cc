@@ -16,7 +16,7 @@ namespace {
 
 constexpr size_t kDumpPieceBytes = size_t{1} << 20;
 constexpr size_t kSampledKeysMax = 1024;
-// A run of slots is unlikely to be empty if so many of them would have keys, spread evenly.
+// An empty slot range is suspicious if evenly spread keys would occupy this many of its slots.
 constexpr size_t kMissedSlotsMin = 16;
 
 class DumpInfoSink final : public RdbSink {
@@ -50,7 +50,7 @@ class DumpInfoSink final : public RdbSink {
   int64_t saved_s = 0;
 };
 
-/// Two shards have the same key only if it has moved between the moments of their files.
+/// Dumps of different shards share a key only if the key migrated between the two dumps.
 bool HaveMostlySameKeys(const DumpInfo& a, const DumpInfo& b) {
   const auto shared =
       std::ranges::count_if(a.sample, [&b](uint64_t hash) { return b.sample.contains(hash); });
@@ -83,7 +83,7 @@ Result<void> LoadDump(Disk& disk, const MergeSource& source, Keyspace& keys) {
     batch.Clear();
     return {};
   };
-  WriteBatch beginning;  // as in any new state
+  WriteBatch beginning;  // Every new keyspace starts with the default policy.
   Add(beginning, SessionPolicyOp{kDefaultNamespace, NewDefaultPolicy()});
   TRY_VOID(commit(beginning));
   DumpLoader loader(disk, keys,

@@ -10,14 +10,14 @@
 namespace cloakroom {
 namespace {
 
-/// The slots that a source has whole.
+/// The slots for which a merge source has complete data.
 struct Claim {
   MergePart part;
-  const Topology* view = nullptr;  // that fits its data; nullptr: it knows none
+  const Topology* view = nullptr;  // the topology that matches the source's data, if any
   SlotSet whole{};
 };
 
-/// The newest topology that any source knows.
+/// Returns the newest topology found in any merge source.
 Result<const Topology*> NewestTopology(std::span<const MergeSource> sources) {
   const Topology* newest = nullptr;
   const MergeSource* knower = nullptr;
@@ -40,7 +40,7 @@ Result<const Topology*> NewestTopology(std::span<const MergeSource> sources) {
   return newest;
 }
 
-/// Builds before 4 gave the first shard of a cluster the id 0, whichever epochs its records had.
+/// Builds before 4 gave a cluster's first shard the id 0, regardless of the epochs in its records.
 ShardId ShardOfSource(const MergeSource& source, const Topology* newest) {
   const ShardId by_epoch = ShardOfEpoch(source.end.epoch);
   if (newest != nullptr)
@@ -75,8 +75,9 @@ Claim ClaimOf(const MergeSource& source, const Topology* newest) {
   }
   claim.view = &view->topology;
   claim.whole = SlotsOwnedBy(view->topology, shard);
-  // The source may end before it learned that a transfer succeeded. An origin names only complete
-  // transfers. A vote names all, but no owner changes before every in-sync replica has the data.
+  // The source's data may end before it learned that a slot transfer succeeded. A logged topology
+  // lists only complete transfers. A vote file lists all transfers, but ownership changes only
+  // after every in-sync replica has the data.
   if (source.origin == nullptr && claim.part.currency != Currency::kCurrent) return claim;
   for (const TopologyShard& sender : view->topology.shards)
     if (sender.transfer.to == shard)
@@ -84,14 +85,14 @@ Claim ClaimOf(const MergeSource& source, const Topology* newest) {
   return claim;
 }
 
-/// Whether `a` has owned a slot later than `b`, which is of another shard.
+/// Whether `a` owned a slot more recently than `b`, which belongs to a different shard.
 bool OwnedLater(const Claim& a, const Claim& b) {
   if (a.view != nullptr && b.view != nullptr && a.view->version != b.view->version)
     return a.view->version > b.view->version;
   return a.part.source->wall_ms() > b.part.source->wall_ms();
 }
 
-/// The claims of all sources with a state: by shard, and the most advanced of each shard first.
+/// Returns the slot claims of all sources that hold data, sorted by shard and then newest first.
 std::vector<Claim> SortedClaims(std::span<const MergeSource> sources, const Topology* newest) {
   std::vector<Claim> claims;
   for (const MergeSource& source : sources)
@@ -125,7 +126,7 @@ void ChooseSlots(std::vector<Claim>& claims, MergePlan& plan) {
     const bool is_outdated = best != nullptr && owning != nullptr && best->part.shard != owner &&
                              best->view->version < plan.newest->version;
     const bool lacks_owner = is_outdated && !present.contains(owner);
-    // Operators expect old data from a backup, but a directory would restore it unnoticed.
+    // Operators expect old data from a backup, but stale data from a directory would go unnoticed.
     if (best == nullptr || (lacks_owner && best->part.source->is_directory)) {
       plan.missing[owner].set(slot);
       continue;

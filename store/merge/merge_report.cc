@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-/// "5 slots (0-3, 9)". A shard has hundreds of ranges, so only the first ones are named.
+/// Formats slots as "5 slots (0-3, 9)". Lists only the first ranges, since there may be hundreds.
 std::string KeySlotsText(const SlotSet& slots) {
   constexpr size_t kRangesMax = 8;
   std::vector<std::string> ranges;
@@ -26,7 +26,7 @@ std::string KeySlotsText(const SlotSet& slots) {
   return fmt::format("{} slots ({})", slots.count(), JoinText(ranges, ", "));
 }
 
-/// Describes a set by `text`, which is for key slots. Friend slots are named if they differ.
+/// Formats a slot set with `text`. Lists friendship slots separately if they differ from key slots.
 std::string SlotsText(const SlotSet& slots, std::string (*text)(const SlotSet&) = KeySlotsText) {
   const SlotSet keys = KeySlotsOf(slots);
   const SlotSet friends = FriendSlotsOf(slots);
@@ -69,7 +69,8 @@ void ReportDumps(const MergePlan& plan, MergeReport& report) {
   if (used.any() && plan.parts.back().source->dump == nullptr)
     report.summary.emplace_back(
         "Where a backup and a dump file have the same key, the backup counts");
-  // Of the files of `redis-cli --cluster backup`, those with sessions are backups. They fill gaps.
+  // Files from `redis-cli --cluster backup` are treated as backups if they contain sessions, and
+  // may cover the slots that the plain dumps lack.
   const auto may_fill = [](const MergePart& part) { return !part.source->snapshot.empty(); };
   if (const SlotSet gap = UnlikelyGap(used);
       gap.any() && std::ranges::none_of(plan.parts, may_fill))

@@ -16,8 +16,8 @@
 namespace cloakroom {
 namespace {
 
-/// The directory of the log. The node may have had another name for it than this process. Empty:
-/// there is none.
+/// Finds the log directory, which the source node may have named differently. Returns an empty
+/// string if there is none.
 Result<std::string> FindLog(Disk& disk, const std::string& directory, const std::string& usual) {
   TRY(std::vector<std::string> names, disk.ListNow(directory));
   std::erase_if(names, [](const std::string& name) {
@@ -34,7 +34,7 @@ Result<std::string> FindLog(Disk& disk, const std::string& directory, const std:
 }
 
 Result<StateEnd> ReadDirectory(Disk& disk, const MergeSource& source, Keyspace& keys) {
-  // Without a log, the directory itself stands in for an empty one.
+  // If there is no log directory, the data directory is read as an empty log.
   const std::string& log = source.log_directory.empty() ? source.path : source.log_directory;
   return ReadState(disk, source.path, log, source.until, keys);
 }
@@ -42,7 +42,8 @@ Result<StateEnd> ReadDirectory(Disk& disk, const MergeSource& source, Keyspace& 
 Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSource& source,
                               Keyspace& keys) {
   TRY(const std::optional<Vote> stored, VoteFile::Peek(disk, source.path));
-  if (stored && !source.until.time_ms) {  // the vote says nothing about an earlier time
+  // The vote file does not apply when recovering to an earlier point in time.
+  if (stored && !source.until.time_ms) {
     source.vote = stored->document;
     source.node = stored->node;
   }
@@ -82,12 +83,12 @@ Result<void> Examine(Disk& disk, const SourceSettings& settings, MergeSource& so
       TRY_VOID(ExtractSnapshot(disk, source.path, source.snapshot));
     }
     TRY(SnapshotLoader loader, SnapshotLoader::Open(disk, SnapshotPathOf(source)));
-    TRY_VOID(loader.Step(keys, 1));  // the origin is in the first block
+    TRY_VOID(loader.Step(keys, 1));  // The topology is in the snapshot's first block.
     source.end = loader.header();
   }
   if (keys.origin().empty()) return {};
   TRY(source.origin, DecodeTopology(std::string(keys.origin())));
-  // The state was restored, and has no record of the cluster that was founded with it.
+  // Ignore a logged topology that was restored from another cluster's data.
   if (source.vote != nullptr && source.vote->topology.cluster != source.origin->topology.cluster)
     source.origin = nullptr;
   return {};
