@@ -12,15 +12,16 @@ namespace cloakroom {
 namespace {
 
 constexpr uint64_t kChunkBytesMax = 64 << 10;
-constexpr uint64_t kChunksMin = 8;  // of a full backlog, so that dropping one drops little
+// A full backlog has at least this many chunks, so dropping one loses few records.
+constexpr uint64_t kChunksMin = 8;
 
-/// Whole records, one after another.
+/// A buffer of complete, consecutive log records.
 struct Chunk {
   std::unique_ptr<char[]> bytes;
   size_t capacity = 0;
   size_t used = 0;
-  uint64_t first = 0;  // sequence number of its first record
-  // The record at which the last reader began. The next one mostly wants the same or a later one.
+  uint64_t first = 0;  // the sequence number of the chunk's first record
+  // Caches where the last read started. The next read usually starts at or after that record.
   uint64_t sought = 0;
   size_t sought_at = 0;
 
@@ -35,7 +36,7 @@ void WriteRecord(char* out, const RecordHeader& header, std::string_view ops) {
   if (!ops.empty()) std::memcpy(out + OpLog::kHeaderBytes, ops.data(), ops.size());
 }
 
-/// Visits the records of `chunk` from `sequence` on. False: `visit` has returned false.
+/// Visits the records of `chunk`, starting at `sequence`. Returns false as soon as `visit` does.
 bool ReadChunk(Chunk& chunk, uint64_t sequence,
                FunctionRef<bool(const RecordHeader& header, std::string_view ops)> visit) {
   for (size_t offset = sequence >= chunk.sought ? chunk.sought_at : 0; offset < chunk.used;) {
@@ -67,9 +68,9 @@ struct OpLog::Impl {
   uint64_t held_from = kHoldNone;
   uint64_t held_bytes_max = 0;
   std::deque<Chunk> chunks;
-  Chunk spare;            // the memory of the chunk that was dropped last
-  uint64_t capacity = 0;  // of the chunks, without the spare
-  uint64_t bytes = 0;     // of the records held
+  Chunk spare;            // the most recently dropped chunk, kept for reuse
+  uint64_t capacity = 0;  // the total capacity of the chunks, excluding the spare
+  uint64_t bytes = 0;     // the total size of the stored records
   uint64_t last = 0;
   TimeMs last_time = 0;
 };
@@ -94,8 +95,8 @@ Chunk* OpLog::Impl::ChunkFor(size_t size, uint64_t sequence) {
   return &chunks.back();
 }
 
-/// Drops the oldest chunks until `wanted` more bytes fit. Held records may take more. `next` is the
-/// first record that is in no chunk yet.
+/// Drops the oldest chunks until `wanted` more bytes fit. Records that a reader holds may exceed
+/// the normal limit. `next` is the first record not yet stored in a chunk.
 void OpLog::Impl::EnsureCapacity(uint64_t wanted, uint64_t next) {
   while (!chunks.empty() && capacity + wanted > bytes_max) {
     const uint64_t end = chunks.size() == 1 ? next : chunks[1].first;
@@ -123,8 +124,8 @@ OpLog::~OpLog() = default;
 
 void OpLog::Append(const RecordHeader& header, std::string_view ops) {
   Impl& impl = *impl_;
-  // Invariant: records follow each other with no gap and no repeat, and their time never goes back.
-  // Why: a reader that continues from a number relies on getting every record.
+  // Invariant: sequence numbers have no gaps or repeats, and timestamps never decrease.
+  // Why: a reader that resumes from a sequence number relies on getting every record.
   CHECK(header.sequence == impl.last + 1 && header.time_ms >= impl.last_time);
   impl.last = header.sequence;
   impl.last_time = header.time_ms;

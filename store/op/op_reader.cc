@@ -7,7 +7,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kSizeMax = std::numeric_limits<uint32_t>::max();  // of a value, as in Entry
+constexpr uint64_t kSizeMax = std::numeric_limits<uint32_t>::max();  // the maximum value size
 
 uint32_t ReadDb(ByteReader& bytes) {
   const uint64_t db = bytes.Varint();
@@ -103,7 +103,7 @@ void OpReader::ReadPayload(Op& op) {
 
 void OpReader::ReadElements(Op& op, uint32_t parts) {
   const uint64_t count = bytes_.Varint();
-  // Each part takes at least one byte. So a huge count fails here, and not after a long loop.
+  // Each element takes at least one byte, so an impossible count can be rejected before the loop.
   if (count == 0 || count > bytes_.left() / parts) return bytes_.Fail();
   op.count = static_cast<uint32_t>(count);
   const char* const start = bytes_.at();

@@ -12,7 +12,7 @@ bool EndedSession::Has(const SessionKey& token) const {
 
 EndedSession EndedSession::AsGap() const {
   EndedSession gap;
-  // Slot migration finds records by their keys, so the gaps of a slot need different ones.
+  // Slot migration finds history records by key, so each gap marker in a slot needs its own key.
   gap.key = InSlot({}, key.slot());
   StoreInt(gap.key.bytes.data() + sizeof(uint16_t), HashBytes(user, HashBytes(ns, 0)));
   gap.ns = ns;

@@ -35,8 +35,8 @@ struct Sip {
 SessionHandle DerivedHandle(const SessionKey& key) {
   const auto k0 = LoadInt<uint64_t>(key.bytes.data() + sizeof(uint16_t));
   const auto k1 = LoadInt<uint64_t>(key.bytes.data() + sizeof(uint16_t) + sizeof k0);
-  // SipHash-2-4 with 128 bits of output, over the two bytes of the slot. These are one block, whose
-  // last byte is the size of the message.
+  // Computes the 128-bit SipHash-2-4 of the two slot bytes. The message fits in one block, whose
+  // last byte is the message length.
   Sip sip{k0 ^ 0x736f6d6570736575, k1 ^ 0x646f72616e646f6d ^ 0xee, k0 ^ 0x6c7967656e657261,
           k1 ^ 0x7465646279746573};
   const uint64_t block = uint64_t{sizeof(uint16_t)} << 56 | key.slot();

@@ -14,17 +14,17 @@ namespace {
 constexpr uint8_t kByPut = 1;
 constexpr uint8_t kHasMeta = 2;
 constexpr uint8_t kHasFields = 4;
-constexpr uint8_t kOrdersFields = 8;  // builds before 9 ignore it
+constexpr uint8_t kOrdersFields = 8;  // Builds before 9 ignore this flag.
 
-/// The maximum encoded size of a count and the strings.
+/// Returns the maximum encoded size of a list of strings, including its count.
 size_t BytesMaxOf(StringSpan strings) {
   size_t bytes = kVarintBytesMax * (1 + strings.size());
   for (const std::string_view text : strings) bytes += text.size();
   return bytes;
 }
 
-/// Builds the payload of the ops that each login and each update makes. A short one is built on the
-/// stack, because appending each part to a string costs several times its bytes.
+/// Builds the op payloads for logins and updates. Short payloads are built on the stack, because
+/// appending each part to a std::string costs several times as much as copying it.
 class Payload {
  public:
   /// `bytes_max` is an upper bound on the payload size.
@@ -63,7 +63,8 @@ class Payload {
   char* begin_ = stack_;
   char* at_ = stack_;
 };
-constexpr size_t kNumbersBytesMax = 12 * kVarintBytesMax;  // a payload's times, sizes and flags
+// The maximum encoded size of a payload's timestamps, sizes and flags.
+constexpr size_t kNumbersBytesMax = 12 * kVarintBytesMax;
 
 /// Appends strings to `strings` and returns how many. The caller creates spans only after the last
 /// call, because the vector may reallocate.
@@ -80,7 +81,8 @@ void AppendAccount(std::string& out, std::string_view by) {
   if (!by.empty()) AppendSized(out, by);
 }
 
-/// Reads what AppendAccount has written, which ends a payload. Returns what Done does.
+/// Reads the optional account name that AppendAccount writes. Returns whether the payload is valid
+/// and ends there.
 bool ReadAccount(ByteReader& bytes, std::string_view& by) {
   by = {};
   if (Done(bytes)) return true;
@@ -185,7 +187,8 @@ bool Decode(const Op& op, SessionEndOp& out) {
   ByteReader bytes(op.payload);
   out.reason = static_cast<SessionEnd>(ReadEnum(bytes, 4));
   out.tombstone_until = ReadTime(bytes);
-  return ReadAccount(bytes, out.by) && out.reason != SessionEnd::kExpired;  // is never logged
+  // Expiry is never logged.
+  return ReadAccount(bytes, out.by) && out.reason != SessionEnd::kExpired;
 }
 
 void Add(WriteBatch& batch, const SessionRotateOp& op) {
@@ -297,7 +300,7 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy) {
             policy.strict_login ? 1 : 0, policy.ack_timeout_ms, static_cast<TimeMs>(policy.preset),
             static_cast<TimeMs>(policy.ack)});
   if (policy.ack == PolicyAck::kReplicas) AppendVarint(out, policy.ack_replicas);
-  // Builds without quotas, or without a history, can read a policy that has none.
+  // Omit unused quota and history settings, so that older builds can still read the policy.
   const bool has_max = policy.history_max != kHistoryMaxDefault;
   if (!policy.quota.any() && policy.history_ms == 0 && !has_max) return;
   AppendVarint(out, policy.quota.sessions);

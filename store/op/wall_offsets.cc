@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-// No clock shows a time further away than a deadline can express.
+// A clock offset cannot exceed the range of a deadline.
 constexpr TimeMs kAheadMax = kDeadlineMax;
 
 bool PrecedesOffset(TimeMs time, const WallOffset& offset) { return time < offset.since; }
@@ -22,8 +22,8 @@ void WallOffsets::Set(const WallOffset& offset) {
   if (all_.size() > kKept) DropLeast();
 }
 
-/// Drops the older offset that differs least from the one before it. A clock that is steered
-/// changes by little and often, so large steps stay.
+/// Drops the past clock offset that differs least from its predecessor. This discards the small,
+/// frequent adjustments of a synchronized clock, and keeps large steps.
 void WallOffsets::DropLeast() {
   const auto change = [this](size_t i) {
     return std::abs(all_[i].wall_offset_ms - all_[i - 1].wall_offset_ms);
@@ -34,7 +34,7 @@ void WallOffsets::DropLeast() {
   all_.erase(all_.begin() + static_cast<std::ptrdiff_t>(least));
 }
 
-/// The index of the offset that holds at `time`. The first one also holds for all times before it.
+/// Returns the index of the offset in effect at `time`. The first offset also covers earlier times.
 size_t WallOffsets::IndexAt(TimeMs time) const {
   const auto next = std::upper_bound(all_.begin(), all_.end(), time, PrecedesOffset);
   return next == all_.begin() ? 0 : static_cast<size_t>(next - all_.begin()) - 1;

@@ -31,7 +31,8 @@ void WriteBatch::Prefix(OpKind kind, uint32_t db, const KeyRef& key,
     at = buffer;
   }
   for (const uint64_t number : numbers) at = PutVarint(at, number);
-  bytes_.append(buffer, static_cast<size_t>(at - buffer));  // quicker than with two iterators
+  // Appending by length is faster than appending an iterator range.
+  bytes_.append(buffer, static_cast<size_t>(at - buffer));
   positions_.push_back(key.position);
 }
 
@@ -57,7 +58,7 @@ void WriteBatch::AppendString(uint32_t db, const KeyRef& key, uint64_t offset,
                               std::string_view bytes) {
   Prefix(OpKind::kAppendString, db, key, {offset, bytes.size()});
   bytes_.append(bytes);
-  beyond_ += offset / 4;  // a string that must move to grow may reserve this much more
+  beyond_ += offset / 4;  // A growing string may reserve 25% extra when it is reallocated.
 }
 
 void WriteBatch::WriteString(uint32_t db, const KeyRef& key, uint64_t offset,
