@@ -73,7 +73,7 @@ std::optional<int64_t> BitFields::Store(BitField field, uint64_t number, int bey
 }
 
 void BitFields::Write(WriteBatch& batch) const {
-  // The last byte comes first, so that the string grows only once.
+  // Write the last byte first, so that the string grows only once.
   const auto last = static_cast<char>(size_ == 0 ? 0 : ByteAt(size_ - 1));
   const bool grows = size_ > value_.size();
   if (grows) batch.WriteString(at_.db, at_.key, size_ - 1, {&last, 1});

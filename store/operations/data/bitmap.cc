@@ -10,7 +10,7 @@ namespace {
 
 constexpr uint64_t kWordBits = 64;
 
-/// The 64 bits from `offset` on, in any order. `offset` is a multiple of 8.
+/// Returns the 64 bits at bit `offset`, in unspecified order. `offset` must be a multiple of 8.
 uint64_t WordAt(std::string_view value, uint64_t offset) {
   uint64_t word = 0;
   std::memcpy(&word, value.data() + offset / 8, sizeof word);
@@ -21,7 +21,7 @@ bool WordFits(uint64_t offset, uint64_t end) {
   return offset % 8 == 0 && end - offset >= kWordBits;
 }
 
-/// Combines the first bytes of `result` with those of `value`, which is not longer.
+/// Combines `value` into the start of `result`, which must be at least as long.
 template <typename Operation>
 void Merge(std::string& result, std::string_view value, Operation operation) {
   std::transform(value.begin(), value.end(), result.begin(), result.begin(),
@@ -141,7 +141,7 @@ std::string CombineBits(BitOperation operation, std::span<const std::string_view
 }
 
 void StoreBits(const LocatedKey& at, std::string_view bits, WriteBatch& batch) {
-  // OBJECT ENCODING calls a bitmap raw, as it does every string that WriteString has made.
+  // Use WriteString, so that OBJECT ENCODING reports the bitmap as raw.
   if (at.entry != nullptr) batch.Delete(at.db, at.key);
   if (!bits.empty()) batch.WriteString(at.db, at.key, 0, bits);
 }

@@ -35,8 +35,8 @@ bool Distinct::Contains(std::string_view text) const {
   return !items_.empty() && cells_[Probe(text, HashBytes(text, seed_))] != 0;
 }
 
-/// The cell of `text`, or the empty one where it belongs. Uses linear probing. Compares an item
-/// only if the upper half of its hash is equal.
+/// Returns the cell that holds `text`, or the empty cell where it belongs. Uses linear probing, and
+/// compares strings only if the upper halves of their hashes match.
 size_t Distinct::Probe(std::string_view text, uint64_t hash) const {
   const size_t mask = cells_.size() - 1;
   for (size_t at = hash & mask;; at = (at + 1) & mask) {

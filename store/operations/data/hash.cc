@@ -109,7 +109,7 @@ std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now
   const size_t size = HashSize(entry, now);
   sample.reserve(std::min(count, size));
 
-  // Picking from a compact hash walks it each time. One walk for all is better.
+  // Each random pick scans a compact hash, so compact hashes are sampled in a single scan instead.
   if (!HashIsCompact(entry) && IsSmallPart(count, size)) {
     Distinct seen(at.key.position.hash);
     const bool done = PickDistinct(count, [&] {

@@ -41,13 +41,13 @@ size_t RemoveElements(const LocatedKey& at, std::string_view wanted, End from, s
     runs.back() = {std::min(runs.back().first, index), runs.back().count + 1};
     return ++found < count_max;
   });
-  // From the back, so that no removal changes the index of a later one.
+  // Remove from back to front, so that no removal shifts the index of a later one.
   if (from == End::kFront) std::reverse(runs.begin(), runs.end());
   for (const ItemRange& run : runs) batch.ListRemove(at.db, at.key, run.first, run.count);
   return found;
 }
 
-// The push comes first. Otherwise a list of one element would end in between, with its deadline.
+// Push before popping. Otherwise rotating a one-element list would delete the key and lose its TTL.
 std::string_view MoveElement(const LocatedKey& from, End from_end, const LocatedKey& to, End to_end,
                              WriteBatch& batch) {
   const ItemView list(from.entry);

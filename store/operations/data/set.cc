@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-/// Removes `members`, which are all in the set and differ.
+/// Removes `members`, which must be distinct and present in the set.
 void RemovePresent(const LocatedKey& at, std::span<const std::string_view> members,
                    WriteBatch& batch) {
   if (members.size() == SetSize(*at.entry)) {
@@ -23,7 +23,7 @@ void RemovePresent(const LocatedKey& at, std::span<const std::string_view> membe
 
 size_t AddMembers(const LocatedKey& at, std::span<const std::string_view> members,
                   WriteBatch& batch) {
-  if (members.size() == 1) {  // the usual case, which allocates nothing
+  if (members.size() == 1) {  // The common case of a single member needs no allocation.
     if (at.entry != nullptr && SetContains(*at.entry, members[0])) return 0;
     batch.SetAdd(at.db, at.key, members);
     return 1;

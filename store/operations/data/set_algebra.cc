@@ -14,7 +14,7 @@ namespace {
 // has only integers.
 constexpr size_t kSortedMax = 512;
 
-/// Sorts a list of few integers by value. Leaves other lists as they are.
+/// Sorts a short list of integers numerically. Leaves other lists unchanged.
 void SortIntegers(MemberList& list) {
   if (list.size() > kSortedMax) return;
   std::vector<std::pair<int64_t, std::string_view>> sorted;
@@ -28,8 +28,7 @@ void SortIntegers(MemberList& list) {
   for (size_t i = 0; i < sorted.size(); ++i) list.views()[i] = sorted[i].second;
 }
 
-/// The sets, smallest first. Equally large ones keep their order. Returns none if one of the sets
-/// is empty.
+/// Returns the sets in a stable order of increasing size, or nothing if any set is empty.
 std::vector<const Entry*> SmallestFirst(std::span<const Entry* const> sets) {
   std::vector<const Entry*> order(sets.begin(), sets.end());
   if (std::find(order.begin(), order.end(), nullptr) != order.end()) return {};
@@ -72,8 +71,8 @@ size_t CountIntersection(std::span<const Entry* const> sets, size_t limit) {
   if (order.empty()) return 0;
   if (order.size() == 1 && limit == 0) return SetSize(*order[0]);
   const auto others = std::span(order).subspan(1);
-  // Scans one bucket at a time, so that the count can stop at the limit. Nothing changes meanwhile,
-  // so the scan meets each member once.
+  // Scan one bucket at a time, so that counting can stop at the limit. The set does not change
+  // during the scan, so each member is visited once.
   size_t count = 0;
   uint64_t cursor = 0;
   do {
@@ -88,13 +87,13 @@ MemberList Unite(std::span<const Entry* const> sets, uint64_t seed) {
   MemberList all;
   std::vector<const Entry*> present(sets.begin(), sets.end());
   std::erase(present, nullptr);
-  const bool alone = present.size() <= 1;  // then all members differ
+  const bool alone = present.size() <= 1;  // A single set has no duplicates.
   Distinct seen(seed);
   if (!alone) seen.Reserve(SumOfSizes(present));
   for (const Entry* set : present) {
     SetForEach(*set, [&](std::string_view member) {
       if (alone) return all.Add(*set, member);
-      if (SetIsIntset(*set)) {  // only new members need a copy
+      if (SetIsIntset(*set)) {  // Only new members need to be copied.
         if (seen.Contains(member)) return;
         member = all.Hold(*set, member);
       }
@@ -115,7 +114,7 @@ MemberList Subtract(std::span<const Entry* const> sets, uint64_t seed) {
 
   const size_t sum = SumOfSizes(others);
   if (others.size() <= 1 || SetSize(first) * others.size() <= sum) {
-    // The largest set is the most likely to have a member, so it comes first.
+    // Check the largest set first, because it is the most likely to contain a member.
     std::sort(others.begin(), others.end(),
               [](const Entry* a, const Entry* b) { return SetSize(*a) > SetSize(*b); });
     SetForEach(first, [&](std::string_view member) {

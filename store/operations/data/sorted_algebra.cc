@@ -19,7 +19,7 @@ bool IsPlainSet(const WeightedSet& set) {
   return set.entry != nullptr && set.entry->type() == ValueType::kSet;
 }
 
-/// Visits the members as long as `visit` returns true. They are valid as long as `names`.
+/// Visits members until `visit` returns false. The members stay valid for the lifetime of `names`.
 void WhileScored(const WeightedSet& set, MemberList& names, FunctionRef<bool(Scored)> visit) {
   if (!IsPlainSet(set)) {
     const ItemView items(set.entry);
@@ -53,9 +53,9 @@ double Aggregated(double total, double score, Aggregate aggregate) {
   return ZeroIfNan(total + score);
 }
 
-/// Sums depend on their order. This one is Redis's.
+/// Orders the sets as Redis does, because floating-point sums depend on the order of addition.
 void PutSmallestFirst(std::vector<WeightedSet>& sets) {
-  std::vector<std::pair<size_t, size_t>> order;  // size, place
+  std::vector<std::pair<size_t, size_t>> order;  // pairs of set size and original index
   order.reserve(sets.size());
   for (const WeightedSet& set : sets) order.emplace_back(set.size(), order.size());
   std::sort(order.begin(), order.end());
@@ -106,7 +106,7 @@ ScoredList IntersectScores(std::vector<WeightedSet> sets, Aggregate aggregate, s
   return result;
 }
 
-// Each other set is either walked or asked, whichever takes fewer steps.
+// Each subtracted set is either scanned or probed member by member, whichever takes fewer steps.
 ScoredList SubtractScores(const std::vector<WeightedSet>& sets, uint64_t seed) {
   ScoredList result;
   const size_t size = sets[0].size();

@@ -12,8 +12,8 @@
 namespace cloakroom {
 namespace {
 
-/// Adds the op that puts `members` into the set. The first `in_listpack` of them lose the sign of a
-/// zero, which Redis keeps only in a skiplist.
+/// Adds an op that stores `members` in the sorted set. For the first `in_listpack` members, a score
+/// of -0 becomes 0, because Redis preserves the sign only in a skiplist.
 void AddScores(const LocatedKey& at, std::span<const Scored> members, size_t in_listpack,
                WriteBatch& batch) {
   static constexpr double kZero = 0;
@@ -28,7 +28,8 @@ void AddScores(const LocatedKey& at, std::span<const Scored> members, size_t in_
   batch.SortedAdd(at.db, at.key, strings);
 }
 
-/// Applies the rules to a member whose score is `old`, and counts it. Returns whether it changes.
+/// Applies `rules` to a member with score `old` and updates the counts in `put`. Returns whether
+/// the member changes.
 bool Decide(Scored& next, std::optional<double> old, const ScoreRules& rules, ScoresPut& put) {
   if (old ? rules.only_new : rules.only_present) return false;
   if (old && rules.increments) next.score += *old;
@@ -41,7 +42,7 @@ bool Decide(Scored& next, std::optional<double> old, const ScoreRules& rules, Sc
   return true;
 }
 
-/// How many members come before a bound, and with `and_equal` also those that it names.
+/// Counts the members below `bound`. With `and_equal`, also counts members equal to it.
 size_t CountBelow(const ItemView& set, const MemberBound& bound, bool and_equal) {
   if (bound.kind == MemberBound::Kind::kBeforeAll) return 0;
   if (bound.kind == MemberBound::Kind::kAfterAll) return set.size();
@@ -83,7 +84,7 @@ Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> member
     if (changes) AddScores(at, {&next, 1}, ListpackPrefix(at.entry, {&next, 1}, limits), batch);
     return put;
   }
-  // A member may be repeated, and the operation does not see its own batch.
+  // Track pending scores, because a member may be repeated and the batch is not applied yet.
   std::unordered_map<std::string_view, size_t, KeyedHash> places(members.size(),
                                                                  KeyedHash{at.key.position.hash});
   std::vector<Scored> changes;

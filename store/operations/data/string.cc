@@ -18,12 +18,12 @@ TimeMs DeadlineOf(const LocatedKey& at) {
   return at.entry == nullptr ? kNoDeadline : at.entry->deadline();
 }
 
-/// Whether `size + more` passes `bytes_max`, without overflow.
+/// Whether `size + more` exceeds `bytes_max`, computed without overflow.
 bool Exceeds(uint64_t size, uint64_t more, uint64_t bytes_max) {
   return more > bytes_max || size > bytes_max - more;
 }
 
-/// The first offset from `at` on where `value` differs from `old`, or `old` has ended.
+/// Returns the first offset at or after `at` where `value` differs from `old`, or where `old` ends.
 size_t NextDifference(std::string_view old, std::string_view value, size_t at) {
   constexpr size_t kBlock = 128;
   while (at + kBlock <= old.size() && old.substr(at, kBlock) == value.substr(at, kBlock))
@@ -95,7 +95,8 @@ void PatchString(const LocatedKey& at, std::string_view value, size_t head_bytes
     batch.PutString(at.db, at.key, value, DeadlineOf(at));
     old = value;
   }
-  const size_t gap = at.key.bytes.size() + 16;  // so many equal bytes cost as much as another op
+  // Rewriting this many unchanged bytes costs as much as starting another op.
+  const size_t gap = at.key.bytes.size() + 16;
   for (size_t begin = 0; begin < value.size();) {
     size_t end = std::max(begin + 1, head_bytes);
     while (end < old.size() && old.substr(end, gap) != value.substr(end, gap)) end += gap;
@@ -118,7 +119,7 @@ std::string_view StringRange(std::string_view value, int64_t first, int64_t last
 std::string_view StringEncoding(const Entry& entry) {
   if (entry.encoding() == Encoding::kRaw) return "raw";
   int64_t value = 0;
-  // No integer is so long that it is compressed.
+  // An integer is never long enough to be compressed.
   if (entry.encoding() != Encoding::kText && !entry.compressed() &&
       ParseInteger(entry.value(), value))
     return "int";

@@ -8,15 +8,16 @@ namespace {
 
 constexpr size_t kLimbBits = 64;
 
-/// The table of the usual dynamic program, with one bit for each cell. Row i is about the first i
-/// bytes of `first`. Its bit j is 0 if byte j of `second` makes the common subsequence longer. A
-/// row follows from the one before by an addition, 64 cells at a time.
+/// The dynamic programming table for the longest common subsequence, with one bit per cell. Row i
+/// covers the first i bytes of `first`. Its bit j is 0 if byte j of `second` lengthens the
+/// subsequence. Each row is computed from the previous one by addition, 64 cells at a time.
 class Steps {
  public:
   Steps(std::string_view first, std::string_view second)
       : words_((second.size() + kLimbBits - 1) / kLimbBits),
         rows_((first.size() + 1) * words_, ~uint64_t{0}) {
-    std::array<std::vector<uint64_t>, 256> places;  // where each byte of `first` is in `second`
+    // For each byte of `first`, a bitmap of its positions in `second`.
+    std::array<std::vector<uint64_t>, 256> places;
     for (const char c : first) places[static_cast<uint8_t>(c)].resize(words_);
     for (size_t j = 0; j < second.size(); ++j)
       if (auto& of_byte = places[static_cast<uint8_t>(second[j])]; !of_byte.empty())
