@@ -17,10 +17,10 @@ namespace {
 
 constexpr size_t kDumpHeadBytes = 4096;
 constexpr size_t kDumpReadBytes = size_t{1} << 20;
-// Writes go on during a sync, until kSyncEach bytes are not synced.
+// Writing continues during an fsync, until kSyncEach bytes are unsynced.
 constexpr uint64_t kDumpSyncBytes = kSyncEach / 4;
 
-/// Hands the auxiliary fields of a dump file to a function, and passes over its keys.
+/// Passes the auxiliary fields of a dump file to a callback, and skips the keys.
 class AuxSink final : public RdbSink {
  public:
   using Visit = std::function<Result<void>(std::string_view name, std::string_view value)>;
@@ -72,7 +72,7 @@ Result<DumpHead> ReadDumpHead(Disk& disk, const std::string& path) {
     return {};
   });
   RdbReader reader(sink);
-  // Errors are reported when the whole file is read.
+  // Ignore parse errors here. They are reported when the whole file is loaded.
   static_cast<void>(reader.Feed(std::string_view(bytes).substr(0, got)));
   head.is_dump = reader.version() != 0;
   return head;
@@ -92,7 +92,7 @@ DumpSaver::DumpSaver(Disk& disk, std::string path, std::function<void()> wake)
       path_(std::move(path)),
       unfinished_(path_ + std::string(kUnfinishedSuffix)),
       wake_(std::move(wake)) {
-  // A dump that was given up may still have a write to a file of this name under way.
+  // Remove the temporary file first, because a cancelled dump may still be writing to it.
   disk_.Remove(unfinished_, [](const Result<void>& /*gone*/) {});
   disk_.Open(unfinished_, Disk::Mode::kCreateBulk,
              [this, alive = std::weak_ptr<bool>(alive_)](Result<DiskFilePtr> file) {
@@ -134,7 +134,7 @@ void DumpSaver::SyncIfDue() {
     if (!synced) return End(std::move(synced));
     if (last) return PutInPlace();
     syncing_ = false;
-    // The next writes reuse these pages, which is faster than getting new ones.
+    // Drop the synced pages from the page cache. Reusing them is faster than allocating new ones.
     file_->Forget(std::exchange(synced_bytes_, end), end);
     SyncIfDue();
     wake_();
@@ -142,7 +142,8 @@ void DumpSaver::SyncIfDue() {
 }
 
 void DumpSaver::PutInPlace() {
-  disk_.CopyPermissionsNow(unfinished_, path_);  // a backup job may run as another user
+  // Keep the old file's permissions, because a backup job may run as another user.
+  disk_.CopyPermissionsNow(unfinished_, path_);
   if (Result<void> free = SetForeignAside(); !free) return End(std::move(free));
   const std::weak_ptr<bool> alive = alive_;
   disk_.Rename(unfinished_, path_, [this, alive](Result<void> renamed) {

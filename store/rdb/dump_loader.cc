@@ -44,8 +44,7 @@ Result<bool> DumpLoader::Read(uint64_t bytes) {
   return false;
 }
 
-/// Refuses `found`, which has no use here. With skip_other_types, leaves it out and logs `what`
-/// instead.
+/// Rejects the unsupported data `found`. With skip_other_types, skips it and logs `what` instead.
 Result<void> DumpLoader::LeaveOut(std::string_view found, std::string_view what) const {
   if (!options_.skip_other_types)
     return Fail(
@@ -63,7 +62,7 @@ Result<void> DumpLoader::CheckKeys() const {
   return LeaveOut(fmt::format("keys of unsupported types: {}", others), others);
 }
 
-/// Refuses or leaves out what belongs to no key.
+/// Rejects or skips functions and module data that do not belong to a key.
 Result<void> DumpLoader::CheckFunctions() const {
   const RdbReader::Counters& counters = reader_.counters();
   if (counters.functions == 0 && counters.module_data == 0) return {};

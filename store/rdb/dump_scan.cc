@@ -18,8 +18,8 @@
 namespace cloakroom {
 namespace {
 
-// Keys and columns of sessions up to this size are written as they are, after one byte of length.
-// They are mostly random, so trying to compress them costs much and saves little.
+// Session keys and columns up to this size are written uncompressed, with a one-byte length. They
+// are mostly random, so compression would be expensive and save little.
 constexpr size_t kPlainBytesMax = 63;
 
 void AppendString(std::string& out, std::string_view text) {
@@ -89,7 +89,7 @@ DumpScan::DumpScan(Keyspace& keys, const SnapshotHeader& header, const Options& 
   }
   capture_ = std::make_unique<KeyspaceCapture>(keys, header.time_ms, *sink);
   if ((!has_sessions_ && !keys.HasRows()) || options.is_export) snapshot_.reset();
-  AddSnapshot();  // its header stands before the first key
+  AddSnapshot();  // The embedded snapshot's header precedes the first key.
 }
 
 void DumpScan::Step(size_t units) {
@@ -100,8 +100,8 @@ void DumpScan::Step(size_t units) {
   if (done && snapshot_ != nullptr) snapshot_->Finish();
   AddSnapshot();
   if (!done) return;
-  // Invariant: each value has as many parts as its head says. Why: a reader would take what follows
-  // for the next key.
+  // Invariant: each value has as many parts as its header declares.
+  // Why: a reader would otherwise misjudge where the next key starts.
   CHECK(large_.empty());
   capture_.reset();
   snapshot_.reset();
@@ -137,7 +137,7 @@ size_t DumpScan::WaitingBytes() const {
   const size_t waiting = pending_bytes() + held_.size() + large_bytes_ +
                          (snapshot_ == nullptr ? 0 : snapshot_->pending_bytes()) +
                          (capture_ == nullptr ? 0 : capture_->memory_bytes());
-  // A value is there once as a key, and once in the snapshot.
+  // Each value is buffered twice: as a Redis key, and in the embedded snapshot.
   return waiting - std::min(waiting, 2 * largest_);
 }
 
@@ -146,14 +146,14 @@ void DumpScan::AddSnapshot() {
     AppendAux(Whole().Tail(), kDumpSnapshotField, snapshot_->Take());
 }
 
-// Sessions
+// Writing sessions
 
 void DumpScan::OnSerial(uint64_t serial) {
   snapshot_->OnSerial(serial);
   if (serial != 0) has_sessions_ = true;
 }
 
-// A namespace stays where it is until the capture ends, even after FLUSHALL.
+// Namespace pointers stay valid until the capture ends, even after FLUSHALL.
 void DumpScan::OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) {
   snapshot_->OnNamespace(id, name, policy);
   namespaces_[id] = keys_.sessions().FindNamespace(name);
@@ -165,7 +165,7 @@ void DumpScan::OnSession(const CapturedSession& session) {
   if (snapshot_ != nullptr) snapshot_->OnSession(session);
   const std::string key = RdbSessionKey(SessionKey::FromBytes(session.view.key));
   const Position position = keys_.Ref(key).position;
-  // Step hands sessions out after all keys, so no key can ask for their names any more.
+  // Step emits sessions after all keys, so their names no longer need to be reserved.
   if (stepping_ ? session_names_.Contains(position) : !session_names_.Insert(position)) {
     ++sessions_left_out_;
     return;
@@ -201,14 +201,14 @@ void DumpScan::OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, Time
   if (snapshot_ != nullptr) snapshot_->OnUserRevoked(ns, user, at, until);
 }
 
-/// Whether a session's hash already has this name. Redis rejects a file with duplicate keys. The
-/// embedded snapshot contains both.
+/// Whether a session was already exported as a hash named `key`. Redis rejects a file with
+/// duplicate keys. The embedded snapshot keeps both the session and the key.
 bool DumpScan::IsTaken(uint32_t db, std::string_view key) {
   return has_sessions_ && db == 0 && IsLikeSessionName(key) &&
          !session_names_.Insert(keys_.Ref(key).position);
 }
 
-// Keys
+// Writing plain keys
 
 void DumpScan::AppendHead(std::string& out, uint8_t type, TimeMs deadline) const {
   if (deadline != kNoDeadline) {
@@ -266,17 +266,17 @@ void DumpScan::OnBytes(uint64_t number, std::string_view bytes) {
 void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element) {
   if (snapshot_ != nullptr) snapshot_->OnElement(number, type, element);
   const auto large = large_.find(number);
-  if (large == large_.end()) return;  // only the snapshot has it
+  if (large == large_.end()) return;  // The value is written only to the embedded snapshot.
   part_.clear();
   large->second.elements->Append(part_, element);
   AddPart(number, 1, part_);
 }
 
-/// Step hands out one large entry after the other, so the one at which it works goes straight to
-/// the output. The others, which changes have begun, wait in memory.
+/// Step emits large entries one at a time, so its current entry goes straight to the output. Large
+/// entries that were captured early because of a write are buffered in memory.
 void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part) {
   const auto found = large_.find(number);
-  if (found == large_.end()) return;  // only the snapshot has it
+  if (found == large_.end()) return;  // The value is written only to the embedded snapshot.
   Large& large = found->second;
   if (!open_ && stepping_) {
     open_ = number;

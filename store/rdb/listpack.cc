@@ -12,16 +12,16 @@ namespace {
 constexpr size_t kListpackHeadBytes = 6;
 constexpr uint8_t kListpackEnd = 0xFF;
 constexpr uint16_t kListpackMany = 0xFFFF;
-constexpr size_t kIntegerCharsMax = 20;  // -9223372036854775808
+constexpr size_t kIntegerCharsMax = 20;  // the length of "-9223372036854775808"
 
-/// Where the data of an entry are, and whether they are a number.
+/// The layout of a listpack entry, and whether it holds an integer.
 struct ListpackEntry {
   size_t encoding_bytes = 0;
   size_t data_bytes = 0;
   bool is_integer = false;
 };
 
-/// Reads the encoding at the beginning of `left`. No value: it is unknown, or cut off.
+/// Reads the entry encoding at the start of `left`. Returns nullopt if it is unknown or truncated.
 ///
 ///   0nnnnnnn            the number n                10nnnnnn            n bytes
 ///   110nnnnn nnnnnnnn   a number, high bits first   1110nnnn nnnnnnnn   n bytes
@@ -61,7 +61,8 @@ int64_t ReadListpackInteger(std::string_view entry) {
   return bits < 4096 ? bits : bits - 8192;
 }
 
-/// How many bytes the size after an entry takes. These are Redis's own bounds, each one too low.
+/// Returns the length of the size field that follows a listpack entry. The thresholds are off by
+/// one to match Redis.
 size_t SizeBytes(size_t entry_bytes) {
   if (entry_bytes <= 127) return 1;
   if (entry_bytes < 16383) return 2;
@@ -81,7 +82,7 @@ void AppendSize(std::string& out, size_t entry_bytes) {
 
 bool SizeFollows(std::string_view left, size_t entry_bytes) {
   if (entry_bytes <= 127) return static_cast<uint8_t>(left[entry_bytes]) == entry_bytes;
-  std::string expected;  // at most five bytes: no allocation
+  std::string expected;  // The size takes at most five bytes, so this string never allocates.
   AppendSize(expected, entry_bytes);
   return left.substr(entry_bytes).starts_with(expected);
 }
@@ -121,7 +122,7 @@ Result<void> ForEachInListpack(std::string_view compact, CompactVisit visit) {
     const auto shape = ReadListpackEntry(left);
     if (!shape) return Fail(Code::kInvalid, "byte {} of the listpack: expected an encoding", at);
     const uint64_t entry_bytes = uint64_t{shape->encoding_bytes} + shape->data_bytes;
-    // One byte more, because at least the end follows the entry and its size.
+    // Require one extra byte, because at least the end marker must follow the entry and its size.
     if (entry_bytes + SizeBytes(entry_bytes) >= left.size())
       return Fail(Code::kInvalid, "byte {} of the listpack: expected {} bytes, {} are left", at,
                   entry_bytes, left.size());

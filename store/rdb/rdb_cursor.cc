@@ -11,12 +11,12 @@
 namespace cloakroom {
 namespace {
 
-// The most bytes that one entry of ours can hold.
+// The maximum size of a value in a table entry.
 constexpr uint64_t kStringBytesMax = std::numeric_limits<uint32_t>::max();
 
 /// Decompresses an LZF stream into `out`. Fails if it is malformed or yields a different size.
 bool DecompressLzf(std::string_view compressed, std::string& out) {
-  // liblzf reads a byte even of an empty stream, and returns 0 for an error.
+  // liblzf reads one byte even from an empty stream, and returns 0 on error.
   if (compressed.empty() || out.empty()) return compressed.empty() && out.empty();
   return lzf_decompress(compressed.data(), static_cast<unsigned>(compressed.size()), out.data(),
                         static_cast<unsigned>(out.size())) == out.size();
@@ -111,7 +111,7 @@ std::string_view RdbCursor::Special(uint64_t encoding, uint64_t start, std::stri
 std::string_view RdbCursor::Lzf(uint64_t start, std::string* decoded) {
   const uint64_t compressed_bytes = Length();
   const uint64_t size = Length();
-  // Checked before the bytes arrive, so that the reader does not wait for a malformed string.
+  // Check the sizes before the data arrives, so the reader never waits for a malformed string.
   if (ok() && (compressed_bytes > kStringBytesMax || size > kStringBytesMax ||
                size > compressed_bytes * kLzfGrowthMax))
     Fail(start,

@@ -23,9 +23,9 @@ uint16_t VersionOf(std::string_view payload) {
   return LoadInt<uint16_t>(payload.data() + payload.size() - kTailBytes);
 }
 
-/// The error for a payload whose first byte, `number`, is no type that we know.
+/// Returns the error for a DUMP payload whose type byte, `number`, is unknown.
 tl::unexpected<Error> NoType(uint8_t number, uint16_t version) {
-  // We know all types of the versions before this one.
+  // The first RDB version that may contain types unknown to this reader.
   constexpr uint16_t kNewerSince = 13;
   if (version < kNewerSince)
     return Fail(Code::kInvalid, "offset 0: expected a type of values, not {}", number);

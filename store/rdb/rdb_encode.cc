@@ -10,8 +10,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kInt32CharsMax = 11;  // -2147483648
-// Shorter strings do not become smaller. Longer ones are written as they are, without a copy.
+constexpr size_t kInt32CharsMax = 11;  // the length of "-2147483648"
+// Only strings in this size range are compressed. Shorter strings would not shrink, and longer ones
+// are written directly to avoid a copy.
 constexpr size_t kCompressedMin = 21;
 constexpr size_t kCompressedMax = 16 << 20;
 constexpr size_t kSavedMin = 4;

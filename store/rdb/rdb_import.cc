@@ -12,8 +12,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kNamedMax = 20;             // how many keys a description names
-constexpr size_t kTimedBytesMax = 64 << 10;  // of fields with deadlines, in one op
+constexpr size_t kNamedMax = 20;             // the maximum number of keys listed in a report
+constexpr size_t kTimedBytesMax = 64 << 10;  // the size limit for expiring fields in one op
 
 }  // namespace
 
@@ -39,7 +39,7 @@ Result<void> RdbImport::Aux(std::string_view name, std::string_view value) {
   return {};
 }
 
-/// Converts a deadline of the dump to the clock of `now`.
+/// Converts a deadline in the dump from wall-clock time to store time.
 TimeMs RdbImport::OwnDeadline(TimeMs dumped) const {
   if (dumped == kNoDeadline) return kNoDeadline;
   return std::clamp(FromWall(dumped, options_.wall_offset_ms), options_.deadline_min, kDeadlineMax);
@@ -55,8 +55,8 @@ Result<void> RdbImport::Begin(const RdbKey& key) {
   made_ = false;
   if (expired_) return {};
   ref_ = keys_.Ref(key.key);
-  keys_.PrefetchBucket(key.db, ref_.position);  // the batch will need it
-  // Deletes an old key of any type, because the parts of a collection only add to it.
+  keys_.PrefetchBucket(key.db, ref_.position);  // Applying the batch will read this bucket.
+  // Delete any existing key first, because the ops that load a collection only add elements.
   if (key.type != ValueType::kString) batch_.Delete(key.db, ref_);
   return {};
 }
@@ -90,8 +90,8 @@ Result<void> RdbImport::FieldWithDeadline(std::string_view field, std::string_vi
   return {};
 }
 
-// Fields may have expired by the time of their record, and the hash with them. So the key gets its
-// deadline while it is sure to exist: after the last fields are set, and before they get theirs.
+// Setting a field deadline that has already passed may delete the whole hash. The key's deadline is
+// therefore set after the last fields are stored, but before their own deadlines are set.
 void RdbImport::AddTimedFields(TimeMs key_deadline) {
   TypeOf(key_.type).Put(key_.db, ref_, timed_.View(), key_deadline, batch_);
   timed_.Clear();
@@ -102,7 +102,7 @@ Result<void> RdbImport::End() {
     ++report_.expired_keys;
     return {};
   }
-  if (!made_ && timed_.size() == 0) return {};  // all its fields have ended
+  if (!made_ && timed_.size() == 0) return {};  // All fields of the hash have expired.
   ++report_.keys;
   if (timed_.size() > 0)
     AddTimedFields(key_.deadline);

@@ -15,10 +15,10 @@ constexpr std::string_view kRedisMagic = "REDIS";
 constexpr std::string_view kValkeyMagic = "VALKEY";
 constexpr uint64_t kHeaderBytes = 9;
 constexpr uint64_t kSlotRangesMax = 16384;
-// A larger buffer was made by one huge value, and is freed.
+// A buffer that a huge value has grown beyond this size is freed after use.
 constexpr size_t kKeepBytesMax = 4 << 20;
 
-/// The decimal number that `digits` form, or -1.
+/// Parses `digits` as a decimal number. Returns -1 if any character is not a digit.
 int64_t ReadDigits(std::string_view digits) {
   int64_t number = 0;
   for (const char digit : digits) {
@@ -28,8 +28,8 @@ int64_t ReadDigits(std::string_view digits) {
   return number;
 }
 
-/// Converts a deadline to one that we can store. Those before 1970 are long over, and those beyond
-/// kDeadlineMax are too far ahead to make a difference.
+/// Clamps a deadline to the storable range. Deadlines before 1970 have passed anyway, and those
+/// beyond kDeadlineMax are too distant to matter.
 TimeMs ReadDeadline(int64_t deadline) { return std::clamp<int64_t>(deadline, 1, kDeadlineMax); }
 
 }  // namespace
@@ -45,7 +45,7 @@ Result<size_t> RdbReader::Feed(std::string_view bytes) {
   const size_t left = buffer_.size() - at_;
   if (done()) {
     buffer_ = std::string();
-    return bytes.size() - left;  // bytes that are left came with this call
+    return bytes.size() - left;  // Any unconsumed bytes belong to this call's input.
   }
   if (left == 0 && buffer_.capacity() > kKeepBytesMax) buffer_ = std::string();
   buffer_.erase(0, std::min(at_, buffer_.size()));
@@ -178,7 +178,8 @@ Result<void> RdbReader::Opcode(RdbOpcode opcode, RdbCursor& cursor) {
       return Fail(Code::kUnavailable, "offset {}: a function of a release candidate of Redis 7.0",
                   offset_);
     case RdbOpcode::kModuleAux:
-      for (int i = 0; i < 3; ++i) cursor.SkipLength();  // module, what follows, when to load it
+      // Skip the module id, an opcode and the load phase.
+      for (int i = 0; i < 3; ++i) cursor.SkipLength();
       if (!cursor.ok()) return {};
       skipper_.StartModuleParts();
       stage_ = Stage::kModuleAux;
@@ -197,7 +198,7 @@ Result<void> RdbReader::Opcode(RdbOpcode opcode, RdbCursor& cursor) {
   }
 }
 
-/// Reads an opcode that says something about the keys that follow, or about the next key.
+/// Reads an opcode that sets an attribute of the next key, or of all following keys.
 Result<void> RdbReader::Attribute(RdbOpcode opcode, RdbCursor& cursor) {
   RdbKey key = key_;
   switch (opcode) {
@@ -234,7 +235,7 @@ Result<void> RdbReader::Aux(RdbCursor& cursor) {
   return cursor.ok() ? sink_.Aux(name, value) : Result<void>();
 }
 
-/// Reads a slot that was being moved to the writer: a name, and ranges of slots.
+/// Skips the record of an unfinished slot import, which holds a name and slot ranges.
 void RdbReader::SlotImport(RdbCursor& cursor) const {
   cursor.SkipString();
   const uint64_t start = cursor.offset();
@@ -246,7 +247,7 @@ void RdbReader::SlotImport(RdbCursor& cursor) const {
   }
 }
 
-/// Begins to skip what modules have attached to the next key.
+/// Starts skipping the metadata that modules have attached to the next key.
 void RdbReader::KeyMetadata(RdbCursor& cursor) {
   const uint64_t classes = cursor.Length();
   if (classes == 0) return;

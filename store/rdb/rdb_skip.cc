@@ -12,7 +12,7 @@ constexpr uint64_t kTimeBytes = 8;
 constexpr uint64_t kDoubleBytes = 8;
 constexpr uint64_t kFloatBytes = 4;
 
-// What a module writes: the kind of each value, then the value, and the end.
+// Module data is a sequence of values, each preceded by a type tag, followed by an end marker.
 enum ModulePart : uint64_t {
   kModuleEnd = 0,
   kModuleSigned = 1,
@@ -22,7 +22,7 @@ enum ModulePart : uint64_t {
   kModuleString = 5,
 };
 
-// What an element of an array holds.
+// The type tags of array elements.
 enum ArrayTag : uint64_t {
   kArrayString = 0,
   kArrayInteger = 1,
@@ -35,7 +35,7 @@ void SkipLengths(RdbCursor& cursor, int count) {
 }
 
 void SkipArrayElement(RdbCursor& cursor) {
-  cursor.SkipLength();  // its index
+  cursor.SkipLength();  // Skip the element's index.
   const uint64_t start = cursor.offset();
   const uint64_t tag = cursor.Length();
   if (tag == kArrayString || tag == kArrayShortString)
@@ -75,8 +75,8 @@ void RdbSkipper::StartKeyMetadata(uint64_t classes) {
   stage_ = Stage::kMetadataClass;
 }
 
-// A unit that is cut off must be read again. So each stage changes the state only after it has read
-// a whole unit.
+// A partially received unit must be read again, so each stage updates the state only after reading
+// a complete unit.
 bool RdbSkipper::Next(RdbCursor& cursor) {
   switch (stage_) {
     case Stage::kCount:
@@ -189,7 +189,7 @@ void RdbSkipper::StreamUnit(RdbCursor& cursor) {
   SkipEmptyStages();
 }
 
-/// Skips a unit of what a stream remembers to recognize repeated messages.
+/// Skips one unit of the producer state that a stream uses to detect duplicate messages.
 void RdbSkipper::ProducerUnit(RdbCursor& cursor) {
   switch (stage_) {
     case Stage::kProducers:
@@ -252,7 +252,7 @@ void RdbSkipper::Consumer(RdbCursor& cursor) {
   SkipEmptyStages();
 }
 
-/// Moves to the next stage that has something left.
+/// Advances past the stages that have no items left to skip.
 void RdbSkipper::SkipEmptyStages() {
   if (stage_ == Stage::kStreamNode && left_ == 0) stage_ = Stage::kStreamNumbers;
   if (stage_ == Stage::kPending && left_ == 0) stage_ = Stage::kConsumers;

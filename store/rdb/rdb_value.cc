@@ -49,7 +49,7 @@ Walker WalkerOf(RdbLayout layout) {
   }
 }
 
-/// A field's deadline as we store deadlines. A value that makes no sense as a time is long past.
+/// Clamps a field's deadline to the storable range. A negative deadline counts as expired.
 TimeMs StorableFieldDeadline(int64_t deadline) {
   return std::clamp<int64_t>(deadline, 1, kDeadlineMax);
 }
@@ -164,7 +164,7 @@ Result<void> RdbValueReader::Element(RdbCursor& cursor) {
   TimeMs deadline = kNoDeadline;
   if (ending != -1) deadline = StorableFieldDeadline(ending);
   if (until != 0) {
-    // Unsigned, so that hostile numbers wrap and do not overflow.
+    // Use unsigned arithmetic, so that malicious input cannot cause signed overflow.
     const uint64_t before =
         layout_ == RdbLayout::kPairsTimes ? static_cast<uint64_t>(first_deadline_) - 1 : 0;
     deadline = StorableFieldDeadline(static_cast<int64_t>(before + until));
@@ -173,7 +173,7 @@ Result<void> RdbValueReader::Element(RdbCursor& cursor) {
 }
 
 Result<void> RdbValueReader::ScoredElement(RdbCursor& cursor) {
-  constexpr uint8_t kNanSize = 253;  // +inf and -inf follow
+  constexpr uint8_t kNanSize = 253;  // The lengths 253, 254 and 255 encode NaN, +inf and -inf.
   const std::string_view member = cursor.String(decoded_[0]);
   compact_at_ = cursor.offset();
   double score = NAN;
@@ -199,7 +199,8 @@ Result<void> RdbValueReader::Node(RdbCursor& cursor) {
 }
 
 Result<bool> RdbValueReader::Compact(RdbCursor& cursor) {
-  if (layout_ == RdbLayout::kListpackTriplesX) cursor.Skip(sizeof(int64_t));  // the first deadline
+  // Skip the earliest field deadline, which precedes the listpack.
+  if (layout_ == RdbLayout::kListpackTriplesX) cursor.Skip(sizeof(int64_t));
   compact_at_ = cursor.offset();
   const std::string_view compact = cursor.String(decoded_[0]);
   if (!cursor.ok()) return false;

@@ -15,7 +15,7 @@ namespace {
 
 constexpr size_t kListpackBytesMax = 1 << 20;
 
-/// Appends a string with a listpack, to which `add` adds each element of `entry`.
+/// Appends a listpack as an RDB string, calling `add` to encode each element of `entry`.
 void AppendListpack(std::string& out, const Entry& entry, TimeMs now,
                     FunctionRef<void(const Element&, ListpackWriter&)> add) {
   std::string compact;
@@ -75,7 +75,7 @@ class RedisSet final : public RedisForm {
   [[nodiscard]] std::optional<uint8_t> CompactType(const Entry& set) const override {
     return SetIsIntset(set) ? std::optional(kRdbSetIntset) : std::nullopt;
   }
-  /// Redis's intset differs from ours only in its head.
+  /// Redis's intset differs from ours only in its header.
   void AppendCompact(std::string& out, const Entry& set, TimeMs /*now*/) const override {
     const auto width = static_cast<uint32_t>(static_cast<uint8_t>(set.value()[0]));
     const std::string_view integers = set.value().substr(1);
@@ -187,8 +187,8 @@ void RdbElements::AppendCount(std::string& out, uint64_t count) const {
   AppendRdbLength(out, count);
 }
 
-// Before each field, Redis has the distance of its deadline from the earliest plus 1, or 0. Valkey
-// has the deadline, or -1, behind each value.
+// Redis precedes each field with its deadline relative to the earliest one, plus 1, or with 0 if it
+// has none. Valkey follows each value with the absolute deadline, or with -1.
 void RdbElements::Append(std::string& out, const Element& element) const {
   const bool timed = element.deadline != kNoDeadline;
   const TimeMs deadline = timed ? RdbDeadline(element.deadline, wall_offset_ms_) : -1;

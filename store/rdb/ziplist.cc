@@ -12,14 +12,14 @@ constexpr uint8_t kZiplistEnd = 0xFF;
 constexpr uint8_t kZiplistLongSize = 0xFE;
 constexpr uint16_t kZiplistMany = 0xFFFF;
 
-/// Where the data of an entry are, after the size of the entry before.
+/// The layout of a ziplist entry, excluding the field that holds the previous entry's size.
 struct ZiplistEntry {
   size_t encoding_bytes = 0;
   uint64_t data_bytes = 0;
   bool is_integer = false;
 };
 
-/// Reads the encoding at the beginning of `left`. No value: it is unknown, or cut off.
+/// Reads the entry encoding at the start of `left`. Returns nullopt if it is unknown or truncated.
 ///
 ///   00nnnnnn                n bytes             11000000, 11010000, 11100000   a number of 2, 4, 8
 ///   01nnnnnn nnnnnnnn       n, high bits first  11110000, 11111110             of 3, 1 bytes
@@ -63,7 +63,7 @@ int64_t ReadZiplistInteger(std::string_view entry) {
   return LoadSigned(entry.substr(1));
 }
 
-/// Reads the size of the entry before, with which an entry begins. Returns how many bytes it takes.
+/// Reads the previous entry's size, which starts each ziplist entry. Returns that field's length.
 Result<size_t> ReadSizeBefore(std::string_view left, size_t at, size_t size_before) {
   const bool is_long = static_cast<uint8_t>(left[0]) == kZiplistLongSize;
   const size_t bytes = is_long ? 5 : 1;
@@ -95,7 +95,7 @@ Result<void> ForEachInZiplist(std::string_view compact, CompactVisit visit) {
       return Fail(Code::kInvalid, "byte {} of the ziplist: expected an encoding",
                   at + prefix_bytes);
     const uint64_t bytes = prefix_bytes + shape->encoding_bytes + shape->data_bytes;
-    if (bytes >= left.size())  // at least the end follows it
+    if (bytes >= left.size())  // At least the end marker must follow the entry.
       return Fail(Code::kInvalid, "byte {} of the ziplist: expected {} bytes, {} are left", at,
                   bytes, left.size());
     const std::string_view entry = left.substr(prefix_bytes, bytes - prefix_bytes);

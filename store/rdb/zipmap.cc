@@ -8,7 +8,7 @@ constexpr uint8_t kZipmapEnd = 0xFF;
 constexpr uint8_t kZipmapLongSize = 0xFE;
 constexpr uint8_t kManyPairs = 0xFE;
 
-/// Reads the size and the bytes of a field, or of a value that is followed by `spare` unused bytes.
+/// Reads the length-prefixed fields and values of a zipmap. Unused bytes may follow a value.
 class ZipmapReader {
  public:
   explicit ZipmapReader(std::string_view compact) : compact_(compact) {}
@@ -36,7 +36,7 @@ class ZipmapReader {
       if (at_ >= compact_.size()) return short_of("the number of spare bytes");
       spare = static_cast<uint8_t>(compact_[at_++]);
     }
-    if (size + spare >= compact_.size() - at_)  // at least the end follows it
+    if (size + spare >= compact_.size() - at_)  // At least the end marker must follow the string.
       return short_of("as many bytes as the size says");
     const std::string_view bytes = compact_.substr(at_, size);
     at_ += size + spare;
