@@ -9,9 +9,10 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kTimesFrom = 1'000'000'000'000;  // smaller numbers are sequence numbers
+// A recovery target below this value is a sequence number rather than a timestamp.
+constexpr int64_t kTimesFrom = 1'000'000'000'000;
 
-/// "2026-11-25 10:30:00.123" -> unix milliseconds.
+/// Converts a time such as "2026-11-25 10:30:00.123" to Unix milliseconds.
 std::optional<TimeMs> ParseTime(const std::string& text) {
   int year = 0;
   unsigned month = 0;

@@ -10,8 +10,8 @@
 namespace cloakroom {
 namespace {
 
-/// Checks the form of a record's ops, on which Apply relies. A checksum finds damage, but not an op
-/// of a newer build.
+/// Checks that a record's ops are well-formed, as Apply requires. The checksum detects corruption,
+/// but not an unknown op from a newer build.
 Result<void> CheckOps(const RecordHeader& header, std::string_view ops) {
   OpReader reader(ops);
   Op op;
@@ -24,8 +24,8 @@ Result<void> CheckOps(const RecordHeader& header, std::string_view ops) {
               header.sequence);
 }
 
-/// How many bytes of the log follow record `sequence`, to show the progress. Damage of the log is
-/// reported when it is read.
+/// Returns the size of the log after record `sequence`, for progress reports. Errors are ignored
+/// here, and reported when the log is read.
 uint64_t LogBytesAfter(Disk& disk, const std::string& directory, uint64_t sequence) {
   const auto segments = ListWalSegments(disk, directory);
   uint64_t bytes = 0;
@@ -150,7 +150,7 @@ Result<void> Recovery::OpenLog() {
   const auto& segments = log->reader().segments();
   const bool any = std::any_of(segments.begin(), segments.end(),
                                [](const WalSegment& segment) { return !segment.empty; });
-  // Without a snapshot and without the log's beginning, nothing says what was there before.
+  // With neither a snapshot nor the start of the log, the earlier state cannot be recovered.
   if (from == 1 && !any && damage_) return tl::unexpected(*damage_);
   if (is_before_snapshots && !any) return too_early();
   log_.emplace(*std::move(log));
@@ -188,8 +188,8 @@ Result<bool> Recovery::StepLog(uint64_t bytes, const Target& target) {
   return more;
 }
 
-/// Checks at the end of the log whether it covers the snapshots that could not be read, and reaches
-/// the point that was asked for.
+/// After replay, checks that the log covers any unreadable snapshots and reaches the recovery
+/// target.
 Result<void> Recovery::CheckEnd() {
   const RecoverUntil& until = options_.until;
   const RecordHeader& newest = result_.newest;
@@ -201,7 +201,8 @@ Result<void> Recovery::CheckEnd() {
     later_.push_back(file);
   }
   if (result_.went_back) return {};
-  // If a sequence number was meant as a time, it must not bring back what should be undone.
+  // Reject a sequence number beyond the log. It may be a mistyped time, and replaying the whole log
+  // would restore the changes that the operator wants to undo.
   if (until.sequence && newest.sequence < *until.sequence)
     return Fail(Code::kOutOfRange,
                 "record {} does not exist: the newest is {}, of unix time {} ms. Nothing was "
@@ -217,7 +218,7 @@ Result<void> Recovery::CheckEnd() {
   return {};
 }
 
-/// Checks at the first record after a snapshot whether the two belong together.
+/// Checks that the first record after a snapshot belongs to the same history as the snapshot.
 Result<void> Recovery::CheckHistory() const {
   const WalReader& reader = log_->reader();
   const WalSegment& segment = reader.segments()[reader.location().segment];
@@ -233,7 +234,7 @@ Result<Recovered> Recovery::Finish() {
   TRY(result_.log, log_->Finish());
   const bool replayed = result_.records > 0;
   result_.history = replayed || !snapshot_history_ ? result_.log.history : snapshot_history_;
-  // Records of the log from before the snapshot do not count.
+  // Ignore log records that are older than the snapshot.
   if (result_.log.newest.sequence < result_.newest.sequence) {
     result_.log_is_short =
         !result_.log.segments.empty() && result_.log.reaches < result_.newest.sequence;

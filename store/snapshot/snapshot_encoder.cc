@@ -15,7 +15,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have this size
+constexpr size_t kBlockBytes = 64 << 10;  // A block is closed once its items reach this size.
 
 uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
   if (keys.HasBlocks() || keys.sessions().used_incident_features()) return 6;
@@ -66,7 +66,7 @@ void SnapshotEncoder::Finish() {
   AppendBlock(out_, salt_, block, EncodeEnd(end_));
 }
 
-/// Writes a deadline as the time that is left, which is short.
+/// Writes a deadline relative to the snapshot's time, which takes fewer bytes.
 void SnapshotEncoder::Deadline(TimeMs deadline) {
   DCHECK(deadline > time_);
   Number(static_cast<uint64_t>(deadline - time_));
@@ -123,7 +123,8 @@ void SnapshotEncoder::OnSession(const CapturedSession& session) {
   items_ += view.key;
   items_ += session.value[0];
   Deadline(session.deadline);
-  // After flags and shape, the value is the same in a snapshot. Only a description is left out.
+  // After the flags and shape, a session has the same encoding in a snapshot as in memory, except
+  // that an inline shape description is omitted.
   std::string_view body = session.value.substr(1 + VarintBytes(view.shape));
   std::string_view rest;
   if (lone) {

@@ -50,7 +50,8 @@ Result<SnapshotList> ListSnapshots(Disk& disk, const std::string& directory) {
     TRY(const uint64_t bytes, file->SizeNow());
     list.snapshots.push_back({path, *sequence, bytes});
   }
-  std::reverse(list.snapshots.begin(), list.snapshots.end());  // sorted by name is sorted by number
+  // File names sort by sequence number, so reversing them puts the newest snapshot first.
+  std::reverse(list.snapshots.begin(), list.snapshots.end());
   return list;
 }
 

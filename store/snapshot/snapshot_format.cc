@@ -24,7 +24,7 @@ constexpr size_t kMadeByBytes = 24;
 constexpr size_t kWallOffsetAt = 80;
 constexpr size_t kClockSkewAt = 88;
 constexpr size_t kHeaderSumAt = kSnapshotHeaderBytes - 4;
-// A later version may have a longer header, but not a longer one than this.
+// The limit on the header size, which future format versions must also respect.
 constexpr uint32_t kHeaderBytesMax = 4096;
 
 constexpr size_t kSizeAt = 4;
@@ -48,8 +48,8 @@ std::string EncodeSnapshotHeader(const SnapshotHeader& header, uint32_t format) 
   const std::string made_by = fmt::format("cloakroom {}", kCloakroomVersion);
   std::memcpy(out.data() + kMadeByAt, made_by.data(), std::min(made_by.size(), kMadeByBytes));
   StoreInt(out.data() + kWallOffsetAt, header.wall_offset_ms);
-  // Even two correct clocks differ by a few milliseconds, which do not count as skew. A larger skew
-  // is rounded up, so that a start does not overestimate the time since the snapshot.
+  // Even correct clocks differ by a few milliseconds, which does not count as skew. A larger skew
+  // is rounded up, so that a restarted server does not overestimate the time since the snapshot.
   const bool same = std::abs(header.clock_skew_ms) <= kSameClockMs;
   const TimeMs skew_s =
       same ? 0 : header.clock_skew_ms / 1000 + (header.clock_skew_ms % 1000 > 0 ? 1 : 0);
@@ -68,7 +68,7 @@ Result<SnapshotHeader> DecodeSnapshotHeader(std::string_view bytes) {
     return Fail(Code::kDamaged, "its header is damaged");
   if (Crc32c(bytes.substr(0, size - 4)) != LoadInt<uint32_t>(bytes.data() + size - 4))
     return Fail(Code::kDamaged, "its header does not match its checksum");
-  // The version is checked after the checksum, because a flipped bit is not a newer build.
+  // Check the version after the checksum, so that corruption is not mistaken for a newer format.
   if (version > kSnapshotVersion)
     return Fail(Code::kUnavailable,
                 "a newer build wrote it, in format {}; this build reads formats up to {}", version,
@@ -88,7 +88,7 @@ Result<SnapshotHeader> DecodeSnapshotHeader(std::string_view bytes) {
   return header;
 }
 
-// The header without its own checksum. With it, the result would be the same for all headers.
+// The salt excludes the header's own checksum. Including it would give every header the same CRC.
 uint32_t SnapshotSalt(std::string_view header) { return Crc32c(header.substr(0, kHeaderSumAt)); }
 
 void AppendBlock(std::string& out, uint32_t salt, const SnapshotBlock& block,

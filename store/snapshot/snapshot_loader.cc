@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-/// Reads the next block. False: the snapshot has ended, and the end agrees with what was read.
+/// Reads the next block. Returns false at the end of the snapshot, after verifying the end marker.
 Result<bool> ReadBlock(SnapshotReader& reader, SnapshotDecoder& decoder) {
   TRY(const std::optional<std::string_view> items, reader.Next());
   const Result<void> read = items ? decoder.Decode(*items) : decoder.Finish();
@@ -30,7 +30,7 @@ Result<bool> SnapshotLoader::Step(Keyspace& keys, size_t bytes) {
     decoder_.emplace(header().time_ms, loader_.get(), now_);
   }
   const uint64_t until = read_bytes() + bytes;
-  constexpr size_t kItemBytesPerBlock = 64 << 10;  // roughly, however well they compress
+  constexpr size_t kItemBytesPerBlock = 64 << 10;  // the approximate uncompressed size of a block
   size_t blocks = bytes / kItemBytesPerBlock;
   do {
     TRY(const bool more, ReadBlock(reader_, *decoder_));

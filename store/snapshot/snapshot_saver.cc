@@ -10,8 +10,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kPendingMax = 4 << 20;  // when so much is pending, the scan waits for the disk
-constexpr size_t kPieceBytes = 1 << 20;  // the size of one write if the disk is behind
+constexpr size_t kPendingMax = 4 << 20;  // The scan pauses when this many bytes await writing.
+constexpr size_t kPieceBytes = 1 << 20;  // the size of each write when the disk falls behind
 
 }  // namespace
 
@@ -80,8 +80,8 @@ bool SnapshotSaver::Step(size_t units) {
   return !was_refused_;
 }
 
-// Keeps the bytes in pieces. A single string that grows would be copied again and again, megabytes
-// in one iteration.
+// Queues the output in pieces. Growing a single string would repeatedly copy megabytes within one
+// event loop iteration.
 void SnapshotSaver::AddPending(std::string bytes) {
   if (bytes.empty()) return;
   pending_bytes_ += bytes.size();
@@ -161,7 +161,7 @@ void SnapshotSaver::Fail(Error error) {
 
 void SnapshotSaver::Complete(Result<SnapshotInfo> result) {
   const Done done = std::exchange(done_, nullptr);
-  done(std::move(result));  // `done` may have destroyed this
+  done(std::move(result));  // The callback may destroy this object.
 }
 
 }  // namespace cloakroom

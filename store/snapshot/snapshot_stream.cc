@@ -33,7 +33,7 @@ Result<bool> SnapshotStream::ReadHeader() {
   return true;
 }
 
-/// Reads the next block. False: more bytes are needed.
+/// Reads the next block. Returns false if more bytes are needed.
 Result<bool> SnapshotStream::ReadBlock() {
   const std::string_view left = std::string_view(buffer_).substr(at_);
   if (left.size() < kSnapshotBlockBytes) return false;

@@ -6,7 +6,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kVerifyStepBytes = uint64_t{1} << 20;  // read or decompressed in one iteration
+// The number of bytes read or decompressed per event loop iteration.
+constexpr uint64_t kVerifyStepBytes = uint64_t{1} << 20;
 
 }  // namespace
 
@@ -17,7 +18,7 @@ SnapshotVerifier::SnapshotVerifier(Disk& disk, const SnapshotFile& snapshot, Don
               if (alive.expired()) return;
               if (!file) return End(tl::unexpected(file.error()));
               file_ = *std::move(file);
-              file_->Forget(0, file_bytes_);  // the page cache would hide damage on the disk
+              file_->Forget(0, file_bytes_);  // The page cache would hide corruption on the disk.
               Read();
             });
 }
@@ -45,7 +46,8 @@ Result<bool> SnapshotVerifier::VerifyParts(std::string_view bytes) {
   return true;
 }
 
-/// Returns whether another block follows, whose header `bytes` must then contain.
+/// Verifies one part of the snapshot. Returns whether another block follows, in which case `bytes`
+/// must include that block's header.
 Result<bool> SnapshotVerifier::VerifyPart(std::string_view bytes) {
   if (bytes.size() < part_bytes_) return Fail(Code::kDamaged, "the file is truncated");
   const std::string_view part = bytes.substr(0, part_bytes_);

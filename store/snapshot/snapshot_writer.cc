@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kUnits = 4096;  // of the scan, between two checks of its output
+constexpr size_t kUnits = 4096;  // units of scan work between checks of the output size
 
 }  // namespace
 
@@ -33,7 +33,8 @@ std::string SnapshotWriter::Unfinished() const {
 
 Result<bool> SnapshotWriter::Step(uint64_t bytes) {
   if (file_ == nullptr) {
-    static_cast<void>(disk_.RemoveNow(Unfinished()));  // see SnapshotSaver's constructor
+    // Remove the temporary file first, because a cancelled snapshot may still be writing to it.
+    static_cast<void>(disk_.RemoveNow(Unfinished()));
     TRY(file_, disk_.OpenNow(Unfinished(), Disk::Mode::kCreate));
   }
   const uint64_t until = info_.bytes + bytes;
