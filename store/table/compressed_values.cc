@@ -42,7 +42,8 @@ void CompressedValues::FreeUnused() {
     --figures_.dictionaries;
     figures_.overhead_bytes -= slot.dictionary->memory_bytes();
     slot = {};
-    buffers_->rest_block.clear();  // another dictionary may get the number
+    // Invalidate the cached block, because another dictionary may reuse the number.
+    buffers_->rest_block.clear();
   }
   if (figures_.dictionaries == 0) buffers_.reset();
 }

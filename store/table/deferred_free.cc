@@ -12,14 +12,14 @@ namespace {
 
 constexpr size_t kBudgetPageBytes = 4096;
 
-/// Returns to the kernel those whole pages of the block `at` that end within bytes (from, to] of
-/// it. malloc still holds the block.
+/// Releases to the kernel the whole pages of block `at` that end within the byte range (from, to].
+/// The block itself stays allocated.
 void GiveBackPages(char* at, size_t from, size_t to) {
   const auto page = static_cast<size_t>(getpagesize());
   const auto start = reinterpret_cast<uintptr_t>(at);
   const uintptr_t first = (start + std::max(from, page - 1)) / page * page;
   const uintptr_t last = (start + to) / page * page;
-  // If the kernel refuses, free() returns the pages later.
+  // If madvise fails, free() releases the pages later.
   if (first < last) (void)madvise(at + (first - start), last - first, MADV_DONTNEED);
 }
 

@@ -14,20 +14,21 @@
 namespace cloakroom {
 namespace {
 
-// Level 3 gains 1 to 3 % on sessions, and its tables take five times the memory.
+// zstd level 3 compresses sessions only 1 to 3% better, and its tables take five times the memory.
 constexpr int kLevel = 1;
 constexpr size_t kContentBytesMax = 32 << 10;
-constexpr size_t kTablesBytesMax = 1024;  // the statistics that precede the content
+constexpr size_t kTablesBytesMax = 1024;  // space for a dictionary's entropy tables
 
-// The format of a frame is that of RFC 8878, section 3.1.1.
+// The zstd frame format is defined in RFC 8878, section 3.1.1.
 constexpr uint8_t kSingleSegment = 1 << 5;
-constexpr uint8_t kSizeOfTwoBytes = 1 << 6;  // such a size is stored less kTwoByteSizeMin
+constexpr uint8_t kSizeOfTwoBytes = 1 << 6;  // A two-byte size is stored minus kTwoByteSizeMin.
 constexpr size_t kTwoByteSizeMin = 256;
 constexpr size_t kMagicBytes = 4;
 constexpr size_t kBlockHeaderBytes = 3;
-constexpr size_t kHeadersBytesMax = kMagicBytes + 1 + 2 + kBlockHeaderBytes;  // that Expand writes
+// The maximum size of the frame and block headers that Expand writes.
+constexpr size_t kHeadersBytesMax = kMagicBytes + 1 + 2 + kBlockHeaderBytes;
 
-/// The header of the last block of a frame, if that block is a compressed one.
+/// Returns the header for a compressed block that ends a zstd frame.
 uint32_t LastBlockHeader(size_t block_bytes) {
   return static_cast<uint32_t>(block_bytes << 3) | 2U << 1 | 1U;
 }
@@ -48,13 +49,14 @@ char* PutLowBytes(char* at, uint32_t number, size_t bytes) {
 
 }  // namespace
 
-// The content has at most a quarter of the samples. The statistics must come from the others,
-// because a sample that is in the content is one long match.
+// At most a quarter of the samples become dictionary content. The entropy statistics must come from
+// the other samples, because a sample in the content compresses to one long match.
 std::shared_ptr<const Dictionary> Dictionary::Learn(std::span<const std::string_view> samples) {
   size_t all_bytes = 0;
   for (const std::string_view sample : samples) all_bytes += sample.size();
   const size_t each = std::max<size_t>(4, all_bytes / kContentBytesMax + 1);
-  std::string content(1, '\0');  // zstd takes bytes for content if they lack its magic number
+  // The leading zero rules out zstd's magic number, so zstd treats these bytes as raw content.
+  std::string content(1, '\0');
   std::string others;
   std::vector<size_t> sizes;
   for (size_t i = 0; i < samples.size(); ++i) {

@@ -78,8 +78,9 @@ size_t ExpiryWheel::Pop(Chunk*& head, std::span<WheelTimer> out) {
   return taken;
 }
 
-// Invariant: the buckets in use on a level lie within one lap of its wheel, from Base on. A finer
-// level is never behind a coarser one. So the tick modulo the size of the wheel names a bucket.
+// Invariant: the used buckets of a level lie within one rotation of its wheel, starting at Base,
+// and a finer level never lags behind a coarser one. A tick modulo the wheel size therefore
+// identifies a bucket.
 void ExpiryWheel::Add(WheelTimer timer, TimeMs at) {
   const auto time = static_cast<uint64_t>(at);
   if (at <= levels_[0].done) {
@@ -112,8 +113,8 @@ uint64_t ExpiryWheel::FirstUsed(uint32_t level) const {
   const uint64_t base = Base(level);
   const uint32_t count = kBuckets[level];
   const uint32_t start = static_cast<uint32_t>(base) & (count - 1);
-  // Goes around the wheel once, word by word. The first word is visited twice, for a part each
-  // time.
+  // Scan the wheel's bitmap once, word by word. The scan may start in the middle of a word, so that
+  // word is visited again at the end.
   const uint32_t words = (count + 63) / 64;
   for (uint32_t i = 0; i <= words; ++i) {
     const uint32_t word = (start / 64 + i) % words;
@@ -128,8 +129,8 @@ uint64_t ExpiryWheel::FirstUsed(uint32_t level) const {
 }
 
 size_t ExpiryWheel::TakeLate(TimeMs now, std::span<WheelTimer> out) {
-  // The list is taken as a whole. If the clock has gone back, the owner adds timers that are not
-  // due yet again.
+  // Take the whole list of overdue timers. If the clock has moved backward, the caller re-adds the
+  // timers that are not due yet.
   if (late_taken_ == nullptr && late_ != nullptr && late_from_ <= now)
     std::swap(late_taken_, late_);
   size_t taken = Pop(late_taken_, out);
@@ -179,7 +180,7 @@ bool ExpiryWheel::HasDue(TimeMs now) {
 }
 
 void ExpiryWheel::StartPass() {
-  pass_level_ = 1;  // what is on the finest level fires within a second
+  pass_level_ = 1;  // Skip the finest level, whose timers fire within a second.
   pass_bucket_ = 0;
 }
 

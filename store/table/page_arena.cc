@@ -15,8 +15,9 @@ namespace {
 constexpr size_t kChunkBytes = ChunkArena::kChunkBytes;
 constexpr size_t kWholeHeadBytes = 8;
 constexpr size_t kCutHeadBytes = 32;
-constexpr size_t kAlwaysUsedBytes = PageArena::kSpans[0];  // of a cut chunk, for its head
-constexpr size_t kWhole = 2;                               // index in kSpans of a whole chunk
+// The start of a subdivided chunk always stays in use, because it holds the header.
+constexpr size_t kAlwaysUsedBytes = PageArena::kSpans[0];
+constexpr size_t kWhole = 2;  // index in kSpans of a whole chunk
 
 char* ChunkOf(const void* inside) {
   const auto at = reinterpret_cast<uintptr_t>(inside);
@@ -25,10 +26,10 @@ char* ChunkOf(const void* inside) {
 
 }  // namespace
 
-// The head of a chunk. A whole chunk has only `span`.
+// The header of a chunk. An undivided chunk stores only `span`.
 struct PageArena::Head {
-  uint32_t span;  // bytes of a page
-  uint32_t used;  // one bit a page
+  uint32_t span;  // the page size in bytes
+  uint32_t used;  // a bitmap of the pages in use
   Head* previous;
   Head* next;
 
@@ -38,8 +39,8 @@ struct PageArena::Head {
   [[nodiscard]] size_t FreeBytes(size_t number) const {
     return number == 0 ? span - kAlwaysUsedBytes : span;
   }
-  /// Returns the kernel pages under the free page `number`, except one that also holds the head or
-  /// a page in use. A kernel page can be larger than a span.
+  /// Releases the kernel pages that back the free page `number`, unless they also hold the header
+  /// or a page in use. A kernel page can be larger than a span.
   void GiveBack(size_t number) {
     const auto kernel_page = static_cast<size_t>(getpagesize());
     const size_t bytes = std::max<size_t>(span, kernel_page);

@@ -13,13 +13,14 @@ constexpr size_t kPlacesMin = 8;
 
 }  // namespace
 
-// The highest bits choose the part, the lowest the place.
+// The high bits of the hash select the partition, and the low bits select the index within it.
 uint64_t PositionSet::Mix(const Position& position) {
   const uint64_t mixed = (position.hash ^ position.slot) * 0x9E37'79B9'7F4A'7C15ULL;
   return mixed ^ mixed >> 32;
 }
 
-/// The index of `position` in `part`, or of the free place where it belongs. There is always one.
+/// Returns the index of `position` in `part`, or of the empty cell where it belongs. A part is
+/// never full.
 size_t PositionSet::Seek(const Part& part, const Position& position) {
   const size_t mask = part.places.size() - 1;
   size_t at = Mix(position) & mask;

@@ -38,8 +38,8 @@ bool Segment::PutInStash(uint32_t home, uint8_t tag, PlaceWord word) const {
   return true;
 }
 
-// Frees one place of a full bucket. An entry that is at home moves to the next bucket, or a
-// displaced one back home to the previous bucket. One step only, because longer paths gain little.
+// Makes room in a full bucket by moving one entry: either from its home bucket to the next bucket,
+// or back to its home bucket. Longer chains of moves would gain little.
 bool Segment::EnsureCapacity(uint32_t bucket) const {
   uint8_t* line = Bucket(bucket);
   const uint32_t before = (bucket + mask_) & mask_;
@@ -66,7 +66,7 @@ bool Segment::EnsureCapacity(uint32_t bucket) const {
 bool Segment::Put(uint32_t home, uint8_t tag, PlaceWord word) {
   const uint32_t neighbour = (home + 1) & mask_;
   if (PutInBucket(home, tag, word)) {
-    // The common case.
+    // In the common case, the entry fits in its home bucket.
   } else if (PutInBucket(neighbour, tag, word | kDisplaced)) {
     Bucket(home)[kOver] += 1;
   } else if (EnsureCapacity(neighbour)) {

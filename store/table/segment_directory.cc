@@ -31,7 +31,8 @@ void FreeNode(IndexWord directory) {
   std::free(node);
 }
 
-// How many words no neighbour shares: those of directories, and of segments at `child_depth`.
+// Counts the directory words that are not shared with a neighbour. These point to subdirectories,
+// or to segments at `child_depth`.
 uint64_t CountFull(const uint64_t* words, size_t count, uint32_t child_depth) {
   uint64_t full = 0;
   for (size_t i = 0; i < count; ++i)
@@ -75,8 +76,8 @@ void SegmentIndex::SetRange(const DirectoryRef& c, uint64_t prefix, uint32_t dep
   for (size_t i = first; i < first + count; ++i) c.words[i] = word.bits;
 }
 
-// Has one more bit index the words on the way to `prefix`. The directory doubles. If it has its
-// full size, a new directory of two words is inserted below the word of `prefix`.
+// Adds one index bit on the path to `prefix` by doubling the directory. If the directory is at its
+// maximum size, inserts a two-word subdirectory below the word for `prefix` instead.
 SegmentIndex::DirectoryRef SegmentIndex::GrowDirectory(const DirectoryRef& c, uint64_t prefix) {
   const bool is_root = c.self == nullptr;
   if (is_root && RootMayDouble()) {
@@ -99,17 +100,17 @@ SegmentIndex::DirectoryRef SegmentIndex::GrowDirectory(const DirectoryRef& c, ui
   return DirectoryRef{fresh + 1, fresh, c.self, c.depth, c.index_bits + 1};
 }
 
-// The root uses more bits than the slot only if most of its words would be used. Then few
-// directories are needed below it.
+// The root directory grows beyond the slot bits only if most of its words would be used, in which
+// case few subdirectories are needed.
 bool SegmentIndex::RootMayDouble() const {
   if (root_bits_ < root_bits_usual_) return true;
   return root_bits_ < root_bits_usual_ + kRootBitsExtra &&
          segments_.size() >= (size_t{3} << root_bits_) / 4;
 }
 
-// A large root doubles at once. Most of that time goes into new memory, up to a megabyte. So the
-// memory is allocated half-way to the next doubling. From then on, each split touches one page of
-// it.
+// The root directory doubles in one step, and most of that time is spent faulting in up to a
+// megabyte of memory. To spread the cost, the memory is allocated halfway to the next doubling, and
+// each later split touches one page of it.
 void SegmentIndex::PrepareRoot() {
   constexpr uint32_t kSmallRootBits = 11;
   constexpr size_t kPageWords = 4096 / sizeof(uint64_t);
@@ -141,9 +142,9 @@ void SegmentIndex::DoubleRoot() {
   root_bits_ += 1;
 }
 
-// Fills `fresh` with each of the `count` words of a directory twice, for one more index bit.
-// `child_depth` is the depth below the old directory. Returns how many of the new words no
-// neighbour shares.
+// Copies each of a directory's `count` words into `fresh` twice, which adds one index bit.
+// `child_depth` is the depth below the old directory. Returns the number of new words that are not
+// shared with a neighbour.
 uint64_t SegmentIndex::DoubleWords(const uint64_t* words, size_t count, uint32_t child_depth,
                                    uint64_t* fresh) {
   uint64_t full = 0;
@@ -156,9 +157,9 @@ uint64_t SegmentIndex::DoubleWords(const uint64_t* words, size_t count, uint32_t
   return full;
 }
 
-// Cuts a directory in two, because the directory above it gets one more index bit. `depth` is the
-// old depth of the cut directory. `halves` are the two words above that lead to the halves. Each
-// half has one index bit less. A half without index bits is replaced by its only word.
+// Splits a directory at `depth` in two when its parent gains an index bit. `halves` are the two
+// parent words that point to the halves. Each half has one index bit fewer, and a half with no
+// index bits is replaced by its only word.
 void SegmentIndex::SplitNode(IndexWord directory, uint32_t depth, uint64_t* halves) {
   uint64_t* const node = directory.node();
   const uint32_t index_bits = directory.index_bits() - 1;
@@ -178,7 +179,7 @@ void SegmentIndex::SplitNode(IndexWord directory, uint32_t depth, uint64_t* halv
   FreeWords(node, 1 + 2 * count, bytes_);
 }
 
-// Halves a directory for as long as nothing in it needs its last bit.
+// Halves a directory repeatedly while none of its entries needs the last index bit.
 void SegmentIndex::ShrinkDirectory(const DirectoryRef& from) {
   DirectoryRef c = from;
   while (*c.full == 0 && c.index_bits > 0) {
@@ -213,7 +214,7 @@ void SegmentIndex::ShrinkDirectory(const DirectoryRef& from) {
 }
 
 bool SegmentIndex::Merge(size_t budget) {
-  constexpr size_t kCost = 16;  // of a merge, in moves of a block
+  constexpr size_t kCost = 16;  // A merge costs about as much as moving this many blocks.
   while (!candidates_.empty() && budget > 0) {
     const uint64_t prefix = candidates_.back();
     if (MergeOnce(prefix))
@@ -225,8 +226,8 @@ bool SegmentIndex::Merge(size_t budget) {
   return candidates_.empty();
 }
 
-// Frees the segment at `prefix` if it is empty, or else merges it with its buddy. False: neither is
-// possible.
+// Frees the segment at `prefix` if it is empty, or else merges it with its buddy. Returns false if
+// neither is possible.
 bool SegmentIndex::MergeOnce(uint64_t prefix) {
   const DirectoryRef c = DirectoryOf(prefix);
   IndexWord word{c.words[c.IndexOf(prefix)]};
@@ -270,7 +271,7 @@ bool SegmentIndex::MergeOnce(uint64_t prefix) {
 }
 
 size_t SegmentIndex::Gather(size_t budget) {
-  constexpr size_t kCost = 8;  // of copying a segment, in moves of a block
+  constexpr size_t kCost = 8;  // Copying a segment costs as much as moving this many blocks.
   while (budget > 0 && pool_.Sparse()) {
     uint8_t* const memory = pool_.Allocate();
     const Segment old(pool_.NextToMove(), Segment::kBucketsMax - 1);
@@ -287,8 +288,8 @@ size_t SegmentIndex::Gather(size_t budget) {
   return budget;
 }
 
-// A new segment with the entries of `a` and `b`, which are freed. No segment if they are too many
-// for one.
+// Merges `a` and `b` into a new segment and frees them. Returns a null segment if their entries do
+// not fit in one.
 Segment SegmentIndex::MergeSegments(Segment a, Segment b) {
   const uint32_t count = uint32_t{a.header().count} + b.header().count;
   if (count > kMergedMax) return {};

@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-// The bit of a prefix that says which half of a segment of this depth it leads to.
+// Returns the prefix bit that selects between the two halves of a segment at `depth`.
 uint64_t BitBelow(uint32_t depth) { return uint64_t{1} << (63 - depth); }
 
 // Prefetches the header and the key of an entry, which may straddle cache lines.
@@ -24,7 +24,7 @@ void PrefetchKey(const Segment::Place& place) {
   Prefetch(block + 48);
 }
 
-// All places of a segment, listed so that the blocks can be fetched ahead of their use.
+// A list of a segment's entries, which allows their blocks to be prefetched.
 struct PlaceList {
   struct Item {
     Segment::Place place;
@@ -38,7 +38,7 @@ struct PlaceList {
       items[count++] = Item{place, home};
     });
   }
-  // Prefetches the key that is needed some steps after step `i`.
+  // Prefetches the key that will be needed a few iterations after iteration `i`.
   void PrefetchAfter(uint32_t i) const {
     constexpr uint32_t kAhead = 12;
     if (i + kAhead < count) PrefetchKey(items[i + kAhead].place);
@@ -102,8 +102,8 @@ void SegmentIndex::Insert(const Position& position, PlaceWord place) {
   }
 }
 
-// Moves the entries of a small segment to a larger one. False: the segment has its full size, or no
-// size has a place for each entry, because keys share a hash.
+// Moves the entries of a small segment to a larger one. Returns false if the segment is already at
+// its maximum size, or if hash collisions keep the entries from fitting at any size.
 bool SegmentIndex::Enlarge(IndexWord word, uint64_t prefix) {
   const Segment old = word.segment();
   for (uint32_t buckets = old.buckets() * 2; buckets <= Segment::kBucketsMax; buckets *= 2) {
@@ -122,7 +122,8 @@ bool SegmentIndex::Enlarge(IndexWord word, uint64_t prefix) {
   return false;
 }
 
-// Adds all entries of `from` to `to`. False: one did not fit, and the caller must drop `to`.
+// Adds all entries of `from` to `to`. Returns false if an entry does not fit, in which case the
+// caller must discard `to`.
 bool SegmentIndex::PutAll(Segment from, Segment to) const {
   const PlaceList list(from);
   const bool home_is_known = from.mask() >= to.mask();
@@ -135,7 +136,7 @@ bool SegmentIndex::PutAll(Segment from, Segment to) const {
   return true;
 }
 
-// Finds out which entries go to the upper half, for the next `homes` homes that are not sorted.
+// Marks the entries that a split will move to the upper half, in the next `homes` home buckets.
 void SegmentIndex::SortHomes(Segment segment, uint32_t homes) const {
   Segment::Header& header = segment.header();
   const uint32_t end = std::min(header.sorted + homes, segment.buckets());
@@ -152,8 +153,8 @@ void SegmentIndex::SortHomes(Segment segment, uint32_t homes) const {
   header.sorted = static_cast<uint8_t>(end);
 }
 
-// Cuts the segment of `prefix` in two by the next bit. Each entry keeps its place, so this cannot
-// fail. A half without entries gets no segment.
+// Splits the segment for `prefix` on the next prefix bit. Each entry keeps its offset within the
+// segment, so the split cannot fail. No segment is allocated for an empty half.
 void SegmentIndex::Split(uint64_t prefix) {
   DirectoryRef c = DirectoryOf(prefix);
   const IndexWord word{c.words[c.IndexOf(prefix)]};
@@ -165,7 +166,7 @@ void SegmentIndex::Split(uint64_t prefix) {
   const uint64_t start = segment.header().prefix;
   const uint64_t bit = BitBelow(depth);
   SortHomes(segment, segment.buckets());
-  segment.header().sorted = 0;  // the next split goes by another bit
+  segment.header().sorted = 0;  // The next split uses a different prefix bit.
   const uint32_t count = segment.header().count;
   uint32_t high_count = 0;
   segment.ForAll(
@@ -193,8 +194,8 @@ void SegmentIndex::Split(uint64_t prefix) {
   PrepareRoot();
 }
 
-// All 64 bits of the prefix are shared, so the segment cannot split. More segments are chained
-// after it.
+// A segment whose entries share all 64 prefix bits cannot split, so overflow segments are chained
+// to it.
 void SegmentIndex::PutChain(IndexWord word, const Position& position, PlaceWord place) {
   const Segment first = word.segment();
   for (uint64_t next = first.header().next; next != 0;) {

@@ -15,9 +15,9 @@ constexpr size_t kPoolChunkBytes = ChunkArena::kChunkBytes;
 struct SegmentPool::Chunk {
   Chunk* previous;
   Chunk* next;
-  uint32_t used;  // one bit a place
+  uint32_t used;  // a bitmap of the segments in use
 
-  // The segments lie at the chunk's end, which aligns them.
+  // Segments are placed at the end of the chunk, so that they are aligned.
   static constexpr size_t kFirst = kPoolChunkBytes - kPlaces * kSegmentBytes;
 
   [[nodiscard]] uint32_t count() const { return static_cast<uint32_t>(std::popcount(used)); }

@@ -18,8 +18,8 @@
 #endif
 #endif
 
-// Under AddressSanitizer a freed block is poisoned, except for its first eight bytes, which the
-// heap uses. So the use of a stale pointer is found here as it is with malloc.
+// Under AddressSanitizer, a freed block is poisoned except for the first eight bytes, which the
+// heap uses. A use after free is then detected just as it is with malloc.
 #if !defined(ASAN_POISON_MEMORY_REGION)
 #define ASAN_POISON_MEMORY_REGION(address, bytes) (static_cast<void>(address))
 #define ASAN_UNPOISON_MEMORY_REGION(address, bytes) (static_cast<void>(address))
@@ -32,9 +32,9 @@ constexpr size_t kHeaderBytes = 48;
 constexpr uint8_t kFreeMark = 0xFF;
 constexpr uint16_t kNone = 0xFFFF;
 constexpr uint32_t kStableShare =
-    10'000;  // a class is stable if it has freed at most one block in so many
+    10'000;  // A size class is stable if it has freed at most one in this many blocks.
 
-// How many blocks fit a page of a span; the first page of a cut chunk is a little shorter.
+// Returns how many blocks fit in a page. The first page of a subdivided chunk is slightly smaller.
 size_t CapacityOfPage(size_t span, size_t block_bytes) {
   return (PageArena::kSpans[span] - kHeaderBytes) / block_bytes;
 }
@@ -59,7 +59,7 @@ struct SlabHeap::Page {
   uint32_t block_bytes;
   uint16_t capacity;
   uint16_t live;
-  uint16_t unused;   // blocks from here on were never given out
+  uint16_t unused;   // the index of the first block that has never been allocated
   uint16_t free;     // head of the list of freed blocks, or kNone
   uint16_t bin_low;  // the page leaves its bin when live < bin_low or live >= bin_high
   uint16_t bin_high;
@@ -103,7 +103,7 @@ size_t SlabHeap::Capacity(Block block) {
 void SlabHeap::ForEachOnPage(Block block, FunctionRef<void(const void*)> visit) {
   if (block.kind == BlockKind::kMalloc) return;
   Page* const page = PageOf(block);
-  // The page is cold. Its blocks are fetched together, or each would wait for the one before.
+  // The page is not in the CPU cache. Prefetch all its blocks, so that the cache misses overlap.
   for (uint32_t i = 0; i < page->unused; ++i) __builtin_prefetch(page->At(i));
   for (uint32_t i = 0; i < page->unused; ++i)
     if (page->At(i)[6] != kFreeMark) visit(page->At(i));
@@ -141,7 +141,8 @@ SlabHeap::Class& SlabHeap::ClassAt(size_t size_class) {
 
 Block SlabHeap::Allocate(size_t bytes) {
   if (bytes > kSlabBytesMax) {
-    // Frees up to twice as much, or a transaction that overwrites a value would keep every copy.
+    // Free up to twice the requested size first. Otherwise a transaction that repeatedly overwrites
+    // a value would keep every copy in memory.
     if (bytes >= DeferredFree::kBlockBytesMin / 2) FreeDeferred(bytes / 2048);
     return AllocateFromMalloc(bytes);
   }
@@ -195,7 +196,7 @@ void SlabHeap::Free(Block block) {
     Rebin(page);
   }
   const std::unique_ptr<Class>& c = classes_->made[number];
-  // A class keeps an empty page if it has no other free place. A class without blocks keeps none.
+  // A size class may keep one empty page as a spare, but only while it has live blocks.
   while (c && c->live == 0) FreePage(EmptiestPage(*c));
   if (c) RecordSparse(*c);
 }
@@ -211,7 +212,7 @@ size_t SlabHeap::FreeDeferred(size_t budget) {
 Block SlabHeap::Resize(Block block, size_t used, size_t bytes) {
   if (block.kind == BlockKind::kMalloc) {
     const size_t old = malloc_usable_size(block.at);
-    // A block stays if it shrinks a little, because it mostly grows again.
+    // Keep a block that shrinks only slightly, because the value usually grows again.
     if (bytes <= old && bytes >= old / 2) return block;
     if (bytes > kSlabBytesMax) {
       void* at = std::realloc(block.at, bytes);
@@ -228,8 +229,8 @@ Block SlabHeap::Resize(Block block, size_t used, size_t bytes) {
   return fresh;
 }
 
-// A small class has small pages, so that a page with free places is a small part of the class. No
-// page may waste more than a sixteenth at its end.
+// A size class with few blocks uses small pages, so that a partly filled page wastes little. At
+// most a sixteenth of a page may be left over at its end.
 size_t SlabHeap::SpanFor(const Class& c) {
   constexpr size_t kLargest = PageArena::kSpans.size() - 1;
   for (size_t span = 0; span < kLargest; ++span) {
@@ -271,8 +272,8 @@ void SlabHeap::FreePage(Page* page) {
   c.pages[page->span] -= 1;
   Release(page);
   if (c.capacity > 0) return;
-  // The class begins anew with malloc. Else a lone block that comes and goes would take a page from
-  // the kernel each time.
+  // An empty size class goes back to using malloc. Otherwise repeatedly allocating and freeing a
+  // single block would request a page from the kernel each time.
   classes_->malloc_bytes[c.number] = 0;
   --classes_->count;
   classes_->made[c.number].reset();
@@ -299,7 +300,7 @@ void SlabHeap::Unlink(Page* page) {
   if (page->next != nullptr) page->next->previous = page->previous;
 }
 
-// Frees an empty page at once, unless its class has no other free place.
+// Frees an empty page immediately, unless it is the only free space in its size class.
 void SlabHeap::Rebin(Page* page) {
   const Class& c = *page->owner;
   if (page->live == 0 && (c.live == 0 || c.capacity - c.live > page->capacity)) {
@@ -316,15 +317,15 @@ size_t SlabHeap::LargestSpan(const Class& c) {
   return span;
 }
 
-// Whether the largest pages are too large a part of a class that has shrunk.
+// Whether a size class has shrunk so much that it should use smaller pages.
 bool SlabHeap::IsOversized(const Class& c) {
   const size_t largest = LargestSpan(c);
   return PageArena::kSpans[largest] > size_t{c.live} * c.block_bytes / 4 && SpanFor(c) < largest;
 }
 
-// Whether more than a tenth of the places are free, and a page can be emptied into the others or
-// into smaller ones. Once a class is being emptied, this continues to a twentieth, so that it need
-// not begin again soon. To keep a busy class that dense all the time would take twice the moves.
+// Whether over 10% of a size class is free, and a page can be emptied into other or smaller pages.
+// Once started, compaction continues down to 5%, so that it need not restart soon. Keeping a busy
+// class that dense at all times would take twice as many moves.
 bool SlabHeap::IsSparse(const Class& c) {
   const uint32_t free = c.capacity - c.live;
   if (c.live == 0) return c.capacity > 0;
@@ -352,7 +353,8 @@ void SlabHeap::MarkStablePages() {
   }
 }
 
-// The page to empty next: one from the emptiest bin, and if the pages are too large, a large one.
+// Returns the next page to compact, from the emptiest bin. In an oversized class, picks a large
+// page.
 SlabHeap::Page* SlabHeap::EmptiestPage(const Class& c) {
   const bool oversized = IsOversized(c);
   const size_t largest = LargestSpan(c);
@@ -362,7 +364,7 @@ SlabHeap::Page* SlabHeap::EmptiestPage(const Class& c) {
   return nullptr;
 }
 
-// Picks a page of a sparse class to empty, and takes it off its bin. False: no class is sparse.
+// Picks a page to compact and removes it from its bin. Returns false if no size class is sparse.
 bool SlabHeap::PickPage() {
   if (sparse_count_ == 0) return false;
   for (size_t i = 0; i < classes_->sparse.size(); ++i)

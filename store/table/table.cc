@@ -64,9 +64,8 @@ void Table::PrefetchEntry(const Position& position) const {
   });
 }
 
-// Prefetches as many lines as the mean block takes, wherever it begins. A line that is missing when
-// the value is copied costs 70 ns and more. A line fetched for nothing costs about one
-// (bench/PROFILE.md).
+// Prefetch enough cache lines for an average block at any alignment. A cache miss while copying the
+// value costs at least 70 ns, and an unnecessary prefetch about 1 ns (bench/PROFILE.md).
 void Table::Impl::RecordBlockSize() {
   constexpr size_t kLinesMax = 10;
   const size_t blocks = size - heap.malloc_blocks();
@@ -96,7 +95,7 @@ Entry* Table::Resize(const KeyRef& key, Entry* entry, size_t value_bytes) {
   WillChange(key);
   if (entry->form() != ValueForm::kPlain) [[unlikely]] {
     CHECK(!entry->compressed());
-    entry->set_form(ValueForm::kPlain);  // the new value may shrink
+    entry->set_form(ValueForm::kPlain);  // The new value may be compressible.
   }
   const Segment::Place place = impl_->index.PlaceOf(key.position, entry);
   const PlaceWord old = place.Load();
@@ -115,7 +114,7 @@ Entry* Table::Resize(const KeyRef& key, Entry* entry, size_t value_bytes) {
   return fresh;
 }
 
-// Moves an entry to a new block in the long form, because its value outgrows the short one.
+// Moves an entry to a new block with a long header, when its value outgrows the short header.
 Block Table::Impl::Lengthen(Block old, size_t value_bytes) {
   const auto* entry = static_cast<const Entry*>(old.at);
   const std::string_view key = entry->key();

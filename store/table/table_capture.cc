@@ -10,8 +10,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBatch = 48;           // entries that are prefetched together
-constexpr uint32_t kGatherSteps = 256;  // buckets that one batch looks at
+constexpr size_t kBatch = 48;           // the number of entries prefetched together
+constexpr uint32_t kGatherSteps = 256;  // the maximum number of buckets scanned per batch
 
 }  // namespace
 
@@ -33,8 +33,8 @@ bool TableCapture::WasHandedOut(const Position& position) const {
   return bucket < bucket_ || (bucket == bucket_ && prefix < prefix_);
 }
 
-// All entries at one position are handed out together. So the position is enough, even if keys
-// share it.
+// All entries at one position are emitted together, so tracking positions is sufficient even if
+// keys collide.
 void TableCapture::BeforeChange(const Position& position) {
   if (!done_ && !WasHandedOut(position) && touched_.Insert(position)) {
     const Table::Impl& t = *table_.impl_;
@@ -64,7 +64,7 @@ bool TableCapture::Step(size_t& budget) {
   return done_;
 }
 
-// The set of positions is as cold as the table, so all lookups of a batch are prefetched together.
+// The position set is as unlikely to be cached as the table, so a batch prefetches all its lookups.
 void TableCapture::HandOutBatch() {
   if (touched_.size() == 0) {
     for (const Entry* const entry : batch_) sink_.Take(*entry);
@@ -79,7 +79,8 @@ void TableCapture::HandOutBatch() {
     if (!touched_.Contains(positions_[i])) sink_.Take(*batch_[i]);
 }
 
-// The table does not change before the batch is handed out, so the walk may be ahead of it.
+// The scan can run ahead of the output, because the table does not change until the batch is
+// emitted.
 void TableCapture::Gather(size_t wanted) {
   for (uint32_t steps = 0; steps < kGatherSteps && batch_.size() < wanted && !done_; ++steps) {
     if (!in_range_) {
@@ -97,8 +98,8 @@ void TableCapture::Gather(size_t wanted) {
   }
 }
 
-// A range keeps its bounds. If its segment splits meanwhile, each bucket is gathered from all of
-// its parts, one a step. If parts merge, the entries that were gathered before are left out.
+// The range being scanned keeps its bounds. If its segment splits, each bucket is collected from
+// all the new segments, one per step. If segments merge, entries already collected are skipped.
 void TableCapture::GatherSegment() {
   const SegmentIndex& index = table_.impl_->index;
   const IndexWord word = index.Lookup(prefix_);

@@ -7,8 +7,8 @@
 
 namespace cloakroom {
 
-/// A new block with the header, the key and the first `kept` bytes of `entry`. It is not in the
-/// index yet.
+/// Allocates a block and copies the header, key and first `kept` value bytes of `entry` into it.
+/// Does not add the block to the index.
 Block Table::Impl::Successor(const Entry& entry, size_t kept, size_t value_bytes, ValueForm form) {
   const Block block = heap.Allocate(entry.FixedBytes() + value_bytes);
   std::memcpy(block.at, &entry, entry.FixedBytes() + kept);
@@ -18,7 +18,7 @@ Block Table::Impl::Successor(const Entry& entry, size_t kept, size_t value_bytes
   return block;
 }
 
-/// Puts `block` in the place of `entry`, and frees that.
+/// Replaces `entry` with `block` in the index, and frees `entry`.
 Entry* Table::Impl::Succeed(const KeyRef& key, Entry* entry, Block block) {
   auto* const fresh = static_cast<Entry*>(block.at);
   if (fresh->compressed()) CountCompressed(*fresh);
@@ -91,7 +91,8 @@ void Table::CopyValue(const Entry& from, Entry& to) {
   std::memcpy(to.value_data(), from.stored().data(), from.value_size());
   if (!from.compressed()) return;
   to.set_form(ValueForm::kCompressed);
-  to.set_trailer({from.plain_size(), from.trailer().dictionary});  // its reads begin anew
+  // The copy's read count starts at zero.
+  to.set_trailer({from.plain_size(), from.trailer().dictionary});
   impl_->CountCompressed(to);
 }
 

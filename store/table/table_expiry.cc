@@ -19,7 +19,7 @@ void Table::SetDeadline(const KeyRef& key, Entry* entry, TimeMs deadline) {
   if (old != kNoDeadline) impl_->ForgetDeadline(old);
   entry->set_deadline(deadline);
   if (deadline == kNoDeadline) {
-    // The entry's timer is stale, because the next deadline could be before it.
+    // Treat the entry's timer as stale, because a deadline set later could precede it.
     entry->set_armed(false);
     impl_->AssistCheck();
     return;
@@ -48,8 +48,8 @@ void Table::Impl::PrefetchTimers(const WheelTimer* timers, size_t count) const {
     });
 }
 
-// Hands over all due entries that `timer` may mean. Then adds one timer for the others, at the
-// earliest of their deadlines. So there are never more timers than SetDeadline has added.
+// Expires all due entries that match `timer`, then adds one timer at the earliest deadline of the
+// remaining matches. There are thus never more timers than SetDeadline has added.
 void Table::Impl::FireTimer(WheelTimer timer, TimeMs now,
                             FunctionRef<void(const KeyRef&, Entry*)> expire) {
   for (;;) {
@@ -73,7 +73,7 @@ void Table::Impl::FireTimer(WheelTimer timer, TimeMs now,
       if (soonest != kNoDeadline) AddTimer(timer, soonest);
       return;
     }
-    // The timer is used up. If the entry lives on, SetDeadline adds a new one.
+    // The timer has fired. If the entry survives, SetDeadline adds a new timer.
     due->set_armed(false);
     expire(KeyRef{due->key(), due_at}, due);
   }
@@ -86,7 +86,7 @@ bool Table::FireDue(TimeMs now, size_t budget, FunctionRef<void(const KeyRef&, E
     size_t count = impl_->wheel->Take(now, std::span(timers).first(std::min(budget, kExpiryBatch)));
     if (count == 0) return true;
     budget -= count;
-    // A key that is set and deleted over and over leaves many equal timers. One of them is enough.
+    // Remove duplicate timers, which accumulate when a key is repeatedly set and deleted.
     std::sort(timers.begin(), timers.begin() + count);
     count =
         static_cast<size_t>(std::unique(timers.begin(), timers.begin() + count) - timers.begin());
@@ -104,8 +104,7 @@ bool Table::Impl::TimersAreStale() const {
          wheel->size() > std::max(with_deadline + with_deadline / 2 + kFewArms, check_above);
 }
 
-// Adds `timer` again, at the earliest deadline of the entries that it may mean. Drops a timer
-// without such entries.
+// Reschedules `timer` for the earliest deadline among its entries, or drops it if it has none.
 void Table::Impl::KeepTimer(WheelTimer timer) {
   TimeMs soonest = kNoDeadline;
   ForTimer(timer, [&](const Entry* entry) {
@@ -127,8 +126,8 @@ bool Table::Impl::CheckTimers(size_t budget) {
   while (budget > 0) {
     size_t count = wheel->TakeForCheck(std::span(timers).first(std::min(budget, kExpiryBatch)));
     if (count == 0) {
-      // If the pass has dropped few timers, as when most are due within a second, the next pass
-      // waits until there are more.
+      // Delay the next cleanup until the number of timers has grown. A pass may remove few timers,
+      // for example when most are due within a second.
       check_above = wheel->size() + wheel->size() / 8;
       return true;
     }
@@ -142,8 +141,8 @@ bool Table::Impl::CheckTimers(size_t budget) {
   return false;
 }
 
-// While stale timers must be weeded out, each call that makes a timer stale checks two. So the pass
-// ends before the number of timers has grown by half, even if Compact is never called.
+// During a cleanup of stale timers, each call that makes a timer stale also checks two timers. The
+// cleanup thus ends before the number of timers has grown by half, even if Compact is never called.
 void Table::Impl::AssistCheck() {
   constexpr size_t kAssist = 2;
   if (wheel && (wheel->InPass() || TimersAreStale())) CheckTimers(kAssist);

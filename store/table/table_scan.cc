@@ -8,29 +8,29 @@
 namespace cloakroom {
 namespace {
 
-// A cursor, below 2^53: range prefix (41 bits) | depth (6) | bucket (6). Its range is that of all
-// prefixes that share the first `depth` bits with `prefix`. Everything before the range has been
-// visited, and within it the home buckets below `bucket`. No split, merge or move changes where the
-// range lies, or which home bucket an entry has. Prefix and depth count from the top of what is
-// scanned: the whole table, or a slot.
+// A cursor is below 2^53, with the layout: range prefix (41 bits) | depth (6) | bucket (6).
+// Its range covers all prefixes that share their first `depth` bits with `prefix`. The scan has
+// visited everything before the range, and the home buckets below `bucket` within it. Splits,
+// merges and moves change neither the range nor an entry's home bucket. Prefix and depth are
+// relative to the scan's scope, which is the whole table or one slot.
 constexpr uint32_t kPrefixBits = 41;
 // How many empty buckets and ranges one call skips at most.
 constexpr uint32_t kStepsMax = 256;
-// A prefix begins with the slot.
+// The top bits of a prefix hold the slot number.
 constexpr uint32_t kSlotShift = 50;
 constexpr uint32_t kSlotBits = 64 - kSlotShift;
-constexpr uint32_t kPlaceBits = 12;  // depth and bucket
+constexpr uint32_t kPlaceBits = 12;  // the cursor bits that hold the depth and bucket
 static_assert(Table::kSlotOfCursorShift == kPrefixBits - kSlotBits + kPlaceBits);
 
-// A cursor of ScanSlots: slot (14 bits) | prefix within it (17) | tag (10) | depth and bucket (12).
-// All but the slot is 0, unless the slot has several segments. The tag is never 0.
+// A ScanSlots cursor: slot (14 bits) | prefix within it (17) | tag (10) | depth and bucket (12).
+// Only the slot field is set, unless the slot spans several segments. A valid tag is never 0.
 constexpr uint32_t kInSlotBits = 17;
 constexpr uint32_t kTagBits = 10;
 constexpr uint64_t kTagMask = (uint64_t{1} << kTagBits) - 1;
 constexpr uint64_t kPlaceMask = (uint64_t{1} << kPlaceBits) - 1;
-// A step of ScanSlots takes further slots until it has about so many entries.
+// One step of ScanSlots keeps scanning slots until it has found about this many entries.
 constexpr uint32_t kSlotsEntries = 128;
-constexpr size_t kEntriesAhead = 16;  // that are prefetched
+constexpr size_t kEntriesAhead = 16;  // the prefetch distance, in entries
 
 uint64_t CursorAt(uint32_t slot) {
   return slot < kSlotCount ? uint64_t{slot} << Table::kSlotOfCursorShift : 0;
@@ -38,7 +38,7 @@ uint64_t CursorAt(uint32_t slot) {
 
 class Scanner {
  public:
-  /// Its cursors use the top `prefix_bits` of their prefix.
+  /// The scanner's cursors store only the top `prefix_bits` bits of a prefix.
   Scanner(const SegmentIndex& index, const PrefixRange& whole, uint32_t prefix_bits = kPrefixBits)
       : index_(index), whole_(whole), prefix_bits_(prefix_bits) {}
 
@@ -62,7 +62,7 @@ class Scanner {
  private:
   [[nodiscard]] uint32_t deepest() const { return std::min(whole_.depth + prefix_bits_, 64U); }
 
-  // Any number is a valid cursor. What cannot have come from Encode is cut to what could.
+  // Any number is accepted as a cursor. Out-of-range fields are clamped to valid values.
   void Decode(uint64_t cursor) {
     const uint64_t prefix = (cursor >> 12) << (64 - kPrefixBits);
     range_.depth = std::min(whole_.depth + static_cast<uint32_t>((cursor >> 6) & 63), deepest());
@@ -80,10 +80,10 @@ class Scanner {
     return prefix << 12 | uint64_t{depth} << 6 | bucket_;
   }
 
-  // If nothing of a range was visited yet, it extends to the end of its segment, as far as a cursor
-  // can express that. If the segment of a range has split, the range is cut to the first part. The
-  // other parts are then visited from their first bucket on, so some entries come twice. So a call
-  // never visits more than one segment, except for segments that are too deep for a cursor.
+  // An unvisited range extends to the end of its segment, as far as a cursor can express that. If
+  // the segment has split, the range shrinks to the first part. The other parts are later scanned
+  // from their first bucket, so some entries are returned twice. As a result, a call visits only
+  // one segment, unless the segments are too deep for a cursor.
   void FitRange() {
     const uint32_t depth = index_.Lookup(range_.start).depth();
     if (bucket_ == 0)
@@ -121,10 +121,11 @@ class Scanner {
   uint32_t bucket_ = 0;
 };
 
-/// Visits the next home bucket of a slot that has several segments. `cursor` is one of ScanSlots.
+/// Visits the next home bucket of a slot that spans several segments. Takes a ScanSlots cursor.
 uint64_t StepInSlot(const SegmentIndex& index, uint32_t slot, uint64_t tag, uint64_t cursor,
                     FunctionRef<void(Entry&)> visit) {
-  constexpr uint32_t kOwnShift = kPlaceBits + kPrefixBits - kInSlotBits;  // in a Scanner's cursor
+  // The bit position of the prefix in a Scanner's cursor.
+  constexpr uint32_t kOwnShift = kPlaceBits + kPrefixBits - kInSlotBits;
   constexpr uint32_t kShift = kPlaceBits + kTagBits;
   const uint64_t prefix = cursor >> kShift & ((uint64_t{1} << kInSlotBits) - 1);
   const uint64_t next = Scanner(index, {uint64_t{slot} << kSlotShift, kSlotBits}, kInSlotBits)
@@ -138,7 +139,7 @@ template <typename Visit>
 void VisitSegment(const SegmentIndex& index, IndexWord word, Visit visit) {
   if (!word.IsSegment()) return;
   for (; word.bits != 0; word.bits = word.segment().header().next) {
-    // The slot is known only from the entry, and entries are scattered in memory.
+    // Collect and prefetch the entries first, because each must be read to find its slot.
     std::array<Entry*, Segment::kPlacesMax> entries;
     size_t count = 0;
     word.segment().ForAll([&](const Segment::Place& place, uint32_t /*home*/) {
@@ -209,8 +210,8 @@ uint64_t Table::ScanSegment(const SlotSet& slots, uint64_t from,
 Entry* Table::Pick(RandomBits random) const {
   if (impl_->size == 0) return nullptr;
   const auto& segments = impl_->index.segments();
-  // If the place is empty, or a small segment lacks it, the segment is picked again too. So each
-  // entry is as likely as any other.
+  // After a miss, pick a new segment as well as a new index, so that all entries are equally
+  // likely.
   constexpr int kTries = 48;
   const uint64_t places =
       segments.size() == 1 ? segments[0].segment().places() : Segment::kPlacesMax;
@@ -221,8 +222,8 @@ Entry* Table::Pick(RandomBits random) const {
     uint32_t home = 0;
     if (const Segment::Place place = segment.PlaceAt(number, home)) return EntryOf(place.Load());
   }
-  // Most segments are empty. Take a random entry of the first one that has any, from a random
-  // segment on.
+  // Most segments are empty. Search from a random segment for a nonempty one, and pick a random
+  // entry from it.
   size_t at = ScaleBits(random(), segments.size());
   while (segments[at].segment().header().count == 0) at = (at + 1) % segments.size();
   const Segment segment = segments[at].segment();
@@ -235,7 +236,8 @@ Entry* Table::Pick(RandomBits random) const {
 }
 
 Entry* Table::PickExpiring(RandomBits random) {
-  constexpr size_t kFew = 16;  // few: less than one entry in so many
+  // Expiring entries are rare if fewer than one in this many entries has a deadline.
+  constexpr size_t kFew = 16;
   constexpr int kPicks = 4 * kFew;
   Impl& t = *impl_;
   if (t.with_deadline == 0) return nullptr;
