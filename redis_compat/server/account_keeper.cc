@@ -20,17 +20,20 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kOfferAgainMs = 1000;
-// Half of what a topology can hold. With more, nodes could neither join nor fail over.
+// Accounts may fill only half of the topology's maximum size, so that nodes can still join and fail
+// over.
 constexpr size_t kUsersBytesMax = 512 << 10;
 
-/// Has the id of the cluster and the version of its topology, then sized names and rules.
+/// The file that stores the cluster's accounts: the cluster id and topology version, followed by
+/// length-prefixed names and rules.
 StateFile SharedUsersFile(const std::string& directory) {
   return {.path = directory + "/cluster.users", .magic = "CLOAKUSR"};
 }
 
 std::string SettingOfUser(std::string_view name) { return std::string(kUserSetting) += name; }
 
-/// Checks that `changes` leave the users of `topology` within their limit, or make them smaller.
+/// Checks that `changes` keep the cluster's accounts within their size limit, or at least do not
+/// enlarge them.
 Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingChange>& changes) {
   size_t before = 0;
   for (const auto& [name, rules] : topology.settings)
@@ -102,8 +105,9 @@ Result<void> AccountKeeper::Start(ClusterControl* cluster) {
   return {};
 }
 
-/// Warns once, when the cluster's accounts are first known. For a node that joins, or that creates
-/// a cluster from a backup, that is after its start.
+/// Warns about local accounts that the cluster overrides. The check runs once, when the cluster's
+/// accounts become known, which is after startup for a node that joins a cluster or creates one
+/// from a backup.
 void AccountKeeper::WarnOfOverrides() {
   for (const auto& [name, user] : std::exchange(first_users_, {})) {
     if (user == nullptr) continue;
@@ -156,7 +160,7 @@ void AccountKeeper::Require(std::string_view password) {
   Apply({{std::string(kDefaultUser), std::make_shared<const AclUser>(std::move(user))}});
 }
 
-// The file
+// Loading and saving the ACL file.
 
 Result<std::string> AccountKeeper::FilePath() const {
   const std::string& path = config_.settings().acl_file;
@@ -196,9 +200,9 @@ Result<void> AccountKeeper::WriteFile() const {
   return ReplaceFile(path, text);
 }
 
-// The cluster
+// Sharing accounts across the cluster.
 
-/// What `topology` says about users, and this node has not taken over yet.
+/// Returns the account definitions in `topology` that this node has not applied yet.
 AccountKeeper::Rules AccountKeeper::News(const Topology& topology) const {
   Rules news;
   if (topology.cluster == shared_by_ && topology.version < shared_version_) return news;
@@ -222,7 +226,7 @@ void AccountKeeper::FollowCluster() {
     is_unsaved_ = true;
   }
   WarnOfOverrides();
-  // Saving blocks, which would freeze a node whose disk is hung.
+  // Skip the save while the disk is hung, because the blocking write would freeze the node.
   if (is_unsaved_ && server_.persistence.status().disk_state != DiskState::kHung) StoreShared();
   Offer(*topology);
 }
@@ -245,8 +249,9 @@ void AccountKeeper::Learn(const Rules& rules) {
   Apply(changes);
 }
 
-/// A default user stays this node's own if it may do everything, with the password of requirepass.
-/// So does one without a password, who would otherwise open all nodes.
+/// Proposes this node's local accounts to the cluster. The default account stays local if it is
+/// unrestricted and uses requirepass. It also stays local if it has no password, because sharing it
+/// would leave every node open.
 void AccountKeeper::Offer(const Topology& topology) {
   const TimeMs now = dispatcher_.shard().steady();
   if (offered_ms_ != 0 && now - offered_ms_ < kOfferAgainMs) return;

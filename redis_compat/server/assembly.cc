@@ -18,11 +18,13 @@ Assembly::~Assembly() = default;
 
 Result<std::unique_ptr<Assembly>> Assembly::Make(const ServerEnv& env, ServerSetup&& setup,
                                                  const Registry& registry, Directory directory) {
-  const Settings& settings = setup.config.settings();  // valid until the server is constructed
+  // This reference to the settings is valid only until the server is constructed.
+  const Settings& settings = setup.config.settings();
   std::unique_ptr<Assembly> self(new Assembly);
+  // The backlog starts disabled. Replication sets its size.
   self->shard_ = std::make_unique<Shard>(
       env.clock, env.random,
-      Shard::Options{.databases = settings.databases, .backlog_bytes_max = 0});  // see Replication
+      Shard::Options{.databases = settings.databases, .backlog_bytes_max = 0});
   if (env.disk == nullptr) {
     self->shard_->BeginState();
     self->server_ =

@@ -6,7 +6,7 @@ namespace cloakroom {
 
 void RateMeter::Sample(uint64_t count, int64_t now_us) {
   const int64_t span_us = now_us - last_us_;
-  // The sample after CONFIG RESETSTAT, which resets counters, is left out.
+  // Skip the first sample after CONFIG RESETSTAT has reset the counter.
   if (last_us_ != 0 && span_us > 0 && count >= last_count_) {
     rates_[next_] = (count - last_count_) * 1'000'000 / static_cast<uint64_t>(span_us);
     next_ = (next_ + 1) % kSamples;

@@ -53,7 +53,8 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kHousekeepingMs = 100;
-constexpr int64_t kLoadFirstUs = 100'000;  // of loading before the first client is answered
+// How long the server loads data at startup before it begins to answer clients.
+constexpr int64_t kLoadFirstUs = 100'000;
 
 class ServerImpl final : public Server {
  public:
@@ -107,11 +108,12 @@ class ServerImpl final : public Server {
   const std::string directory_;
   const std::string run_id_;
   Shard& shard_;
-  Persistence* const persistence_;  // nullptr: there is none
-  Replication* const replication_;  // nullptr: there is none
-  ClusterNode* const cluster_;      // nullptr: this server stands alone
+  Persistence* const persistence_;  // nullptr if the server has no persistence
+  Replication* const replication_;  // nullptr if the server has no replication
+  ClusterNode* const cluster_;      // nullptr on a standalone server
 
-  // A part may keep a reference to one that stands below it, but its constructor must not use it.
+  // A member may store a reference to one declared after it, but must not use it in its
+  // constructor.
   JobTable jobs_;
   SlowLog slow_log_;
   ServerOptions options_;
@@ -119,7 +121,7 @@ class ServerImpl final : public Server {
   LoopMeter meter_;
   Iteration iteration_;
   AccountKeeper users_;
-  std::unique_ptr<Forwarding> forwarding_;  // nullptr: this server is in no cluster
+  std::unique_ptr<Forwarding> forwarding_;  // nullptr on a standalone server
   Clients clients_;
   Listeners listeners_;
   std::unique_ptr<Timer> housekeeping_timer_;
@@ -137,13 +139,17 @@ class ServerImpl final : public Server {
 
   std::function<void()> ready_;
   std::function<void(const Error& error)> failed_;
-  uint64_t synced_ = 0;           // the newest record on disk, as of the last iteration
-  uint32_t executed_before_ = 0;  // requests in the last iteration, if it deferred its upkeep
-  bool serves_ = false;           // BeginServing was called
-  bool is_partial_ = false;       // RestoreMark::is_partial, as of the last iteration
+  uint64_t synced_ = 0;  // the newest record on disk, as of the last iteration
+  // The number of requests in the previous iteration, if that iteration deferred its background
+  // work.
+  uint32_t executed_before_ = 0;
+  bool serves_ = false;      // set once BeginServing() has been called
+  bool is_partial_ = false;  // whether a restore was incomplete at the last iteration
   bool has_failed_ = false;
-  bool has_closed_listeners_ = false;  // for the script that is under way
-  bool stops_after_script_ = false;    // SaveAndStop was called while a slow script was under way
+  // Whether CloseListeners() has already run for the current script.
+  bool has_closed_listeners_ = false;
+  // Set if SaveAndStop() was called while a slow script was running.
+  bool stops_after_script_ = false;
 };
 
 ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry& registry,
@@ -251,15 +257,17 @@ void ServerImpl::WireCluster() {
        .other_primary_changed =
            [this](ShardId shard) {
              forwarding_->PrimaryChanged(shard, false);
-             iteration_.waiters().WakeAll();  // a waiting command may concern it
+             // A suspended command may be waiting for the shard whose primary has changed.
+             iteration_.waiters().WakeAll();
            },
        .topology_changed = [this] { TopologyChanged(); },
        .slots_released = [this] { iteration_.waiters().Wake(await::Slot{}); },
        .answered =
            [this] {
              iteration_.waiters().Wake(await::Event::kNodeAnswered);
-             if (iteration_.acks().waits())
-               env_.scheduler.RequestIteration();  // see Delivery::poll
+             // Held replies check for the node's answer in the next iteration, through
+             // Delivery::poll.
+             if (iteration_.acks().waits()) env_.scheduler.RequestIteration();
            },
        .link_is_up = [this] { forwarding_->LinkIsUp(); },
        .client_accepted =
@@ -301,7 +309,7 @@ void ServerImpl::WireCluster() {
        .failed = [this](const Error& error) { GiveUp(error); }});
 }
 
-/// Hands the options to those who do not read them from settings() whenever they need one.
+/// Passes the current options to the components that cache them instead of reading settings().
 void ServerImpl::ApplyOptions() {
   const Settings& now = settings();
   SetLogLevel(now.log_level);
@@ -322,7 +330,7 @@ void ServerImpl::ApplyOptions() {
   process_.ApplyMemoryOptions();
 }
 
-// The start
+// Server startup.
 
 Result<void> ServerImpl::Start() {
   TRY_VOID(options_.LowerClientsMax());
@@ -350,7 +358,7 @@ Result<void> ServerImpl::Start() {
   return BeginServing();
 }
 
-/// Called when the state is loaded.
+/// Starts serving clients once the data has been loaded.
 Result<void> ServerImpl::BeginServing() {
   shard_.BeginIteration();
   if (std::exchange(serves_, true)) return cluster_->Reloaded();
@@ -364,7 +372,7 @@ Result<void> ServerImpl::BeginServing() {
     TRY_VOID(role_.standalone()->Start(settings().replica_of));
   else
     shard_.clock().Lead();
-  shard_.EndIteration();  // the log reserves space for what is to come
+  shard_.EndIteration();  // lets the log reserve space for the first writes
   role_.copy_out().Resume();
   if (ready_) ready_();
   return {};
@@ -385,12 +393,13 @@ bool ServerImpl::LoadSlice() {
 /// Called when a snapshot or a backup has ended.
 void ServerImpl::OnSnapshotEnded() {
   saves_.OnSnapshotEnded();
-  iteration_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
-  sweeper_.SweepSoon();  // some entries were kept for the snapshot
+  // WAITAOF may be waiting for the local disk.
+  iteration_.waiters().Wake(await::Event::kAcknowledged);
+  sweeper_.SweepSoon();  // free the entries that were retained for the snapshot
   login_key_.EnsureKey();
 }
 
-/// Stops serving, because the state cannot be loaded or kept.
+/// Stops serving, because the data cannot be loaded or persisted.
 void ServerImpl::GiveUp(const Error& error) {
   if (std::exchange(has_failed_, true)) return;
   iteration_.StopExecuting();
@@ -408,7 +417,8 @@ bool ServerImpl::RunIteration() {
   const bool pauses = !saves_.backups()->BeginIteration() || awaits_lease;
   iteration_.SetPauses(pauses);
   if (forwarding_ != nullptr) forwarding_->BeginIteration();
-  // A primary that hands over has answered for a moment longer than it has executed.
+  // During a handover, the old primary keeps sending replies briefly after it stops executing
+  // commands. Once its lease ends, close the clients that it could not answer.
   if (cluster_ != nullptr && !forwarding_->is_here()) iteration_.replies().CloseUnanswered();
   KeyEvents& events = dispatcher_.executor().key_events();
   events.UpdateSessionChannels();
@@ -422,10 +432,10 @@ bool ServerImpl::RunIteration() {
     return false;  // the cluster or the backup requests the next iteration
   if (forwarding_ != nullptr && forwarding_->EndIteration()) more = true;
   if (dispatcher_.busy()) [[unlikely]]
-    return true;  // what follows may change something
+    return true;  // the remaining steps could change data while a script is running
   if (!more && DefersUpkeep()) {
     executed_before_ = iteration_.executed();
-    static_cast<void>(role_.Step());  // the replicas work during the write
+    static_cast<void>(role_.Step());  // replicate in parallel with the local log write
     return true;
   }
   const uint32_t executed = std::exchange(executed_before_, 0) + iteration_.executed();
@@ -466,7 +476,8 @@ bool ServerImpl::RunUpkeep(uint32_t executed) {
   if (saves_.Step(upkeep_, served)) more = true;
   if (const uint64_t synced = shard_.Reached(AckLevel::kDisk); synced != synced_) {
     synced_ = synced;
-    iteration_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
+    // WAITAOF may be waiting for the local disk.
+    iteration_.waiters().Wake(await::Event::kAcknowledged);
   }
   if (cluster_ != nullptr &&
       cluster_->EndIteration(upkeep_.LimitUs(env_.clock.MonotonicUs(), served, 2), executed))
@@ -476,16 +487,17 @@ bool ServerImpl::RunUpkeep(uint32_t executed) {
         shard_.steady(), [this](NodeId to, std::string_view payload) {
           cluster_->Post(to, NodeMessageKind::kForecast, payload);
         });
-  shard_.EndIteration();  // what came before may have logged something
+  shard_.EndIteration();  // the background work may have appended to the log
   if (role_.Step()) more = true;
   return more;
 }
 
-/// Exchanges requests about rows with other shards, and resumes the clients that have waited for
-/// them. Returns whether there is more to do at once.
+/// Exchanges row requests with other shards, and resumes the clients that were waiting for them.
+/// Returns whether more work is ready.
 bool ServerImpl::StepRows() {
   ShardRows& rows = dispatcher_.rows();
-  // An outbox entry or a lock must not be resolved by data that a restore has yet to bring.
+  // Do not resolve outbox entries or locks during a restore, because the data that decides them may
+  // not have arrived yet.
   const bool is_partial =
       RestoreMark::Of(shard_.keys()).is_partial() && !InjectBug(Bug::kRestoreSettlesEarly);
   const bool has_changed = std::exchange(is_partial_, is_partial) != is_partial;
@@ -501,8 +513,8 @@ bool ServerImpl::StepRows() {
   return true;
 }
 
-/// Sweeps, unless nothing may change: while clients are paused, and during a full sync, when the
-/// state is incomplete.
+/// Sweeps expired entries, except while clients are paused or a full sync has left the data
+/// incomplete.
 void ServerImpl::Sweep(bool served) {
   if (shard_.loading() || clients_.paused() != PauseMode::kOff) [[unlikely]]
     sweeper_.Skip();
@@ -512,7 +524,7 @@ void ServerImpl::Sweep(bool served) {
 
 /// Runs an iteration during a slow script. It only resumes the script and rejects commands.
 bool ServerImpl::RunBusyIteration() {
-  if (stop_.began()) {  // by SHUTDOWN NOSAVE
+  if (stop_.began()) {  // only SHUTDOWN NOSAVE starts a shutdown during a script
     shard_.AbandonRecord();
     stop_.Advance();
     return false;
@@ -529,7 +541,8 @@ bool ServerImpl::RunBusyIteration() {
 /// continues. So once the script is slow, close the connections that expect messages, and kill
 /// the script if the cluster changes or the server must stop.
 void ServerImpl::LimitScriptOfReplica() {
-  constexpr int64_t kPatienceUs = 2'000'000;  // whatever busy-reply-threshold is
+  // this limit applies regardless of busy-reply-threshold
+  constexpr int64_t kPatienceUs = 2'000'000;
   ScriptRunner& scripts = dispatcher_.executor().scripts();
   if (!scripts.slow() && env_.clock.MonotonicUs() - scripts.began_us() < kPatienceUs) return;
   if (!std::exchange(has_closed_listeners_, true) && !InjectBug(Bug::kScriptStarvesListeners))
@@ -572,14 +585,15 @@ void ServerImpl::Housekeep() {
   meter_.Wake();
   housekeeping_timer_->StartRound(kHousekeepingMs);
   dispatcher_.executor().audit().Flush();
-  if (dispatcher_.busy()) return;  // no time passes on the shard until the script has ended
+  if (dispatcher_.busy()) return;  // the shard's clock is frozen while a script runs
   const int64_t now_us = env_.clock.MonotonicUs();
   shard_.BeginIteration();
   iteration_.replies().pool().DropUnused();
   process_.Sample(now_us);
   shard_.keys().MarkStablePages();
   if (persistence_ != nullptr && !stop_.began()) persistence_->Housekeep();
-  // Another node can serve the readers and subscribers that wait for a replica's hung disk.
+  // Disconnect the readers and subscribers that are stuck on this replica's hung disk, so that they
+  // can use another node.
   if (cluster_ != nullptr && !cluster_->may_answer() && persistence_->disk_watch().is_hung())
     iteration_.replies().CloseHeld();
   role_.Housekeep();
@@ -588,14 +602,15 @@ void ServerImpl::Housekeep() {
   users_.Housekeep(now_us);
   warnings_.Housekeep();
   if (options_.FollowCluster()) ApplyOptions();
-  WipeStack();  // commands have left copies of passwords there
+  WipeStack();  // commands may have left copies of passwords on the stack
   memory_return_.Begin(sweeper_.more());
   stop_.Advance();
   meter_.AddUpkeep(now_us, env_.clock.MonotonicUs());
-  env_.scheduler.RequestIteration();  // for the sweep, and to destroy the clients that were closed
+  // The next iteration runs the sweep and destroys the closed clients.
+  env_.scheduler.RequestIteration();
 }
 
-// The end
+// Server shutdown.
 
 void ServerImpl::Stop() {
   if (stop_.began()) return;
@@ -618,7 +633,7 @@ void ServerImpl::SaveAndStop() {
     Log(LogLevel::kWarning, "{}: continuing", begun.error().message);
 }
 
-// In a cluster
+// Integration with the cluster.
 
 void ServerImpl::JoinCluster(ClusterControl& cluster, Forwarding::Open open) {
   control_.cluster = &cluster;
@@ -638,14 +653,15 @@ void ServerImpl::PrimaryChanged(bool is_here) {
   if (!is_here) {
     iteration_.replies().CloseUnanswered();
     clients_.EndForwarded();
-    clients_.DirtyWatches();  // the next primary does not know what they watch
+    clients_.DirtyWatches();  // the new primary does not know the watched keys
   }
-  // If its shard was removed, this node already has a new local shard, whose primary is unchanged.
+  // If this node's shard was removed, report the change for that shard. The node already has a new
+  // local shard, whose primary is unchanged.
   const ShardId left = is_here ? kNoShard : forwarding_->led_shard();
   forwarding_->PrimaryChanged(left != kNoShard ? left : forwarding_->router().local_shard(),
                               is_here);
   dispatcher_.executor().tracking().DropCaches();
-  iteration_.waiters().WakeAll();  // a waiting command may concern the other primary
+  iteration_.waiters().WakeAll();  // suspended commands may need to go to the new primary
 }
 
 void ServerImpl::TopologyChanged() {

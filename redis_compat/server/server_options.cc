@@ -21,10 +21,11 @@ namespace cloakroom {
 namespace {
 
 constexpr std::string_view kSecretFile = "cluster-secret-file";
-constexpr std::string_view kEventsOption = "notify-keyspace-events";  // and a setting
+// The name of both the keyspace events option and its cluster-wide setting.
+constexpr std::string_view kEventsOption = "notify-keyspace-events";
 
-/// All letters of the option. As in Redis, CONFIG GET hides `n` behind `A`, which does not imply
-/// it.
+/// Returns all flags of notify-keyspace-events. As in Redis, CONFIG GET omits `n` when `A` is set,
+/// although `A` does not include it.
 std::string EventsOf(const Config& config) {
   const uint32_t classes = config.settings().event_classes;
   const uint32_t hidden = classes & BitOf(EventClass::kNew);
@@ -38,9 +39,8 @@ bool Names(const std::vector<std::pair<std::string, std::string>>& settings,
   });
 }
 
-/// Reads the secrets of a cluster's node if `settings` name their file. No other option fails
-/// because of that file.
-///   returns  the secrets; none: they stay as they are
+/// Reads the cluster secrets only if CONFIG SET names cluster-secret-file, so that a bad file
+/// cannot make other options fail. An empty result means that the secrets stay unchanged.
 Result<std::vector<std::string>> ReadNewSecrets(
     const std::vector<std::pair<std::string, std::string>>& settings, const Settings& changed) {
   if (!changed.cluster.enabled || !Names(settings, kSecretFile)) return {};
@@ -56,7 +56,7 @@ Result<std::vector<std::string>> ReadNewSecrets(
               kSecretFile, secrets.error().message);
 }
 
-/// The first option of TLS among `settings`. Empty: there is none.
+/// Returns the name of the first TLS option in `settings`, or "" if there is none.
 std::string_view FirstOfTls(const std::vector<std::pair<std::string, std::string>>& settings) {
   for (const auto& [name, value] : settings)
     if (EqualsIgnoreCase(std::string_view(name).substr(0, 4), "tls-")) return name;
@@ -70,7 +70,8 @@ Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::s
   TRY_VOID(changed.Set(values));
   if (const Result<void> fits = changed.CheckTestMode(); !fits)
     return Fail(Code::kInvalid, "CONFIG SET failed - {}", fits.error().message);
-  // A tool that sets the empty requirepass which it has read must not remove a user's password.
+  // A tool may read an empty requirepass and write it back. That must not remove the default
+  // account's password.
   const std::string password = changed.settings().required_password;
   const bool sets_password = Names(values, "requirepass") &&
                              (!password.empty() || !config_.settings().required_password.empty());
@@ -115,21 +116,22 @@ Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::s
   return job;
 }
 
-/// Whether this node belongs to a cluster whose nodes all follow notify-keyspace-events.
+/// Whether this node is in a cluster whose nodes all support a cluster-wide notify-keyspace-events.
 bool ServerOptions::MayShareEvents() const {
   const Topology* const topology = parts_.cluster->topology();
   return topology != nullptr && topology->Find(parts_.cluster->self()) != nullptr &&
          AllSupport(*topology, Feature::kClusterSettings);
 }
 
-/// Has the cluster agree on the letters. kNoJob: they are this node's own until that is possible.
+/// Proposes the keyspace event flags to the cluster. Returns kNoJob if they cannot be shared yet,
+/// in which case they apply only to this node until they can.
 Result<JobId> ServerOptions::ShareEvents(const std::string& letters) {
   if (EventsOfCluster() == nullptr && !MayShareEvents()) {
     own_events_.reset();
     offers_events_ = true;
     return kNoJob;
   }
-  // All instances of an application may ask at once.
+  // Reuse a pending proposal, because all instances of an application may set the option at once.
   if (IsSharing() && EventsOf(config_) == letters) return sharing_;
   const Result<JobId> job = parts_.cluster->requests().SetEverywhere(kEventsOption, letters);
   if (!job)
@@ -141,7 +143,8 @@ Result<JobId> ServerOptions::ShareEvents(const std::string& letters) {
   return sharing_ = *job;
 }
 
-/// nullptr: the cluster has no such setting, or this node is in none.
+/// Returns the cluster-wide notify-keyspace-events, or nullptr if it is unset or this node is not
+/// in a cluster.
 const std::string* ServerOptions::EventsOfCluster() const {
   const Topology* const topology = parts_.cluster == nullptr ? nullptr : parts_.cluster->topology();
   if (topology == nullptr || topology->Find(parts_.cluster->self()) == nullptr) return nullptr;
@@ -161,15 +164,17 @@ bool ServerOptions::FollowCluster() {
     letters = *agreed;
     offers_events_ = false;
   } else if (offers_events_ && !letters && MayShareEvents()) {
-    static_cast<void>(ShareEvents(EventsOf(config_)));  // or at the next call
+    static_cast<void>(ShareEvents(EventsOf(config_)));  // the next call retries a failed proposal
   }
   if (!letters || letters == EventsOf(config_)) return false;
-  if (!config_.Set({{std::string(kEventsOption), *letters}})) return false;  // of a newer build
+  // Ignore a value with flags that only a newer version understands.
+  if (!config_.Set({{std::string(kEventsOption), *letters}})) return false;
   Log(LogLevel::kNotice, "{} is \"{}\", as set for the whole cluster", kEventsOption, *letters);
   return true;
 }
 
-/// Does all of a change of TLS that can fail. The files are read again even if their names stay.
+/// Performs every step of a TLS reconfiguration that can fail. The files are reread even if their
+/// paths are unchanged.
 Result<ServerOptions::TlsChange> ServerOptions::PrepareTls(const Settings& changed) {
   const Settings& now = settings();
   if (env_.tls == nullptr)

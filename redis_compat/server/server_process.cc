@@ -14,7 +14,8 @@ namespace {
 
 double KiloBytes(uint64_t bytes) { return static_cast<double>(bytes) / 1024; }
 
-/// About how much memory the tables can have: under `limit`, or else on this machine.
+/// Estimates the memory available to the tables, from `limit` or, if that is 0, from the machine's
+/// memory.
 size_t TableBytesMax(size_t limit, const Process& process) {
   constexpr size_t kOutsideBytes = 4 << 20;
   if (limit == 0) limit = process.SystemMemoryBytes() / 4 * 3;
@@ -69,7 +70,8 @@ void ServerProcess::ApplyMemoryOptions() {
   memory.compress.offload = [this](std::function<void()> work) {
     env_.scheduler.Offload(std::move(work));
   };
-  // The first job starts the threads. That takes the loop longer than a slice of packing may.
+  // Start the worker threads now with an empty job, because starting them takes longer than a
+  // compression time slice allows.
   if (memory.compress.idle_ms) memory.compress.offload([] {});
   shard_.SetMemoryOptions(memory);
   parts_.dispatcher.executor().buffers().Configure(env_.process, BufferLimitsOf(now));
@@ -85,7 +87,8 @@ void ServerProcess::Sample(int64_t now_us) {
   rates_.requests.Sample(parts_.dispatcher.meter().counters().commands, now_us);
   rates_.input.Sample(parts_.iteration.counters().net_input_bytes, now_us);
   rates_.output.Sample(parts_.iteration.counters().net_output_bytes, now_us);
-  constexpr uint64_t kSamplesPerLimitCheck = 10;  // a container can be resized while it runs
+  // Reread the memory limit periodically, because a running container can be resized.
+  constexpr uint64_t kSamplesPerLimitCheck = 10;
   if (++samples_ % kSamplesPerLimitCheck == 0 && env_.process.ReadHeapLimit() != heap_limit_)
     ApplyMemoryOptions();
   parts_.dispatcher.executor().buffers().Measure();
@@ -143,7 +146,7 @@ void ServerProcess::ResetStats() {
   if (parts_.replication != nullptr) parts_.replication->streams().ResetCounters();
 }
 
-// What was set aside is freed before the purge, so that the purge can give back its pages.
+// Frees detached entries first, so that the purge can return their pages to the operating system.
 void ServerProcess::PurgeMemory() {
   shard_.keys().SweepDetached();
   env_.process.PurgeMemory();

@@ -91,7 +91,7 @@ void ServerReplication::ApplyOptions() {
 Replication::Options ServerReplication::ReplicationOptions() const {
   const Settings& now = settings();
   Replication::Options options;
-  // The link between two nodes of a cluster has proven who they are.
+  // Cluster nodes need no replication password, because their link is already authenticated.
   if (cluster_ == nullptr) options.auth = {now.primary_user, now.primary_password};
   if (!options.auth.password.empty())
     options.auth_fingerprint =
@@ -149,7 +149,7 @@ bool ServerReplication::StepReplication() {
   return more;
 }
 
-/// Has writes refused while fewer replicas follow than min-replicas-to-write asks for.
+/// Makes the server refuse writes while it has fewer good replicas than min-replicas-to-write.
 void ServerReplication::CountReplicas() {
   const Settings& now = settings();
   const bool counts =
@@ -161,7 +161,8 @@ void ServerReplication::CountReplicas() {
 }
 
 void ServerReplication::RecordLag() {
-  if (replication_ == nullptr || replication_->link() == nullptr) return;  // none, or it stops
+  // There is no link to a primary if this server is not a replica, or is shutting down.
+  if (replication_ == nullptr || replication_->link() == nullptr) return;
   const bool up = redis_ != nullptr ? redis_->up() : replication_->link()->online();
   const TimeMs behind_ms = LagMs();
   replication_->streams().set_behind_ms(behind_ms);
@@ -174,7 +175,7 @@ TimeMs ServerReplication::LagMs() const {
   return redis_ != nullptr ? redis_->LagMs() : replication_->LagMs();
 }
 
-/// Called when the primary has turned out to be a Redis, which does not know our protocol.
+/// Switches to the Redis replication protocol after the primary has turned out to be a Redis.
 void ServerReplication::FollowRedis() {
   const PeerAddress& primary = replication_->link()->primary();
   Log(LogLevel::kNotice, "{}:{} is a Redis: using the Redis replication protocol", primary.host,
@@ -226,7 +227,8 @@ ReplicationStatus ServerReplication::status() const {
   status.partial_refused = streams.counters().partial_refused;
   const ReplicaLink* const link = replication_->link();
   status.is_replica = replication_->is_replica();
-  if (!is_loaded_ && link == nullptr && settings().replica_of) {  // the state is still being loaded
+  // A configured replica has no link yet while it is loading its data.
+  if (!is_loaded_ && link == nullptr && settings().replica_of) {
     status.is_replica = true;
     status.primary_host = settings().replica_of->host;
     status.primary_port = settings().replica_of->port;
@@ -255,7 +257,8 @@ ReplicationStatus ServerReplication::status() const {
   return status;
 }
 
-/// Refuses a command that gives this server a role, because a cluster does that.
+/// Refuses a command that changes the replication role of a cluster node, because the cluster
+/// assigns the roles.
 Result<void> ServerReplication::CheckStandsAlone(std::string_view command) const {
   if (cluster_ == nullptr) return {};
   return Fail(Code::kUnavailable,
@@ -269,14 +272,14 @@ Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) 
   TRY_VOID(CheckStandsAlone("REPLICAOF"));
   if (standalone_ == nullptr)
     return Fail(Code::kUnavailable, "a server in test mode has no replication");
-  // A promotion begins a history, which must follow the whole state.
+  // A promotion starts a new replication history, so all data must be loaded first.
   if (host.empty() && !is_loaded_) return Fail(Code::kLoading, "");
   redis_.reset();
   if (host.empty())
     TRY_VOID(standalone_->Promote());
   else
     standalone_->Follow({std::string(host), port});
-  iteration_.waiters().WakeAll();  // a replica has nothing for blocked clients
+  iteration_.waiters().WakeAll();  // blocked clients cannot keep waiting on a replica
   config_.RecordReplicaOf(host, port);
   return {};
 }
@@ -285,7 +288,8 @@ Result<bool> ServerReplication::Promote(const PromotionPoint& point) {
   TRY_VOID(CheckStandsAlone("PROMOTE"));
   if (standalone_ == nullptr)
     return Fail(Code::kUnavailable, "a server in test mode has no replication");
-  // What a Redis sends is never held back. So the promotion is refused, and the link must stay.
+  // Replication from a Redis is never delayed, so a promotion to the point before a flush will be
+  // refused. Keep the link in that case.
   if (!point.before_flush) redis_.reset();
   TRY(const bool done, standalone_->PromoteAt(point));
   if (done) config_.RecordReplicaOf("", 0);

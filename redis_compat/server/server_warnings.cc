@@ -28,8 +28,8 @@ struct RefusalCause {
   std::string_view remedy;
   std::string_view kind = "logins_refused";
   uint64_t count_min = 1;
-  // Set if other commands get this error in normal operation. This counter of a login must rise
-  // too.
+  // Set if commands other than logins get this error in normal operation. The warning then also
+  // requires this counter to rise for a login command.
   uint64_t CommandStats::*login_counter = nullptr;
 };
 
@@ -44,7 +44,7 @@ constexpr RefusalCause kRefusalCauses[] = {
      .kind = "logins_limited"},
     {.error = "WRONGPASS",
      .remedy = "Correct the password of the client that ACL LOG shows",
-     .count_min = 5},  // more than a person's typing errors
+     .count_min = 5},  // tolerate a few mistyped passwords
     {.error = "NOPERM",
      .remedy = "Grant what ACL LOG shows as denied",
      .login_counter = &CommandStats::rejected},
@@ -59,7 +59,7 @@ constexpr RefusalCause kRefusalCauses[] = {
      .login_counter = &CommandStats::rejected},
 };
 
-/// How many calls of commands that can begin a session have got an error.
+/// Counts the failed calls of the commands that can create a session.
 uint64_t CountFailedLogins(const Registry& registry, uint64_t CommandStats::*counter) {
   uint64_t count = 0;
   for (const std::string_view name :
@@ -124,7 +124,7 @@ std::vector<std::string> ServerWarnings::OfCluster() {
   const Topology* const topology = parts_.cluster == nullptr ? nullptr : parts_.cluster->topology();
   if (topology == nullptr) return {};
   const std::vector<std::string> own = WarningTexts(Own());
-  std::map<std::string_view, std::vector<std::string>> nodes;  // by warning
+  std::map<std::string_view, std::vector<std::string>> nodes;  // node addresses per warning
   for (const TopologyNode& node : topology->nodes)
     for (const std::string& text : node.id == parts_.cluster->self()
                                        ? std::span(own)
@@ -142,7 +142,7 @@ void ServerWarnings::Reset() {
   if (env_.tls != nullptr) env_.tls->ForgetPeers();
 }
 
-/// Samples the counters of errors, so commands pay nothing for this.
+/// Warns about refused commands. It samples the error counters, and so adds no cost to commands.
 void ServerWarnings::WarnOfRefusals(std::vector<ServerWarning>& warnings) {
   const TimeMs now = env_.clock.WallMs();
   const auto& errors = parts_.dispatcher.meter().counters().errors;
@@ -203,7 +203,7 @@ void ServerWarnings::WarnOfDiskSpace(std::vector<ServerWarning>& warnings) const
   if (parts_.persistence == nullptr || parts_.settings.cluster.witness) return;
   const PersistenceStatus status = parts_.persistence->status();
   if (!status.disk_is_small) return;
-  // The size is rounded up, because each new text is sent to all nodes.
+  // Round the size up so that the warning rarely changes, because each change is sent to all nodes.
   constexpr uint64_t kStepMb = 32;
   const uint64_t size_mb =
       ((status.disk_recommended_bytes >> 20) + kStepMb - 1) / kStepMb * kStepMb;
@@ -226,7 +226,8 @@ void ServerWarnings::WarnOfPasswords(std::vector<ServerWarning>& warnings) const
                       "Set it without the newline, also in the file or Secret that it comes from"});
 }
 
-/// Reads the secret's file, which may block. So only requests call this, and housekeeping does not.
+/// Warns about problems with the cluster secret. Reading the secret file may block, so this check
+/// runs only on request, never in housekeeping.
 void ServerWarnings::WarnOfSecrets(std::vector<ServerWarning>& warnings) const {
   const WarningReports& reports = parts_.cluster->warning_reports();
   const Result<std::vector<std::string>> in_file =

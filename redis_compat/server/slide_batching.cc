@@ -42,7 +42,8 @@ bool SlideBatching::MayWait(const Counts& now) const {
   const uint64_t slides = now.slides - written_.slides;
   if (now.records - written_.records != slides) return false;
   const ReplicaAcks& acks = shard.replica_acks();
-  // Any other command may be a read that a replica has forwarded because it lacks the batch.
+  // A command that did not extend a session may be a read that a replica forwarded because it is
+  // missing this batch.
   if (acks.has_readers() && now.commands - written_.commands != slides) return false;
   return acks.IsCommitted(acks.awaited()) && !acks.readers_lag() &&
          shard.durability().promised() < AckLevel::kReplicas && !iteration_.acks().waits() &&
