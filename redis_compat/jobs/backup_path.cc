@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kFileNameMax = 200;
 
-/// `path` as seen from `base`, without "." and "..", and without a '/' at the end. Does not read
+/// Resolves `path` against `base`, and removes ".", ".." and any trailing slash. Does not access
 /// the disk.
 std::string Normal(const std::string& base, const std::string& path) {
   std::string normal = (std::filesystem::path(base) / path).lexically_normal().string();
@@ -28,7 +28,7 @@ bool HoldsData(const Settings& settings, const std::string& working_directory,
 
 }  // namespace
 
-// A client may name files in backup-dir only, so that it cannot reach others.
+// Backup paths are confined to backup-dir, so that a client cannot write to other files.
 Result<std::string> PrepareBackup(Disk& disk, const Settings& settings,
                                   const std::string& working_directory, std::string_view name) {
   if (settings.backup_dir.empty())
@@ -43,13 +43,13 @@ Result<std::string> PrepareBackup(Disk& disk, const Settings& settings,
     return Fail(Code::kInvalid, "'{}' is not a valid backup name in {}: {}",
                 name.substr(0, kFileNameMax), directory, why);
   };
-  // INFO and the log show the name.
+  // Reject control characters, because the name appears in INFO and in the server log.
   if (std::any_of(name.begin(), name.end(), [](unsigned char byte) { return byte < ' '; }))
     return refused("it has a control character");
   std::string_view file = name;
   if (const size_t slash = name.rfind('/'); slash != name.npos) {
-    // The path may also be spelled as in the options, because `dir` may be a link to the working
-    // directory.
+    // Also accept the directory as it is spelled in the configuration, because `dir` may be a
+    // symbolic link to the working directory.
     const std::string parent = Normal("", DirectoryOf(std::string(name)));
     if (parent != directory && parent != Normal("", settings.backup_dir) &&
         parent != Normal(settings.dir, settings.backup_dir))
@@ -60,7 +60,7 @@ Result<std::string> PrepareBackup(Disk& disk, const Settings& settings,
     return refused("a name must have 1 to 200 bytes, and must not start with '.'");
   if (Persistence::IsOwnName(file))
     return refused("the name is reserved for the server's own files");
-  TRY_VOID(disk.MakeDirectoryNow(directory));  // the backup job syncs its parent
+  TRY_VOID(disk.MakeDirectoryNow(directory));  // the backup job syncs the parent directory
   std::string path = Normal(directory, std::string(file));
   const Result<DiskFilePtr> found = disk.OpenNow(path, Disk::Mode::kRead);
   if (found) return refused("the file already exists");

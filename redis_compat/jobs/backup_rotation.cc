@@ -13,7 +13,8 @@
 namespace cloakroom {
 namespace {
 
-/// Disk::ListNow follows links. A link to a backup elsewhere must not be removed.
+/// Whether `path` is a symbolic link, which Disk::ListNow() does not report. Rotation must not
+/// remove a link to a backup stored elsewhere.
 bool IsLink(const std::string& path) {
   std::error_code ignored;
   return std::filesystem::is_symlink(path, ignored);
@@ -60,7 +61,7 @@ Result<void> BackupRotation::FindOld() {
   TRY(const std::vector<std::string> names, disk_.ListNow(directory));
   std::vector<std::pair<TimeMs, std::string>> others;
   for (const std::string& name : names) {
-    if (name == newest) continue;  // the new backup stays, even if the clock was set back
+    if (name == newest) continue;  // Always keep the new backup, even if the clock was set back.
     const std::string path = prefix + name;
     const std::optional<TimeMs> time = plan_.pattern.TimeOf(name);
     if (time && !IsLink(path)) others.emplace_back(*time, path);

@@ -15,7 +15,7 @@
 namespace cloakroom {
 namespace {
 
-/// Whether the state may soon be replaced by that of a Redis.
+/// Whether a full sync from Redis may soon replace this server's data.
 bool IsUnsettled(CopyOutJobs::Source source) {
   return source == CopyOutJobs::Source::kNotKnown || source == CopyOutJobs::Source::kRedisAway;
 }
@@ -84,7 +84,8 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   copier.password = std::move(to.password);
   copier.first_db = to.db;
   copier.replace = mode.replace;
-  // A copy that an earlier process made, or another primary of this state, is ours as well.
+  // Also accept a target that was written by an earlier run of this server, or by a previous
+  // primary of the same data.
   if (replication_ != nullptr)
     for (const Lineage::Step& step : replication_->lineage().steps())
       copier.owners.push_back(HistoryText(step.history));
@@ -123,10 +124,11 @@ bool CopyOutJobs::Step() {
   if (copier_ == nullptr) return false;
   if (const Source source = source_(); source == Source::kNotKnown || source == Source::kCloakroom)
     copier_->Abort("this server has become a replica");
-  // Otherwise the copy would lose the keys that move to the other shard.
+  // Abort when the cluster gains a shard, because the target would lose the keys that migrate
+  // there.
   if (has_all_ && source_() == Source::kOneShard)
     copier_->Abort("the cluster has gained a second shard, so this node will not have all data");
-  if (shard_.loading()) return false;  // the copy stays as it is until the state is whole again
+  if (shard_.loading()) return false;  // leave the target unchanged until loading has finished
   return copier_->Iterate(shard_.now(), shard_.wall_offset_ms());
 }
 
@@ -139,7 +141,8 @@ CopyStatus CopyOutJobs::status() const {
     status.state = kPaused;
     status.error = "this server does not have the data of its primary yet";
   }
-  // COPYOUT START replies only when a failover would be noticed.
+  // Report "connecting" until the target is recorded, so that COPYOUT START replies only once a
+  // failover can no longer end the copy unnoticed.
   if (unrecorded_ && (status.state == kCopying || status.state == kFollowing))
     status.state = kConnecting;
   status.is_abandoned = is_primary_ && !status.active() && !unrecorded_.value_or(recorded_).empty();

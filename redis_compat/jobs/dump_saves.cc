@@ -51,7 +51,7 @@ Result<JobId> DumpSaves::Begin() {
   TRY_VOID(CheckName());
   RecordSnapshots();
   if (status.saving)
-    stage_ = Stage::kWaiting;  // that snapshot lacks the newest changes
+    stage_ = Stage::kWaiting;  // the running snapshot lacks the latest changes
   else
     TRY_VOID(BeginSnapshot());
   began_us_ = env_.clock.MonotonicUs();

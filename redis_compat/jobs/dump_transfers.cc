@@ -9,7 +9,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDumpUnsentBytes = size_t{64} << 10;  // with more, a client gets no next piece
+// A client gets no more RDB data while its unsent output exceeds this size.
+constexpr size_t kDumpUnsentBytes = size_t{64} << 10;
 
 }  // namespace
 
@@ -45,7 +46,7 @@ bool DumpTransfers::Step() {
     return !idle();
   }
   if (connection.PendingBytes() > kDumpUnsentBytes) {
-    // Snapshots wait for the file, so a client must not delay it forever.
+    // An RDB transfer blocks snapshots, so a client that stops reading must time out.
     if (shard_.steady() - took_ms_ <= TimeMs{settings_.replication_timeout_s} * 1000) return *more;
     GiveUp(connection, "aborted because the client has read nothing for repl-timeout");
     return !idle();
@@ -65,7 +66,8 @@ bool DumpTransfers::Step() {
   return !idle();
 }
 
-/// Once the file has begun, only the missing mark at its end can tell the client of the failure.
+/// Aborts an RDB transfer. Once data has been sent, an error reply is impossible, and the client
+/// detects the failure by the missing end marker.
 void DumpTransfers::GiveUp(Connection& connection, std::string_view reason) {
   Log(LogLevel::kWarning, "The RDB file for client {} was {}", connection.client.origin.address,
       reason);

@@ -8,7 +8,8 @@ MemoryReturn::MemoryReturn(Clock& clock, Scheduler& scheduler, Process& process,
         const int64_t began_us = clock.MonotonicUs();
         Step();
         meter.AddUpkeep(began_us, clock.MonotonicUs());
-        scheduler.RequestIteration();  // or the meter would count the loop's next wait as work
+        // Request an iteration, so that the loop meter does not count the next idle wait as work.
+        scheduler.RequestIteration();
       })) {}
 
 void MemoryReturn::Begin(bool later) {

@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDigestUnits = 32;  // between two readings of the clock
+constexpr size_t kDigestUnits = 32;  // units of digest work between clock checks
 
 }  // namespace
 
@@ -135,7 +135,7 @@ void Saves::OnSnapshotEnded() {
   env_.scheduler.RequestIteration();  // a digest or dump file may be waiting for the snapshot
 }
 
-// Clients that ask before a digest has begun share its job.
+// All clients that request a digest before its computation starts share one job.
 JobId Saves::BeginDigest() {
   JobId& job = digests_[digest_.Ask()];
   if (job == kNoJob) job = jobs_.Begin();

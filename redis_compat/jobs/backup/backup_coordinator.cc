@@ -9,11 +9,12 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kCutTimeoutUs = 15'000'000;
-constexpr int64_t kCutBackoffUs = 250'000;  // and up to as much again, at random
+constexpr int64_t kCutBackoffUs = 250'000;  // random jitter may double this delay
 constexpr TimeMs kStoppedShardMs = 2000;
 constexpr int64_t kAskAgainUs = 50'000;
 constexpr int64_t kReadAgainUs = 1'000'000;
-constexpr size_t kChunkBytesMax = 128 << 10;  // leases share the connection
+// Chunks are kept small because lease messages use the same connection.
+constexpr size_t kChunkBytesMax = 128 << 10;
 constexpr size_t kAllChunksBytes = 4 << 20;
 
 }  // namespace
@@ -33,7 +34,8 @@ void BackupCoordinator::Tick() {
   if (now_us >= deadline_us_) {
     if (delivers) return Abort("the client has read nothing for repl-timeout");
     if (is_busy_) return End(Fail(Code::kVerbatim, "TRYAGAIN {}", obstacle_));
-    return Abort(obstacle_ + ". No consistent cut was possible");  // `cluster backup` matches this
+    // The `cluster backup` command matches this error text.
+    return Abort(obstacle_ + ". No consistent cut was possible");
   }
   if (phase_ == Phase::kBackoff && now_us >= attempt_us_) return BeginAttempt();
   if (phase_ == Phase::kPrepare && version_ != context_.version())
@@ -69,7 +71,8 @@ void BackupCoordinator::ChooseSources(const Topology& topology) {
   info_.settings = topology.settings;
   std::map<ShardId, NodeId> primaries;
   for (const TopologyShard& shard : topology.shards) {
-    // A drained shard may have been stopped. One that receives slots may own them already.
+    // Skip a drained shard that has been stopped. Include a shard that is receiving slots, because
+    // it may own them already.
     const TimeMs since_contact_ms = context_.cluster->LastContact(shard.primary).since_contact_ms;
     const auto sends_here = [&](const TopologyShard& from) { return from.transfer.to == shard.id; };
     if ((since_contact_ms >= 0 && since_contact_ms < kStoppedShardMs) ||
@@ -121,7 +124,7 @@ void BackupCoordinator::OnReply(NodeId from, const BackupMessage& reply) {
   source->last_contact_us = context_.NowUs();
   if (phase_ == Phase::kDeliver) return OnDelivery(*source, reply);
   if (reply.status != Status::kOk) {
-    // A source that waits in vain for another one is not the cause.
+    // If a source has timed out while waiting for another one to pause, report the slow source.
     const bool is_victim = phase_ == Phase::kPause && source->is_done;
     obstacle_ = is_victim ? Blame(*std::ranges::find(sources_, false, &Source::is_done),
                                   "it did not pause in time")
@@ -170,7 +173,7 @@ Result<const BackupChunk*> BackupCoordinator::Read(uint64_t number) {
     return &chunk_;
   }
   if (!AllDone()) {
-    deadline_us_ = INT64_MAX;  // the client waits for a source
+    deadline_us_ = INT64_MAX;  // no timeout applies while the client waits for a source
     return nullptr;
   }
   End({});
@@ -213,7 +216,7 @@ void BackupCoordinator::End(Result<void> outcome) {
 
 bool BackupCoordinator::AllDone() const { return std::ranges::all_of(sources_, &Source::is_done); }
 
-/// Whether the prepared sources have waited for the others for so long that they need a break.
+/// Whether the prepared sources have waited so long for the others that they should be released.
 bool BackupCoordinator::IsOverdue() const {
   return phase_ == Phase::kPrepare && context_.NowUs() - attempt_us_ > kPauseTimeoutUs;
 }

@@ -10,10 +10,11 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBackupUnits = 64;       // of one Step
-constexpr size_t kBackupMemoryShare = 8;  // old values may use this fraction of the used memory
+constexpr size_t kBackupUnits = 64;  // the work budget of one Step() call
+// Old values kept for the backup may take up to one eighth of the used memory.
+constexpr size_t kBackupMemoryShare = 8;
 
-/// Empty if the server is configured to keep its data off the disk.
+/// Returns the path of the spill file, or "" if the server is configured to keep data off the disk.
 std::string SpillPathOf(const BackupContext& context) {
   const PersistenceOptions& options = context.settings.persistence;
   return context.persistence != nullptr && options.keeps() ? options.directory + "/backup.spill"
@@ -57,7 +58,7 @@ void BackupSnapshot::Capture(uint64_t backup_id) {
 void BackupSnapshot::OnSaved(const Result<SnapshotInfo>& saved) {
   if (!saved) return End(tl::unexpected(saved.error()));
   EndCapture();
-  // The backup directory may be new.
+  // Sync the parent directory too, because the backup directory may have just been created.
   env_.disk->SyncDirectory(DirectoryOf(DirectoryOf(path_)),
                            [this, alive = std::weak_ptr(alive_)](Result<void> synced) {
                              if (!alive.expired()) End(std::move(synced));

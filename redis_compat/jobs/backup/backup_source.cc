@@ -28,7 +28,7 @@ BackupSource::BackupSource(const BackupContext& context)
     : context_(context), pause_timer_(context.env.scheduler.MakeTimer([this] { Release(); })) {}
 
 void BackupSource::OnRequest(NodeId from, const BackupMessage& request) {
-  // No reply reaches a node that was removed.
+  // Ignore a request from a removed node, because no reply could reach it.
   if (context_.topology() != nullptr && context_.topology()->Find(from) == nullptr) return;
   std::optional<BackupMessage> reply = Answer(request);
   if (request.id == id_) {
@@ -65,8 +65,9 @@ std::optional<BackupMessage> BackupSource::Answer(const BackupMessage& request) 
   return SourceReply(writes_file() && outcome ? Status::kComplete : Status::kWait);
 }
 
-/// Only the holder of the lease has every acknowledged write. Only primaries with the same topology
-/// agree on the owner of each slot.
+/// Returns a refusal if this node cannot take part in the backup. It must hold the lease to have
+/// every acknowledged write, and must have the coordinator's topology to agree on who owns each
+/// slot.
 std::optional<BackupMessage> BackupSource::Refusal(const BackupMessage& request) const {
   const Status status = request.operation < Operation::kPause ? Status::kWait : Status::kLost;
   if (context_.cluster != nullptr && !context_.cluster->serves())

@@ -5,7 +5,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBackupPathMax = 4096;  // the path is sent in each request
+constexpr size_t kBackupPathMax = 4096;  // limited because every request carries the path
 
 }  // namespace
 
@@ -34,7 +34,8 @@ void Backups::Enqueue(NodeId from, BackupMessage message) {
   context_.env.scheduler.RequestIteration();
 }
 
-// Also handles what this node sends to itself meanwhile. So a standalone server never pauses.
+// Handles the queued messages, including those that this node sends to itself along the way. A
+// standalone server therefore never has to pause for a backup.
 void Backups::Dispatch() {
   while (!inbox_.empty()) {
     for (const auto& [from, message] : std::exchange(inbox_, {})) {
