@@ -88,7 +88,7 @@ void HttpConnection::Send(const HttpResponse& response, const HttpRequest& reque
   stream_->StopReading();
 }
 
-/// The peer has taken an answer.
+/// Called when a response has been completely sent.
 void HttpConnection::Answered() {
   since_us_ = env_.clock.MonotonicUs();
   if (last_ && !unread_) return Close();

@@ -8,7 +8,7 @@
 
 #include "store/base/check.h"
 
-// Without exceptions, Boost asks for these. Nothing that is called here throws.
+// Boost requires these handlers when exceptions are disabled. No Boost call in this file throws.
 namespace boost {
 void throw_exception(const std::exception& /*error*/) { std::abort(); }
 void throw_exception(const std::exception& /*error*/, const source_location& /*where*/) {
@@ -33,7 +33,7 @@ HttpInput Wrong(std::string fault) {
 }  // namespace
 
 HttpInput ReadHttpRequest(std::string_view input, const HttpLimits& limits) {
-  DCHECK(limits.head_bytes_max <= 65536);  // Beast throws if a field is longer
+  DCHECK(limits.head_bytes_max <= 65536);  // Beast throws on header fields above 64 KiB
   const std::string_view start = input.substr(0, limits.head_bytes_max + 1);
   http::request_parser<http::empty_body> parser;
   parser.header_limit(static_cast<uint32_t>(limits.head_bytes_max));

@@ -31,7 +31,7 @@ std::string_view ReasonOf(int status) {
   }
 }
 
-/// Such as "Sun, 06 Nov 1994 08:49:37 GMT".
+/// Formats a time as an HTTP date, such as "Sun, 06 Nov 1994 08:49:37 GMT".
 std::string HttpDate(TimeMs wall_ms) {
   const auto seconds = static_cast<time_t>(wall_ms / 1000);
   tm parts{};

@@ -1,4 +1,4 @@
-// The part of the metrics page that is about the cluster, as this node sees it.
+// The cluster metrics, as seen from this node.
 
 #include <algorithm>
 #include <string>

@@ -1,4 +1,4 @@
-// The parts of the metrics page that are about the state: memory, keys, sessions, disk, replicas.
+// The metrics for memory, keys, sessions, disk and replicas.
 
 #include <fmt/format.h>
 
@@ -39,7 +39,7 @@ void AddSessionCounters(const std::vector<SessionSpace::CountedNamespace>& liste
   for (const auto& [ns, counts] : listed) text.Add(ns->counters.reuse, {{"namespace", ns->name}});
 }
 
-/// The parts of the quotas that this shard keeps. A namespace without such a limit has no line.
+/// Adds this shard's share of each namespace's quotas. Limits that are not set are omitted.
 void AddQuotas(const SessionSpace& space, const std::vector<SessionSpace::CountedNamespace>& listed,
                MetricsText& text) {
   const auto add = [&](uint64_t SessionQuota::*limit) {
@@ -56,8 +56,8 @@ void AddQuotas(const SessionSpace& space, const std::vector<SessionSpace::Counte
   for (const auto& [ns, counts] : listed) text.Add(ns->counters.refused, {{"namespace", ns->name}});
 }
 
-/// How many records each replica is behind. Replicas can announce the same address: then the one
-/// that is further behind counts.
+/// Adds each replica's lag in log records. If several replicas announce the same address, the
+/// largest lag is reported.
 void AddReplicas(const ReplicationStatus& status, MetricsText& text) {
   std::map<std::string, uint64_t> behind;
   for (const ReplicationStatus::Replica& replica : status.replicas) {

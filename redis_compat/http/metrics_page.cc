@@ -29,7 +29,8 @@ void CollectCalled(const Command& command, std::vector<const Command*>& called) 
   for (const auto& sub : command.subcommands) CollectCalled(*sub, called);
 }
 
-/// Errors by their first word. Scripts can make up any number of words, which count as "other".
+/// Adds the error counts by error code. Scripts can invent any number of codes, so unknown codes
+/// count as "other".
 void AddErrors(const CommandMeter::Counters& counters, MetricsText& text) {
   text.Begin(kCounter, "errors_total", "Error replies by error code.");
   uint64_t others = counters.error_replies;

@@ -22,7 +22,7 @@ std::string_view NameOf(MetricsText::Type type) {
   return "untyped";
 }
 
-/// Whether the byte stands for itself in the value of a label.
+/// Whether a byte can appear unescaped in a label value.
 bool IsPlain(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\' && c != '%'; }
 
 }  // namespace

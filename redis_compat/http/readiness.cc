@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-/// Why a replica would not be read from.
+/// Returns the reason why this replica is not ready to serve reads, or "" if it is ready.
 std::string WhyReplicaNotReady(const ReplicationStatus& status, Dispatcher& dispatcher) {
   const bool linked = status.link == ReplicationStatus::Link::kConnected;
   if (!linked && dispatcher.shard().blank())
@@ -35,7 +35,8 @@ std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher) {
   if (server.process.metrics().stopping) return "the server is stopping";
   const Shard& shard = dispatcher.shard();
   const PersistenceStatus status = server.persistence.status();
-  // If every node left the load balancer, clients would also lose what still works.
+  // Stay ready if the disks of all nodes are impaired. Removing every node from the load balancer
+  // would also break the commands that still work.
   if (status.disk_state != DiskState::kOk &&
       (status.disk_blocks_replies || server.cluster == nullptr ||
        !server.cluster->Health().all_disks_impaired))
