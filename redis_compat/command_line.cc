@@ -56,7 +56,8 @@ std::string AbsoluteNewPath(const std::string& path) {
   return AbsolutePath(".") + "/" + path;
 }
 
-/// Takes the values of an option, from `at` up to the next option. Leaves `at` at the last one.
+/// Collects an option's path arguments, from index `at` up to the next option. Leaves `at` on the
+/// last path.
 Result<void> TakePaths(const std::vector<std::string>& arguments, size_t& at,
                        std::vector<std::string>& paths) {
   const std::string& option = arguments[at - 1];
@@ -68,8 +69,8 @@ Result<void> TakePaths(const std::vector<std::string>& arguments, size_t& at,
   }
 }
 
-/// Removes the options of DataRequest from `arguments`, and parses them. The options of the server
-/// stay.
+/// Parses the options of DataRequest and removes them from `arguments`, leaving only the server's
+/// options.
 Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& request) {
   std::vector<std::string> rest;
   for (size_t i = 0; i < arguments.size(); ++i) {
@@ -86,7 +87,8 @@ Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& r
       rest.push_back(arg);
       continue;
     }
-    if (++i == arguments.size() || arguments[i].empty())  // such as "$FILE" that is not set
+    // An empty value usually comes from an unset shell variable.
+    if (++i == arguments.size() || arguments[i].empty())
       return Fail(Code::kInvalid, "{} needs a value", arg);
     const std::string& value = arguments[i];
     if (arg == "--restore") request.restore = AbsolutePath(value);

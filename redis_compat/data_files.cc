@@ -22,7 +22,8 @@ std::string LogDirectory(const Settings& settings) {
   return settings.persistence.directory + "/" + settings.persistence.log_name;
 }
 
-/// Writes a dump file. The file appears when it is complete. An unfinished one is removed.
+/// Writes an RDB file under a temporary name, and renames it when it is complete. An unfinished
+/// file is removed.
 class DumpFile {
  public:
   DumpFile(Disk& disk, const std::string& path)
@@ -175,7 +176,8 @@ Result<void> RunDataTool(Disk& disk, Clock& clock, Random& random, const Setting
     TRY(const bool marked, HasNewHistoryMark(disk, directory));
     TRY_VOID(MarkNewHistory(disk, directory));
     const Result<std::string> done = TruncateWalAt(disk, log, *request.truncate_log_at);
-    if (!done && done.error().code != Code::kIo && !marked)  // nothing was changed
+    // Remove the new history mark again if the truncation failed without changing the log.
+    if (!done && done.error().code != Code::kIo && !marked)
       TRY_VOID(RemoveNewHistoryMark(disk, directory));
     if (!done) return tl::unexpected(done.error());
     std::printf("%s\n", done->c_str());

@@ -26,11 +26,11 @@ namespace {
 constexpr int64_t kCopiedWithinS = 60;
 
 struct LastChange {
-  int64_t seconds = 0;  // unix time of the file system
+  int64_t seconds = 0;  // the modification time, in Unix seconds
   uint64_t size_bytes = 0;
 };
 
-/// The newest change of all files, and their total size.
+/// Returns the latest modification time of the files, and their total size.
 Result<LastChange> FindLastChange(const std::vector<std::string>& paths) {
   LastChange last;
   for (const std::string& path : paths) {
@@ -43,10 +43,10 @@ Result<LastChange> FindLastChange(const std::vector<std::string>& paths) {
   return last;
 }
 
-/// Why to import the dump file at `dump` instead of the append-only file `files`. Empty: the
-/// append-only file is imported. If a Redis has kept both, the append-only file has everything in
-/// the dump, unless it was switched off later. Copied files may all have the same time, which tells
-/// nothing. Then `wants_log`, the option appendonly, decides, as in Redis.
+/// Returns the reason to import the RDB file instead of the append-only file, or "" to import the
+/// append-only file. If Redis wrote both, the append-only file contains everything in the RDB file,
+/// unless it was disabled later. Copied files may all have the same modification time. In that case
+/// the appendonly option (`wants_log`) decides, as in Redis.
 Result<std::string_view> PreferDump(Disk& disk, const std::string& dump, const AofFiles& files,
                                     bool wants_log) {
   TRY(const LastChange last, FindLastChange(files.parts));
@@ -83,8 +83,8 @@ Result<bool> FileExists(Disk& disk, const std::string& path) {
   return file.has_value();
 }
 
-/// Chooses among the files that a Redis has left in the data directory. Called if the command line
-/// names no file, and the directory has no state of this server.
+/// Chooses which of the Redis files in the data directory to import. Called if the command line
+/// names no file and the directory has no Cloakroom data.
 Result<void> ChooseLeftFiles(Disk& disk, const std::string& dump, bool has_dump,
                              Result<std::optional<AofFiles>> log, bool wants_log,
                              FirstState& first) {
@@ -100,8 +100,8 @@ Result<void> ChooseLeftFiles(Disk& disk, const std::string& dump, bool has_dump,
   return {};
 }
 
-/// Finds the backup at `path`. In a directory, that is the newest snapshot. A replica saves its
-/// diverged state in such a directory.
+/// Resolves `path` to a backup file. For a directory, such as one where a replica has saved its
+/// diverged state, returns the newest snapshot in it.
 Result<std::string> FindBackup(Disk& disk, const std::string& path) {
   if (path.empty() || !disk.ListNow(path)) return path;
   TRY(const SnapshotList found, ListSnapshots(disk, path));
@@ -115,7 +115,7 @@ Result<void> ReadDumpAsItIs(Disk& disk, const std::string& directory, FirstState
   const std::string path = first.backup.empty() ? first.dump : first.backup;
   if (path.empty()) return {};
   const Result<DumpHead> head = ReadDumpHead(disk, path);
-  if (!head || !head->is_dump) return {};  // whoever loads the file says what is wrong with it
+  if (!head || !head->is_dump) return {};  // the loader will report an invalid file
   first.backup.clear();
   first.dump = path;
   if (!head->has_snapshot) return {};

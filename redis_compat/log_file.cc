@@ -25,7 +25,7 @@
 namespace cloakroom {
 namespace {
 
-/// Gives up at an error, because there is no place to report it.
+/// Writes log lines to a file. A write error is ignored, because there is nowhere to report it.
 void WriteLines(int file, std::string_view lines) {
   while (!lines.empty()) {
     const ssize_t written = write(file, lines.data(), lines.size());
@@ -35,8 +35,7 @@ void WriteLines(int file, std::string_view lines) {
   }
 }
 
-/// Appends lines to the file at a path. If the file was moved or removed, the next line begins a
-/// new one there.
+/// Appends lines to a log file. If the file is moved or deleted, the next write recreates it.
 class LogFile {
  public:
   explicit LogFile(std::string path) : path_(std::move(path)) {}
@@ -46,16 +45,16 @@ class LogFile {
   LogFile(const LogFile&) = delete;
   LogFile& operator=(const LogFile&) = delete;
 
-  /// Opens the file at the path, and creates it if there is none. Returns false, and keeps the
-  /// present file, if that fails; errno says why.
+  /// Opens or creates the log file. On failure, keeps the current file open, sets errno and returns
+  /// false.
   [[nodiscard]] bool Open() {
     const int file =
         open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
     if (file < 0) return false;
     if (file_ >= 0) close(file_);
     file_ = file;
-    // An older file may be readable for everybody. The rights of its group are kept, because
-    // somebody has set them.
+    // Restrict an existing log file that is accessible to all users. A file with only group
+    // permissions is left alone, because those were set deliberately.
     if (fstat(file, &opened_) == 0 && S_ISREG(opened_.st_mode) && (opened_.st_mode & S_IRWXO) != 0)
       static_cast<void>(fchmod(file, S_IRUSR | S_IWUSR));
     return true;
@@ -79,7 +78,8 @@ class LogFile {
 };
 
 LineWriter* line_writer = nullptr;
-LineWriter* syslog_writer = nullptr;  // syslog blocks while its daemon waits for a disk
+// Syslog has its own writer, because syslog() blocks while the daemon waits for its disk.
+LineWriter* syslog_writer = nullptr;
 std::atomic<size_t> dropped_lines = 0;
 
 void WriteLine(LogLevel level, std::string_view line) {
@@ -97,7 +97,7 @@ void WriteLine(LogLevel level, std::string_view line) {
   const size_t dropped = dropped_lines.exchange(0);
   if (dropped > 0) append('#', fmt::format("{} lines were dropped: the log was blocked", dropped));
   append(kMarks[static_cast<size_t>(level)], line);
-  std::fflush(stdout);  // what a tool has printed comes first
+  std::fflush(stdout);  // keep buffered output ahead of this log line
   if (!line_writer->Write(lines)) dropped_lines += dropped + 1;
 }
 

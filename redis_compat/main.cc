@@ -1,4 +1,4 @@
-// cloakroom-server: connects the machine, the shard and the server.
+// The entry point of cloakroom-server. Sets up the process, the shard and the server.
 
 #include <fcntl.h>
 #include <limits.h>
@@ -65,9 +65,9 @@ const char* malloc_conf = CLOAKROOM_MALLOC_OPTIONS;
 namespace cloakroom {
 namespace {
 
-/// jemalloc keeps the address space of freed memory. Under an rlimit it must unmap it, or the
-/// tables could not map theirs. This runs before any library is initialized, so before the first
-/// malloc.
+/// jemalloc normally retains the address space of freed memory. Under an rlimit it must unmap that
+/// space, or the tables could not map their own memory. This function runs before any library is
+/// initialized, and so before the first malloc.
 __attribute__((no_sanitize("address", "thread"))) void ChooseMallocOptions() {
   for (int i = 0; i < 2; ++i) {
     rlimit limit;
@@ -78,7 +78,8 @@ __attribute__((no_sanitize("address", "thread"))) void ChooseMallocOptions() {
 __attribute__((section(".preinit_array"),
                used)) void (*choose_malloc_options)() = ChooseMallocOptions;
 
-/// A data file or socket that took the number of a closed standard stream would receive log lines.
+/// Opens /dev/null for any closed standard stream. Otherwise a data file or socket could get that
+/// descriptor and receive log lines.
 void OpenStandardStreams() {
   for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream)
     if (fcntl(stream, F_GETFD) < 0 && open("/dev/null", O_RDWR) < 0) return;
@@ -108,7 +109,7 @@ constexpr TimeMs kLockRetryMs = 10;
 /// an existing lock file, and run without a lock if there is none.
 class DirectoryLock {
  public:
-  /// Held until the process ends.
+  /// Acquires the directory lock, which is held until the process exits.
   [[nodiscard]] Result<void> Take(const Settings& settings, const DataRequest& request) {
     const bool shares = !request.is_tool() && !settings.persistence.keeps();
     path_ = settings.persistence.directory + "/cloakroom.lock";
@@ -138,8 +139,8 @@ class DirectoryLock {
       static_cast<void>(Lock(LOCK_SH));  // the failed attempt has released the shared lock
     return locked;
   }
-  /// A number that is another one in each copy of the directory. The lock file is never written,
-  /// so only copying it, or giving it another owner, changes its inode.
+  /// Returns a number that differs between copies of the data directory. The lock file is never
+  /// written, so its inode changes only when the file is copied or gets a new owner.
   [[nodiscard]] uint64_t Stamp() const {
     struct stat status {};
     if (fstat(file_, &status) != 0) return 0;
@@ -243,7 +244,7 @@ Result<void> ListenForAdmin(const Settings& settings, HttpServer& admin) {
   return {};
 }
 
-/// Returns nullptr if there is no audit log.
+/// Opens the audit log. Returns nullptr if none is configured.
 Result<std::unique_ptr<LineFile>> OpenAuditLog(const Settings& settings) {
   if (settings.audit_log.empty()) return nullptr;
   Result<std::unique_ptr<LineFile>> file = LineFile::Open(settings.audit_log);
@@ -251,14 +252,14 @@ Result<std::unique_ptr<LineFile>> OpenAuditLog(const Settings& settings) {
   return file;
 }
 
-/// Runs the server, or the tool that the command line asks for. Like Invocation, all objects with
-/// passwords or with random bytes for tokens are on the heap.
+/// Runs the server, or the tool that the command line selects. Every object that holds passwords or
+/// random bytes for tokens lives on the heap, which is excluded from core dumps.
 Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, DirectoryLock& lock) {
-  const Settings& settings =
-      invocation.server.config.settings();  // valid until `server` is constructed
+  // This reference to the settings is valid only until `server` is constructed.
+  const Settings& settings = invocation.server.config.settings();
   UvProcess process;
-  if (!invocation.data.is_tool())
-    TRY_VOID(ReserveFiles(process, settings));  // the event loop needs open files, too
+  // Raise the open file limit first, because the event loop needs file descriptors too.
+  if (!invocation.data.is_tool()) TRY_VOID(ReserveFiles(process, settings));
   UvLoop loop;
   UvClock clock;
   const auto random = std::make_unique<UvRandom>();
@@ -370,10 +371,12 @@ int Main(std::vector<std::string> arguments) {
     for (const ConfigReader::Remark& remark : invocation.remarks)
       LogLine(remark.level, remark.text);
   }
-  const bool has_log_on_stdout = settings.log_file.empty();  // Serve consumes the settings
+  // Read this setting now, because Serve() moves the settings away.
+  const bool has_log_on_stdout = settings.log_file.empty();
   if (const Result<void> served = Serve(invocation, supervisor, lock); !served) {
     Log(LogLevel::kWarning, "{}", served.error().message);
-    // A terminal or systemd's journal shows only the standard streams.
+    // Also print the error to stderr, because a terminal or systemd's journal does not show the log
+    // file.
     if (!has_log_on_stdout) std::fprintf(stderr, "%s\n", served.error().message.c_str());
     return 1;
   }
@@ -384,7 +387,8 @@ int Main(std::vector<std::string> arguments) {
 }  // namespace cloakroom
 
 int main(int argc, char** argv) {
-  // A write to a closed pipe, or beyond the file size limit, returns an error instead.
+  // Make a write to a closed pipe, or beyond the file size limit, return an error instead of
+  // killing the process.
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);
   cloakroom::OpenStandardStreams();

@@ -44,7 +44,7 @@ class SpareFiles {
 
   [[nodiscard]] std::string Next() {
     std::string path = fmt::format("{}.input-{}.tmp", stem_, paths_.size());
-    static_cast<void>(disk_.RemoveNow(path));  // a run that was killed has left it
+    static_cast<void>(disk_.RemoveNow(path));  // a killed run may have left this file behind
     return paths_.emplace_back(std::move(path));
   }
 
@@ -141,7 +141,7 @@ Result<void> RecoverShards(Disk& disk, const Settings& settings,
 
 Result<void> KeepOwnSlots(Disk& disk, const Settings& settings, FirstState& first) {
   if (first.backup.empty()) return {};
-  // Whoever loads the file says what is wrong with it.
+  // Errors are ignored here, because the loader will report an invalid file.
   const Result<MergeSource> source = ExamineSource(disk, first.backup, SourceSettingsOf(settings));
   if (!source || source->origin == nullptr) return {};
   const Topology& origin = source->origin->topology;

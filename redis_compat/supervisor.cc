@@ -44,7 +44,8 @@ std::string_view Supervisor::name() const {
 void Supervisor::Loading() const {
   if (missing_ != nullptr)
     Log(LogLevel::kWarning, "Option supervised has no effect, because {} is not set", missing_);
-  // An hour, in microseconds: the unit may have a TimeoutStartSec that is too short for the data.
+  // Extend systemd's start timeout by an hour, because loading may take longer than
+  // TimeoutStartSec.
   Notify("STATUS=Loading data\nEXTEND_TIMEOUT_USEC=3600000000");
 }
 
