@@ -18,9 +18,9 @@ namespace {
 
 constexpr size_t kClearedMax = 1000;
 
-// Reading
+// Commands that read friendships.
 
-/// FRIEND.CHECK ns a b [b ...] -> what a is to each b.
+/// FRIEND.CHECK ns a b [b ...] -> the friendship state between user a and each user b.
 Result<void> FriendCheck(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, args.size() - 2));
   reply.Array(args.size() - 3);
@@ -37,7 +37,8 @@ Result<FriendState> ListedState(const opt::FriendList& options) {
               Shown(*options.state));
 }
 
-/// FRIEND.LIST ns a [STATE state] [CURSOR c] [COUNT n] -> cursor, pairs of user and since.
+/// FRIEND.LIST ns a [STATE state] [CURSOR c] [COUNT n] -> the next cursor, and a page of users,
+/// each with the time at which the state began.
 Result<void> FriendList(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   TRY(const auto& options, opt::FriendList::Parse(args));
@@ -55,7 +56,7 @@ Result<void> FriendList(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// FRIEND.COUNT ns a -> friends, sent, received.
+/// FRIEND.COUNT ns a -> the numbers of friends, sent requests and received requests.
 Result<void> FriendCount(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   reply.Map(std::size(kFriendLists));
@@ -67,7 +68,7 @@ Result<void> FriendCount(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// FRIEND.SCAN ns [CURSOR c] [COUNT n] -> cursor, users.
+/// FRIEND.SCAN ns [CURSOR c] [COUNT n] -> the next cursor and a page of users.
 Result<void> FriendScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
   TRY(const auto& options, opt::FriendScan::Parse(args));
@@ -80,10 +81,10 @@ Result<void> FriendScan(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-// Writing
+// Commands that change friendships.
 
-/// Whether this primary is about to hand over, and only finishes the replies that wait for other
-/// shards. The next primary executes the command.
+/// Whether this primary is about to hand over its role. It then only finishes replies that wait for
+/// other shards, and leaves new commands to the next primary.
 bool WindsDown(const CommandContext& ctx) {
   CrossShardLogins* const logins =
       ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->logins();
@@ -96,13 +97,14 @@ Result<FriendPair> PairOf(Args args) {
   return FriendPair{args[1], args[2], args[3]};
 }
 
-/// The row of a pair, as stored in its owner slot.
+/// Returns the authoritative row of a friendship, which is stored in the slot that owns the pair.
 FriendRow DecidingRow(const CommandContext& ctx, const FriendPair& pair) {
   const FriendRow row = FindFriendRow(ctx.keys, pair.AtOwner());
   return pair.IsAtOwner() ? row : row.Mirrored();
 }
 
-/// Gives a pair `row`, unless that has no value. The reply waits until both rows agree.
+/// Stores `row`, if given, as the state of a friendship. The reply waits until both users' rows
+/// agree.
 void WritePair(CommandContext& ctx, const FriendPair& pair, const std::optional<FriendRow>& row) {
   Outbox& outbox = ctx.executor.rows().outbox();
   if (row) outbox.PutPair(pair.AtOwner(), pair.IsAtOwner() ? *row : row->Mirrored(), ctx.batch);
@@ -123,7 +125,7 @@ Result<void> FriendAdd(CommandContext& ctx, Args args, Reply& reply) {
   return changes ? reply.Bulk(FriendStateName(row.state)) : reply.Null();
 }
 
-/// FRIEND.REMOVE ns a b -> the state that has ended, or nil.
+/// FRIEND.REMOVE ns a b -> the previous friendship state, or nil if there was none.
 Result<void> FriendRemove(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const FriendPair pair, PairOf(args));
   if (WindsDown(ctx)) return AwaitRows(ctx);
@@ -133,7 +135,7 @@ Result<void> FriendRemove(CommandContext& ctx, Args args, Reply& reply) {
   return changes ? reply.Bulk(FriendStateName(old)) : reply.Null();
 }
 
-/// FRIEND.REPAIR ns a b -> OK.
+/// FRIEND.REPAIR ns a b -> OK. Rewrites both users' rows from the authoritative one.
 Result<void> FriendRepair(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const FriendPair pair, PairOf(args));
   if (WindsDown(ctx)) return AwaitRows(ctx);
@@ -141,7 +143,7 @@ Result<void> FriendRepair(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// FRIEND.CLEAR ns a -> how many rows are left.
+/// FRIEND.CLEAR ns a -> the number of friendship rows that remain to be cleared.
 Result<void> FriendClear(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   if (WindsDown(ctx)) return AwaitRows(ctx);
@@ -167,7 +169,7 @@ Result<void> FriendClear(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(all - cleared));
 }
 
-// The table
+// The command table.
 
 RowKey FriendsOf(Args args) { return FriendListKey(args[1], args[2], FriendState::kFriends); }
 
@@ -193,7 +195,8 @@ constexpr CommandSpec FriendCommand(std::string_view name, int arity, uint64_t f
       .With(Routing{.is_never_redirected = Always, .delivers_later = (flags & kWrite) != 0});
 }
 
-// Writes of one pair have the same owner, and those of different pairs are independent.
+// Friendship writes do not conflict: writes to one pair go to the same shard, and different pairs
+// are independent.
 constexpr auto kOfPair = FixedFootprint<Footprint::kFriendWrites>;
 constexpr auto kOfLists = FixedFootprint<Footprint::kFriendReads, Footprint::kFriendWrites>;
 constexpr auto kOfAllPairs = FixedFootprint<Footprint::kFriendWrites, Footprint::kFriendWrites>;

@@ -12,7 +12,8 @@ constexpr int64_t kIdBlockMax = 1'000'000;
 
 Result<void> CheckSequenceName(std::string_view name) {
   Result<void> checked = CheckNamespace(name);
-  if (!checked) checked.error().message.replace(0, 2, "seq");  // for "ns"
+  // The error message starts with the argument name "ns". Change it to "seq".
+  if (!checked) checked.error().message.replace(0, 2, "seq");
   return checked;
 }
 
@@ -27,7 +28,7 @@ Result<void> IdNext(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(id);
 }
 
-/// ID.BLOCK seq n -> first, last.
+/// ID.BLOCK seq n -> the first and last of n reserved ids.
 Result<void> IdBlock(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckSequenceName(args[1]));
   TRY(const int64_t count, args.Integer(2, "n is not an integer, must be 1 to 1000000"));

@@ -14,7 +14,7 @@ namespace {
 constexpr size_t kMatchClausesMax = 8;
 constexpr size_t kMatchPatternBytesMax = 1024;
 
-/// Precondition: `text` is valid UTF-8.
+/// Decodes `text`, which must be valid UTF-8, into code points.
 std::u32string CodePointsOf(std::string_view text) {
   std::u32string code_points;
   for (const char* next = text.begin(); next != text.end();)
@@ -22,7 +22,7 @@ std::u32string CodePointsOf(std::string_view text) {
   return code_points;
 }
 
-/// No value: `text` is not UTF-8.
+/// Case-folds `text` and trims surrounding whitespace. Returns nullopt if it is not valid UTF-8.
 std::optional<std::u32string> FoldAndTrim(std::string_view text) {
   constexpr std::u32string_view kSpaces = U" \t\n\v\f\r";
   std::optional<std::u32string> folded = FoldToCodePoints(text);
@@ -78,7 +78,7 @@ Result<UserFilter> UserFilter::Parse(std::span<const std::string_view> args, boo
     Clause clause{std::string(field), folds, folds ? FoldPattern(pattern) : std::string(pattern)};
     clause.of_bytes = Glob(clause.pattern);
     if (folds) clause.of_code_points = Glob(CodePointsOf(clause.pattern));
-    TRY_VOID(clause.of_code_points.CheckCost());  // folding may have made it longer
+    TRY_VOID(clause.of_code_points.CheckCost());  // case folding can lengthen the pattern
     filter.clauses_.push_back(std::move(clause));
   }
   std::ranges::sort(filter.clauses_, {}, &Clause::field);
@@ -96,8 +96,8 @@ bool UserFilter::Clause::Matches(std::string_view value,
 
 std::optional<bool> UserFilter::Step(std::string_view id, const UserRow& row, size_t& work_ns) {
   constexpr size_t kFieldNs = 5;
-  constexpr size_t kFoldNs = 30;  // for each byte, and for each folded character
-  constexpr size_t kMatchNs = 3;  // for each step of a glob
+  constexpr size_t kFoldNs = 30;  // estimated cost per input byte and per folded character
+  constexpr size_t kMatchNs = 3;  // estimated cost per step of glob matching
   if (clauses_.empty()) return true;
   const Clause& clause = clauses_[next_];
   std::optional<std::string_view> value = row.ValueOf(clause.field);

@@ -28,9 +28,9 @@
 namespace cloakroom {
 namespace {
 
-// Reading
+// Commands that read user records.
 
-/// The option FIELDS of a command that reads.
+/// The fields that a read command selects with its FIELDS option.
 class WantedFields {
  public:
   explicit WantedFields(const opt::FieldNames& option) : all_(!option.field_names) {
@@ -38,7 +38,7 @@ class WantedFields {
     std::ranges::sort(names_);
   }
 
-  /// Writes a user as the map id, version, fields; and at, if it is given.
+  /// Writes a user as a map with the keys `id`, `version`, `fields` and, if given, `at`.
   void Write(std::string_view id, const UserRow& row, std::optional<TimeMs> at,
              Reply& reply) const {
     reply.Map(at ? 4 : 3);
@@ -63,7 +63,7 @@ class WantedFields {
   std::vector<std::string_view> names_;
 };
 
-/// The row at `key`. Counts as a use, so that it is not compressed.
+/// Reads the user row at `key`. The read counts as an access, so the row is not compressed as idle.
 UserRow ReadUser(const CommandContext& ctx, const RowKey& key) {
   const Entry* const entry = ctx.Touched(key.Find(ctx.keys));
   if (entry == nullptr) return {};
@@ -71,7 +71,7 @@ UserRow ReadUser(const CommandContext& ctx, const RowKey& key) {
   return UserRow(ctx.keys.Plain(*entry).value());
 }
 
-/// USER.GET ns id [FIELDS n f ...] -> nil, or id, version, fields, at.
+/// USER.GET ns id [FIELDS n f ...] -> nil, or a map with `id`, `version`, `fields` and `at`.
 Result<void> UserGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   TRY(const auto& options, opt::UserGet::Parse(args));
@@ -81,7 +81,8 @@ Result<void> UserGet(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// Has `write(id, row, at)` reply with the holder of `ns field value`, if there is one.
+/// Looks up the user who owns a unique field value, and calls `write(id, row, at)` to reply.
+/// Replies nil if there is no such user.
 Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const auto& write) {
   TRY(const std::optional<RowKey> index, IndexKey(args[1], args[2], args[3]));
   const std::string_view holder = index ? HolderOf(ctx.keys, *index) : "";
@@ -109,7 +110,7 @@ Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const
   return write_unless_stale(UserRow(answer->text), answer->wall);
 }
 
-/// USER.FIND ns field value [FIELDS n f ...] -> as USER.GET.
+/// USER.FIND ns field value [FIELDS n f ...] -> the matching user, in the format of USER.GET.
 Result<void> UserFind(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
   TRY(const auto& options, opt::UserFind::Parse(args));
@@ -118,7 +119,8 @@ Result<void> UserFind(CommandContext& ctx, Args args, Reply& reply) {
   });
 }
 
-/// USER.ID ns field value -> nil, or the id. The field `id` asks whether the user exists.
+/// USER.ID ns field value -> the user's id, or nil. Looking up the field `id` tests whether a user
+/// exists.
 Result<void> UserIdOf(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
   if (args[2] == "id")
@@ -145,9 +147,9 @@ struct UserPage {
   UserFilter filter;
   int64_t cursor = 0;
   size_t scanned = 0;
-  std::deque<RowKey> keys{};  // of the rows that are left for later iterations
-  std::string row{};          // a copy of the first of them, or empty
-  std::string found{};        // the encoded users that have passed
+  std::deque<RowKey> keys{};  // keys of the rows left for later iterations
+  std::string row{};          // a copy of the first remaining row, or empty
+  std::string found{};        // the encoded users that matched the filter
   size_t found_count = 0;
 };
 
@@ -231,16 +233,16 @@ Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-// Writing
+// Commands that change user records.
 
 tl::unexpected<Error> NoUser() { return Fail(Code::kVerbatim, "NOUSER no such user"); }
 
-/// Whether the client must wait, because another one is claiming values for the user.
+/// Whether the client must wait because another client is claiming unique values for this user.
 bool IsLocked(const CommandContext& ctx, const RowKey& user) {
   return !ctx.executor.rows().claims().MayWrite(ctx.client.id, user);
 }
 
-/// Those of `values` that are not among `others`.
+/// Returns the elements of `values` that are not in `others`.
 std::vector<UniqueValue> ValuesBesides(std::vector<UniqueValue> values,
                                        const std::vector<UniqueValue>& others) {
   std::erase_if(values, [&others](const UniqueValue& value) {
@@ -249,9 +251,9 @@ std::vector<UniqueValue> ValuesBesides(std::vector<UniqueValue> values,
   return values;
 }
 
-/// Replaces the row `old`, once the index has the new unique values, and frees the old ones.
-///   next     a row that does not exist deletes the user
-///   returns  false if a claim is pending: the caller must then return AwaitRows
+/// Replaces the user row `old` with `next` once the new unique values are claimed, and releases the
+/// old values. An empty `next` deletes the user. Returns false while a claim is pending, in which
+/// case the caller must return AwaitRows().
 Result<bool> ReplaceUser(CommandContext& ctx, const RowKey& key, const UserRow& old,
                          const UserRow& next) {
   ShardRows& rows = ctx.executor.rows();
@@ -287,7 +289,7 @@ Result<void> UserCreate(CommandContext& ctx, Args args, Reply& reply) {
   return is_done ? reply.Ok() : AwaitRows(ctx);
 }
 
-/// USER.SET ns id [IFVER v] [DEL n f ...] [FIELDS n f v ...] -> the version.
+/// USER.SET ns id [IFVER v] [DEL n f ...] [FIELDS n f v ...] -> the record's new version.
 Result<void> UserSet(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   TRY(const auto& options, opt::UserSet::Parse(args));
@@ -305,8 +307,8 @@ Result<void> UserSet(CommandContext& ctx, Args args, Reply& reply) {
   return is_done ? reply.Integer(next.version()) : AwaitRows(ctx);
 }
 
-/// USER.DELETE ns id -> 1, or 0 without a row. If the user may have sessions in other shards, each
-/// shard executes it.
+/// USER.DELETE ns id -> 1, or 0 if the user has no record. If the user may have sessions in other
+/// shards, every shard executes the command.
 Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   const RowKey key = UserKey(args[1], args[2]);
@@ -320,7 +322,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   else
     TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
   ApplyAckPolicy(ctx, args[1]);
-  // A deleted row frees memory for the marker.
+  // Deleting the user's row frees enough memory for the revocation mark.
   const bool lacks_memory = !old.exists() && ctx.shard.evictor().IsStuck();
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);
   ForgetUser(ctx.keys.sessions(), args[1], args[2], ctx.batch);
@@ -331,7 +333,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   return ReplyEnded(old.exists() ? 1 : 0, is_complete, reply);
 }
 
-/// USER.REPAIR ns id -> OK.
+/// USER.REPAIR ns id -> OK. Restores the index entries for the user's unique values.
 Result<void> UserRepair(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 1));
   const RowKey key = UserKey(args[1], args[2]);
@@ -344,11 +346,12 @@ Result<void> UserRepair(CommandContext& ctx, Args args, Reply& reply) {
   return is_done ? reply.Ok() : AwaitRows(ctx);
 }
 
-// The table
+// The command table.
 
 RowKey UserOf(Args args) { return UserKey(args[1], args[2]); }
 
-/// A value without an index entry leads to any slot, whose shard refuses it or answers nil.
+/// Returns the key that routes a user lookup. A value that cannot be indexed goes to an arbitrary
+/// slot, whose shard rejects it or replies nil.
 RowKey IndexEntryOf(Args args) {
   if (args[2] == "id") return UserKey(args[1], args[3]);
   return IndexKey(args[1], args[2], args[3]).value_or(std::nullopt).value_or(UserOf(args));
@@ -370,7 +373,8 @@ Footprint UserCreateFootprint(Args args, const FootprintContext& /*context*/) {
   return footprint;
 }
 
-// The conflicts of a command that releases or claims unique values which it does not name.
+// The pipeline conflicts of a command that may claim or release unique values which are not among
+// its arguments.
 constexpr uint16_t kAnyValue = Footprint::kClaims | Footprint::kLookups;
 
 Footprint UserSetFootprint(Args args, const FootprintContext& /*context*/) {
