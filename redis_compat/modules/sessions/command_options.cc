@@ -15,13 +15,13 @@ Result<void> CheckNameLength(std::string_view what, std::string_view name, size_
 }
 
 static_assert(kTokenBytesMin <= kForeignTokenCharsMin);
-/// Replaces a hidden argument, and any argument that may be a misplaced token.
+/// Redacts an argument that is marked as hidden, or is long enough to be a misplaced token.
 void RedactUnless(bool is_shown, std::string& arg) {
   if (!is_shown || arg.size() >= kTokenBytesMin) arg = kRedacted;
 }
 
-/// The option that `name` stands for in a redacted command, or nullptr. Another command's option
-/// counts only if that reveals no text, because the name may really be a misplaced value.
+/// Looks up the option `name` for redaction, or returns nullptr. An option of another command is
+/// recognized only if it reveals no text, because the name may really be a misplaced value.
 const OptionSpec* FindRedactedOption(std::string_view name, OptionSpecs own) {
   for (const OptionSpec* const option : opt::kAll) {
     const bool is_harmless =
@@ -58,7 +58,7 @@ size_t RedactOption(std::span<std::string> args, OptionSpecs own) {
                  args[2]);
     return 3;
   }
-  // If the count is wrong, the meaning of the arguments is not known.
+  // If the count is invalid, the remaining arguments could be anything, so hide them all.
   const size_t left = args.size() - 2;
   const size_t parts = option->form == OptionSpec::kPairs ? 2 : 1;
   const bool fits = is_number && number >= 0 && static_cast<uint64_t>(number) <= left / parts;
@@ -93,7 +93,7 @@ void RedactArguments(std::span<std::string> args, std::string_view leading, Opti
 }
 
 void OptionReader::RejectUnknown(OptionSpecs valid) {
-  if (counted_ != 0) {  // its count may be too small
+  if (counted_ != 0) {  // the count of the preceding list option may have been too small
     status = Fail(Code::kInvalid,
                   "unknown option '{}' after {} {}, which takes {} of the {} words given",
                   Shown(args_[at_]), args_[counted_], args_[counted_ + 1], at_ - counted_ - 2,

@@ -25,7 +25,7 @@ Result<void> Limited(CommandContext& ctx, Args args, Reply& reply) {
   if (!ctx.client.multi.in_exec && !ctx.shard.time_held()) work.Begin(ctx.now);
   Result<void> done = kHandler(ctx, args, reply);
   if (!work.End()) [[unlikely]] {
-    // The delay must not count as a timeout of another shard.
+    // Reset the wait timer, so that this retry does not count toward a cross-shard timeout.
     if (auto* const call = std::get_if<Wait::Call>(&ctx.client.wait.progress)) call->since_ms = 0;
     done = ctx.RetryAfter(1);
   }
@@ -36,12 +36,13 @@ constexpr uint64_t kGrow = kWrite | kDenyOom | kFast;
 constexpr uint64_t kShrink = kWrite | kFast;
 constexpr uint64_t kEnd = kShrink | kEndsSessions;
 
-// Clients that route by slot take tokens and users for keys. An issued token has the slot of its
-// user. Many libraries do not know these commands, and do not follow MOVED for them in a pipeline.
+// Cluster-aware clients treat tokens and user names as keys. A token issued by the server hashes to
+// its user's slot. Many libraries do not know the session commands, and do not follow their MOVED
+// redirects in a pipeline.
 constexpr KeyRange kTokens = {1, -1, 1};
 constexpr KeyRange kSecond = {2, 2, 1};
 
-/// See CommandSpec::login.
+/// Extracts the login details from a command's arguments, for CommandSpec::login.
 template <typename Arguments>
 std::optional<LoginArgs> LoginIn(Args args) {
   Arguments parsed;
@@ -87,7 +88,7 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flag
   return row;
 }
 
-/// A row whose first key is a token.
+/// Builds the table entry of a command whose first key is a token.
 template <typename Arguments>
 constexpr CommandSpec TokenRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
                                std::string_view summary, Handler handler,
@@ -115,11 +116,12 @@ constexpr CommandSpec DestroyRow() {
       "Logs out: ends the sessions of these tokens", SessionDestroy, kDestroyRouting);
   row.find_keys = FindDestroyed;
   row.redact = RedactDestroy;
-  // An old id ends its session in whichever slot ROTATE TO has taken it.
+  // Destroying an old id also ends its session in the slot to which ROTATE TO has moved it.
   return row.With(FixedFootprint<Footprint::kTokens, Footprint::kSessions>);
 }
 
-// Libraries refuse keys of several slots, so COMMAND shows the namespace as the key.
+// Client libraries reject commands with keys in several slots, so COMMAND reports the namespace as
+// the key of SESSION.CHECK.
 constexpr CommandSpec CheckRow() {
   CommandSpec row = SessionRow<opt::SessionCheck>(
       "session.check", -4, kReadonly | kSessionKeys | kShowsKey, {0, 0, 2},
@@ -129,25 +131,26 @@ constexpr CommandSpec CheckRow() {
   return row;
 }
 
-/// For the commands that concern all sessions of a namespace. No login needs them.
+/// Puts a command in the `dangerous` ACL category. Used for commands that cover a whole namespace,
+/// which no login needs.
 constexpr CommandSpec Dangerous(CommandSpec row) {
   row.categories = "session dangerous";
   return row;
 }
 
-/// For the commands that came after version 0.1.0.
+/// Sets the first version of a command that was added after 0.1.0.
 constexpr CommandSpec Newer(CommandSpec row, std::string_view version = "0.2.0") {
   row.since = version;
   return row;
 }
 
-/// For the commands that reach a session's data by its handle, which is no secret.
+/// The flags of commands that access a session's data by its handle, which is not secret.
 constexpr uint64_t kByHandle = kUserSessions | kGrantedByName;
 
 RowKey BlockOfArgs(Args args) { return BlockKey(args[1], args[2]); }
 
-/// A command that sets or lifts a block, which is a row like a user record. It is not in the
-/// category `session`, because applications have that.
+/// Builds the table entry of SESSION.BLOCK or UNBLOCK. A block is stored as a row, like a user
+/// record. These commands are outside the `session` ACL category, which applications are granted.
 template <typename Arguments>
 constexpr CommandSpec BlockRow(std::string_view name, int arity, std::string_view summary,
                                Handler handler, const Routing& routing = {}) {
@@ -197,7 +200,8 @@ constexpr CommandSpec kSession[] = {
                                  Limited<SessionRotate>, kRotateRouting)
         .With(SessionRotateFootprint),
     DestroyRow(),
-    // A full server must neither leave a login unbound nor lock out the owner of a bound session.
+    // BIND and PROVE run even when memory is full. Refusing them would leave a login unbound, or
+    // lock the owner out of a bound session.
     Newer(TokenRow<opt::SessionBind>(
               "session.bind", -2, kShrink, kFirstKey,
               "Offers the browser of a new login to bind the session to its device", SessionBind),
@@ -273,7 +277,7 @@ constexpr CommandSpec kSession[] = {
                                        SessionHelp)),
 };
 
-/// SESSION.HELP -> a line with the form, and two lines for each command.
+/// SESSION.HELP -> a usage line, followed by two lines for each command.
 Result<void> SessionHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   TRY_VOID(reply.Array(1 + 2 * std::size(kSession)));
   TRY_VOID(reply.Simple("SESSION.<command> [<arg> [value] [opt] ...]. Commands are:"));

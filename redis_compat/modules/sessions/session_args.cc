@@ -58,7 +58,8 @@ void ApplyAckPolicy(CommandContext& ctx, const SessionPolicy& policy) {
     return;
   }
   const Shard& shard = ctx.shard;
-  if (!shard.durability().has_journal()) return;  // the server has warned about that at its start
+  // Without a log, the ack policy cannot apply. The server warns about this at startup.
+  if (!shard.durability().has_journal()) return;
   const auto level = static_cast<AckLevel>(static_cast<uint8_t>(policy.ack) - 1);
   ctx.ack = std::max(ctx.ack.value_or(level), level);
 }
@@ -74,8 +75,8 @@ void ApplyAckPolicy(CommandContext& ctx, const PresentedToken& token) {
     return;
   const SessionSpace::Found found = space.Find(token.key, ctx.now);
   if (found.entry != nullptr) ApplyAckPolicy(ctx, space.PolicyOf(&space.NamespaceOf(found.view)));
-  // The session has ended, and its namespace is not known. Replicas may not have its end yet, if an
-  // earlier reply has failed to wait for them.
+  // The namespace of an ended session is unknown, so use the strictest ack policy. Replicas may not
+  // have seen the session end, if an earlier wait for them has failed.
   else if (found.state == SessionSpace::TokenState::kEnded)
     ApplyAckPolicy(ctx, space.namespaces().MostReplicas());
 }

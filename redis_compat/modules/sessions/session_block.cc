@@ -18,14 +18,14 @@
 namespace cloakroom {
 namespace {
 
-/// Checks the arguments `ns user`, and that all nodes know blocks.
+/// Validates the namespace and user arguments, and checks that all nodes support blocking users.
 Result<void> CheckBlockedUser(const CommandContext& ctx, Args args) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
   return CheckNodesSupport(ctx, "blocks need", Feature::kIncidents);
 }
 
-/// Whether an earlier round of this command has stored `block` as `old`.
+/// Whether `old` is the same block as `block`, stored by an earlier attempt of this command.
 bool RepeatsBlock(const CommandContext& ctx, const UserBlock& old, const UserBlock& block) {
   return ctx.client.route.is_gathered && old.span_ms == block.span_ms && old.by == block.by &&
          old.reason == block.reason && block.deadline - old.deadline <= kSecondMs;
@@ -47,8 +47,8 @@ Result<void> StoreBlock(CommandContext& ctx, std::string_view ns, std::string_vi
                                       .user = user,
                                       .reason = block.reason,
                                       .span_ms = block.span_ms});
-  // Other shards may have run their part before this one, and then admitted a login. Like a session
-  // in transit, a new block therefore makes the gathering repeat the command.
+  // Another shard may have run its part of the command earlier, and accepted a login since. Record
+  // a new block like a session in transit, so that the command is repeated on all shards.
   CrossShardLogins* const logins =
       ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->logins();
   if (logins != nullptr && !old && !InjectBug(Bug::kBlocksInOneRound))
@@ -68,8 +68,8 @@ void WriteBlock(const CommandContext& ctx, std::string_view user, const UserBloc
 
 }  // namespace
 
-/// SESSION.BLOCK ns user [FOR seconds] [REASON text] -> how many sessions ended. If the user may
-/// have sessions in other shards, each shard executes it.
+/// SESSION.BLOCK ns user [FOR seconds] [REASON text] -> the number of sessions ended. If the user
+/// may have sessions in other shards, every shard executes the command.
 Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckBlockedUser(ctx, args));
   TRY(const auto& options, opt::SessionBlock::Parse(args));
@@ -96,8 +96,8 @@ Result<void> SessionUnblock(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(1);
 }
 
-/// SESSION.BLOCKED ns USER user -> nil, or user, reason, by, since, until.
-/// SESSION.BLOCKED ns [CURSOR c] [COUNT n] -> cursor, blocks.
+/// SESSION.BLOCKED ns USER user -> nil, or a map with `user`, `reason`, `by`, `since` and `until`.
+/// SESSION.BLOCKED ns [CURSOR c] [COUNT n] -> the next cursor and a page of blocks.
 Result<void> SessionBlocked(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionBlocked::Parse(args));

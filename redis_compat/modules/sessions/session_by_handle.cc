@@ -1,4 +1,4 @@
-// SESSION.READ and UPDATE: commands that reach the data of a user's sessions without their tokens.
+// SESSION.READ and UPDATE: commands that access a user's sessions without their tokens.
 
 #include <memory>
 #include <optional>
@@ -12,13 +12,13 @@
 
 namespace cloakroom {
 
-/// How far a SESSION.UPDATE has come. Each run of its handler commits one SessionSlice.
+/// The progress of a SESSION.UPDATE. Each run of its handler commits one SessionSlice.
 struct UpdateProgress {
-  uint64_t epoch = 0;                  // a failover may lose the slices so far
-  size_t count = 0;                    // of the sessions in committed slices
+  uint64_t epoch = 0;                  // detects a failover, which may lose committed slices
+  size_t count = 0;                    // the number of sessions in committed slices
   std::optional<SessionHandle> from;   // where the current slice begins
-  std::optional<SessionHandle> next;   // see SessionSlice
-  std::vector<SessionHandle> handles;  // of the current slice
+  std::optional<SessionHandle> next;   // where the next slice begins, if there is one
+  std::vector<SessionHandle> handles;  // the sessions in the current slice
 };
 
 namespace {
@@ -44,7 +44,8 @@ Result<void> FinishSlice(CommandContext& ctx) {
   if (!progress.next) return {};
   progress.count += progress.handles.size();
   progress.from = progress.next;
-  ctx.client.wait.Progress<Wait::Call>().since_ms = 0;  // this was no wait for another shard
+  // Reset the wait timer, so that time spent on slices does not count toward a cross-shard timeout.
+  ctx.client.wait.Progress<Wait::Call>().since_ms = 0;
   return ctx.RetryAfter(1);
 }
 
@@ -56,7 +57,7 @@ void OnSliceCommitted(CommandContext& ctx, Args args) {
 
 }  // namespace
 
-/// SESSION.READ ns user handle -> nil, or as SESSION.GET.
+/// SESSION.READ ns user handle -> nil, or the session in the format of SESSION.GET.
 Result<void> SessionRead(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckOwner(ctx, args, "SESSION.READ needs"));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
@@ -72,8 +73,8 @@ Result<void> SessionRead(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.UPDATE ns user ALL | HANDLE handle [options] -> how many sessions have the change. If
-/// the user may have sessions in other shards, each shard executes it.
+/// SESSION.UPDATE ns user ALL | HANDLE handle [options] -> the number of sessions updated. If the
+/// user may have sessions in other shards, every shard executes the command.
 Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckOwner(ctx, args, "SESSION.UPDATE needs"));
   TRY(const auto& options, opt::SessionUpdate::Parse(args));

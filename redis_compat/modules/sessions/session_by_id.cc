@@ -13,8 +13,8 @@
 namespace cloakroom {
 namespace {
 
-/// The id of a command that begins with `ns id`.
-///   what_needs  starts the error if a node of the cluster lacks the command
+/// Returns the session id of a command whose arguments begin with `ns id`. `what_needs` is the
+/// start of the error message if a cluster node does not support the command.
 Result<PresentedToken> IdOf(const CommandContext& ctx, Args args, std::string_view what_needs) {
   TRY_VOID(CheckNodesSupport(ctx, what_needs, Feature::kDropInStores));
   TRY_VOID(CheckNamespace(args[1]));
@@ -79,7 +79,7 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.SAVE ns id [options] -> the id and the handle; nil if a condition prevents it.
+/// SESSION.SAVE ns id [options] -> the id and the handle, or nil if a condition is not met.
 Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.SAVE needs"));
   TRY(const auto& options, opt::SessionSave::Parse(args));

@@ -1,4 +1,4 @@
-// SESSION.CHECK: whether the sessions behind open sockets are still live.
+// SESSION.CHECK, which reports whether the sessions of open WebSockets are still live.
 
 #include <optional>
 #include <set>
@@ -29,7 +29,8 @@ Result<opt::SessionCheck> ParseCheck(Args args) {
   return options;
 }
 
-/// A handle is no secret, so the right to check must not be enough to keep a session alive.
+/// The TOUCH option requires permission for SESSION.TOUCH. A handle is not secret, so permission to
+/// check a session must not be enough to keep it alive.
 Result<void> CheckMayTouch(const CommandContext& ctx, std::string_view ns) {
   const ClientState& client = ctx.client;
   if (client.auth.rights == nullptr) return {};
@@ -42,7 +43,7 @@ Result<void> CheckMayTouch(const CommandContext& ctx, std::string_view ns) {
               "NOPERM this user has no permissions to run the 'session.touch' command");
 }
 
-/// Records a use of each of these live sessions. May suspend the command.
+/// Touches each of the live sessions in `keys`. May suspend the command.
 Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
   const SessionSpace& space = ctx.keys.sessions();
   for (const SessionKey& key : keys) {
@@ -63,12 +64,12 @@ bool FindCheckedUsers(Args args, std::vector<size_t>& keys) {
   return true;
 }
 
-/// SESSION.CHECK ns [TOUCH] [PARTIAL] USERS n user handle ... -> for each pair the AuthMark, or
-/// nil. PARTIAL concerns only the node that merges the replies of several shards.
+/// SESSION.CHECK ns [TOUCH] [PARTIAL] USERS n user handle ... -> each session's AuthMark, or nil if
+/// it is not live. PARTIAL only affects the node that merges the replies of several shards.
 Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, ParseCheck(args));
   if (options.touch) TRY_VOID(CheckMayTouch(ctx, args[1]));
-  // A replica that lags would take a new session for an ended one.
+  // A lagging replica would wrongly report a new session as ended.
   if (ctx.shard.following())
     return Fail(Code::kVerbatim, "READONLY Only a primary can answer SESSION.CHECK");
   if (const ClusterControl* const cluster = ctx.server.cluster)

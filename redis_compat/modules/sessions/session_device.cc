@@ -15,7 +15,7 @@ namespace {
 Result<void> AdmitProof(CommandContext& ctx, const SessionHandle& session) {
   const ProofLimiter::Verdict verdict = ctx.executor.proofs().Admit(session, ctx.shard.steady());
   if (verdict == ProofLimiter::Verdict::kNow) return {};
-  // A browser does not repeat a registration, so a busy node must not refuse it.
+  // Browsers do not retry a device registration, so a busy node delays it instead of refusing it.
   if (verdict == ProofLimiter::Verdict::kLater) return ctx.RetryAfter(ProofLimiter::kNodeWindowMs);
   return Fail(Code::kVerbatim, "RATELIMIT a session may send {} proofs in {} seconds",
               ProofLimiter::kOfSessionMax, ProofLimiter::kSessionWindowMs / kSecondMs);
@@ -46,7 +46,7 @@ Result<void> InspectDevice(CommandContext& ctx, const opt::SessionGet& options,
   return {};
 }
 
-/// SESSION.BIND token [NS ns] -> nil, or id, challenge.
+/// SESSION.BIND token [NS ns] -> nil, or the binding id and a challenge.
 Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionBind::Parse(args));
   TRY_VOID(CheckNodesSupport(ctx, "SESSION.BIND needs", Feature::kDevices));
@@ -61,12 +61,14 @@ Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.PROVE ns id [PROOF proof] [FOR seconds] -> nil; or challenge; or cookie, max_age.
+/// SESSION.PROVE ns id [PROOF proof] [FOR seconds] -> nil, a challenge, or a cookie with its
+/// maximum age.
 Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionProve::Parse(args));
   TRY_VOID(CheckNodesSupport(ctx, "SESSION.PROVE needs", Feature::kDevices));
-  // Nil makes the browser discard its key, so no session may be missed.
+  // A nil reply makes the browser discard its key, so wait for the current topology to be sure of
+  // finding the session.
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   const SessionSpace& space = ctx.keys.sessions();
   const FoundSession found = FindByBindingId(space, args[1], args[2], ctx.now);

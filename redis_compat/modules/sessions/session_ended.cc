@@ -38,7 +38,8 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
 
 }  // namespace
 
-/// SESSION.WHY token [NS ns] -> nil, or ns, user, handle, reason, by, created, seen, ended, meta.
+/// SESSION.WHY token [NS ns] -> nil, or a map that describes the session and says why, when and by
+/// whom it was ended.
 Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionWhy::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
@@ -55,8 +56,9 @@ Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Null();
 }
 
-/// SESSION.ENDED ns user -> the ended sessions as SESSION.WHY tells them, the newest first. With
-/// WITHCUT -> max, cut, sessions. MergeEnded describes the reply to a gathering.
+/// SESSION.ENDED ns user -> the user's ended sessions, newest first, in the format of SESSION.WHY.
+/// With WITHCUT, returns a map with `max`, `cut` and `sessions`. MergeEnded() describes each
+/// shard's reply when several are queried.
 Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));

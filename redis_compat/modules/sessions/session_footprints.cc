@@ -12,7 +12,8 @@ bool MayHaveCap(const FootprintContext& context, std::string_view ns) {
   return sessions == nullptr || sessions->PolicyOf(sessions->FindNamespace(ns)).max != 0;
 }
 
-/// A login of `user`. With `any_token`, it may count, end or move sessions in any slot.
+/// Returns the footprint of a login by `user`. With `any_token`, the login may count, end or move
+/// sessions in any slot.
 Footprint LoginFootprint(std::string_view user, bool any_token) {
   Footprint footprint{.kinds = Footprint::kLogins, .remote = any_token};
   if (any_token) footprint.conflicts = Footprint::kTokens | Footprint::kLists;
@@ -20,13 +21,14 @@ Footprint LoginFootprint(std::string_view user, bool any_token) {
   return footprint;
 }
 
-/// A command that begins with `ns id`, and may give the session of that id to `user`.
+/// Returns the footprint of a command that begins with `ns id` and may assign that session to
+/// `user`.
 Footprint IdFootprint(Args args, std::string_view user, const FootprintContext& context) {
   const std::string_view ns = args[1];
   const bool is_remote = !user.empty() && SlotOf(args[2]) != SlotOf(user);
   const bool is_scattered = is_remote || (!user.empty() && IsScattered(context.settings, ns));
   Footprint footprint = LoginFootprint(user, is_scattered && MayHaveCap(context, ns));
-  if (user.empty()) footprint.kinds |= Footprint::kTokens;  // the id may be any user's
+  if (user.empty()) footprint.kinds |= Footprint::kTokens;  // the session may belong to any user
   footprint.AddName(args[2]);
   footprint.conflicts |= TokenFootprint(context, ns).conflicts;
   if (is_remote) {
@@ -38,8 +40,9 @@ Footprint IdFootprint(Args args, std::string_view user, const FootprintContext& 
 
 }  // namespace
 
-// An old token may end its session in another slot. Lists reach the slot of any token if the
-// namespace is scattered, which this node may not know yet.
+// Reusing an old token may end its session in another slot. In a scattered namespace, commands on a
+// user's session list may also reach any token's slot, and this node may not yet know that the
+// namespace is scattered.
 Footprint TokenFootprint(const FootprintContext& context, std::string_view ns) {
   return {.kinds = Footprint::kTokens,
           .conflicts =
@@ -64,7 +67,7 @@ Footprint SessionSaveFootprint(Args args, const FootprintContext& context) {
   const auto options = opt::SessionSave::Parse(args);
   if (!options) return {};
   Footprint footprint = IdFootprint(args, options->user.value_or(""), context);
-  footprint.kinds |= Footprint::kTokens;  // it may end the login of any user
+  footprint.kinds |= Footprint::kTokens;  // SESSION.SAVE may log out any user
   return footprint;
 }
 
@@ -88,7 +91,7 @@ Footprint SessionRotateFootprint(Args args, const FootprintContext& context) {
 }
 
 Footprint SessionSetFootprint(Args args, const FootprintContext& context) {
-  for (const std::string_view arg : args.all())  // it may end the session in another shard
+  for (const std::string_view arg : args.all())  // LOGOUT may end a session in another shard
     if (EqualsIgnoreCase(arg, "LOGOUT"))
       return {.kinds = Footprint::kTokens, .conflicts = Footprint::kSessions};
   return TokenCommandFootprint<opt::SessionSet>(args, context);

@@ -1,4 +1,5 @@
-// SESSION.LIST, REVOKE, REVOKEALL, POLICY, NAMESPACES and STATS: many sessions at once.
+// Commands that operate on many sessions: SESSION.LIST, REVOKE, REVOKEALL, POLICY, NAMESPACES and
+// STATS.
 
 #include <algorithm>
 #include <set>
@@ -42,17 +43,17 @@ Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
   return {};
 }
 
-/// Whether this shard tells that `ns` is scattered, or any namespace if that is empty. The answers
-/// of all shards are added up, so only the owner of one slot does.
+/// Whether this shard reports `ns` as scattered. An empty `ns` means any namespace. The replies of
+/// all shards are summed, so only the owner of slot 0 reports it.
 bool TellsScattered(const CommandContext& ctx, std::string_view ns) {
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return false;
   return ctx.keys.sessions().Owns(0) && IsScattered(cluster->topology()->settings, ns);
 }
 
-/// The suffix of a cursor of LIST, which tells where the user's sessions are. A position in a list
-/// has no meaning in another shard. Empty: there is no other shard, or a node does not know
-/// suffixes.
+/// Returns the suffix of a SESSION.LIST cursor, which records where the user's sessions are,
+/// because a list position is meaningless in another shard. Returns "" if there is only one shard,
+/// or if a node does not support suffixes.
 std::string CursorSuffix(const CommandContext& ctx, std::string_view ns, std::string_view user) {
   if (ctx.server.cluster == nullptr || ctx.keys.sessions().OwnsAll()) return {};
   const Topology& topology = *ctx.server.cluster->topology();
@@ -69,7 +70,8 @@ std::string_view PositionOf(const CommandContext& ctx, Args args, std::string_vi
   return cursor.substr(at) == CursorSuffix(ctx, args[1], args[2]) ? cursor.substr(0, at) : "0";
 }
 
-/// As FindNamedSession. An outgoing session is still named by its last token.
+/// Like FindNamedSession(), but also finds a session that is moving to another shard by its last
+/// token.
 NamedSession FindNamed(CommandContext& ctx, std::string_view ns, std::string_view user,
                        std::string_view token, bool may_write) {
   const SessionSpace& space = ctx.keys.sessions();
@@ -107,7 +109,8 @@ Result<void> CheckCapacityToRevoke(const CommandContext& ctx, std::string_view n
   return Fail(Code::kNoMemory, "");
 }
 
-/// SESSION.LIST ns user [CURSOR c] [COUNT n] [CURRENT token] -> cursor, sessions.
+/// SESSION.LIST ns user [CURSOR c] [COUNT n] [CURRENT token] -> the next cursor and a page of
+/// sessions.
 Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
@@ -136,7 +139,7 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 /// SESSION.REVOKE ns user ALL | HANDLE n handle ... [EXCEPT token | EXCEPTHANDLE handle] [NOSYNC]
-/// -> how many ended.
+/// -> the number of sessions ended.
 Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
@@ -147,7 +150,8 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
   if (options.all && AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const SessionSpace& space = ctx.keys.sessions();
-  // The command frees memory by ending sessions, so its row has no kDenyOom.
+  // SESSION.REVOKE frees memory by ending sessions, so it lacks kDenyOom and checks capacity
+  // itself.
   if (options.all) TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
   NamedSession except;
   except.live = separated;
@@ -167,7 +171,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   return ReplyEnded(ended, is_complete, reply);
 }
 
-/// SESSION.REVOKEALL ns -> how many ended.
+/// SESSION.REVOKEALL ns -> the number of sessions ended.
 Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
@@ -187,8 +191,9 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
     if (!args.Is(2, "SET"))
       return Fail(Code::kInvalid, "unknown option '{}', must be SET", Shown(args[2]));
     if (args.size() == 3) return Fail(Code::kInvalid, "SET needs a name and a value");
-    // A namespace is never freed, and there can be any number of names. The policy of an existing
-    // namespace needs no more memory than before, and a shorter tombstone time may free some.
+    // When memory is full, refuse only a new namespace: namespaces are never freed, and their
+    // number is unlimited. Changing an existing policy needs no extra memory, and a shorter
+    // tombstone time may free some.
     if (space.FindNamespace(args[1]) == nullptr && MemoryIsFull(ctx))
       return Fail(Code::kNoMemory, "");
     std::vector<std::string_view> items;
@@ -207,7 +212,8 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
     const SessionQuota old_quota = policy.quota;
     const uint32_t old_history_max = policy.history_max;
     TRY_VOID(SetPolicyItems(policy, items));
-    // A higher limit frees all ended sessions at once: see SessionSpace::TrimHistory.
+    // Raising history-max frees all ended sessions in one step (SessionSpace::TrimHistory), so
+    // first let the background cleanup finish.
     if (policy.history_max > old_history_max && space.IsFreeingRevoked() &&
         !ctx.client.multi.in_exec)
       return ctx.RetryAfter(1);
@@ -252,8 +258,8 @@ Result<void> SessionNamespaces(CommandContext& ctx, Args /*args*/, Reply& reply)
   return {};
 }
 
-/// SESSION.STATS [ns] -> live, anonymous, bytes; and since this process started created, destroyed,
-/// expired, evicted, revoked, reuse and refused; scattered.
+/// SESSION.STATS [ns] -> the current session counts and memory usage, the event counters since
+/// startup, and whether the namespace is scattered.
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2)
     return Fail(Code::kInvalid, "unknown option '{}', expected only a namespace", Shown(args[2]));

@@ -20,7 +20,7 @@ namespace {
 
 constexpr size_t kTokenBytesMax = 1024;
 
-/// Checks the length of a token that a client has made.
+/// Checks the length of a client-generated token.
 Result<void> CheckOwnToken(std::string_view name, std::string_view token) {
   if (token.size() >= kForeignTokenCharsMin && token.size() <= kTokenBytesMax) return {};
   return Fail(Code::kOutOfRange, "{} has {} characters, must be {} to {}", name, token.size(),
@@ -48,7 +48,8 @@ constexpr UndeliveredToken kRotated = {
     .operation = &RecordUndeliveredRotation,
     .outcome = "The session has a new token, which repeating the ROTATE returns for a minute, but",
     .token = {}};
-// Used if another node becomes the primary. It has another login key, and cannot compute the token.
+// The fallback for an undelivered token after a failover. The new primary has a different login key
+// and cannot recompute the token, so the session is ended.
 constexpr UndeliveredToken kLost = {
     .operation = &EndUndeliveredSession, .outcome = "The session has ended, because", .token = {}};
 constexpr UndeliveredToken kLoggedIn = {kRotated.operation, kRotated.outcome, {}, &kLost};
@@ -77,7 +78,7 @@ Result<void> ReplyIssued(CommandContext& ctx, const IssuedSession& issued,
   return {};
 }
 
-/// Has the reply wait for the evictions in other shards, and list them too.
+/// Holds the reply until other shards report their evictions, and adds those to the reply.
 void EvictElsewhere(const CommandContext& ctx, OtherShards& others, const IssuedSession& issued) {
   if (!others.NeedsEvictions()) [[likely]]
     return;
@@ -96,7 +97,8 @@ void EvictElsewhere(const CommandContext& ctx, OtherShards& others, const Issued
 
 }  // namespace
 
-/// SESSION.CREATE ns user [options] -> token, handle, version, deadline, abs, evicted.
+/// SESSION.CREATE ns user [options] -> the new session's token, handle, version and expiry times,
+/// and the sessions that it evicted.
 Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
@@ -128,7 +130,8 @@ Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply) {
   return ReplyIssued(ctx, issued, kMade, reply);
 }
 
-/// SESSION.PUT ns token user|"" [options] -> version, deadline; nil if NX or XX prevents it.
+/// SESSION.PUT ns token user|"" [options] -> the version and expiry time, or nil if the NX or XX
+/// condition is not met.
 Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckOwnToken("token", args[2]));

@@ -1,4 +1,4 @@
-// What a client with limited rights may do with tokens and quotas.
+// Permission checks on tokens and quotas for clients with restricted accounts.
 
 #include <utility>
 
@@ -23,7 +23,8 @@ void ConfineToken(const CommandContext& ctx, PresentedToken& token) {
   const SessionSpace::Found found = space.Find(token.key, ctx.now);
   if (found.entry != nullptr && !CheckMayUse(ctx, space.NamespaceOf(found.view).name))
     token.ns = kNoNamespace;
-  // Only the shard of the session knows its namespace. It is told for which ones the use counts.
+  // Only the shard that holds the session knows its namespace, so report the token reuse to it once
+  // for each namespace that the client may use.
   const AclUser& rights = *ctx.client.auth.rights;
   if (!found.elsewhere || MayUseNamespace(rights, ctx.command, kNoNamespace)) return;
   const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);

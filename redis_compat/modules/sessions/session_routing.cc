@@ -28,7 +28,8 @@ ReplyToken PropertyOf(std::string_view session, std::string_view name) {
   return {};
 }
 
-/// Two shards may report a session that is in transit. The first copy stays.
+/// Keeps only the first copy of each session, because two shards may both report a session in
+/// transit.
 void DropRepeatedSessions(EncodedSessions& sessions) {
   std::set<std::string_view> handles;
   std::erase_if(sessions, [&](std::string_view session) {
@@ -49,7 +50,7 @@ std::string EncodeSessionPage(std::string_view cursor, EncodedSessions sessions)
   return fmt::format("*2\r\n${}\r\n{}\r\n{}", cursor.size(), cursor, EncodeArray(sessions));
 }
 
-/// The error that says how the shards' policies differ. Empty: they do not.
+/// Returns an error that describes how the shards' policies differ, or "" if they agree.
 std::string PolicyDifference(const ShardReplies& replies) {
   for (const ShardReply& reply : replies.all) {
     const std::vector<std::string_view> first = EncodedElements(replies.all.front().bytes);
@@ -92,7 +93,8 @@ std::vector<std::string> ListArgsFor(uint32_t shard, Args args) {
     const std::string name = std::to_string(shard) + ":";
     std::string_view rest = args[i + 1];
     its[i + 1] = kEndCursor;
-    // From the suffix, a shard that had no more sessions notices that slots have moved.
+    // Keep the cursor's suffix, so that even a shard that has finished can detect that slots have
+    // moved.
     its[i + 1] += rest.substr(std::min(rest.rfind('@'), rest.size()));
     while (!rest.empty()) {
       const std::string_view part = rest.substr(0, rest.find(','));
@@ -116,7 +118,7 @@ std::string MergeListed(const ShardReplies& replies) {
   return EncodeSessionPage(cursor.empty() ? "0" : cursor, std::move(sessions));
 }
 
-// SESSION.SCAN and REVOKEMATCH
+// Routing for SESSION.SCAN and SESSION.REVOKEMATCH.
 
 bool ScanIsScattered(const Topology& topology, Args args) {
   return SessionsAreScattered(topology, args) && AllSupport(topology, Feature::kScanByUser) &&
@@ -128,7 +130,8 @@ bool ScansAllShards(Args args) {
   return options && options->all;
 }
 
-// The page ends at the least cursor of all shards. The next page has the sessions after it.
+// The merged page ends at the lowest cursor of any shard. Sessions beyond it are left for the next
+// page.
 std::string MergeScanned(const ShardReplies& replies) {
   int64_t end = INT64_MAX;
   for (const ShardReply& reply : replies.all) {
@@ -149,7 +152,8 @@ std::string MergeScanned(const ShardReplies& replies) {
   return EncodeSessionPage(std::to_string(end == INT64_MAX ? 0 : end), std::move(sessions));
 }
 
-// The next page begins at the least cursor. A shard that has gone further finds less to end there.
+// The next page starts at the lowest cursor of any shard. A shard that was further ahead just
+// rescans a range whose matches it has already revoked.
 std::string MergeRevokedMatches(const ShardReplies& replies) {
   int64_t next = 0;
   int64_t ended = replies.earlier_sum.value_or(0);
@@ -163,7 +167,7 @@ std::string MergeRevokedMatches(const ShardReplies& replies) {
   return fmt::format("*2\r\n${}\r\n{}\r\n:{}\r\n", cursor.size(), cursor, ended);
 }
 
-// SESSION.CHECK
+// Routing for SESSION.CHECK.
 
 bool HasPartialOption(Args args) {
   const auto options = opt::SessionCheck::Parse(args);
@@ -191,7 +195,8 @@ bool AllSessionsFound(const ShardReplies& replies) {
   return std::ranges::none_of(ElementsByKeys(replies), IsNilReply);
 }
 
-// SESSION.PROVE and READ. Only the shard of the session replies with anything but nil.
+// Routing for SESSION.PROVE and SESSION.READ. Every shard replies nil except the one that holds the
+// session.
 
 namespace {
 
@@ -218,7 +223,8 @@ std::string MergeOfHolder(const ShardReplies& replies) {
   return ReplyOfHolder(replies).value_or(std::string(replies.all.front().bytes));
 }
 
-// SESSION.UPDATE. Each attempt changes all sessions again, so only the last one counts them.
+// Routing for SESSION.UPDATE. Each retry updates all sessions again, so only the last attempt's
+// count is reported.
 
 std::string MergeUpdated(const ShardReplies& replies) {
   int64_t count = 0;
@@ -226,7 +232,8 @@ std::string MergeUpdated(const ShardReplies& replies) {
   return fmt::format(":{}\r\n", count);
 }
 
-// With IFVER, the command conflicts with its own change if it meets the session a second time.
+// With IFVER, a retried SESSION.UPDATE conflicts with its own earlier change. Report that as
+// success.
 std::optional<std::string> MergeRefusedUpdate(const ShardReplies& replies) {
   const ShardReply* const failed = replies.FirstFailed();
   if (failed == nullptr || !replies.owners_agree) return std::nullopt;
@@ -243,10 +250,11 @@ std::optional<std::string> MergeRefusedUpdate(const ShardReplies& replies) {
   return std::string(failed->bytes);
 }
 
-// SESSION.ENDED, POLICY and NAMESPACES
+// Routing for SESSION.ENDED, SESSION.POLICY and SESSION.NAMESPACES.
 
-// A shard's list begins with history-max if that is not the default. With WITHCUT, the list is the
-// last value of a map that begins with "max".
+// Merges the shards' replies to SESSION.ENDED. Each shard's list starts with history-max, unless
+// that has its default value. With WITHCUT, the list is the last value of a map whose first key is
+// "max".
 std::string MergeEnded(const ShardReplies& replies) {
   int64_t max = kHistoryMaxDefault;
   bool is_cut = false;

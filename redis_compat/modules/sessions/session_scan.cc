@@ -15,7 +15,7 @@
 namespace cloakroom {
 namespace {
 
-/// What a client's page of SESSION.SCAN must cover in this shard.
+/// Determines which sessions of this shard a page of SESSION.SCAN must cover.
 ScanScope ScopeOf(const CommandContext& ctx, bool wants_all) {
   if (ctx.client.origin.cluster_aware && !wants_all) return ScanScope::kShard;
   const SessionSpace& sessions = ctx.keys.sessions();
@@ -57,8 +57,9 @@ Result<ScanPage> ReadPage(CommandContext& ctx, std::string_view ns, const opt::O
 
 }  // namespace
 
-/// SESSION.SCAN ns [CURSOR c] [COUNT n] [ALL] [conditions] -> cursor, sessions. A part of a
-/// gathering also has the position of each session, between the two.
+/// SESSION.SCAN ns [CURSOR c] [COUNT n] [ALL] [conditions] -> the next cursor and a page of
+/// sessions. A reply that will be merged with those of other shards also lists the sessions'
+/// positions, after the cursor.
 Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionScan::Parse(args));
@@ -71,7 +72,8 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   const bool is_first_run = ctx.client.wait.until_ms == kNoDeadline;
   bool is_unanswered = false;
   std::erase_if(page.sessions, [&](const ScanPage::Session& each) {
-    // The gathering drops the second copy of a user's session, which has the same position.
+    // Both copies of a user's session in transit have the same position, so the merge removes the
+    // duplicate.
     if (is_part && !space.View(*each.entry).anonymous()) return false;
     const std::optional<bool> has_arrived =
         HasArrivedElsewhere(ctx, SessionKey::FromBytes(each.entry->key()), is_first_run);
@@ -94,7 +96,8 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.REVOKEMATCH ns [CURSOR c] [COUNT n] conditions -> cursor, how many ended.
+/// SESSION.REVOKEMATCH ns [CURSOR c] [COUNT n] conditions -> the next cursor and the number of
+/// sessions ended.
 Result<void> SessionRevokeMatch(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const auto& options, opt::SessionRevokeMatch::Parse(args));

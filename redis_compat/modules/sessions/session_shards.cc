@@ -26,13 +26,14 @@ namespace {
 constexpr const char* kNewShardUnreachable =
     "-UNCERTAIN The shard of the session's new id has not answered\r\n";
 
-/// Holds the reply to a command that has been executed: see Delivery::poll.
+/// Holds the reply to an executed command until `poll` releases it.
 void HoldReply(CommandContext& ctx, decltype(Delivery::poll) poll) {
   ctx.executor.acks().SetPolled(std::make_shared<Delivery>(Delivery{.poll = std::move(poll)}));
   ctx.ends_login = ctx.is_polled = true;
 }
 
-/// Applies `ack replicas` to a job that has brought a session to `slot`. May suspend the command.
+/// Enforces the `ack replicas` policy for a job that has moved a session to `slot`. May suspend the
+/// command.
 Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, uint64_t job,
                            uint32_t slot) {
   const SessionPolicy* const policy = logins.UnmetAckPolicy(job, slot);
@@ -53,7 +54,8 @@ Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, 
   return ctx.RetryAfter(std::clamp<TimeMs>(waited_ms, 1, 20));
 }
 
-/// The actor to name in messages. Empty without an audit log, or if a node could not read it.
+/// Returns the actor to send to other shards for their audit logs. It is empty if auditing is off,
+/// or if a node is too old to parse it.
 Actor ActorOf(const CommandContext& ctx) {
   const AuditLog& audit = ctx.executor.audit();
   const bool is_wanted =
@@ -89,7 +91,7 @@ OtherShards::OtherShards(CommandContext& ctx, const opt::ForOtherShards& options
       cluster_(ctx.client.multi.is_open ? nullptr : ctx.server.cluster),
       checks_(cluster_ == nullptr ? nullptr : cluster_->user_checks()) {}
 
-/// nullptr: there is no other shard.
+/// Returns the coordinator of cross-shard logins, or nullptr if there is no other shard.
 CrossShardLogins* OtherShards::logins() const {
   return cluster_ == nullptr ? nullptr : cluster_->logins();
 }
@@ -109,7 +111,7 @@ Error OtherShards::Refusal(Error error) {
   return !*outcome && outcome->error().code == Code::kBlocked ? outcome->error() : error;
 }
 
-/// Whether another shard must say if `user` is blocked.
+/// Whether another shard must be asked if `user` is blocked.
 bool OtherShards::MayBeBlockedElsewhere(std::string_view ns, std::string_view user) const {
   if (checks_ == nullptr || ctx_.keys.sessions().IsOpen(SlotOf(user)) ||
       InjectBug(Bug::kScatteredIgnoresBlock))
@@ -118,10 +120,9 @@ bool OtherShards::MayBeBlockedElsewhere(std::string_view ns, std::string_view us
          cluster_->topology()->settings.contains(NamespaceSetting(kBlocksSetting, ns));
 }
 
-/// Agrees that `user` gets a session.
-///   self          the session that is rotated, if the user has it already
-///   is_scattered  it will be outside the user's slot. No client may learn of it before all
-///                 primaries know that the namespace is scattered
+/// Checks that `user` may get a session. `self` is the session being rotated, if the user already
+/// owns it. `is_scattered` means that the session will be stored outside the user's slot. No client
+/// may see such a session until all primaries know that the namespace is scattered.
 Result<void> OtherShards::Agree(std::string_view ns, std::string_view user,
                                 std::optional<SessionHandle> self, bool is_scattered) {
   if (IsBlocked(ctx_.keys, ns, user, ctx_.now)) return Blocked();
@@ -137,7 +138,8 @@ Result<void> OtherShards::Agree(std::string_view ns, std::string_view user,
   return {};
 }
 
-/// Has other shards check the user's block, the cap and AUTHAT, unless this one can do so alone.
+/// Asks other shards to check the user's block, the session limit and AUTHAT, unless this shard can
+/// decide alone.
 Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_view user,
                                              std::optional<SessionHandle> self, bool is_scattered) {
   if (checks_ == nullptr) return {};
@@ -147,7 +149,7 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
   if (options_.cap) cap = *options_.cap;
   if (cap.max != 0 && !is_scattered && !IsScattered(cluster_->topology()->settings, ns)) {
     TRY_VOID(AwaitCurrentTopology(ctx_, ns));
-    cap = {};  // one shard has all sessions of the user
+    cap = {};  // all of the user's sessions are in one shard, which enforces the limit
   }
   // Only the user's shard is sure to know of a REVOKE ALL.
   const std::optional<AuthTime> login = AuthTimeOf(ctx_, options_);
@@ -181,7 +183,8 @@ Result<void> OtherShards::AgreeToPut(std::string_view ns, const PresentedToken& 
   if ((logins() == nullptr && !ctx_.keys.HasBlocks()) || user.empty()) return {};
   const SessionSpace::Found found = ctx_.keys.sessions().Find(token.key, ctx_.now);
   if (IsLive(found) && found.view.user == user) {
-    // Only a later AUTHAT is a login, so only that is worth refusing a transaction.
+    // Only a newer AUTHAT counts as a login. In a transaction, skip the cross-shard check for an
+    // older one, because the check would make the transaction fail.
     const std::optional<AuthTime> login = AuthTimeOf(ctx_, options_);
     if (!login) return {};
     const TimeMs known = ctx_.ToWall(found.view.auth_at);
@@ -196,7 +199,8 @@ Result<void> OtherShards::AgreeToRotate(const PresentedToken& token) {
   if (logins() == nullptr && !ctx_.keys.HasBlocks()) return {};
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionSpace::Found found = FindSession(sessions, token.key, ctx_.now, token.ns);
-  if (!IsLive(found)) return {};  // the command repeats an earlier one, or will be refused
+  // If the session is not live, the command is either a retry or will be refused.
+  if (!IsLive(found)) return {};
   const std::string_view ns = sessions.NamespaceOf(found.view).name;
   const std::string_view user =
       found.view.anonymous() ? options_.user.value_or("") : found.view.user;
@@ -207,7 +211,7 @@ Result<void> OtherShards::AgreeToRotate(const PresentedToken& token) {
 
 void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
   auto& evictions = ctx_.client.wait.Progress<Wait::Call>().evictions;
-  if (evictions == nullptr)  // otherwise StartRemoteLogin has seen to it
+  if (evictions == nullptr)  // StartRemoteLogin() may have scheduled the evictions already
     evictions = checks_->EvictAfter(
         ctx_.client.id,
         [&shard = ctx_.shard, key,
@@ -227,7 +231,8 @@ void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
       });
 }
 
-/// The namespaces of which a session in another shard may be: see LoginMessage::namespaces.
+/// Returns the namespaces in which the client may access a session on another shard, for
+/// LoginMessage::namespaces.
 std::vector<std::string> OtherShards::AllowedNamespaces() const {
   const AclUser* const rights = ctx_.client.auth.rights.get();
   const auto may_use = [&](std::string_view ns) {
@@ -276,7 +281,8 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
     TRY_VOID(CheckNodesSupport(ctx_, "a login that changes the session needs"));
   const std::string_view user = request.user.value_or(found.view.user);
   is_remote_ = !request.to || request.to->key.slot() == SlotOf(user);
-  // These refusals come before those of the cap, as within one shard.
+  // Validate the rotation before the session limit, so that errors have the same priority as within
+  // one shard.
   if (IsLive(found) && (IsScattered(cluster_->topology()->settings, ns) || request.to)) {
     TRY_VOID(CheckRotation(found, request));
     TRY_VOID(MergeOf(sessions, found, changes));
@@ -323,7 +329,7 @@ Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedT
   if (job == 0) {
     const std::string_view place = request.to ? request.to->text : *request.user;
     if (!logins()->IsRemote(place)) {
-      // While the slot is on its way, nobody can say whose it will be.
+      // While the slot is migrating, its final owner is unknown, so wait for the migration.
       if (sessions.IsOpen(SlotOf(place))) return std::nullopt;
       return ctx_.Suspend(await::Slot{});
     }

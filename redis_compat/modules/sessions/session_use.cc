@@ -20,7 +20,7 @@ bool WantsData(const opt::SessionGet& options, const SessionView& session) {
   return !options.no_data && (!options.if_newer || session.version > *options.if_newer);
 }
 
-/// As WriteFields, for those that the option FIELDS names.
+/// Like WriteFields(), but writes only the fields that the FIELDS option selects.
 void WriteWantedFields(const SessionView& session, const FieldNames& names,
                        const opt::FieldNames& option, size_t header, Reply& reply) {
   if (!option.field_names) return WriteFields(session, names, header, reply);
@@ -42,7 +42,8 @@ void WriteBriefSession(const SessionView& session, const FieldNames& names,
   if (data) WriteWantedFields(session, names, options, header, reply);
 }
 
-/// Writes the user, the version, the handle, the number of pairs of meta, the meta and the fields.
+/// Writes the JOINED reply: the user, version, handle, number of metadata pairs, metadata and
+/// fields.
 void WriteJoinedSession(const SessionView& session, const FieldNames& names,
                         const opt::SessionGet& options, Reply& reply) {
   const bool data = WantsData(options, session);
@@ -51,7 +52,7 @@ void WriteJoinedSession(const SessionView& session, const FieldNames& names,
               session, names, data, data, reply);
 }
 
-/// As TokenAt. With a namespace, args[i] may also be an id of SESSION.SAVE.
+/// Like TokenAt(), but if NS is given, args[i] may also be a session id from SESSION.SAVE.
 PresentedToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
                            const opt::OfToken& options) {
   const PresentedToken token = TokenAt(ctx, args, i, options);
@@ -133,7 +134,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.SET token [options] -> the version.
+/// SESSION.SET token [options] -> the session's new version.
 Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionSet::Parse(args));
   const PresentedToken token = TokenAt(ctx, args, 1, options);
@@ -148,7 +149,7 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(*version);
 }
 
-/// SESSION.INCR token field increment [FOLLOW] [NS ns] -> the value.
+/// SESSION.INCR token field increment [FOLLOW] [NS ns] -> the field's new value.
 Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t increment, args.Integer(3, "increment is not an integer or out of range"));
   TRY(const auto& options, opt::SessionIncr::Parse(args));
@@ -183,13 +184,16 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   std::vector<PresentedToken> tokens;
   tokens.reserve(end - 1);
   for (size_t i = 1; i < end; ++i) tokens.push_back(TokenOrIdAt(ctx, args, i, options));
-  // The namespace of an ended token is not known. If the command names a namespace, all its tokens
-  // wait alike. Otherwise the wait would tell something about tokens of other applications.
+  // The namespace of an ended token is unknown. If the command names a namespace, apply its ack
+  // policy to all tokens, so that the reply's timing reveals nothing about other applications'
+  // tokens.
   if (options.ns)
     ApplyAckPolicy(ctx, *options.ns);
   else
     for (const PresentedToken& token : tokens) ApplyAckPolicy(ctx, token);
-  if (has_waited)  // EndSuccessors has ended the sessions of a slot that has begun to move since
+  // Skip tokens whose slot began to migrate during the wait. EndSuccessors() has already ended
+  // their sessions.
+  if (has_waited)
     std::erase_if(tokens, [&ctx](const PresentedToken& token) {
       return !ctx.keys.sessions().IsOpen(token.key.slot());
     });

@@ -13,10 +13,12 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kStatsDelayMaxMs = 250;  // logins between shards wait behind SESSION.STATS
+// The longest time for which SESSION.STATS may delay cross-shard logins.
+constexpr TimeMs kStatsDelayMaxMs = 250;
 constexpr TimeMs kNewOwnerWaitMs = 500;
 
-/// nullptr: there is no other shard, this is a replica, or EXEC is only probing its queue.
+/// Returns the coordinator of cross-shard logins. Returns nullptr if there is no other shard, on a
+/// replica, and during the dry run of a transaction.
 CrossShardLogins* LoginsOfPrimary(const CommandContext& ctx) {
   ClusterControl* const cluster = ctx.server.cluster;
   return cluster == nullptr || ctx.shard.following() || ctx.client.multi.is_open
@@ -24,8 +26,8 @@ CrossShardLogins* LoginsOfPrimary(const CommandContext& ctx) {
              : cluster->logins();
 }
 
-/// Sets the command's deadline to `limit_ms` after it began to wait. Returns whether that is still
-/// to come.
+/// Sets the command's deadline to `limit_ms` after it began to wait. Returns false if the deadline
+/// has passed.
 Result<bool> MayWaitUpTo(CommandContext& ctx, TimeMs limit_ms) {
   if (ctx.client.multi.in_exec)
     return Fail(Code::kVerbatim, "TRYAGAIN A transaction or script cannot wait for other shards");
@@ -58,14 +60,16 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   const bool is_outgoing = logins->IsOutgoing(ns, user, ctx.client.id);
   TRY(const bool may_wait, is_outgoing ? MayWaitUpTo(ctx, kOtherShardMs) : false);
   if (may_wait) {
-    // The delay grows until it outlasts the departures in progress.
+    // Delay new session moves for longer on each retry, until the moves in progress have time to
+    // finish.
     TimeMs waited_ms = ctx.shard.steady() - ctx.client.wait.Progress<Wait::Call>().since_ms;
     if (IsRepeatable(*ctx.command.spec)) waited_ms = std::min(waited_ms, kStatsDelayMaxMs);
     logins->transits().DelayDepartures(ns, user, waited_ms + 1);
     return ctx.Suspend(await::RemoteCall{ctx.client.id});
   }
   if (!user.empty()) TRY_VOID(AwaitCurrentTopology(ctx, ns));
-  // A revocation would end the sessions of slots that have just arrived, and no shard count them.
+  // Wait while this shard takes over slots. Otherwise a revocation would end their sessions without
+  // any shard counting them.
   if (ctx.client.origin.is_forwarded && !ctx.client.multi.in_exec &&
       ctx.server.cluster->takes_over_slots())
     TRY_VOID(AwaitOtherShard(ctx, kNewOwnerWaitMs));
@@ -94,7 +98,8 @@ Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns, std::strin
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   const UserChecks* const checks = logins == nullptr ? nullptr : ctx.server.cluster->user_checks();
   if (checks == nullptr || ctx.client.multi.in_exec || !checks->IsEvicting(ns, user)) return {};
-  logins->transits().Record(ns, user);  // other shards may have answered already
+  // Force a retry on all shards, because some may have answered before the eviction.
+  logins->transits().Record(ns, user);
   TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
   return may_wait ? ctx.RetryAfter(1) : Result<void>();
 }
