@@ -39,7 +39,8 @@ char Unescaped(char c) {
   }
 }
 
-// Reads one argument that contains quotes. It starts at `at`, and at() is its end afterwards.
+// Reads one inline argument that contains quotes, starting at `at`. Afterwards, at() returns its
+// end.
 class QuotedArg {
  public:
   QuotedArg(std::string_view line, size_t at) : line_(line), at_(at) {}
@@ -57,7 +58,7 @@ class QuotedArg {
   [[nodiscard]] std::string Take() { return std::move(arg_); }
 
  private:
-  // After a closing quote, only a blank or the end may follow.
+  // A closing quote must be followed by whitespace or the end of the line.
   [[nodiscard]] bool AtBoundary() const { return at_ == line_.size() || IsBlank(line_[at_]); }
 
   bool ReadDouble() {

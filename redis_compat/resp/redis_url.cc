@@ -50,7 +50,8 @@ Result<void> ReadCredentials(std::string_view credentials, RedisUrl& url) {
   return {};
 }
 
-/// Errors quote nothing: without its @, a password is taken for a part of the address.
+/// Parses the host and port. Errors never quote the input, because a URL with a missing @ has its
+/// password there.
 Result<void> ReadAddress(std::string_view address, RedisUrl& url) {
   size_t colon = address.rfind(':');
   if (address.starts_with('[')) {  // IPv6 addresses contain colons

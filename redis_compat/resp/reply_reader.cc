@@ -8,7 +8,7 @@ namespace {
 
 constexpr int kDepthMax = 1000;
 
-/// Reads the element at the beginning of `bytes`, and removes it there. False: it is malformed.
+/// Parses and removes the first RESP element of `bytes`. Returns false if it is malformed.
 bool TakeElement(std::string_view& bytes, int depth, ReplyTree& out) {
   const ReplyToken token = TakeReplyToken(bytes);
   if (!token.ok() || depth > kDepthMax) return false;

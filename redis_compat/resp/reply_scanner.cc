@@ -6,8 +6,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint8_t kDigitsMax = 12;                    // of a length
-constexpr uint64_t kElementsMax = uint64_t{1} << 40;  // of a whole reply
+// The maximum number of digits in a RESP length, and of elements in a whole reply.
+constexpr uint8_t kDigitsMax = 12;
+constexpr uint64_t kElementsMax = uint64_t{1} << 40;
 
 }  // namespace
 
@@ -62,14 +63,14 @@ bool ReplyScanner::TakeType(char type) {
     case '_':  // null
       part_ = Part::kLine;
       return true;
-    case '$':  // string
+    case '$':  // bulk string
     case '=':  // verbatim string
-    case '!':  // long error
+    case '!':  // bulk error
     case '*':  // array
     case '~':  // set
     case '>':  // push
     case '%':  // map
-    case '|':  // attributes, which stand before an element
+    case '|':  // attributes, which precede an element
       part_ = Part::kLength;
       length_ = 0;
       digits_ = 0;
@@ -93,7 +94,7 @@ bool ReplyScanner::TakeLengthByte(char byte) {
   return byte == '\n' && digits_ > 0 && TakeLength();
 }
 
-/// Decides what follows the line with the length.
+/// Chooses the next scanner state after a length line has been read.
 bool ReplyScanner::TakeLength() {
   if (is_null_) {
     EndElement();

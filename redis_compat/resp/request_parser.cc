@@ -55,8 +55,8 @@ bool ReadStrictCount(std::string_view text, int64_t& value) {
   return true;
 }
 
-// Finds `what` in input[from, until). Fails if a NUL stands before it, because a NUL hides the rest
-// of a line, as in Redis. Such a line ends only when it is too long.
+// Finds `what` in input[from, until). As in Redis, a NUL byte hides the rest of the line, so the
+// search fails if one comes first. Such a line is eventually rejected as too long.
 size_t FindInLine(std::string_view input, size_t from, size_t until, char what) {
   if (from >= until) return kNotFound;
   const auto* hit = static_cast<const char*>(std::memchr(input.data() + from, what, until - from));
@@ -75,12 +75,12 @@ struct RequestParser::Unfinished {
     size_t size;
   };
   size_t position = 0;     // offset of the first byte that is not parsed
-  size_t scanned = 0;      // up to here there is no end of a line
+  size_t scanned = 0;      // the input before this offset has no line ending
   bool hidden = false;     // the line has a NUL, so its end cannot be found
-  bool counted = false;    // the array's header is parsed
-  bool discards = false;   // see Discard
+  bool counted = false;    // whether the array header has been parsed
+  bool discards = false;   // whether the rest of the request is being skipped
   int64_t args_left = 0;   // arguments left to parse, including the current one
-  int64_t arg_bytes = -1;  // size of the current argument; -1: its header is not parsed
+  int64_t arg_bytes = -1;  // size of the current argument, or -1 before its header is parsed
   std::vector<Arg> args;
   std::string error;
 };
@@ -105,7 +105,7 @@ bool RequestParser::Discard() {
   return true;
 }
 
-/// The step for input that ends within an array.
+/// Returns the parse result for input that ends in the middle of an array.
 RequestParser::Step RequestParser::NeedMore(size_t input_bytes) {
   Unfinished& at = *unfinished_;
   if (!at.discards) return {Status::kNeedMore, 0};
