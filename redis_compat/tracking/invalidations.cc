@@ -13,12 +13,13 @@
 namespace cloakroom {
 namespace {
 
-/// A channel carries pushes whatever its client speaks.
+/// Whether the client accepts push messages. A forwarding channel always does, regardless of its
+/// client's protocol.
 bool TakesPushes(const ClientState& client) {
   return client.protocol == 3 || client.origin.is_forwarded;
 }
 
-/// Appends one message. Without keys it invalidates everything.
+/// Appends one invalidation message. An empty `keys` invalidates the whole cache.
 void AppendInvalidation(std::string& out, const ClientState& to,
                         std::span<const std::string> keys) {
   out += TakesPushes(to) ? ">2\r\n$10\r\ninvalidate\r\n"
@@ -28,7 +29,7 @@ void AppendInvalidation(std::string& out, const ClientState& to,
   for (const std::string& key : keys) static_cast<void>(reply.Bulk(key));
 }
 
-/// One message for each key, or under BCAST for each prefix.
+/// Encodes one invalidation message per key, or one per prefix in BCAST mode.
 std::string EncodeInvalidations(const Tracker& tracker, const ClientState& to, bool drops_all,
                                 std::vector<std::string>& keys) {
   std::string out;
@@ -41,7 +42,7 @@ std::string EncodeInvalidations(const Tracker& tracker, const ClientState& to, b
     keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   }
   for (size_t begin = 0, end = 1; begin < keys.size(); begin = end++) {
-    // Prefixes do not overlap, so that of a key is the last one that does not sort after it.
+    // Prefixes do not overlap, so a key's prefix is the last one that sorts at or before the key.
     const auto after = tracker.prefixes.upper_bound(keys[begin]);
     if (after != tracker.prefixes.begin())
       while (end < keys.size() && keys[end].starts_with(*std::prev(after))) ++end;
@@ -78,7 +79,7 @@ Invalidations::Queue Invalidations::Take(uint64_t id) {
 
 void Invalidations::AddKey(Tracker& tracker, std::string_view key) {
   if (!MayRead(*tracker.client, key)) {
-    // The client may have cached the key under its earlier rights.
+    // The client may have cached the key before it lost permission to read it.
     if (!tracker.bcast || tracker.rights != tracker.client->auth.rights) AddLoss(tracker);
     return;
   }
@@ -87,7 +88,8 @@ void Invalidations::AddKey(Tracker& tracker, std::string_view key) {
   if (!queue.drops_all) queue.keys.emplace_back(key);
 }
 
-// Each shard reports a FLUSHALL. One message is enough while the client reads nothing.
+// Every shard reports the same FLUSHALL. One invalidation is enough unless the client reads a key
+// in between.
 void Invalidations::AddFlush(Tracker& tracker, ShardId shard) {
   const bool is_covered =
       !tracker.bcast && !tracker.flushed_by.empty() && !tracker.flushed_by.contains(shard);
@@ -116,8 +118,10 @@ void Invalidations::Relay(Tracker& tracker, ShardId shard, std::string_view push
 void Invalidations::Deliver(ClientState& client) { Deliver(client, nullptr, false); }
 
 void Invalidations::DeliverAll(std::string* out) {
-  if (out == nullptr && pubsub_.running() != nullptr) return;  // the end of its script sends them
-  for (size_t i = 0; i < new_ids_.size(); ++i)                 // a redirect appends to it
+  // While a script runs, invalidations are deferred until it ends.
+  if (out == nullptr && pubsub_.running() != nullptr) return;
+  // Iterate by index, because a redirected invalidation appends to new_ids_.
+  for (size_t i = 0; i < new_ids_.size(); ++i)
     if (ClientState* const client = server_.clients.Find(new_ids_[i])) Deliver(*client, out, false);
   new_ids_.clear();
 }
@@ -126,7 +130,7 @@ void Invalidations::Deliver(ClientState& client, std::string* out, bool in_order
   const bool is_running = &client == pubsub_.running();
   const auto found = queues_.find(client.id);
   if (found == queues_.end() || (is_running && out == nullptr)) return;
-  // Dropping everything resets has_read, so it must follow the later replies too.
+  // A full invalidation resets has_read, so it must be sent after all outstanding replies.
   if ((!in_order || found->second.drops_all) && routes_ != nullptr && routes_->HoldsPushes(client))
     return;
   Queue queue = Take(client.id);
@@ -149,7 +153,8 @@ void Invalidations::Deliver(ClientState& client, std::string* out, bool in_order
 
 void Invalidations::Redirect(Tracker& tracker, Queue& queue, std::string* out) {
   ClientState* const target = server_.clients.Find(tracker.redirect);
-  if (!MayRedirect(*tracker.client, target)) {  // either may have changed its account since
+  // Check again, because the client or its redirect target may have switched accounts.
+  if (!MayRedirect(*tracker.client, target)) {
     tracker.is_redirect_broken = true;
     if (TakesPushes(*tracker.client))
       queue.encoded +=
@@ -165,7 +170,8 @@ void Invalidations::Redirect(Tracker& tracker, Queue& queue, std::string* out) {
     of_target.encoded += messages;
   else
     of_target.encoded = EncodeInvalidations(tracker, *target, true, queue.keys);
-  // A target with keys of its own waits for DeliverAll, so a chain of redirects does not recurse.
+  // If the target has invalidations of its own, leave it to DeliverAll(), so that a chain of
+  // redirects does not recurse.
   if (of_target.keys.empty() && !of_target.drops_all) Deliver(*target, out, false);
 }
 

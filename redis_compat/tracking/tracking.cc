@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-/// About the memory of a BCAST prefix, in its tracker and in the index.
+/// Estimates the memory that a BCAST prefix uses in its tracker and in the index.
 size_t PrefixBytes(std::string_view prefix) { return 192 + 2 * prefix.size(); }
 
 void RecordCached(Tracker& tracker) {
@@ -91,13 +91,14 @@ Tracker* Tracking::Find(uint64_t id) {
   return found == trackers_.end() ? nullptr : &found->second;
 }
 
-/// A loopback channel reads and writes in the name of the client that it redirects to.
+/// Returns the client's tracker. A loopback channel acts on behalf of the client that it redirects
+/// to.
 Tracker* Tracking::OwnerOf(const ClientState& client) {
   Tracker* const tracker = TrackerOf(client);
   return tracker != nullptr && client.origin.is_loopback ? Find(tracker->redirect) : tracker;
 }
 
-// Commands
+// Tracking the keys that commands read.
 
 bool Tracking::ReadsKeys(const CommandSpec& spec) {
   return (spec.flags & (kReadonly | kSessionKeys | kRunsScripts)) == kReadonly &&
@@ -106,7 +107,9 @@ bool Tracking::ReadsKeys(const CommandSpec& spec) {
 
 void Tracking::RecordRead(const ClientState& client, const CommandSpec& spec, Args args,
                           std::span<const std::string_view> declared) {
-  constexpr size_t kKeysMin = 16;  // a larger key would push most others out
+  // A key larger than 1/16 of the tracking table is not tracked, because it would evict many
+  // others.
+  constexpr size_t kKeysMin = 16;
   Tracker* const owner = OwnerOf(client);
   if (owner == nullptr || !TrackerOf(client)->tracks_reads()) return;
   const auto track = [&](std::string_view key) {
@@ -135,7 +138,8 @@ void Tracking::RecordForwarded(const ClientState& client, const CommandSpec& spe
   tracker.caching = false;
 }
 
-// As in Redis, the flag lasts through a transaction and through other CLIENT commands.
+// As in Redis, the CLIENT CACHING flag lasts through a transaction and through other CLIENT
+// commands.
 void Tracking::EndCaching(const ClientState& client, const Command* command) {
   if (client.tracking != nullptr && !client.multi.is_open &&
       (command == nullptr || !command->full_name.starts_with("client|")))
@@ -152,9 +156,10 @@ void Tracking::EndCommand(ClientState& client, const Command* command, std::stri
   invalidations_.DeliverAll(&out);
 }
 
-// Changes
+// Invalidating the keys that change.
 
-/// Whether local changes concern the tracker. On a replica, the primary may notify it instead.
+/// Whether the tracker is notified of local changes. On a replica, the primary may notify it
+/// instead.
 bool Tracking::ListensHere(const Tracker& tracker) const {
   if (tracker.client->origin.is_loopback) return false;
   return !shard_.following() || !tracker.uses_primaries || tracker.has_read_here;
@@ -172,7 +177,8 @@ void Tracking::WillApply(const Op& op) {
   if (op.kind == OpKind::kCopy || op.kind == OpKind::kRename) Changed(op.db2, op.key2, writer);
 }
 
-// WillApply has taken the deletion for a write of the running client.
+// WillApply() has treated the eviction as the running client's own write, which NOLOOP hides.
+// Notify that client now.
 void Tracking::KeyEvicted(uint32_t /*db*/, std::string_view key) {
   if (Tracker* const tracker = Find(skipped_id_)) invalidations_.AddKey(*tracker, key);
 }
@@ -189,7 +195,8 @@ void Tracking::Changed(uint32_t db, std::string_view key, const Tracker* writer)
   };
   for (const uint64_t id : table_.Take(key).readers)
     if (Tracker* const tracker = Find(id); tracker != nullptr && !tracker->bcast) notify(*tracker);
-  // Copying a slot here, or sweeping one that has left, changes nothing for clients.
+  // Do not broadcast changes to slots that this shard does not own. They come from slot migration,
+  // and are invisible to clients.
   if (prefixes_.empty() || !shard_.keys().sessions().Owns(SlotOf(key))) return;
   for (const auto& [length, of_length] : prefixes_) {
     if (length > key.size()) break;
@@ -211,7 +218,7 @@ void Tracking::DropCaches() {
   invalidations_.DeliverAll();
 }
 
-// Upkeep
+// Background maintenance of the tracking table.
 
 size_t Tracking::BytesMax() const {
   constexpr size_t kMost = size_t{256} << 20;
@@ -232,7 +239,8 @@ bool Tracking::Shrink() {
   return true;
 }
 
-/// Drops the caches when a primary becomes unreachable, long before its link times out.
+/// Invalidates the clients' caches when a primary becomes unreachable, long before its link times
+/// out.
 void Tracking::CheckPrimaries() {
   constexpr TimeMs kCheckMs = 100;
   constexpr TimeMs kUnreachableMs = 2000;

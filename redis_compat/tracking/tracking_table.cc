@@ -53,7 +53,7 @@ bool TrackingTable::FreeCleared() {
 }
 
 size_t TrackingTable::bytes() const {
-  constexpr size_t kRowBytes = 144;  // the nodes of list and index, and a bucket
+  constexpr size_t kRowBytes = 144;  // per-key overhead: a list node, a hash node and a bucket
   return rows_.size() * kRowBytes + key_bytes_ + items_ * 2 * sizeof(uint64_t);
 }
 
