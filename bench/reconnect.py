@@ -49,7 +49,7 @@ def connect_all(port: int, clients: int) -> float:
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with contextlib.ExitStack() as stack, selectors.DefaultSelector() as waiting:
         def client() -> Iterator[tuple[int, int]]:
-            """Yields each socket event that it waits for."""
+            """Runs one client as a generator that yields the socket events it waits for."""
             plain = socket.socket()
             plain.setblocking(False)
             plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -16,7 +16,7 @@ TOKEN = f"JDqhLwmGSItipfuNupt0gwl{NUMBER}"
 VALUE = "x" * 150
 FIELDS = ("FIELDS 5 name Ana_Maria-Costa email ana@example.org visits 12345 "
           "csrf 9f8e7d6c5b4a392817069f8e7d6c5b4a cart Tea:3,Milk:1")
-# Commands, and how frequent they are.
+# The training commands, with their relative frequencies.
 LOAD = {
     f"SET {KEY} {VALUE}": 6,
     f"SET {KEY} {VALUE} EX 1800": 3,
@@ -77,7 +77,7 @@ def train(port: int, load: dict[str, int], fields: str = FIELDS, share: float = 
 
 
 def train_cluster() -> None:
-    """Trains replication, a move of slots, and forwarding by replicas and between shards."""
+    """Trains replication, slot migration, and forwarding by replicas and between shards."""
     nodes = [Node() for _ in range(4)]
     first = nodes[0]
     try:
@@ -88,7 +88,7 @@ def train_cluster() -> None:
         train(nodes[1].port, SESSION_LOAD)
         ShardsCase.add(first, nodes[2:])
         wait_for(lambda: is_level(first, 2))
-        train(first.port, LOAD)  # comes last, because a destroyed id cannot be used again
+        train(first.port, LOAD)  # this load runs last, because destroyed ids cannot be reused
     finally:
         for node in reversed(nodes):
             ShardsCase.end(node)

@@ -90,7 +90,7 @@ double CpuMs() {
   return static_cast<double>(now.tv_sec) * 1e3 + static_cast<double>(now.tv_nsec) / 1e6;
 }
 
-/// A shard that times each turn, and sweeps only when it is told to.
+/// A shard that times each event-loop iteration, and sweeps only on request.
 class TimedShard {
  public:
   explicit TimedShard(int64_t size) : size_(size) { Run("session.policy web SET history 7d"); }
@@ -99,7 +99,7 @@ class TimedShard {
   void UseResp3() { h_.UseProtocol(3); }
   void AllowRetries(bool allowed) { may_retry_ = allowed; }
 
-  /// Runs a command. Only after AllowRetries may it take several turns.
+  /// Runs a command, which may span several iterations only after AllowRetries.
   void Run(std::string_view line) {
     std::vector<std::string_view> args;
     for (size_t at = 0; at < line.size(); at += args.back().size() + 1)
@@ -120,8 +120,8 @@ class TimedShard {
     Run(line);
   }
 
-  /// Runs `pattern` `count` times, `per_ms` a millisecond. {0} counts, and {1} is one of two
-  /// lifetimes in turn.
+  /// Runs `pattern` `count` times, `per_ms` times per millisecond. {0} is a counter, and {1}
+  /// alternates between two lifetimes.
   void Fill(std::string_view pattern, int64_t count, int64_t per_ms = 1000) {
     step_ = "filling";
     for (int64_t i = 0; i < count; ++i) {
@@ -145,7 +145,7 @@ class TimedShard {
     h_.clock.Advance(120 * kMinuteMs);
     Round("expired");
   }
-  /// Gives away one half of the slots, then the other half instead, and takes all back.
+  /// Gives away one half of the slots, then the other half instead, and then takes all back.
   void RoundsWithMovedSlots() {
     for (uint32_t slot = 0; slot < kAllSlotCount; ++slot)
       own_[slot] = slot % kSlotCount < kSlotCount / 2;
@@ -159,7 +159,7 @@ class TimedShard {
   }
 
   void Sweep() {
-    constexpr size_t kUnits = 128;  // the server checks the time after far fewer
+    constexpr size_t kUnits = 128;  // the server checks the clock after far fewer units
     h_.shard.BeginIteration();
     for (bool done = false; !done;) {
       const double began_ms = CpuMs();
@@ -219,7 +219,7 @@ void OneUserRevoked(TimedShard& shard) {
   shard.RoundAfter("session.policy web SET history 14d");
   shard.RoundAfter("user.delete web ana");
   shard.Sweep();
-  shard.RoundAfterTwoHours();  // all tombstones are due
+  shard.RoundAfterTwoHours();  // all tombstones have expired by then
 }
 
 void OneUserExpired(TimedShard& shard) {
@@ -247,7 +247,7 @@ void ManyUsers(TimedShard& shard) {
   shard.RoundsWithMovedSlots();
   shard.RoundAfterTwoHours();
   shard.RoundAfter("session.policy default SET history 1d tombstone 10");
-  shard.Sweep();  // each session leaves a record
+  shard.Sweep();  // each expired session leaves a history record
   shard.RoundAfter("session.policy default SET history 0");
   shard.RoundAfter("session.policy web SET history 1d");
   shard.RoundAfter("session.policy web SET history 0");
@@ -257,13 +257,13 @@ void ManyUsers(TimedShard& shard) {
 void AnonymousSessions(TimedShard& shard) {
   shard.Fill("session.anon web IDLE {1}", shard.size());
   shard.Run("session.anon small");
-  shard.AllowRetries(true);  // visitors are searched
+  shard.AllowRetries(true);  // commands search the anonymous sessions
   shard.RoundAfter("session.policy small SET max-sessions 1");
   shard.RoundAfter("session.policy web SET max-sessions 10");
   shard.Sweep();
   shard.RoundsWithMovedSlots();
   shard.RoundAfter("session.revokeall web");
-  shard.AllowRetries(true);  // revoked visitors are skipped
+  shard.AllowRetries(true);  // commands skip the revoked anonymous sessions
   shard.Fill("session.anon web", 20);
   shard.RoundAfterTwoHours();
   shard.Sweep();
@@ -291,7 +291,7 @@ void HardNames(TimedShard& shard) {
     return std::map<std::string_view, std::string>{
         {"letters", Repeated("a", bytes)},
         {"accents", "a" + Repeated("\u0344", bytes / 4) + Repeated("\u0316", bytes / 4 - 1)},
-        {"ligatures", Repeated("\ufdfa", bytes / 3)}};  // each folds to 18 characters
+        {"ligatures", Repeated("\ufdfa", bytes / 3)}};  // this ligature folds to 18 characters
   };
   for (const auto& [kind, name] : names(65'000)) {
     for (int64_t i = 0; i <= shard.size() / 100'000; ++i)
@@ -312,7 +312,7 @@ void HardNames(TimedShard& shard) {
 }
 
 void ManyFields(TimedShard& shard) {
-  constexpr int kFields = 16'000;  // of 4 bytes each
+  constexpr int kFields = 16'000;  // each field takes 4 bytes
   std::string fields = fmt::format("FIELDS {}", kFields);
   for (int i = 0; i < kFields; ++i) fields += fmt::format(" {:c}{:02x} v", '0' + i / 256, i % 256);
   for (const std::string_view command :
@@ -333,7 +333,7 @@ void HardPatterns(TimedShard& shard) {
       {"stars", Repeated("*a", Glob::kBytesMax / 2 - 1) + "*b"},
       {"set", "*[" + Repeated("zyxwvb", Glob::kBytesMax / 6 - 1) + "]*"},
       {"wildcards", "*" + Repeated("a?", Glob::kWildcardPartMax / 2 - 1) + "b*"}};
-  shard.UseResp3();  // a subscriber may then publish
+  shard.UseResp3();  // RESP3 allows a subscriber to publish
   for (const auto& [kind, pattern] : patterns)
     for (const std::string_view command :
          {"keys {0}", "scan 0 MATCH {0}", "sscan s 0 MATCH {0}", "config get {0}", "psubscribe {0}",

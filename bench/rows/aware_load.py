@@ -1,4 +1,4 @@
-"""Load from a client that knows Redis Cluster, at a fixed rate, in a process of its own."""
+"""A cluster-aware client that generates load at a fixed rate, in a separate process."""
 
 import binascii
 import dataclasses
@@ -28,7 +28,7 @@ class Request:
     slot: int
     text: bytes
     due_s: float = 0.0
-    asks: int = 0  # the port that an ASK has named
+    asks: int = 0  # the target port of an ASK redirection
 
 
 class AwareClient:
@@ -65,7 +65,7 @@ class AwareClient:
         if reply.startswith(b"-ASK"):
             request.asks = int(reply.rsplit(b":", 1)[1])
             return False
-        if reply.startswith((b"-", b"$-1")):  # each key has a value
+        if reply.startswith((b"-", b"$-1")):  # every key exists, so a nil reply is a failure
             self.errors += 1
         self.waits_us.append((time.monotonic() - request.due_s) * 1e6)
         return True
@@ -81,7 +81,8 @@ def fill(port: int, keys: int) -> None:
 
 def keep_asking(port: int, keys: int, rate: int,
                 pipe: multiprocessing.connection.Connection) -> None:
-    """Each millisecond, sends what is due: four GETs for each SET. Ends when the pipe says so."""
+    """Sends the due requests every millisecond, four GETs per SET, until the pipe signals a
+    stop."""
     gc.disable()
     client = AwareClient(port)
     draw = random.Random(1)
@@ -103,7 +104,7 @@ def keep_asking(port: int, keys: int, rate: int,
 
 
 class AwareLoad:
-    """Runs keep_asking until it is finished."""
+    """Runs keep_asking in a child process until finish() is called."""
 
     def __init__(self, port: int, keys: int, rate: int) -> None:
         self.pipe, far = multiprocessing.Pipe()
@@ -114,7 +115,7 @@ class AwareLoad:
         self.pipe.recv()
 
     def finish(self) -> tuple[int, float]:
-        """How many requests have failed, and the 99th percentile of latency in microseconds."""
+        """Stops the load. Returns the number of failed requests and the p99 latency in us."""
         self.pipe.send(None)
         errors, p99_us = self.pipe.recv()
         self.process.join()

@@ -1,4 +1,4 @@
-"""Made-up sessions in the forms that web frameworks store. Nothing here is from a real site."""
+"""Synthetic sessions in the formats that web frameworks store."""
 
 import base64
 import datetime
@@ -15,7 +15,8 @@ ZONES = ("America/New_York", "Europe/Berlin", "Europe/London", "America/Sao_Paul
 NAMES = ("ana", "ben", "chen", "dara", "emil", "fay", "gus", "hana", "ivan", "jo", "kim", "lars")
 SYSTEMS = ("Windows NT 10.0; Win64; x64", "Macintosh; Intel Mac OS X 10_15_7", "X11; Linux x86_64",
            "Linux; Android 10; K")
-GUARD = "login_web_" + "59ba36addc2b2f9401580f014c7f58ea4e30989d"  # the same in all Laravel sites
+# All Laravel sites use this session key.
+GUARD = "login_web_" + "59ba36addc2b2f9401580f014c7f58ea4e30989d"
 FIRST_SECOND = 1_790_000_000
 
 

@@ -1,5 +1,5 @@
-"""Rows of clusters: how long writes stand still when a server dies or hands its role over, and what
-forwarding costs."""
+"""Cluster benchmarks: the write outage during planned and unplanned failovers, and the cost of
+forwarding."""
 
 import contextlib
 import functools
@@ -21,7 +21,7 @@ from sites import Cluster, SentinelSite, Site, cpu_s
 from turns import Figures, Probe, Probes, Stopwatch, builds_in_turns, in_turns, median_of
 
 WRITERS = 4
-# The fastest settings that do not take a busy machine for a dead one.
+# The shortest timeouts that do not mistake a busy machine for a dead one.
 FAST = (f"down-after-milliseconds {SentinelSite.NAME} 500",
         f"failover-timeout {SentinelSite.NAME} 3000")
 READS_A_SECOND = 20_000
@@ -34,7 +34,7 @@ WAITS = {"wait_ms": "longest write outage, ms", "lost": "lost writes that WAIT 1
 
 
 class Writer(threading.Thread):
-    """Adds one number after the other to a set, and connects again whenever that fails."""
+    """Adds consecutive numbers to a set, and reconnects after each failure."""
 
     def __init__(self, site: Site, key: str) -> None:
         super().__init__(daemon=True)
@@ -43,8 +43,8 @@ class Writer(threading.Thread):
         self.goes_on = True
         self.errors = 0
         self.numbers = itertools.count()
-        self.promised: set[bytes] = set()  # the numbers that a replica has, too
-        self.longest_s = 0.0  # between two writes that have succeeded
+        self.promised: set[bytes] = set()  # the numbers that a replica has acknowledged
+        self.longest_s = 0.0  # the longest gap between two successful writes
         self.succeeded_s = time.monotonic()
 
     def write(self, client: Connection) -> None:
@@ -53,7 +53,7 @@ class Writer(threading.Thread):
         now = time.monotonic()
         self.longest_s = max(self.longest_s, now - self.succeeded_s)
         self.succeeded_s = now
-        # A long timeout would look like a long wait for the next write.
+        # A long socket timeout would inflate the measured outage.
         if client.call("WAIT", 1, 10) > 0:
             self.promised.add(number)
 
@@ -86,7 +86,7 @@ def run_failover(event: typing.Callable[[Site], None], context: Context) -> tupl
             for writer in writers:
                 writer.start()
                 stack.callback(writer.stop)
-            time.sleep(1)  # the site has just formed
+            time.sleep(1)  # lets the newly started servers settle
             for writer in writers:
                 writer.longest_s = 0.0
             event(site)
@@ -124,7 +124,8 @@ def forwarding(context: Context, peer: Peer) -> Probes:
 
 
 def run_logout(context: Context) -> tuple[dict, dict]:
-    """The reply to ours waits for the copies by itself. A client of Redis has to ask for that."""
+    """Measures a replicated logout. Cloakroom waits for replicas by itself, and Redis needs
+    WAIT."""
     numbers = itertools.count()
 
     def logout_us(peer: Peer, client: Connection, replicas: int) -> float:
@@ -152,7 +153,7 @@ def run_logout(context: Context) -> tuple[dict, dict]:
 
 
 def replica_reads(context: Context, peer: Peer) -> Probes:
-    """The reads arrive at a fixed rate, which sets how many a session gets in a quantum."""
+    """Measures reads at a replica. Their fixed rate sets the reads per session and quantum."""
     site = Cluster(context.stack, peer)
     primary, replica = site.nodes[site.primary()], site.nodes[site.primary() - 1]
     assert primary.server is not None and replica.server is not None

@@ -1,4 +1,4 @@
-"""The row of lists and sorted sets: the server's processor time for each command."""
+"""Benchmarks of collections: the server's CPU time per command, and memory."""
 
 import functools
 import random
@@ -26,7 +26,7 @@ def run_times(context: Context) -> tuple[dict, dict]:
                            for verb in ("RPUSH list", f"ZADD zset {draw.randrange(size)}")))
 
     def turn(server: Running) -> Figures:
-        """It adds as much as it pops, so that the values keep their size."""
+        """Each round adds as many elements as it pops, so the collections keep their size."""
         pipe(server.port, (f"ZADD zset {-1 - draw.randrange(size)} more{number:012}"
                            for number in range(requests)))
         return {name: pipelined_cpu_us(server, requests, size, *words)

@@ -1,4 +1,4 @@
-"""Rows of single commands under the load of redis-benchmark."""
+"""Benchmarks of single commands, with load from redis-benchmark."""
 
 import functools
 import random
@@ -18,7 +18,7 @@ VALUE = "v" * 150
 FIELDS = " ".join(f"{name} {'v' * 26}" for name in ("name", "lang", "role", "cart", "csrf"))
 GET, SET = ("GET", KEY), ("SET", KEY, VALUE)
 BRIEF, GETEX = ("SESSION.GET", KEY, "BRIEF"), ("GETEX", KEY, "EX", 1800)
-# Sessions of real size: their fields, their bytes, and how many there are.
+# Realistic session sizes: (fields, bytes, number of sessions).
 SIZES = {"2kb": (20, 2000, 20_000), "20kb": (40, 20_000, 5000)}
 WORKERS = 20
 CONNECTING = (4, WORKERS)
@@ -50,15 +50,14 @@ def hit_cpu_us(context: Context, server: Running, words: tuple, pipeline: int) -
 
 def checked_cpu_us(server: Running, words: tuple, requests: int, keys: int, *options: str | int,
                    clients: int = CLIENTS, pipeline: int = 1) -> float:
-    """The time of a read. Misses would be cheaper, so they are an error: their replies are short.
-    """
+    """Returns the CPU time of a read. Raises if short replies reveal misses, which cost less."""
     server.control.send(*(str(word).replace(RANDOM, "0" * 12) for word in words))
     hit_bytes = max(len(server.control.read_raw()), len(VALUE))
     server.call("CONFIG", "RESETSTAT")
     used_us = benchmark(server, requests, "-r", keys, *options, *words, clients=clients,
                         pipeline=pipeline).cpu_us
     mean = int(server.info("stats")["total_net_output_bytes"]) / requests
-    if mean < hit_bytes - 1:  # the version of a session may have a digit less
+    if mean < hit_bytes - 1:  # a session's version may be one digit shorter
         raise RuntimeError(f"{server.peer.name}: {words[0]} misses: replies have {mean:.1f} bytes, "
                            f"and a hit has {hit_bytes}")
     return used_us
@@ -101,7 +100,7 @@ def run_session_get(context: Context) -> tuple[dict, dict]:
 def run_session_size(count: int, size: int, sessions: int, context: Context) -> tuple[dict, dict]:
     draw = random.Random(1)
     text = "".join(draw.choices(string.ascii_lowercase + " ,.", k=size))
-    # Values differ in length. With their names they have `size` bytes.
+    # The values differ in length. Together with the field names they take `size` bytes.
     end = size - count * len("field_00")
     cuts = [0, *sorted(draw.sample(range(1, end), count - 1)), end]
     values = [text[first:last] for first, last in zip(cuts, cuts[1:])]

@@ -1,4 +1,4 @@
-"""What the rows share: which servers, how many runs, how large, and what a row has started."""
+"""State that all benchmarks share: the servers, the number of runs, the scale, and cleanup."""
 
 import contextlib
 import sys
@@ -14,18 +14,18 @@ class Context:
         self.runs = runs
         self.scale = scale
         self._quiet = quiet
-        self.stack = contextlib.ExitStack()  # what ends with the row
+        self.stack = contextlib.ExitStack()  # cleanups that run when the benchmark ends
 
     def only(self, peers):
         """A context for some of the peers."""
         return Context(peers, self.runs, self.scale, self._quiet)
 
     def count(self, full, least=100):
-        """`full`, as --scale divides it."""
+        """Returns the count `full`, scaled by --scale."""
         return max(int(full * self.scale), min(least, full))
 
     def seconds(self, full):
-        """A duration: never shorter than a second, however small the scale."""
+        """Returns a scaled duration of at least one second."""
         return max(1.0, full * min(1.0, self.scale * 4))
 
     def say(self, words):
@@ -33,8 +33,8 @@ class Context:
             print(f"{time.monotonic() - STARTED_S:7.0f} s  {words}", file=sys.stderr, flush=True)
 
     def filled(self, fill=lambda _: None, durability=()):
-        """The peers' servers, by name, started with `durability` and each filled by fill(server).
-        They end with the row."""
+        """Starts each peer with the `durability` options, and calls fill(server). Returns the
+        servers by name. They stop when the benchmark ends."""
         running = {peer.name: self.stack.enter_context(peer.start(*durability))
                    for peer in self.peers}
         for server in running.values():
@@ -42,13 +42,12 @@ class Context:
         return running
 
     def once(self, measure):
-        """As each(), but in one run only: for figures that hardly vary, such as memory."""
+        """Like each(), but with a single run, for figures that hardly vary, such as memory."""
         return {peer.name: {metric: [value] for metric, value in measure(peer).items()}
                 for peer in self.peers}
 
     def turns(self, run):
-        """The peers in the order of this run: each other run backwards, so that none always comes
-        first."""
+        """Returns the peers, reversed in every other run so that none always goes first."""
         return self.peers if run % 2 == 0 else self.peers[::-1]
 
     def each(self, measure):

@@ -1,4 +1,4 @@
-"""The row of the session store for Express: what a page costs that only reads its session."""
+"""Benchmark of the Express session store: the cost of a page that only reads its session."""
 
 import contextlib
 import functools
@@ -18,13 +18,13 @@ from turns import in_turns
 MODULES = peers.ROOT / "client" / "node" / "node_modules"
 USERS = 1000
 AT_ONCE = 10
-PAGES = 250  # of a turn, for each way to ask
+PAGES = 250  # pages per round, at each level of concurrency
 TURNS = 5
-WARMING_TURNS = 12  # until V8 has compiled the path of a page
+WARMING_TURNS = 12  # enough rounds for V8 to compile the request path
 
 
 class Site:
-    """An Express application on the core of the load, and the browsers of its users."""
+    """An Express application on the load generator's core, with its users' browsers."""
 
     def __init__(self, stack: contextlib.ExitStack, store: Running, users: int) -> None:
         self.store = store
@@ -45,7 +45,7 @@ class Site:
             connection.close()
 
     def get(self, path: str) -> tuple[bytes, str]:
-        """The body, and the cookie that was set."""
+        """Requests a page, and returns its body and the cookie that it set."""
         self.connections[0].request("GET", path)
         response = self.connections[0].getresponse()
         return response.read(), response.getheader("Set-Cookie", "").partition(";")[0]
@@ -65,7 +65,7 @@ class Site:
         return {metric: (us - before[metric]) / pages for metric, us in self.totals_us().items()}
 
     def turn(self, pages: int) -> dict[str, float]:
-        self.disconnect()  # as Node may have done during the turns of the others
+        self.disconnect()  # Node may have closed the idle connections since the last round
         alone = {f"alone_{metric}": us for metric, us in self.read(pages, 1).items()}
         return self.read(pages, AT_ONCE) | alone
 

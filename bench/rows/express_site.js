@@ -21,7 +21,7 @@ const sessions = session({
 
 let spentMs = 0;
 
-// The middleware has a request twice: before the page, and from the page's `end` to Node's.
+// The middleware runs twice per request: before the handler, and while the response ends.
 function timedSessions(req, res, next) {
   let began = performance.now();
   const { end } = res;

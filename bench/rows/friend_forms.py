@@ -1,4 +1,4 @@
-"""The forms of a friendship table on Cloakroom's shards, for a client that knows the slots."""
+"""Alternative layouts of a friendship table on Cloakroom's shards, for a cluster-aware client."""
 
 import contextlib
 import itertools
@@ -12,9 +12,9 @@ from resp import Connection
 from redis_cluster import owners
 from shard_sites import Shards
 
-Friends = list[tuple[int, int]]  # since and user, newest first
+Friends = list[tuple[int, int]]  # (start time, user id), newest first
 
-# Reads the sorted set of every small id. Returns how many rows it has read, and the user's.
+# This script scans all sorted sets. It returns the number of rows read, and the user's rows.
 FULL_PASS = """
 local user, read, found = ARGV[1], 0, {}
 for small = 0, ARGV[2] - 1 do
@@ -32,7 +32,7 @@ return {read, found}"""
 
 
 class Cluster:
-    """A connection to each shard, and for each a hash tag that leads to it."""
+    """A connection to each shard, and a hash tag that maps to that shard."""
 
     def __init__(self, shards: Shards, stack: contextlib.ExitStack) -> None:
         ports = owners(shards.aware_port())
@@ -47,13 +47,13 @@ class Cluster:
         return self.owners[slot_of(b"%d" % user)]
 
     def used_bytes(self) -> int:
-        """Of entries and their index, without the buffers of logs and links."""
+        """Returns the memory of the entries and their index, without log and network buffers."""
         return sum(int(node.info(name)) for node in self.nodes
                    for name in ("mem_slabs_used", "mem_large_blocks", "mem_table_index"))
 
 
 class Form:
-    """`rows_read` and `shards_asked` are those of the last list."""
+    """A table layout. `rows_read` and `shards_asked` describe the latest friend list query."""
 
     def __init__(self, cluster: Cluster, users: int) -> None:
         self.cluster = cluster
@@ -62,11 +62,11 @@ class Form:
         self.rows_read = self.shards_asked = 0
 
     def writes(self, small: int, big: int, since: int) -> list[tuple]:
-        """The commands that add a friendship, all for the shard of the small id."""
+        """Returns the commands that add a friendship, all for the shard of the smaller user id."""
         raise NotImplementedError
 
     def fill(self, friendships: typing.Iterable[Friendship]) -> int:
-        """Returns the bytes that they take."""
+        """Stores the friendships, and returns their size in bytes."""
         before = self.cluster.used_bytes()
         pipe(self.cluster.nodes[0].port, (
             " ".join(map(str, words)) for user, other, since in friendships
@@ -104,7 +104,7 @@ class TwoRows(Form):
 
 
 class OneRow(Form):
-    """A sorted set of big ids for each small id, in the shard of that."""
+    """Stores each friendship once, in a sorted set that belongs to the smaller user id."""
     table = "a"
 
     def row_key(self, small: int) -> str:
@@ -126,7 +126,7 @@ class OneRow(Form):
 
 
 class OneRowWithIndex(OneRow):
-    """Each shard also has, for each big id, a sorted set of its own small ids."""
+    """Adds a reverse index in each shard, from the larger user id to the smaller ones."""
     table = "b"
 
     def index_key(self, shard: Connection, big: int) -> str:

@@ -1,4 +1,4 @@
-"""Rows of FRIEND.*: a page of friends, bytes a friendship, and one row against two."""
+"""Benchmarks of FRIEND.*: listing friends, memory per friendship, and table layouts."""
 
 import functools
 import random
@@ -20,7 +20,7 @@ SHAPES = {"50,000 users with 20 friends": (50_000, 20),
 
 
 def befriend(server: Running, rows: typing.Iterable[tuple[int | str, int, int]]) -> None:
-    """Peers get a sorted set for each user."""
+    """Stores friendships. Redis and Valkey get a sorted set for each user."""
     pipe(server.port, (f"FRIEND.ADD {NS} {user} {other} SINCE {since}" if server.peer.is_cloakroom
                        else f"ZADD f:{user} {since} {other}\r\nZADD f:{other} {since} {user}"
                        for user, other, since in rows))
@@ -45,7 +45,7 @@ def run_memory(context: Context) -> tuple[dict, dict]:
         with peer.start() as server:
             before = server.rss()
             befriend(server, friendships(users, friends))
-            # A quick look need not wait for the allocator.
+            # A scaled-down run does not wait for the allocator to settle.
             after = server.settled_rss(within=10 * context.scale)
             return float(after - before) / (users * friends // 2)
 

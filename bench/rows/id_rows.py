@@ -1,4 +1,4 @@
-"""The row of ID.*: how long an id takes that no crash brings back."""
+"""Benchmark of ID.*: the time to allocate an id that is never reused after a crash."""
 
 import functools
 

@@ -1,5 +1,5 @@
-"""Runs all forms of a friendship table on the same rows, checks their answers, and lays out the
-figures."""
+"""Measures every layout of a friendship table with the same data, checks the query results, and
+formats the figures."""
 
 import contextlib
 import functools
@@ -20,7 +20,7 @@ from sqlite_forms import LAYOUTS, SqliteForm
 USERS = 20_000
 FRIENDS = 20
 TURNS = 7
-TURN_US = 10_000  # a turn repeats its action until it has waited that long, or REPEATS times
+TURN_US = 10_000  # a round repeats its action for this long, or REPEATS times
 REPEATS = 50
 SITES = {"1 shard": 1, "3 shards": 3}
 COLUMNS = {"list": "List, us", "check": "Check, us", "add": "Add, us",
@@ -37,7 +37,7 @@ AnyForm = TwoRows | OneRow | SqliteForm
 
 
 class Trial:
-    """Uses one form, and compares each answer with what it has been given."""
+    """Exercises one table layout, and checks each result against the stored friendships."""
 
     def __init__(self, name: str, form: AnyForm, users: int, rows: list[Friendship]) -> None:
         self.name, self.form, self.users = name, form, users
@@ -68,7 +68,7 @@ class Trial:
         self.expect(f"the list of {user}", self.form.friends(user), self.lists[user])
 
     def check(self) -> None:
-        """Half of the pairs are friends."""
+        """Checks whether two users are friends, which is true for half of the pairs."""
         user, other = self.draw.sample(range(self.users), 2)
         if self.draw.random() < 0.5:
             _, other = self.draw.choice(self.lists[user])
@@ -97,7 +97,7 @@ class Trial:
 def run(context: Context) -> tuple[dict, dict]:
     users = context.count(USERS)
     rows = list(friendships(users, FRIENDS))
-    trials: dict[Trial, str] = {}  # with the build among whose figures each is listed
+    trials: dict[Trial, str] = {}  # maps each trial to the build that it is reported under
     measured: Measured[str] = {peer.name: {} for peer in context.builds}
     with contextlib.ExitStack() as stack:
         for (site, count), peer in itertools.product(SITES.items(), context.builds):

@@ -1,4 +1,4 @@
-"""Rows of packing: the memory of idle sessions, and what it costs to pack and to read them."""
+"""Compression benchmarks: the memory of idle sessions, and the cost to compress and read them."""
 
 import pathlib
 import random
@@ -15,7 +15,7 @@ from row import Row
 from sites import cpu_s
 
 ENTRIES = 250_000
-IDLE_CPU_S = 0.02  # a server that uses less between two looks has nothing to do
+IDLE_CPU_S = 0.02  # a server that uses less CPU time between two samples is idle
 METRICS = {"plain_bytes": "RSS before compression, B per entry",
            "bytes": "RSS after compression, B per entry",
            "pack_us": "CPU to compress an entry, us"}
@@ -31,7 +31,7 @@ def send(server: Running, requests: pathlib.Path) -> float:
 
 
 def pack(server: Running, count: int) -> float:
-    """Has the server pack its entries, and returns its CPU time for each, in microseconds."""
+    """Makes the server compress its entries. Returns the CPU time per entry, in microseconds."""
     before = last = cpu_s([server])
     server.call("CONFIG", "SET", "pack-after", 1)
     time.sleep(3)
@@ -73,7 +73,7 @@ def run_strings(context: Context) -> typing.Any:
                 keys.append(key)
                 file.write(encode(("SET", key, value, "EX", 86400)))
         draw.shuffle(keys)
-        # Such reads leave packed values as they are.
+        # These reads leave the values compressed.
         gets.write_bytes(encode(("CLIENT", "NO-TOUCH", "ON"))
                          + b"".join(encode(("GET", key)) for key in keys))
         return context.once(lambda peer: measure(peer, count, sets, gets)), {}

@@ -18,7 +18,7 @@ HEAD = "| Row | Figure | Cloakroom | Best other | Ratio |\n|---|---|---|---|---|
 SETUP = re.compile(r"(?<=<!-- setup -->\n).*?(?=<!-- end -->\n)", re.DOTALL)
 EMPTY = f"# Figures\n\n{HEAD}\n<!-- setup -->\n<!-- end -->\n"
 
-Stored = dict[str, typing.Any]  # what results.save returns
+Stored = dict[str, typing.Any]  # the return value of results.save
 
 
 def ratio_cell(ours: list[float], theirs: list[float]) -> str:
@@ -83,8 +83,8 @@ def has_setup(text: str, stored: Stored) -> bool:
 
 
 def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> None:
-    """Enters a row's own table between its marks, in `page` or a page beside it. Without marks it
-    goes to the end of `page`."""
+    """Writes a row's own table between its markers, in `page` or another page of that folder.
+    Without markers, appends the table to `page`."""
     begin, end = f"<!-- bench {row.name} -->\n", "<!-- end -->\n"
     marked = [each for each in [page, *sorted(page.parent.glob("*.md"))]
               if each.exists() and begin in each.read_text("utf-8", "replace")]
@@ -99,8 +99,8 @@ def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> Non
 
 
 def write(page: pathlib.Path, row: Row, rows: list[Row], stored: Stored) -> None:
-    """Enters `row`, which is one of `rows`, and removes the figures of another setup. Draws its
-    plot if the page shows it."""
+    """Writes the figures of `row` to the page, and removes figures from any other setup. Redraws
+    the row's plot if the page shows it."""
     if row.table:
         write_table(page, row, row.table(stored["measured"]), stored)
         return

@@ -1,4 +1,4 @@
-"""A PostgreSQL of its own, with default settings, on a socket in a temporary folder."""
+"""A private PostgreSQL server with default settings, on a socket in a temporary folder."""
 
 import contextlib
 import os
@@ -14,7 +14,7 @@ MISSING = "PostgreSQL is not installed (apt install postgresql), so there is not
 
 
 def programs() -> pathlib.Path | None:
-    """The folder of its programs. Debian keeps it out of PATH."""
+    """Finds the folder of PostgreSQL's programs, which Debian keeps out of PATH."""
     if found := shutil.which("initdb"):
         return pathlib.Path(found).resolve().parent
     installed = [path.parent for path in pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb")]
@@ -28,7 +28,7 @@ def versions() -> dict[str, str]:
 
 
 def run(*command: str | pathlib.Path, **options: typing.Any) -> str:
-    # PGHOST and its like must not lead to another database.
+    # Variables such as PGHOST must not redirect the tools to another database.
     clean = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
     done = subprocess.run(command, capture_output=True, text=True, check=False, env=clean,
                           **options)
@@ -39,10 +39,10 @@ def run(*command: str | pathlib.Path, **options: typing.Any) -> str:
 
 @contextlib.contextmanager
 def started(folder: pathlib.Path) -> typing.Iterator[typing.Callable[[str], str]]:
-    """Runs the server among the programs in `folder`. Yields what has psql execute a command."""
+    """Starts the PostgreSQL in `folder`. Yields a function that runs a command in psql."""
     with tempfile.TemporaryDirectory(prefix="cloakroom-bench-") as home:
         owner: dict[str, typing.Any] = {"cwd": home}
-        if os.geteuid() == 0:  # which PostgreSQL refuses
+        if os.geteuid() == 0:  # PostgreSQL refuses to run as root
             nobody = pwd.getpwnam("nobody")
             os.chown(home, nobody.pw_uid, nobody.pw_gid)
             owner |= {"user": nobody.pw_uid, "group": nobody.pw_gid, "extra_groups": []}

@@ -1,4 +1,4 @@
-"""Load of any command by redis-benchmark, and filling by redis-cli --pipe."""
+"""Generates load with redis-benchmark, and fills servers with redis-cli --pipe."""
 
 import csv
 import dataclasses
@@ -7,29 +7,29 @@ import subprocess
 import tempfile
 import typing
 
-# This import makes the modules of tests/e2e known. mypy takes it for the peers.py of that folder.
+# Importing peers adds tests/e2e to sys.path. mypy confuses the module with tests/e2e/peers.py.
 from peers import LOAD_CORE, Running  # type: ignore[attr-defined]
 from servers import Server
 from sites import cpu_s
 
 CLIENTS = 50
 PIPELINE = 16
-RANDOM = "__rand_int__"  # redis-benchmark fills in 12 digits, of a number below its option -r
+RANDOM = "__rand_int__"  # redis-benchmark substitutes a 12-digit number below its option -r
 PINNED = [] if LOAD_CORE is None else ["taskset", "-c", LOAD_CORE]
 
 
 @dataclasses.dataclass
 class Times:
-    """Microseconds of one command."""
-    wall_us: float  # the time of the run, divided by its commands
-    cpu_us: float  # of the server, without that for opening and closing the connections
-    p50_us: float  # in steps of 8
+    """Times per command, in microseconds."""
+    wall_us: float  # the elapsed time, divided by the number of commands
+    cpu_us: float  # the server's CPU time, excluding opening and closing connections
+    p50_us: float  # the median latency, which redis-benchmark rounds to 8 us
 
 
 def benchmark(server: Server, requests: int, *words: str | int, clients: int = CLIENTS,
               pipeline: int = 1, others: typing.Sequence[Server] = ()) -> Times:
-    """Runs redis-benchmark for about so many requests. `words` are options and a command. The CPU
-    time includes that of `others`."""
+    """Runs redis-benchmark for about `requests` requests. `words` are options and a command. The
+    CPU time includes the servers in `others`."""
     def run(*more: str | int) -> tuple[float, dict[str, str]]:
         command = [*PINNED, "redis-benchmark", "--csv", "-p", server.port, "-c", clients, *more]
         before = cpu_s([server, *others])
@@ -52,7 +52,7 @@ def pipelined_cpu_us(server: Running, requests: int, choices: int, *words: str |
 
 
 def pipe(port: int, commands: typing.Iterable[str], connections: int = 1) -> None:
-    """Has a server execute inline commands; in any order, if there are several connections."""
+    """Sends inline commands to a server. With several connections, their order is not kept."""
     rest = iter(commands)
     with tempfile.TemporaryFile("a+") as said:
         clients = [subprocess.Popen(["redis-cli", "-p", str(port), "--pipe"], text=True,

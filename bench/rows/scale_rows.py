@@ -1,4 +1,4 @@
-"""The row of a cluster with many nodes: what it costs to form, and what it sends when idle."""
+"""Benchmark of a cluster with many nodes: the cost of forming it, and its idle traffic."""
 
 import collections
 import contextlib

@@ -1,4 +1,4 @@
-"""The row of scripts: the server's processor time for each EVALSHA."""
+"""Benchmark of scripts: the server's CPU time per EVALSHA."""
 
 import functools
 
@@ -9,7 +9,7 @@ from row import Row
 from throughput_rows import TURNS, cpu_us
 from turns import in_turns
 
-# The workload, the pipeline, and the requests of a turn.
+# Each case has a workload, a pipeline depth, and the number of requests per round.
 CASES = {"release a lock, no pipelining": ("unlock", 1, 8000),
          f"release a lock, pipeline {PIPELINE}": ("unlock", PIPELINE, 24_000),
          f"count against a rate limit, pipeline {PIPELINE}": ("rate-limit", PIPELINE, 24_000)}
@@ -19,7 +19,8 @@ def run_scripts(context: Context) -> tuple[dict, dict]:
     def call_us(server: Running, workload: str, pipeline: int, requests: int) -> float:
         data = ("--workload", workload, "--keys", context.count(requests) * 11 // 10)
         server.call("FLUSHALL", "SYNC")
-        load(server, *data, "--preload-only", "--pipeline", 64)  # a lock can be released once
+        # Each lock can be released only once.
+        load(server, *data, "--preload-only", "--pipeline", 64)
         return cpu_us(context, server, requests, *data, "--pipeline", pipeline)
 
     return in_turns(context, TURNS, {

@@ -1,5 +1,5 @@
-"""Rows of several shards: what forwarding between them costs, how long growing takes, and what
-clients notice of that."""
+"""Benchmarks of several shards: the cost of forwarding, the time to add a shard, and its effect on
+clients."""
 
 import contextlib
 import functools

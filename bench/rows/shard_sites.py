@@ -31,7 +31,7 @@ class Shards:
             if time.monotonic() > end_s:
                 raise RuntimeError(f"{self.peer.name}: {count} shards are not balanced after "
                                    f"{BALANCE_TIMEOUT_S} s")
-            time.sleep(0.05)  # the node that is asked is measured
+            time.sleep(0.05)  # frequent polling would load the node being measured
 
     def prepare(self) -> None:
         """Starts the nodes of a further shard, which gets no slots yet."""

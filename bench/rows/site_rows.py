@@ -1,5 +1,5 @@
-"""What a site pays for: all processes of a highly available store under ordinary traffic, and the
-restart of a large server."""
+"""Benchmarks of a whole site: the total cost of a highly available store under ordinary traffic,
+and the restart of a large server."""
 
 import base64
 import contextlib
@@ -24,8 +24,8 @@ SESSIONS = 300_000
 ACTIVE = 20_000
 PAGES_A_SECOND = 1000
 PAGES_A_WRITE = 20
-IDLE_TIMEOUT_S = 1800  # the default policy's
-QUANTUM_S = 60  # likewise: a read extends a session only once in this time
+IDLE_TIMEOUT_S = 1800  # the idle timeout of the default policy
+QUANTUM_S = 60  # by default, reads extend a session only once in this interval
 PRODUCTION = ("--maxmemory", "1gb", "--maxmemory-policy", "sessions-anonymous-first",
               "--audit-log", "audit.log")
 NO_TIMED_SNAPSHOTS = ("--appendonly", "yes", "--save", "")
@@ -95,7 +95,7 @@ class Shop:
             self.ask(write)
 
     def used(self) -> Figures:
-        """What all processes have used since they started."""
+        """Returns the resources that all processes have used since they started."""
         return {"cpu_ms": sum(process_cpu_s(pid) + children_cpu_s(pid) for pid in self.pids) * 1e3,
                 "disk_kb": sum(proc_number(pid, "io", "write_bytes") for pid in self.pids) / 1e3}
 
@@ -104,7 +104,7 @@ class Shop:
 
 
 def serve_pages(shops: list[Shop], users: int, seconds: float) -> None:
-    """Each page goes to all shops, in random order, because the first one finds the cores idle."""
+    """Sends each page to all shops in random order, because the first finds the cores idle."""
     began_s = time.monotonic()
     for number in range(int(seconds * PAGES_A_SECOND)):
         time.sleep(max(0, began_s + number / PAGES_A_SECOND - time.monotonic()))
@@ -131,12 +131,14 @@ def run_site(context: Context) -> tuple[dict, dict]:
     for first in range(0, context.count(SESSIONS), 100):
         for shop in shops:
             shop.log_in(range(first, first + 100))
-    # Snapshots and log rewrites end meanwhile, and the next read of each session extends it.
+    # The pause lets snapshots and log rewrites finish, and makes the next read of each session
+    # extend it.
     seconds = context.seconds(QUANTUM_S)
     time.sleep(seconds)
     for run in range(context.runs):
         measure_rates("", lambda: serve_pages(shops, context.count(ACTIVE), seconds))
-        for shop in shops:  # only after the first run, because idle sessions are compressed later
+        # Memory is measured only after the first run, before idle sessions are compressed.
+        for shop in shops:
             measured[shop.peer.name].setdefault("rss_mib", [shop.rss_mib()])
         context.say(f"run {run + 1} of {context.runs}")
     return measured, {}

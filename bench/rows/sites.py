@@ -1,4 +1,4 @@
-"""Three servers of which one may die: a cluster of ours, and redis-servers with their Sentinels."""
+"""Highly available setups of three servers: a Cloakroom cluster, and Redis with Sentinels."""
 
 import contextlib
 import pathlib
@@ -15,22 +15,22 @@ from resp import Connection, ReplyError
 
 
 class Site(typing.Protocol):
-    """What the rows need of three servers. Numbers name them."""
+    """The interface of a three-server setup. Servers are identified by index."""
 
     def connect(self) -> Connection:
-        """A connection through which writes succeed, as a client with several addresses finds it.
-        Raises OSError while there is none."""
+        """Returns a connection that accepts writes, as a client with several addresses would find
+        it. Raises OSError while there is none."""
 
     def primary(self) -> int: ...
 
     def kill(self, number: int) -> None: ...
 
     def hand_over(self) -> None:
-        """Has another server become the primary, as planned."""
+        """Performs a planned failover."""
 
 
 def process_cpu_s(pid: int) -> float:
-    """Of the threads that the process has now."""
+    """Returns the CPU seconds of the process's current threads."""
     return sum(int((task / "schedstat").read_text(encoding="ascii").split()[0])
                for task in pathlib.Path(f"/proc/{pid}/task").iterdir()) / 1e9
 
@@ -55,7 +55,7 @@ def start_node(stack: contextlib.ExitStack, peer: Peer, *arguments: str,
 
 
 class Cluster:
-    """Three nodes of ours. Any of them takes writes."""
+    """A Cloakroom cluster of three nodes, each of which accepts writes."""
 
     def __init__(self, stack: contextlib.ExitStack, peer: Peer,
                  options: tuple[str, ...] = peers.LOG) -> None:
@@ -165,7 +165,7 @@ class SentinelSite:
 
     def hand_over(self) -> None:
         before = self.master_port()
-        # Valkey's Sentinel can have the primary pause its writes until the replica is level.
+        # Valkey's Sentinel can pause the primary's writes until the replica has caught up.
         can_pause = any(b"COORDINATED" in line for line in self.ask(3, "SENTINEL", "HELP"))
         self.ask(3, "SENTINEL", "FAILOVER", self.NAME, *["COORDINATED"] * can_pause)
         wait_for(lambda: self.master_port() != before, 120)

@@ -1,4 +1,4 @@
-"""The row of the session store for Spring: what a page costs the web process and the server."""
+"""Benchmark of the Spring session store: what a page costs the web process and the server."""
 
 import contextlib
 import functools
@@ -16,9 +16,9 @@ from turns import in_turns
 
 APP = peers.ROOT / "tests" / "stores" / "spring"
 PATHS = {"read": "/me", "write": "/set?key=cart&value=3"}
-PAGES = 200  # of a turn
+PAGES = 200  # pages per round
 TURNS = 7
-WARMING_PAGES = 6000  # of each kind, while the JIT compiles their path
+WARMING_PAGES = 6000  # warm-up requests for each kind of page, so that the JIT compiles its path
 
 
 class Site:

@@ -1,4 +1,4 @@
-"""The forms of a friendship table in SQLite."""
+"""Alternative layouts of a friendship table in SQLite."""
 
 import contextlib
 import dataclasses
@@ -21,7 +21,7 @@ BY_B = "SELECT since, a FROM friends WHERE b = :user"
 @dataclasses.dataclass(frozen=True)
 class Layout:
     schema: tuple[str, ...]
-    queries: tuple[str, ...]  # of a list
+    queries: tuple[str, ...]  # the queries that list a user's friends
     has_two_rows: bool = False
 
     def create(self, path: str) -> sqlite3.Connection:
@@ -32,7 +32,7 @@ class Layout:
         return database
 
     def plans(self) -> dict[str, str]:
-        """By query. Without ANALYZE a plan does not depend on the rows."""
+        """Returns the plan of each query. Without ANALYZE, plans do not depend on the data."""
         with contextlib.closing(self.create(":memory:")) as database:
             return {query: "; ".join(step[3] for step in database.execute(
                 f"EXPLAIN QUERY PLAN {query}", {"user": 0})) for query in self.queries}
@@ -64,7 +64,7 @@ class SqliteForm:
             self.database.executemany("INSERT INTO friends VALUES (?, ?, ?)", rows)
 
     def fill(self, friendships: typing.Iterable[Friendship]) -> int:
-        """Returns the bytes of the file."""
+        """Stores the friendships, and returns the size of the database file."""
         self.insert(friendships)
         return int(self.database.execute(
             "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size").fetchone()[0])

@@ -1,10 +1,10 @@
-"""Rows with TLS: the server's processor time for each command, and for each new connection."""
+"""TLS benchmarks: the server's CPU time per command and per new connection."""
 
 import functools
 import pathlib
 import tempfile
 
-# This import makes the modules of tests/e2e known. mypy takes it for the peers.py of that folder.
+# Importing peers adds tests/e2e to sys.path. mypy confuses the module with tests/e2e/peers.py.
 from peers import NOTHING_KEPT, load, servers  # type: ignore[attr-defined]
 from certificates import RSA, Authority
 from context import Context
@@ -15,7 +15,7 @@ from turns import in_turns
 
 TURNS = 3
 RECONNECT = ("--clients", 8, "--reconnect", "--group", "X25519")
-# The requests of a turn, and their options.
+# The number of requests per round, and the load generator's options.
 COMMANDS: dict[str, tuple] = {
     f"GET, {CLIENTS} clients, no pipelining": (6000,),
     f"GET, pipeline {PIPELINE}": (40_000, "--pipeline", PIPELINE)}

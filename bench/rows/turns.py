@@ -1,4 +1,4 @@
-"""Measuring in short turns, so that a machine whose speed drifts slows all sides alike."""
+"""Measures in short alternating rounds, so that drift in machine speed affects all sides alike."""
 
 import socket
 import statistics
@@ -23,8 +23,8 @@ def middle_mean(values: list[float]) -> float:
 
 
 def in_turns(context: Context, turns: int, sides: typing.Mapping[Side, Probes]) -> Measured[Side]:
-    """Calls each probe `turns` times a run, those of one name right after one another. A probe
-    returns the metric of its name, or several metrics. A run's value is their middle_mean()."""
+    """Calls each probe `turns` times per run, alternating between the sides. A probe returns the
+    metric of its name, or several metrics. A run's value is the middle_mean() of its results."""
     names = dict.fromkeys(name for probes in sides.values() for name in probes)
     measured: Measured[Side] = {side: {} for side in sides}
     for run in range(context.runs):
@@ -76,7 +76,8 @@ class Stopwatch:
         for client, its in requests.items():
             replies.append(client.read())
             for _ in its[1:]:
-                if client.at == len(client.buffer):  # such as an EXEC that waits for the disk
+                # A later reply can lag, such as that of an EXEC that waits for the disk.
+                if client.at == len(client.buffer):
                     end_s = arrival_s(client)
                 replies.append(client.read())
         self.us += (end_s - begin_s) * 1e6
@@ -89,7 +90,7 @@ class Stopwatch:
         return self.ask({client: [words]})[0]
 
     def probe(self, action: typing.Callable[[], object]) -> Probe:
-        """What tells the microseconds that `action` has waited."""
+        """Returns a probe that runs `action` and reports its waiting time in microseconds."""
         def waited_us() -> float:
             self.us = 0.0
             action()

@@ -1,4 +1,4 @@
-"""What one client waits for logins and for USER.*, at one server and at a node of three shards."""
+"""The latency of logins and USER.* for one client, on a single server and on three shards."""
 
 import contextlib
 import functools
@@ -18,7 +18,7 @@ from turns import Probe, Stopwatch, in_turns, median_of
 
 USERS = 100_000
 TURNS = 7
-# The names of four fields, by how many of them are unique.
+# Sets of four field names, keyed by the number of unique fields.
 NAMES = {0: ("mail", "nick", "name", "pw"), 2: ("email", "username", "name", "pw")}
 
 
@@ -28,7 +28,7 @@ def creation(user: int, unique: int) -> tuple:
 
 
 class Site:
-    """A site's program with one connection. The users below `count` exist."""
+    """An application with one connection. Users with ids below `count` exist."""
 
     def __init__(self, client: Connection, count: int) -> None:
         self.watch = Stopwatch()
@@ -75,12 +75,12 @@ def run(context: Context) -> tuple[dict, dict]:
     for peer in context.builds:
         for shards, server in ((1, stack.enter_context(peer.start(*LOG, core=None))),
                                (3, Shards(stack, peer, 3).server(0))):
-            # A claim of a unique value in another shard holds up its connection.
+            # Claiming a unique value in another shard blocks the connection.
             pipe(server.port, (" ".join(map(str, creation(user, 2))) for user in range(count)),
                  context.count(100, 1))
             client = stack.enter_context(contextlib.closing(server.connect()))
             sites[peer.name, shards] = Site(client, count)
-    # First, while all tables have `count` users.
+    # Scans are measured first, while all tables still have `count` users.
     scans = in_turns(context, 1, {side: {"scan": site.watch.probe(site.scan)}
                                   for side, site in sites.items()})
     rest = in_turns(context, TURNS, {side: site.probes() for side, site in sites.items()})

@@ -1,4 +1,4 @@
-"""How long a file of users takes to get into Cloakroom, and into PostgreSQL."""
+"""Measures the time to import a file of users into Cloakroom and into PostgreSQL."""
 
 import contextlib
 import functools
@@ -54,7 +54,7 @@ def run(context: Context) -> tuple[dict, dict]:
             out.write(f"id,{','.join(COLUMNS)}\n")
             out.writelines(f"{user},{','.join(user_of(user))}\n" for user in range(1, count + 1))
             out.flush()
-            os.fsync(out)  # or it would delay the syncs that are measured
+            os.fsync(out)  # unwritten data would delay the fsyncs being measured
         sides: dict[str, dict] = {
             peer.name: {"seconds": functools.partial(import_s, peer, file, count)}
             for peer in context.builds}

@@ -1,4 +1,4 @@
-"""Rows of USER.*: what one client waits, and the import."""
+"""Benchmarks of USER.*: the latency for one client, and bulk import."""
 
 import postgres
 import user_costs

@@ -18,16 +18,17 @@ from turns import in_turns
 
 WEB = pathlib.Path(__file__).with_name("web")
 CLIENT = peers.ROOT / "client"
-PYTHON = os.environ.get("CLOAKROOM_PYTHON", "/usr/bin/python3")  # it has Django and Flask
-PAGES = 200  # of a turn
+# An interpreter with Django and Flask.
+PYTHON = os.environ.get("CLOAKROOM_PYTHON", "/usr/bin/python3")
+PAGES = 200  # pages per round
 TURNS = 11
 METRICS = {"read": "a page that reads: web process CPU, us",
            "write": "a page that writes: web process CPU, us"}
 
 
 def launcher(store: Running) -> list[str]:
-    """Starts an application on the core of the load. Its settings have the names that the
-    applications of tests/stores use."""
+    """Starts an application on the load generator's core, with the same settings names as the
+    applications of tests/stores."""
     pin = [] if peers.LOAD_CORE is None else ["taskset", "-c", str(peers.LOAD_CORE)]
     return [*pin, "env", f"STORE_PORT={store.port}", "STORE_NAMESPACE=shop",
             f"STORE_MODE={'cloakroom' if store.peer.is_cloakroom else 'usual'}",

@@ -1,4 +1,4 @@
-"""Data of every kind that a shard keeps, and the checks that a server still has it."""
+"""Sample data of every kind that a shard stores, and checks that a server still has it."""
 
 import typing
 import unittest
@@ -52,8 +52,8 @@ class Holdings(unittest.TestCase):
         self.names = [f"{ns}:{number}" for number in range(count)]
         self.policy = client.call("SESSION.POLICY", ns, "SET", "idle", DAY_S, "tombstone", DAY_S,
                                   "max", 2, "on-limit", "reject", "on-reuse", "revoke")
-        self.ends: dict[str, int] = {}  # of keys, in unix milliseconds
-        self.sessions: dict[bytes, dict] = {}  # by token
+        self.ends: dict[str, int] = {}  # each key's expiry time, in Unix milliseconds
+        self.sessions: dict[bytes, dict] = {}  # each session's contents, keyed by token
         self.spent: dict[bytes, bytes] = {}  # the successor of each token
         self.in_grace: dict[bytes, bytes] = {}
         self.revoked: dict[str, tuple[bytes, int]] = {}  # a token of each user, and its auth_at
@@ -94,7 +94,7 @@ class Holdings(unittest.TestCase):
         return f"the-id-of-an-ended-session-{name}"
 
     def check(self, client: Connection) -> None:
-        """Uses the spent tokens up, so each copy of the data can be checked once."""
+        """Checks all data. This reuses the rotated tokens, so it works only once for each copy."""
         self.assertEqual(client.call("SESSION.POLICY", self.ns), self.policy)
         live = len(self.sessions) + len(self.spent) + len(self.in_grace)
         wait_for(lambda: named(client.call("SESSION.STATS", self.ns))[b"live"] == live)
@@ -103,7 +103,7 @@ class Holdings(unittest.TestCase):
         self.check_old_tokens(client)
 
     def assert_near(self, found_ms: int, wanted_ms: int) -> None:
-        """Times move as time left, so they shift by as long as a message was under way."""
+        """Times are transferred as durations, so they shift by the network delay."""
         self.assertAlmostEqual(found_ms, wanted_ms, delta=60_000)
 
     def check_keys(self, client: Connection) -> None:

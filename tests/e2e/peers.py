@@ -18,7 +18,7 @@ DATABASES = (0, 3)
 FAR_MS = 4102444800000
 LONG_S = 2_000_000_000
 SOON = "0.002"  # the timeout of blocking commands
-# Keys with this beginning get commands after which a copy may have to leave them out.
+# Keys with this prefix get unsupported commands, so a copy may have to skip them.
 DOUBTFUL = b"doubtful:"
 
 Command = tuple[typing.Any, ...]
@@ -82,7 +82,8 @@ def near(one: typing.Any, other: typing.Any, slack_ms: int) -> bool:
 
 
 def differences(source: Contents, copy: Contents, slack_ms: int = 0) -> dict[str, typing.Any]:
-    """The keys that the copy has wrong. It may lack only doubtful ones, and no hash or set."""
+    """Returns the keys that differ in the copy. Only DOUBTFUL keys may be missing, unless they are
+    hashes or sets."""
     return {key: (source.get(key), copy.get(key)) for key in source.keys() | copy.keys()
             if not near(source.get(key), copy.get(key), slack_ms) and
             not (DOUBTFUL.decode() in key and key not in copy and
@@ -99,7 +100,7 @@ class Load:
         self.prefix = b""
 
     def key(self, kind: str = "") -> bytes:
-        """Mostly a name that keys of `kind` have."""
+        """Returns a random key name, usually one reserved for the type `kind`."""
         if not kind or self.rng.random() < 0.15:
             kind = self.rng.choice("shtlzo")
         return self.prefix + b"%s%d" % (kind.encode(), self.rng.randrange(4))
@@ -128,7 +129,7 @@ class Load:
 
     def of_strings(self) -> Command:
         key, key2, value = self.key("s"), self.key("s"), self.value()
-        digest = "65cd25028f98f158"  # of "1"
+        digest = "65cd25028f98f158"  # the DIGEST of the string "1"
         compared = self.one(("IFEQ", self.value()), ("IFNE", self.value()), ("IFDEQ", digest),
                             ("IFDNE", digest))
         exists = self.one((), ("NX",), ("XX",))
@@ -176,7 +177,7 @@ class Load:
         score = self.one(1, 2, "0.1", "-inf", "1e300")
         blocking = self.one(("BZPOP" + edge, key, key2, SOON), ("BZMPOP", SOON, 1, key, edge))
         combined = (2, key2, self.key(self.one(*"tz")))
-        lex = self.prefix + b"lex"  # ranges of members need equal scores
+        lex = self.prefix + b"lex"  # lexicographic ranges need equal scores
         return self.one(
             *[("ZADD", key, score, member, *range(self.one(2, 4, 6, 300)))] * 3, blocking,
             ("ZADD", key, self.one("NX", "XX", "GT", "LT", "INCR"), score, member),

@@ -28,35 +28,35 @@ class LedgerTest(unittest.TestCase):
         faults = self.ledger.faults([Span(at, at + 1) for at in failovers])
         return ", ".join(each.partition(":")[0] for each in faults)
 
-    def test_no_failover_may_lose_a_replicated_login(self):
+    def test_ledger_never_excuses_the_loss_of_a_replicated_login(self):
         self.ana.confirm()
         self.read(20, None)
         self.assertEqual(self.found(11), "unwanted logout")
 
-    def test_only_a_failover_between_login_and_read_may_lose_another_login(self):
+    def test_ledger_excuses_a_lost_login_only_by_a_failover_between_login_and_read(self):
         self.read(20, None)
         self.assertEqual(self.found(), "unwanted logout")
         self.assertEqual(self.found(8, 22), "unwanted logout")
         self.assertEqual(self.found(11), "")
 
-    def test_only_a_failover_after_a_read_may_lose_its_extension(self):
+    def test_ledger_excuses_a_lost_extension_only_by_a_later_failover(self):
         self.ana.confirm()
         self.read(90, "ana")
         self.read(150, None)
         self.assertEqual(self.found(50), "unwanted logout")
         self.assertEqual(self.found(91), "")
 
-    def test_a_session_expires_at_most_a_twentieth_early(self):
+    def test_ledger_allows_expiry_at_most_five_percent_early(self):
         for at, takes, fault in ((103, 1, "unwanted logout"), (104, 1, ""), (20, 85, "")):
             self.setUp()
             self.read(at, None, takes)
             self.assertEqual(self.found(), fault)
 
-    def test_a_session_does_not_outlive_its_idle_timeout(self):
+    def test_ledger_reports_a_session_that_outlives_its_idle_timeout(self):
         self.read(120, "ana")
         self.assertEqual(self.found(), "revived session")
 
-    def test_reads_do_not_extend_the_absolute_timeout(self):
+    def test_ledger_reports_a_session_that_outlives_its_absolute_timeout(self):
         for user, fault in ((None, ""), ("ana", "revived session")):
             self.setUp()
             self.read(100, "ana")
@@ -64,19 +64,19 @@ class LedgerTest(unittest.TestCase):
             self.read(270, user)
             self.assertEqual(self.found(), fault)
 
-    def test_no_failover_may_undo_a_logout(self):
+    def test_ledger_reports_a_logout_undone_by_a_failover(self):
         self.ana.ended = "a logout"
         self.read(20, None)
         self.assertEqual(self.found(), "")
         self.read(30, "ana")
         self.assertEqual(self.found(25), "revived session")
 
-    def test_a_lost_session_stays_lost(self):
+    def test_ledger_reports_a_lost_session_that_reappears(self):
         self.read(20, None)
         self.read(30, "ana")
         self.assertEqual(self.found(11, 25), "revived session")
 
-    def test_a_token_reaches_only_its_user(self):
+    def test_ledger_reports_a_token_that_returns_another_user(self):
         self.read(20, "ben")
         self.assertEqual(self.found(), "wrong session")
 
@@ -96,18 +96,18 @@ class ClientTest(unittest.TestCase):
     LOGINS = b"*2\r\n+token\r\n+secret\r\n" * 2
 
     def client(self, *replies):
-        """Its server sends these bytes. Empty ones close the connection."""
+        """Returns a client whose mock server sends `replies`. An empty reply disconnects."""
         self.ledger, link = Ledger(), unittest.mock.Mock()
         link.socket.recv.side_effect = replies
         return Client(lambda: link, self.ledger, [], math.inf)
 
-    def test_a_login_is_replicated_only_if_wait_says_so(self):
+    def test_login_counts_as_replicated_only_after_wait_confirms_it(self):
         for wait, faults in ((b":1\r\n", 1), (b":0\r\n", 0), (b"-UNCERTAIN\r\n", 0), (b"", 0)):
             client = self.client(self.LOGINS, wait, b"$-1\r\n")
             client.read(client.log_in(1, idle=3600)[:1])
             self.assertEqual(len(self.ledger.faults([Span(0, math.inf)])), faults, wait)
 
-    def test_a_logout_is_repeated_until_it_is_final(self):
+    def test_logout_is_retried_until_acknowledged(self):
         client = self.client(b"-UNCERTAIN\r\n", b"", b":1\r\n", b"*2\r\n+ana\r\n:1\r\n")
         ana = Session("ana", "token", math.inf, Span(0, 1))
         client.log_out([ana])
@@ -125,7 +125,7 @@ class ClientTest(unittest.TestCase):
             client.read([ana])
             self.assertEqual(self.ledger.faults([Span(0, math.inf)]), faults)
 
-    def test_a_refused_login_is_a_fault(self):
+    def test_login_refusal_is_reported_as_a_fault(self):
         with self.assertRaisesRegex(Fault, "SESSION.CREATE got OOM"):
             self.client(b"-OOM full\r\n-OOM full\r\n:1\r\n").log_in(1)
 
@@ -141,32 +141,32 @@ class SiteTest(unittest.TestCase):
         soak.events.append((time.monotonic(), "flood"))
         return soak
 
-    def test_an_alert_of_an_earlier_event_does_not_count(self):
+    def test_alert_check_ignores_alerts_of_earlier_events(self):
         self.soak({"Evicts"}, set()).await_alerts("Evicts")
         with self.assertRaisesRegex(Fault, "missing alert: Evicts"):
             self.soak({"Down"}).await_alerts("Evicts")
 
-    def test_an_alert_must_end_while_all_nodes_are_scraped(self):
+    def test_alert_counts_as_resolved_only_while_all_nodes_are_scraped(self):
         self.soak({"Evicts", "SlowTurns"}, {"NotReady", "SlowTurns"}).finish()
         with self.assertRaisesRegex(Fault, "staying alert: Evicts"):
             self.soak({"Evicts"}, {"Down"}, {"Evicts"}).finish()
 
-    def test_a_finding_of_doctor_is_a_fault(self):
+    def test_doctor_finding_is_reported_as_a_fault(self):
         with self.assertRaisesRegex(Fault, "doctor: no backup"):
             self.soak(set(), doctor="no backup").finish()
 
-    def test_each_size_is_checked(self):
+    def test_meter_checks_each_memory_and_disk_limit(self):
         full = Usage(MAXMEMORY, 0, MAXMEMORY, MAXMEMORY, RESIDENT_MAX, DISK // 2)
         self.assertEqual(excess("node", full), "")
         for field, value in (("used", 1.4 * MAXMEMORY), ("resident_peak", RESIDENT_MAX + 1),
                              ("disk", DISK), ("disk_warning", "A snapshot has made room")):
             self.assertTrue(excess("node", full._replace(**{field: value})), field)
 
-    def test_only_the_windows_of_alerts_shrink(self):
+    def test_alert_scaling_shortens_only_the_time_windows(self):
         self.assertEqual(shortened("a[5m] > 10 * (b offset 1h)\nfor: 30s"),
                          "a[10000ms] > 10 * (b offset 120000ms)\nfor: 1000ms")
 
-    def test_the_seed_orders_the_events_and_each_runs_however_late_it_is(self):
+    def test_schedule_follows_the_seed_and_runs_every_event_at_least_once(self):
         first, again, other = ([*schedule([*"abcdefg"], seed, 0)] for seed in (1, 1, 2))
         self.assertEqual(first, again)
         self.assertNotEqual(first, other)

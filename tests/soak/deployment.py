@@ -21,7 +21,7 @@ from resp import Connection, ReplyError
 
 
 class Fault(Exception):
-    """What the soak test has found. The message begins with the kind of fault."""
+    """A fault that the soak test has found. The message begins with its kind."""
 
 
 def on_loopback(text: str) -> str:
@@ -38,7 +38,7 @@ def stated(pattern: str) -> str:
 
 
 MB = 1 << 20
-SHRINK = 32  # divides all sizes
+SHRINK = 32  # the guide's sizes are divided by this factor
 MAXMEMORY = int(stated(r"maxmemory (\d+)gb")) * 1024 * MB // SHRINK
 MACHINE = MAXMEMORY * 100 // int(stated(r"`maxmemory` to at most (\d+)%"))
 RESIDENT_MAX = MACHINE + 20 * MB  # code, stacks and I/O buffers do not shrink with the data
@@ -53,8 +53,9 @@ HISTORY = stated(r"SESSION.POLICY shop SET (.*)")
 PORT = int(stated(r"tls-port (\d+)"))
 SITE_PORT = 8080
 BACKUPS = "$ROOT/var/backups/cloakroom"
-FAILOVERS = "cloakroom-cli $CONNECT cluster set --failover-timeout 500"  # the default
-# A busy machine can cause a failover at any time, which fails a tool.
+# Restores the default timeout.
+FAILOVERS = "cloakroom-cli $CONNECT cluster set --failover-timeout 500"
+# Tools are retried, because a busy machine can cause a failover at any time.
 RETRY = 'retry() { "$@" || { sleep 5; "$@"; } || { sleep 20; "$@"; }; }\n'
 
 
@@ -190,7 +191,7 @@ class Deployment:
         return link
 
     def connect(self, account: str, host: str = "127.0.0.1", password: str = "") -> Connection:
-        """By default through HAProxy, and with the current password."""
+        """Connects as `account`, by default through HAProxy and with the current password."""
         return self.authenticate(Connection(PORT, host, tls=self._tls), account, password)
 
     @property
@@ -238,8 +239,8 @@ class Deployment:
         return list(self.top.glob("*/var/log/cloakroom/cloakroom.log"))
 
     def failovers(self) -> list[Span]:
-        """The unplanned failovers, from the moment when a voter gives a primary up until the shard
-        has the next. Only the servers' logs tell them from planned ones."""
+        """Returns the unplanned failovers, each from the detection of the failure to the promotion
+        of a new primary. Only the servers' logs distinguish them from planned ones."""
         offset = time.time() - time.monotonic()
         lines = sorted(
             (datetime.datetime.strptime(at, "%d %b %Y %H:%M:%S.%f").timestamp() - offset, lost, led)

@@ -1,5 +1,5 @@
-"""What happens to the site. An event removes the causes of its alerts before it returns, and must
-work after any other, with one shard or two."""
+"""The events of the soak test. An event removes the causes of its alerts before it returns, and
+must work after any other, with one shard or two."""
 
 import base64
 import copy
@@ -17,7 +17,7 @@ from soak import Soak
 Event = typing.Callable[[Soak], None]
 EVENTS: dict[str, Event] = {}
 REMEMBERED_S = 6 * 3600  # an idle timeout that outlasts any event
-PAUSE_S = 0.08  # between batches, which leaves most of a core to other tests
+PAUSE_S = 0.08  # the pause between batches leaves most of a core to other tests
 
 
 def event(function: Event) -> Event:
@@ -86,7 +86,7 @@ def flood(soak: Soak) -> None:
 
 @event
 def revoke_all(soak: Soak) -> None:
-    """Everybody is logged out at 80 % of maxmemory. The records of that do not fit."""
+    """Logs everybody out at 80 % of maxmemory, so that the history records do not fit."""
     crowd = fill(soak, 0.8, 'META 2 ip 192.0.2.7 agent "Shop/4.2 (iPhone; iOS 17.5; Scale/3.00)"')
     with soak.revoking_all():
         soak.admin.insist(["SESSION.REVOKEALL shop"])
@@ -94,7 +94,7 @@ def revoke_all(soak: Soak) -> None:
     soak.ended += crowd[::50]
     soak.await_alerts("HistoryDropped")
     soak.await_login()
-    soak.set_policy("history 0")  # the alert's remedy
+    soak.set_policy("history 0")  # the alert recommends turning history off
     soak.wait("memory: the history stays after it was turned off",
               lambda: all(each.used < MAXMEMORY / 2 for each in soak.usage().values()))
     soak.set_policy()
@@ -103,7 +103,7 @@ def revoke_all(soak: Soak) -> None:
 @event
 def restarts(soak: Soak) -> None:
     """Each node restarts at 85 % of maxmemory, and must then need at most 2 % more."""
-    crowd = fill(soak, 0.85, meta="")  # small sessions show a growth of the overhead best
+    crowd = fill(soak, 0.85, meta="")  # small sessions best reveal growing overhead
     for node in soak.chance.sample(soak.deployment.nodes, len(soak.deployment.nodes)):
         def share() -> float:
             return soak.usage()[node.host].data / MAXMEMORY

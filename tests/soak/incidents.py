@@ -20,7 +20,8 @@ PASSWORD = "intruder"
 
 
 def incident(function: Event) -> Event:
-    """An operator would repeat a step that a failover interrupts. Here a slow node causes none."""
+    """Registers an incident as an event, during which slow nodes cause no failover. An operator
+    would repeat a step that a failover interrupts."""
     @functools.wraps(function)
     def run(soak: Soak) -> None:
         shell, hosts = soak.deployment.shell, [node.host for node in soak.deployment.nodes]
@@ -40,7 +41,7 @@ def expect(printed: str, *texts: str) -> None:
 
 
 def await_audit(soak: Soak) -> None:
-    """Waits until each node has written all its lines so far."""
+    """Waits until each node has flushed its audit log."""
     mark = secrets.token_hex(8)
     for node in soak.deployment.nodes:
         log = node.logs / "audit.log"
@@ -50,7 +51,7 @@ def await_audit(soak: Soak) -> None:
 
 
 class Stolen:
-    """The sessions that an intruder holds of a new user."""
+    """A new user's sessions that an intruder has stolen."""
 
     def __init__(self, soak: Soak, namespace: str) -> None:
         self._soak, self._namespace, self.user = soak, namespace, new_user()
@@ -136,7 +137,7 @@ def abusive_address(soak: Soak) -> None:
 
 @incident
 def leaked_database(soak: Soak) -> None:
-    """The fields of all sessions are known, in all namespaces."""
+    """An intruder has read the fields of all sessions in all namespaces."""
     held = [Stolen(soak, namespace) for namespace in NAMESPACES]
     with soak.revoking_all():
         soak.deployment.shell("".join(guide.INCIDENTS["A leaked database"]))
@@ -175,7 +176,7 @@ def is_closed(link: Connection) -> bool:
     try:
         link.send("PING")
         while not re.search(rb"(?i)pong\r\n|^-NOPERM", link.read_raw()):
-            pass  # a monitor's earlier lines
+            pass  # skips earlier MONITOR output
     except (OSError, EOFError) as error:
         return not isinstance(error, TimeoutError)
     return False

@@ -13,25 +13,25 @@ EARLY_S, LATE_S = 0.1, 5
 
 
 class Span(typing.NamedTuple):
-    """From sending a request to its reply, including all retries, in monotonic seconds."""
+    """The time from a request to its reply, including all retries, in monotonic seconds."""
     begin: float
     end: float
 
 
 @dataclasses.dataclass(slots=True)
 class Session:
-    """What the client of one login has been promised."""
+    """The guarantees that the client holds for one session."""
     user: str
     token: str
     idle: float
     login: Span
     absolute: float = math.inf  # the absolute timeout
-    until: float = -math.inf  # it lives this long, unless an unplanned failover loses a change
-    safe_until: float = -math.inf  # it lives this long through any failover
+    until: float = -math.inf  # the earliest expiry, unless an unplanned failover loses a change
+    safe_until: float = -math.inf  # the earliest expiry after any failover
     unsafe_since: float = math.inf  # the oldest change that the replicas may lack
-    expired_at: float = -math.inf  # it cannot live longer
-    ended: str = ""  # why it must be gone
-    role: str = ""  # from the last acknowledged SESSION.UPDATE
+    expired_at: float = -math.inf  # the latest possible expiry
+    ended: str = ""  # the reason why the session must be gone
+    role: str = ""  # the role set by the last acknowledged SESSION.UPDATE
 
     def __post_init__(self) -> None:
         self.use(self.login)
@@ -43,7 +43,7 @@ class Session:
         self.unsafe_since = min(self.unsafe_since, span.begin)
 
     def confirm(self) -> None:
-        """The last use was a synchronous write, or a write for which WAIT counted a replica."""
+        """Records that the session's last use has reached the replicas."""
         self.safe_until, self.unsafe_since = self.until, math.inf
 
 
@@ -52,12 +52,12 @@ class Ledger:
 
     def __init__(self) -> None:
         self.revocations: list[Span] = []  # each REVOKEALL; one without a reply ends at infinity
-        self.losses: list[tuple[str, Span]] = []  # each needs an unplanned failover in its span
+        self.losses: list[tuple[str, Span]] = []  # lost sessions, which only a failover excuses
         self.reads = 0
         self._faults: list[str] = []
 
     def observe(self, session: Session, span: Span, user: str | None) -> None:
-        """A read has found the session of `user`, or none."""
+        """Records that a read returned the session of `user`, or no session."""
         self.reads += 1
         if user is None:
             self._observe_gone(session, span)

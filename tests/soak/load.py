@@ -1,4 +1,4 @@
-"""The load generator: users whose every read the ledger judges."""
+"""The load generator: simulated users whose reads are all checked by the ledger."""
 
 import collections
 import itertools
@@ -122,7 +122,7 @@ class Client:
         span, [reply], is_safe = self.write(
             [f"SESSION.SET {session.token} FIELDS 1 cart {next(_numbers)}"], ("NOSESSION",))
         if error_of(reply) in TRANSIENT:
-            self.read([session])  # the write may have extended it
+            self.read([session])  # the failed write may still have extended the session
             return
         self._ledger.observe(session, span, None if error_of(reply) else session.user)
         if is_safe and not error_of(reply):
@@ -133,7 +133,7 @@ class Client:
         _, [reply] = self.send([f"SESSION.UPDATE shop {devices[0].user} ALL FIELDS 1 role guest"],
                                ("OOM",))
         if error_of(reply):
-            return  # either role is right
+            return  # after a failed update, both the old and the new role are valid
         for session in devices:
             session.role = "guest"
 
@@ -173,7 +173,7 @@ class Regulars:
             self._leave(active.pop(chance.randrange(len(active))))
         while self._away and self._away[0][0] < time.monotonic():
             self._former += self._away.popleft()[1]
-        if self._former:  # a failover would revive the latest logouts, and a restart any
+        if self._former:  # a failover could undo recent logouts, and a restart could undo any
             client.read([*itertools.islice(reversed(self._former), 5),
                          *chance.choices(self._former, k=5)])
 

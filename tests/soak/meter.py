@@ -11,7 +11,7 @@ from resp import ReplyError
 
 class Usage(typing.NamedTuple):
     """The bytes that one node takes."""
-    used: int  # what counts towards maxmemory
+    used: int  # the memory that counts towards maxmemory
     history: int
     data: int  # `used` without history and the backlog, and as if nothing were compressed
     resident: int
@@ -22,13 +22,13 @@ class Usage(typing.NamedTuple):
 
 class Sample(typing.NamedTuple):
     time: float
-    nodes: dict[str, Usage]  # by address, without those that are down
+    nodes: dict[str, Usage]  # the usage of each running node, keyed by address
     firing: set[str]
     active: set[str]  # the alerts that fire or are pending
 
 
 def measure(node: Node) -> Usage | None:
-    """None while the node is down or loads its data."""
+    """Returns a node's usage, or None while the node is down or loading."""
     try:
         info = dict(re.findall(r"(?m)^(\w+):(.*)\r", node.call(
             "INFO", "server", "memory", "persistence", "warnings").decode()))
@@ -39,7 +39,7 @@ def measure(node: Node) -> Usage | None:
     except (OSError, EOFError, ReplyError, ValueError):
         return None
     used = int(info["used_memory"]) - int(info["mem_not_counted_for_evict"])
-    history = int(info.get("used_memory_history", 0))  # absent before 0.5.0
+    history = int(info.get("used_memory_history", 0))  # servers before 0.5.0 lack this field
     saved = int(info["packed_saved_bytes"]) - int(info["pack_overhead_bytes"])
     warnings = [info[name.replace("kind", "problem")] for name, value in info.items()
                 if value == "persistence_space"]

@@ -10,8 +10,8 @@ from deployment import ABSOLUTE_S, SITE_PORT, Fault
 from ledger import Ledger, Session, Span
 
 ANA = {"email": "ana@example.org", "username": "Ana", "password": "a coat and a hat"}
-IDLE_S = 14 * 86400  # the site's own
-PAGES = 20  # between two logins, whose password hashes are expensive
+IDLE_S = 14 * 86400  # the example site's idle timeout
+PAGES = 20  # pages per login, because hashing a password is expensive
 
 
 class Unavailable(Exception):
@@ -83,6 +83,6 @@ class Shopper:
 
     def _log_out(self, session: Session) -> None:
         self._cookie = session.token
-        self._session = None  # a logout that fails promises nothing
+        self._session = None  # after a failed logout, the session's state is unknown
         if self._submit("/logout", {})[1] == "/login":
             session.ended, self._former = "a logout at the site", session

@@ -30,7 +30,7 @@ class Soak:
         self.events: list[tuple[float, str]] = []
         self.samples: list[Sample] = []
         self.shop, self.admin = self._client("shop"), self._client("default")
-        self.ended: list[Session] = []  # read again after each event
+        self.ended: list[Session] = []  # ended sessions, which are read again after each event
         self._load_lock, self._site_lock = threading.Lock(), threading.Lock()
         self._regulars = Regulars(self._client("shop"), random.Random(seed))
         self.shopper = Shopper(self.ledger, self.errors)
@@ -183,7 +183,7 @@ class Soak:
         self.wait("outage: the policy cannot be set", is_set)
 
     def finish(self) -> None:
-        """A finding of doctor may be a warning whose minute has not passed, so this asks again."""
+        """Runs the final checks. doctor is retried, because a warning stays for a minute."""
         def findings() -> str:
             self.apply_remedies()
             return self.deployment.shell(

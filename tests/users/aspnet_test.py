@@ -1,5 +1,5 @@
-"""The commands of ASP.NET Core's libraries for Redis, sent by the test in their order. The
-libraries themselves are packaged neither in Debian nor in npm."""
+"""Replays the commands that ASP.NET Core's Redis libraries send, because neither Debian nor npm
+packages those libraries."""
 
 import secrets
 import typing
@@ -21,7 +21,7 @@ class AspNetCase(GrowingCase):
         self.send = self.client.call
 
     def multiplexer(self, node: Node) -> Connection:
-        """Asks what StackExchange.Redis asks to learn whether a server is a single primary."""
+        """Sends the handshake with which StackExchange.Redis detects a standalone primary."""
         client = self.connect(node)
         client.call("CLIENT", "SETINFO", "lib-name", "SE.Redis-aspnet-DC")
         self.assertIn(b"\nrole:master\r", client.call("INFO", "replication"))
@@ -54,7 +54,7 @@ class Sessions(AspNetCase):
     def log_out(self, key: str) -> None:
         self.assertEqual(self.send("UNLINK", key), 1)
 
-    def test_logins_outlast_growth_and_failover(self) -> None:
+    def test_aspnet_logins_survive_resharding_and_failover(self) -> None:
         self.send("RPUSH", KEY_RING, "<key/>")
         self.check_logins_outlast_growth_and_failover()
         for node in self.nodes:
@@ -103,7 +103,7 @@ class IdentityServerGrants(AspNetCase):
         self.assertEqual(self.commit(("UNLINK", grant), *(("SREM", each, grant) for each in sets)),
                          [1] * 5)
 
-    def test_grants_outlast_growth_and_failover_and_end_together(self) -> None:
+    def test_identityserver_grants_survive_resharding_and_failover_until_revoked(self) -> None:
         self.set_rule("multi", "split")
         self.check_logins_outlast_growth_and_failover()
 

@@ -5,7 +5,8 @@ const http = require('node:http');
 const Redis = require('ioredis');
 
 const [port, redisPort] = process.argv.slice(2).map(Number);
-delete process.env.BETTER_AUTH_TELEMETRY; // which would overrule the option
+// This environment variable would override the telemetry option.
+delete process.env.BETTER_AUTH_TELEMETRY;
 
 // import() does not look in NODE_PATH.
 const load = (name) => import(require.resolve(name));

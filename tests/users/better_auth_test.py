@@ -37,7 +37,7 @@ class BetterAuth(GrowingCase):
     def log_out(self, cookies: str) -> None:
         self.call(cookies, "sign-out", {})
 
-    def test_logins_and_lists_of_devices_outlast_growth_and_failover(self) -> None:
+    def test_better_auth_logins_and_device_lists_survive_resharding_and_failover(self) -> None:
         self.site = self.serve(lambda port: ["node", f"{HERE}/better_auth_site.js", str(port),
                                              str(self.entry.port)])
         for user in USERS:

@@ -1,6 +1,6 @@
 <?php
-// Puts ?item into the cart of the session and shows the cart. With ?gate it first waits, inside the
-// session, until that pipe is closed.
+// Adds ?item to the session's cart and prints the cart. With ?gate, the request first holds the
+// session open until that named pipe is closed.
 session_start();
 if (isset($_GET['gate'])) {
     file_get_contents($_GET['gate']);

@@ -28,8 +28,9 @@ class Chat(AsyncWebsocketConsumer):
 
 class Channels(UserCase, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
-        """Two layers with the same settings stand for two processes."""
-        asyncio.get_running_loop().slow_callback_duration = 60  # or it reports each slow step
+        """Creates two channel layers with the same settings, to simulate two processes."""
+        # Silences asyncio's warnings about slow callbacks.
+        asyncio.get_running_loop().slow_callback_duration = 60
         layer = {"BACKEND": "channels_redis.core.RedisChannelLayer",
                  "CONFIG": {"hosts": [f"redis://127.0.0.1:{self.server.port}/0"], "capacity": 3}}
         self.enterContext(override_settings(CHANNEL_LAYERS={"one": layer, "two": layer}))
@@ -51,7 +52,7 @@ class Channels(UserCase, unittest.IsolatedAsyncioTestCase):
         await visitor.send_input({"type": "websocket.disconnect", "code": 1000})
         await visitor.wait(30)
 
-    async def test_all_of_a_group_hear_what_one_says(self) -> None:
+    async def test_group_message_reaches_every_member(self) -> None:
         ana, bob, eve = [await self.enter(layer) for layer in ("one", "two", "two")]
         await asyncio.to_thread(self.await_blocked, 2)
         for speaker, text in ((ana, "hello"), (eve, "bye")):
@@ -63,7 +64,7 @@ class Channels(UserCase, unittest.IsolatedAsyncioTestCase):
             await self.leave(visitor)
             self.assertEqual(self.client.call("ZCARD", "asgi:group:room"), left)
 
-    async def test_a_channel_keeps_messages_in_order_up_to_its_capacity(self) -> None:
+    async def test_channel_keeps_messages_in_order_up_to_its_capacity(self) -> None:
         for number in range(3):
             await self.one.send("thumbnails", {"type": "resize", "number": number})
         with self.assertRaises(ChannelFull):

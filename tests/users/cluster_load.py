@@ -1,4 +1,4 @@
-"""Load on a cluster: programs that write, and the visitors of a site."""
+"""Load generators for a cluster: writer programs and simulated site visitors."""
 
 import collections
 import http.client
@@ -16,7 +16,7 @@ class StoreError(Exception):
 
 
 class Load(threading.Thread):
-    """A client that goes on until its end. `faults` are answers that are never right."""
+    """A client that runs until it is stopped. `faults` collects incorrect replies."""
 
     def __init__(self, name: str) -> None:
         super().__init__(daemon=True, name=name)
@@ -38,17 +38,18 @@ class Load(threading.Thread):
 
 
 class Writer(Load):
-    """A program cluster_writer.*, and what it has printed."""
+    """Runs one of the cluster_writer.* programs, and parses its output."""
 
     def __init__(self, name: str, program: list[str], mode: str, ports: list[int]) -> None:
         super().__init__(f"{name}-{mode}")
         self.is_plain = mode == "plain"
         self.command = [*program, mode, self.name, *map(str, ports)]
         self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, text=True)
-        self.newest: dict[str, int] = {}  # the last number that was answered for each key
+        self.newest: dict[str, int] = {}  # the last acknowledged number of each key
 
     def run(self) -> None:
-        """Restarts after a crash, as PHP-FPM would: phpredis 5.3 can crash when a shard is down."""
+        """Restarts the writer after a crash, as PHP-FPM would: phpredis 5.3 can crash when a shard
+        is down."""
         self.read_output()
         while self.process.wait() == -signal.SIGSEGV:
             self.errors["crashed"] += 1
@@ -77,7 +78,7 @@ class Visitors(Load):
     def __init__(self, port: int) -> None:
         super().__init__("connect-redis")
         self.site = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
-        self.cookies: dict[str, str] = {}  # of the users who are logged in
+        self.cookies: dict[str, str] = {}  # the cookie of each logged-in user
         self.visits: dict[str, int] = {}
         self.ends = threading.Event()
 
@@ -116,7 +117,7 @@ class Visitors(Load):
             self.faults.append(f"{user} is still logged in")
 
     def visit(self, user: str) -> None:
-        """A visit that has failed may have been counted, so the count can rise by more than 1."""
+        """A failed visit may still have been counted, so the counter can rise by more than 1."""
         name, _, visits = self.post("/visit", self.cookies[user])[0].partition(" ")
         if name != user or int(visits) <= self.visits[user]:
             self.faults.append(f"{user} got {name} {visits} after {self.visits[user]} visits")

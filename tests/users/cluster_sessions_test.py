@@ -1,4 +1,4 @@
-"""SESSION.* through the clients that know Redis Cluster, as docs/clients.md has it."""
+"""Tests SESSION.* commands through cluster-aware clients, as docs/clients.md describes."""
 
 import json
 import typing
@@ -10,7 +10,7 @@ from clusters import ShardsCase
 from users import HERE, UserCase
 
 Send = Callable[[list[list[typing.Any]]], list[typing.Any]]
-USERS = [f"user{number}" for number in range(12)]  # of all shards
+USERS = [f"user{number}" for number in range(12)]  # enough users to cover all shards
 
 
 def named(flat: list[typing.Any]) -> dict[str, typing.Any]:
@@ -25,7 +25,7 @@ class ClusterSessions(ShardsCase):
         self.nodes = self.grow(6, 1)
 
     def check(self, send: Send) -> None:
-        """Each command by itself, and then in a pipeline for all users."""
+        """Sends each session command alone, and then in one pipeline for all users."""
         def one_by_one(commands: list[list[typing.Any]]) -> list[typing.Any]:
             return [send([words])[0] for words in commands]
 
@@ -53,11 +53,11 @@ class ClusterSessions(ShardsCase):
             of_all("SESSION.CREATE", ns, ...)
             self.assertEqual(sum(of_all("SESSION.REVOKEALL", ns)), 12)
 
-    def test_ioredis(self) -> None:
+    def test_ioredis_cluster_mode_runs_session_commands(self) -> None:
         ask = self.start_console("node", f"{HERE}/cluster_sessions.js", self.nodes[0].client_port)
         self.check(lambda commands: ask(json.dumps(commands)))
 
-    def test_redis_py(self) -> None:
+    def test_redis_py_cluster_mode_runs_session_commands(self) -> None:
         client = RedisCluster("127.0.0.1", self.nodes[0].client_port, decode_responses=True)
         self.addCleanup(client.close)
 
@@ -69,7 +69,7 @@ class ClusterSessions(ShardsCase):
                 pipeline.execute_command(*words)
             return pipeline.execute()
         self.check(send)
-        for node in client.get_nodes():  # replicas too
+        for node in client.get_nodes():  # the list includes replicas
             client.execute_command("SESSION.ANON", "spread", target_nodes=node)
         for node in client.get_nodes():
             stats = client.execute_command("SESSION.STATS", "spread", target_nodes=node)

@@ -1,5 +1,4 @@
-"""Clients of a cluster whose nodes die, join and leave: plain ones, and those that know Redis
-Cluster."""
+"""Tests standalone and cluster-aware clients while nodes fail, join and leave."""
 
 import subprocess
 import tempfile
@@ -47,7 +46,7 @@ class ClusterUsers(ShardsCase):
 
     @staticmethod
     def await_answers(loads: list[Load]) -> None:
-        """Waits until each has had enough answers to have used all its keys."""
+        """Waits until every client has had enough replies to have used all its keys."""
         before = [load.answers for load in loads]
         try:
             wait_for(lambda: all(load.answers > at + 2 * KEYS
@@ -60,7 +59,7 @@ class ClusterUsers(ShardsCase):
         for (key, number), stored in zip(written.items(), node.call("MGET", *written)):
             self.assertGreaterEqual(int(stored or 0), number, f"a write to {key} was lost")
 
-    def test_all_go_on_when_the_primary_dies(self) -> None:
+    def test_clients_continue_after_the_primary_dies(self) -> None:
         nodes = self.form()
         primary = primary_of(nodes)
         stays = next(node for node in nodes if node is not primary)
@@ -68,7 +67,7 @@ class ClusterUsers(ShardsCase):
         for _ in range(3):
             self.await_answers(writers)
             victim = primary_of(nodes)
-            if victim is stays:  # its plain clients would have nobody to talk to
+            if victim is stays:  # killing this node would cut off the standalone clients
                 other = next(node for node in nodes if node is not stays)
                 self.assertEqual(other.call("CLUSTER", "FAILOVER"), b"OK")
                 victim = other
@@ -82,8 +81,8 @@ class ClusterUsers(ShardsCase):
             if writer.is_plain:
                 self.assert_kept(stays, writer.newest)
 
-    def test_all_go_on_while_shards_join_leave_and_die(self) -> None:
-        """Nobody gets an error until a shard dies, and nobody is ever logged out."""
+    def test_clients_continue_while_shards_join_leave_and_fail(self) -> None:
+        """No client gets an error until a whole shard fails, and no user is logged out."""
         nodes = self.grow(6, 1)
         leaving = nodes_of(nodes, shard_of(nodes[0]))
         stays = next(node for node in nodes if node not in leaving)

@@ -1,5 +1,5 @@
-// Writes numbers to 64 keys through hiredis, and prints each one that is answered.
-// hiredis knows no cluster, so in the mode `aware` this program follows MOVED itself.
+// Writes numbers to 64 keys through hiredis, and prints each acknowledged number. hiredis has no
+// cluster support, so in the mode `aware` this program follows MOVED itself.
 #include <hiredis/hiredis.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +26,7 @@ static redisReply* Ask(int port, const char* format, ...) {
   return reply;
 }
 
-// Whether a replica has what the connection to `port` has written.
+// Returns whether a replica has received the writes of the connection to `port`.
 static int IsReplicated(int port) {
   redisReply* const reply = Ask(port, "WAIT 1 1000");
   if (reply == NULL) return 0;

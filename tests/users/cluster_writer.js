@@ -1,5 +1,5 @@
-// Writes numbers to 64 keys through ioredis, and prints each one that is answered.
-// See cluster_test.py.
+// Writes numbers to 64 keys through ioredis, and prints each acknowledged number. See
+// cluster_test.py.
 const Redis = require("ioredis");
 
 const [mode, key, ...ports] = process.argv.slice(2);
@@ -7,13 +7,13 @@ const client =
   mode === "aware"
     ? new Redis.Cluster(ports.map((port) => ({ host: "127.0.0.1", port })))
     : new Redis(ports[0], "127.0.0.1");
-client.on("error", () => {}); // it connects again by itself
+client.on("error", () => {}); // ioredis reconnects automatically
 
 async function write() {
   for (let number = 1; ; ++number) {
     try {
       await client.set(`${key}:${number % 64}`, number);
-      // Only the connection that has written can wait for its replicas.
+      // WAIT only covers the writes of its own connection.
       if (mode !== "aware" && (await client.wait(1, 1000)) === 0) continue;
       console.log(number);
     } catch (error) {

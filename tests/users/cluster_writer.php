@@ -1,6 +1,6 @@
 <?php
-// Writes numbers to 64 keys through phpredis, and prints each one that is answered.
-// See cluster_test.py.
+// Writes numbers to 64 keys through phpredis, and prints each acknowledged number. See
+// cluster_test.py.
 [, $mode, $key] = $argv;
 $ports = array_slice($argv, 3);
 $client = null;
@@ -18,7 +18,7 @@ for ($number = 1; ; ++$number) {
             $client->clearLastError();
             continue;
         }
-        // Only the connection that has written can wait for its replicas.
+        // WAIT only covers the writes of its own connection.
         if ($mode !== 'aware' && $client->wait(1, 1000) === 0) continue;
         echo $number, "\n";
     } catch (RedisException | RedisClusterException $exception) {

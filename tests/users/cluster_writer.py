@@ -1,4 +1,4 @@
-"""Writes numbers to 64 keys through redis-py, and prints each one that is answered. See
+"""Writes numbers to 64 keys through redis-py, and prints each acknowledged number. See
 cluster_test.py."""
 
 import logging
@@ -24,7 +24,7 @@ def main(mode: str, key: str, *ports: str) -> None:
         try:
             client = client or connect(mode, list(ports))
             client.set(f"{key}:{number % 64}", number)
-            # Only the connection that has written can wait for its replicas.
+            # WAIT only covers the writes of its own connection.
             if mode == "aware" or client.execute_command("WAIT", 1, 1000) > 0:
                 print(number, flush=True)
         # redis-py 4.3 keeps a node's first role, and raises IndexError if it knows no primary.
@@ -34,5 +34,5 @@ def main(mode: str, key: str, *ports: str) -> None:
             time.sleep(0.01)
 
 
-logging.disable()  # redis-py logs what it raises
+logging.disable()  # redis-py also logs every exception that it raises
 main(*sys.argv[1:])

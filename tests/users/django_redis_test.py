@@ -19,7 +19,7 @@ class DjangoRedisCache(UserCase):
                  "LOCATION": f"redis://127.0.0.1:{self.server.port}/0"}
         self.enterContext(override_settings(CACHES={"default": place}))
 
-    def test_a_lock_has_one_owner_at_a_time(self) -> None:
+    def test_cache_lock_has_one_owner_at_a_time(self) -> None:
         other = cache.lock("report", timeout=600)
         with cache.lock("report", timeout=600) as lock:
             self.assertFalse(other.acquire(blocking=False))
@@ -28,8 +28,8 @@ class DjangoRedisCache(UserCase):
         self.assertTrue(other.acquire(blocking=False))
         other.release()
 
-    def test_no_increment_is_lost(self) -> None:
-        """Where scripts fail, django-redis reads and writes in two steps instead."""
+    def test_cache_incr_loses_no_concurrent_increment(self) -> None:
+        """If scripts failed, django-redis would fall back to a separate read and write."""
         cache.set("visits", 0, timeout=None)
 
         def visit() -> None:
@@ -42,7 +42,7 @@ class DjangoRedisCache(UserCase):
         with self.assertRaises(ValueError):
             cache.incr("nobody")
 
-    def test_it_keeps_and_forgets(self) -> None:
+    def test_cache_stores_and_deletes_values(self) -> None:
         cache.set("user:ana", {"lang": "pt"}, timeout=600)
         self.assertEqual(cache.get("user:ana"), {"lang": "pt"})
         self.assertIn(cache.ttl("user:ana"), range(1, 601))

@@ -1,5 +1,5 @@
-// usage: node glide_client.js PORT: sends each line, a command as a JSON list, through the client
-// of valkey-glide for a single server. The first line connects, and so does each after a refusal.
+// usage: node glide_client.js PORT: reads one command per line, as a JSON list, and sends it
+// through valkey-glide's standalone client. It connects on demand, and again after a refusal.
 'use strict';
 const readline = require('node:readline');
 const { GlideClient, Logger } = require('@valkey/valkey-glide');

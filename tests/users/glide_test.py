@@ -1,4 +1,4 @@
-"""valkey-glide, from npm, as a client of a single server at a node that is a replica."""
+"""Tests valkey-glide's standalone client against a replica of a cluster."""
 
 import json
 import secrets
@@ -25,7 +25,7 @@ class Glide(GrowingCase):
     def log_out(self, key: str) -> None:
         self.assertEqual(self.send("DEL", key), 1)
 
-    def test_it_connects_once_the_node_calls_itself_a_master(self) -> None:
+    def test_glide_connects_to_a_replica_only_with_role_master(self) -> None:
         self.glide = self.start_console("node", f"{HERE}/glide_client.js", self.entry.port)
         self.assertIn("No primary node found", self.send("PING")["error"])
         self.set_rule("role", "master")

@@ -1,5 +1,5 @@
-"""The story that each application goes through: users log in on three nodes, a fourth node makes a
-second shard, and a primary dies."""
+"""The scenario for each application: users log in on three nodes, a fourth node adds a second
+shard, and a primary dies."""
 
 import abc
 import http.client
@@ -17,7 +17,7 @@ USERS = [f"User{number}" for number in range(24)]  # enough for both shards to g
 
 
 class SiteError(AssertionError):
-    """A site has answered with another status than 200."""
+    """The site responded with a status other than 200."""
 
 
 class Browser:
@@ -64,15 +64,15 @@ class GrowingCase(ShardsCase, abc.ABC):
 
     @abc.abstractmethod
     def log_in(self, user: str) -> typing.Any:
-        """Logs in on a new device. Returns what proves the login, such as cookies."""
+        """Logs in on a new device. Returns the credentials, such as cookies."""
 
     @abc.abstractmethod
     def user_of(self, proof: typing.Any) -> str | None:
-        """Whom the application takes the bearer for."""
+        """Returns the user that the application recognizes from the credentials."""
 
     @abc.abstractmethod
     def log_out(self, proof: typing.Any) -> None:
-        """Ends the login. The proof is tried again afterwards, as a thief would."""
+        """Logs out. The test later replays the credentials, as a thief would."""
 
     def set_rule(self, name: str, value: str) -> None:
         """Runs `cluster set`, and waits until each node has the new topology."""
@@ -94,7 +94,7 @@ class GrowingCase(ShardsCase, abc.ABC):
         """Kills the primary of the shard that `entry` is not in, and waits for the next one."""
         shard = next(each for each in map(shard_of, self.nodes) if each != shard_of(self.entry))
         victim, heir = nodes_of(self.nodes, shard)
-        # Replicas get plain keys a moment after the reply. These writes come last in both logs.
+        # Plain keys replicate asynchronously, so write to both shards and wait for the replicas.
         client = self.connect(self.entry)
         client.call("MSET", *(word for user in USERS for word in (f"last:{user}", 1)))
         self.assertEqual(client.call("WAIT", 1, 0), 1)
@@ -110,7 +110,7 @@ class GrowingCase(ShardsCase, abc.ABC):
             self.assertTrue(own_shard.call("KEYS", self.SESSIONS))
 
     def check_logins_outlast_growth_and_failover(self) -> None:
-        """After each event, every other user logs out and in again."""
+        """Adds a shard and kills a primary. After each, half of the users log out and in again."""
         live = {user: self.log_in(user) for user in USERS}
         ended: list[typing.Any] = []
 

@@ -1,4 +1,4 @@
-"""Scripts of ioredis's defineCommand in transactions, in shards that never got their text."""
+"""Tests ioredis's defineCommand in transactions, on shards that were never sent the script."""
 
 import json
 import secrets
@@ -25,7 +25,7 @@ class IoredisScripts(GrowingCase):
     def log_out(self, key: str) -> None:
         self.assertEqual(self.commit(["drop", key], ["find", key]), [1, None])
 
-    def test_each_shard_knows_them_after_growth_and_failover(self) -> None:
+    def test_scripts_are_known_to_every_shard_after_resharding_and_failover(self) -> None:
         self.ioredis = self.start_console("node", f"{HERE}/ioredis_scripts.js", self.entry.port)
         self.check_logins_outlast_growth_and_failover()
 

@@ -1,4 +1,4 @@
-"""kombu, which carries the tasks of Celery, with its Redis transport."""
+"""Tests the Redis transport of kombu, Celery's messaging library."""
 
 import concurrent.futures
 import typing
@@ -24,10 +24,10 @@ class Kombu(UserCase):
                               declare=[TASKS], **options)
 
     def consume(self, **options: object) -> typing.Any:
-        """A consumer with a connection of its own, which takes a message only when it is asked."""
+        """Returns a consumer with its own connection, which fetches messages only on demand."""
         return self.enterContext(self.connect(**options).SimpleQueue(TASKS))
 
-    def test_a_waiting_consumer_gets_the_task(self) -> None:
+    def test_kombu_delivers_a_task_to_a_blocked_consumer(self) -> None:
         consumer = self.consume()
         with concurrent.futures.ThreadPoolExecutor() as threads:
             waiting = threads.submit(consumer.get, timeout=30)
@@ -39,7 +39,7 @@ class Kombu(UserCase):
         message.ack()
         self.assertEqual(self.client.call("EXISTS", "tasks", "unacked", "unacked_index"), 0)
 
-    def test_tasks_come_by_priority_then_by_age(self) -> None:
+    def test_kombu_delivers_tasks_by_priority_then_by_age(self) -> None:
         for body, priority in (("last", 9), ("second", 3), ("third", 3), ("first", 0)):
             self.publish(body, priority=priority)
         consumer = self.consume()
@@ -51,16 +51,16 @@ class Kombu(UserCase):
         self.assertEqual(consumer.clear(), 1)
         self.assertEqual(consumer.clear(), 0)
 
-    def test_a_task_that_is_not_acknowledged_comes_again(self) -> None:
+    def test_kombu_redelivers_an_unacknowledged_task(self) -> None:
         self.publish("charge")
         stuck = self.consume()
         stuck.get(timeout=30).requeue()
         self.assertEqual(stuck.get(timeout=30).payload, "charge")
         self.assertEqual(self.client.call("LLEN", "tasks"), 0)
-        stuck.channel.qos.restore_at_shutdown = False  # as if its process were killed
+        stuck.channel.qos.restore_at_shutdown = False  # simulates a killed consumer
 
         other = self.consume(visibility_timeout=0)
-        other.channel.qos.restore_visible()  # what a timer of Celery's worker calls
+        other.channel.qos.restore_visible()  # a Celery worker calls this periodically
         message = other.get(timeout=30)
         message.ack()
         self.assertEqual(message.payload, "charge")

@@ -1,5 +1,5 @@
-"""Sites that keep their sessions through the Redis libraries of Java, Go and Python, and people who
-visit them. drivers/README.md says how a site is opened and what it answers."""
+"""Sites that store sessions through the Redis libraries of Java, Go and Python, and their simulated
+visitors. drivers/README.md describes the protocol."""
 
 import dataclasses
 import filecmp
@@ -46,7 +46,7 @@ def build() -> None:
 
 
 def driver_commands(authority: str) -> dict[str, list[object]]:
-    """How to start each language's driver, so that it trusts the certificate `authority`."""
+    """Returns the command line of each language's driver, trusting the CA file `authority`."""
     build()
     trusted = f"{authority}.p12"
     if not os.path.exists(trusted):
@@ -65,17 +65,17 @@ class Site:
     product: str
     mode: str
     port: int
-    timeout_s: float = 60  # how long its visitors wait for a page
+    timeout_s: float = 60  # how long visitors wait for a page
 
     def __str__(self) -> str:
         return f"{self.product} {self.mode}"
 
     def log(self) -> str:
-        """Nothing, because the sites of a driver share its log."""
+        """Returns an empty log, because all sites of a driver share the driver's log."""
         return ""
 
     def post(self, path: str, cookies: str = "", user: str = "") -> tuple[typing.Any, str]:
-        """The answer, and the cookies after it."""
+        """Sends a POST, and returns the response and the updated cookies."""
         browser = Browser(self, cookies, self.timeout_s)
         answer = browser.request(path, f"username={user}&password=secret",
                                  "application/x-www-form-urlencoded")
@@ -88,8 +88,8 @@ class Site:
         return self.post("/login", cookies, user)[1]
 
     def come_and_go(self, user: str) -> list[str]:
-        """Visits, logs in and logs out. Returns whom the site sees after the login, with the
-        cookies from before it, and after the logout."""
+        """Visits, logs in and logs out. Returns the user that the site recognizes after the login,
+        with the pre-login cookies, and after the logout."""
         anonymous = self.post("/visit")[1]
         cookies = self.log_in(user, anonymous)
         seen = [self.user_of(cookies), self.user_of(anonymous)]
@@ -98,20 +98,20 @@ class Site:
 
 
 class Crowd(Load):
-    """The people of a site. In each round a resident visits, and a guest comes and goes."""
+    """Traffic for one site. In each round a logged-in user visits, and a guest logs in and out."""
 
     def __init__(self, site: Site) -> None:
         super().__init__(str(site))
         self.site = site
         self.residents = {f"resident{number}": site.log_in(f"resident{number}")
                           for number in range(RESIDENTS)}
-        self.killed_at = 0.0  # a primary takes the newest writes of plain keys with it
-        self.good_rounds = 0  # since the last error
+        self.killed_at = 0.0  # killing a primary can lose the latest writes of plain keys
+        self.good_rounds = 0  # successful rounds since the last error
         self.ends = threading.Event()
 
     def run(self) -> None:
         for number, (resident, cookies) in enumerate(itertools.cycle(self.residents.items())):
-            # A crowd that has got through leaves the processors to the nodes and the slower ones.
+            # After recovering, slow down to leave CPU time to the nodes and the other clients.
             if self.ends.wait(1 if self.good_rounds > RESIDENTS else 0.2):
                 return
             begun, guest = time.monotonic(), f"guest{number}"
@@ -133,7 +133,7 @@ class Crowd(Load):
 
 
 def kill_under(crowds: list[Crowd], kill: typing.Callable[[], None]) -> None:
-    """Calls `kill`, and excuses the guests whose rounds it interrupts."""
+    """Calls `kill`, and ignores wrong results in the guest logins that it interrupts."""
     for crowd in crowds:
         crowd.killed_at = math.inf
     kill()

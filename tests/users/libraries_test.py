@@ -28,7 +28,7 @@ class DefaultSettings(ShardsCase):
         self.log = folder / "drivers.log"
 
     def start_server(self) -> tuple[int, Connection]:
-        """The port of a single server, and the administrator's connection."""
+        """Starts a single server. Returns its port and an administrator's connection."""
         server = self.enterContext(server_under_test())
         client = server.connect()
         self.addCleanup(client.close)
@@ -64,7 +64,7 @@ class DefaultSettings(ShardsCase):
         return sites
 
     def await_good_rounds(self, event: str, crowds: list[Crowd], rounds: int) -> None:
-        """Waits until each crowd has had that many more rounds in a row without an error."""
+        """Waits until every site has served the given number of further rounds without an error."""
         for crowd in crowds:
             crowd.good_rounds = 0
         try:
@@ -75,7 +75,8 @@ class DefaultSettings(ShardsCase):
         self.assertEqual({crowd.name: crowd.faults for crowd in crowds if crowd.faults}, {})
 
     def check_index_and_events(self, site: Site) -> None:
-        """Spring's indexed repository lists a user's sessions, and reports each end once."""
+        """Checks that Spring's indexed repository lists a user's sessions, and publishes one event
+        for each session that ends."""
         leaving, idle = USERS[:6], USERS[6:12]
         for user in leaving + idle:
             cookies = site.log_in(user, site.post("/visit")[1])
@@ -101,13 +102,13 @@ class DefaultSettings(ShardsCase):
                 if site.product.startswith("spring-indexed"):
                     self.check_index_and_events(site)
 
-    def test_one_server(self) -> None:
+    def test_libraries_log_users_in_and_out_on_one_server(self) -> None:
         port, client = self.start_server()
         self.check_logouts(self.open_sites(standalone=[port]))
         self.assertEqual(self.log.read_text(), "", "a library has warned")
         self.assertEqual(client.call("ACL", "LOG"), [])
 
-    def test_failover_and_slot_migration(self) -> None:
+    def test_libraries_keep_logins_through_failover_and_slot_migration(self) -> None:
         """Standalone clients know only `entry`, a replica. The primary of another shard dies."""
         nodes = self.start_three_shards()
         shard = shard_of(nodes[0])
@@ -116,7 +117,7 @@ class DefaultSettings(ShardsCase):
         sites = self.open_sites(standalone=[entry.port],
                                 cluster=[node.client_port for node in nodes])
         crowds = [Crowd(site) for site in sites]
-        # Replicas get plain keys a moment after the reply. These writes come last in every log.
+        # Plain keys replicate asynchronously, so write to every shard and wait for the replicas.
         client = self.connect(entry)
         client.call("MSET", *(word for user in USERS for word in (f"last:{user}", 1)))
         self.assertEqual(client.call("WAIT", 1, 0), 1)
@@ -137,7 +138,8 @@ class DefaultSettings(ShardsCase):
         for crowd in crowds:
             crowd.errors.clear()
             crowd.good_rounds = 0
-        entry.call("CLUSTER", "REWEIGH", shard, 4)  # it takes half of the other shards' slots
+        # The shard takes half of the other shards' slots.
+        entry.call("CLUSTER", "REWEIGH", shard, 4)
         wait_for(lambda: (status := entry.status())["slots_to_move"] == 0
                  and max(each["slots"] for each in status["shards"]) > 10900, 120)
         self.await_good_rounds("Errors in the slot migration", crowds, RESIDENTS + 1)
@@ -155,7 +157,7 @@ class DefaultSettings(ShardsCase):
 
 
 class SecureNode(Node):
-    """A node that has only TLS. The password of its account `default` is the administrator's."""
+    """A TLS-only node, whose `default` account has the administrator's password."""
 
     def __init__(self, ca: Authority) -> None:
         super().__init__()

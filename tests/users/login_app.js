@@ -1,6 +1,6 @@
-// usage: node login_app.js PORT REDIS_PORT: an express app that lets nobody guess a password for
-// long. POST /login?password=... answers 200, 401 or, after 3 wrong ones, 429; POST /forgive forgets
-// them.
+// usage: node login_app.js PORT REDIS_PORT: an Express app that rate-limits logins. POST
+// /login?password=... returns 200, 401 or, after 3 wrong passwords, 429. POST /forgive resets the
+// counter.
 'use strict';
 const express = require('express');
 const { rateLimit } = require('express-rate-limit');

@@ -31,7 +31,7 @@ def api(browser: Browser, action: str, **form: str) -> typing.Any:
 
 
 def token(browser: Browser, kind: str) -> str:
-    """The token for a form. It is kept in the session, so a visitor gets one."""
+    """Fetches a form token. MediaWiki stores it in the session, so this starts a session."""
     return api(browser, "query", meta="tokens", type=kind)["tokens"][f"{kind}token"]
 
 
@@ -57,7 +57,7 @@ class MediaWiki(GrowingCase):
         self.assertEqual(answer["status"], "PASS", answer)
 
     def log_in(self, user: str) -> str:
-        """Without "keep me logged in", whose cookie would make a lost session anew."""
+        """Logs in without "keep me logged in", whose cookie would recreate a lost session."""
         browser = Browser(self.site)
         answer = api(browser, "clientlogin", logintoken=token(browser, "login"), username=user,
                      password=PASSWORD, loginreturnurl="http://127.0.0.1/")
@@ -72,7 +72,7 @@ class MediaWiki(GrowingCase):
         browser = Browser(self.site, cookies)
         api(browser, "logout", token=token(browser, "csrf"))
 
-    def test_logins_outlast_growth_and_failover(self) -> None:
+    def test_mediawiki_logins_survive_resharding_and_failover(self) -> None:
         self.install()
         for user in USERS:
             self.sign_up(user)

@@ -25,7 +25,7 @@ class OidcCase(unittest.TestCase):
 
     def request(self, path: str, form: dict[str, str] | None, status: int,
                 **headers: str) -> tuple[http.client.HTTPMessage, bytes]:
-        """Sends a GET, or a POST of `form`, whose response must have that status."""
+        """Sends a GET, or a POST of `form`, and checks the status of the response."""
         connection = http.client.HTTPConnection("127.0.0.1", self.site.port, timeout=60)
         self.addCleanup(connection.close)
         connection.request("POST" if form else "GET", path, form and urlencode(form),
@@ -88,7 +88,7 @@ class OidcProvider(OidcCase, UserCase):
         [tokens] = self.client.call("KEYS", "oidc:tokens:*")
         self.assertGreater(self.client.call("TTL", tokens), other["expires_in"])
 
-    def test_a_code_that_is_used_twice_revokes_its_grant(self) -> None:
+    def test_authorization_code_reuse_revokes_the_grant(self) -> None:
         code = self.authorize("ana")
         tokens = self.redeem(code)
         self.assertEqual(self.subject(tokens), "ana")
@@ -114,7 +114,7 @@ class OidcProviderOverShards(OidcCase, GrowingCase):
         self.request("/token/revocation", {**CLIENT, "token": tokens["refresh_token"]}, 200)
         self.assertEqual(self.refresh(tokens, 400)["error"], "invalid_grant")
 
-    def test_grants_outlast_growth_and_failover_with_split_transactions(self) -> None:
+    def test_oidc_grants_survive_resharding_and_failover_with_split_transactions(self) -> None:
         self.set_rule("multi", "split")
         self.start_site(self.entry.port)
         self.check_logins_outlast_growth_and_failover()

@@ -1,4 +1,4 @@
-"""PHP's sessions, kept by phpredis with a lock for each: one request at a time has a session."""
+"""Tests PHP sessions in phpredis with locking, which serializes the requests of a session."""
 
 import contextlib
 import http.client
@@ -43,11 +43,11 @@ class PhpSessions(UserCase):
         return json.loads(body)
 
     def wait_inside(self) -> int:
-        """Waits for a request inside its session; it stays there until the result is closed."""
+        """Waits until a request has opened its session. Closing the result lets it continue."""
         gates = []
 
         def open_gate() -> bool:
-            with contextlib.suppress(OSError):  # as long as nobody reads from it
+            with contextlib.suppress(OSError):  # opening the pipe fails until it has a reader
                 gates.append(os.open(self.gate, os.O_WRONLY | os.O_NONBLOCK))
             return bool(gates)
 
@@ -58,7 +58,7 @@ class PhpSessions(UserCase):
         session = self.cookie.split("=")[1]
         return self.client.call("EXISTS", f"PHPREDIS_SESSION:{session}_LOCK")
 
-    def test_two_tabs_keep_both_changes(self) -> None:
+    def test_session_lock_keeps_the_changes_of_two_concurrent_requests(self) -> None:
         first, second = self.worker(), self.worker()
         self.assertEqual(self.cart(self.put(first, "hat")), ["hat"])
         slow = self.put(first, "coat", gate=self.gate)
@@ -67,14 +67,14 @@ class PhpSessions(UserCase):
         self.addCleanup(monitor.close)
         monitor.call("MONITOR")
         quick = self.put(second, "scarf")
-        for _ in range(2):  # the second try shows that the first was refused
+        for _ in range(2):  # a second attempt to lock shows that the first was refused
             while b"_LOCK" not in monitor.read():
                 pass
         os.close(gate)
         self.assertEqual(self.cart(slow), ["hat", "coat"])
         self.assertEqual(self.cart(quick), ["hat", "coat", "scarf"])
 
-    def test_the_lock_ends_with_the_request(self) -> None:
+    def test_session_lock_is_released_when_the_request_ends(self) -> None:
         worker = self.worker()
         self.cart(self.put(worker, "hat"))
         for item in ("coat", "scarf"):
@@ -85,7 +85,7 @@ class PhpSessions(UserCase):
             self.cart(request)
             wait_for(lambda: self.locks() == 0)
 
-    def test_the_lock_of_a_killed_worker_expires(self) -> None:
+    def test_session_lock_of_a_killed_worker_expires(self) -> None:
         first, second = self.worker(lock_expire_s=2), self.worker(lock_expire_s=2)
         self.cart(self.put(first, "hat"))
         wait_for(lambda: self.locks() == 0)
@@ -96,4 +96,5 @@ class PhpSessions(UserCase):
         first.process.wait()
         os.close(gate)
         self.assertEqual(self.cart(self.put(second, "scarf")), ["hat", "scarf"])
-        self.assertGreater(time.monotonic() - before, 1.9)  # 2 s, by another clock
+        # The lock lasts 2 s by the server's clock.
+        self.assertGreater(time.monotonic() - before, 1.9)

@@ -1,5 +1,5 @@
-"""Prometheus: it reads /metrics, knows each metric that docker/dashboard.json and docker/alerts.yml
-name, and each alert comes when it should."""
+"""Tests that Prometheus scrapes /metrics, finds every metric of docker/dashboard.json and
+docker/alerts.yml, and fires each alert when it should."""
 
 import json
 import pathlib
@@ -19,7 +19,7 @@ DOCKER = servers.ROOT / "docker"
 RULES = DOCKER / "alerts.yml"
 METRIC = re.compile(r"\bcloakroom_[a-z_]+")
 
-# What makes each alert come: series by their values once a minute, in promtool's notation.
+# The series that trigger each alert, with one value per minute, in promtool's notation.
 CAUSES = {
     "CloakroomDown": {'up{job="cloakroom"}': "1 0x20"},
     "CloakroomNotReady": {"cloakroom_ready": "1 0x20"},
@@ -70,7 +70,7 @@ CAUSES = {
     "CloakroomMovesStuck": {"cloakroom_cluster_slots_to_move": "0 500x20",
                             "cloakroom_cluster_move_left_bytes": "0 9000+1x20"},
 }
-# Nothing is wrong with these: no alert may come.
+# Series of a healthy server, which must trigger no alert.
 QUIET = {
     'up{job="cloakroom"}': "1x20", "cloakroom_ready": "1x20", "cloakroom_log_ok": "1x20",
     "cloakroom_last_image_ok": "1x20", "cloakroom_last_backup_ok": "1x20",
@@ -85,7 +85,7 @@ QUIET = {
     "cloakroom_start_time_seconds": "100x20", "cloakroom_last_backup_time_seconds": "-86400x20",
     'cloakroom_session_token_reuses_total{namespace="web"}': "3x20",
 }
-# Nor with what an operator has asked for.
+# States that an operator has requested must trigger no alert either.
 PLANNED = {
     "a rotation of the secret": {'cloakroom_warning{kind="cluster_secret"}': "0x17 1x5"},
     "refusals of long ago": {'cloakroom_warning{kind="logins_limited"}': "1x5 0x15"},
@@ -110,7 +110,7 @@ PLANNED = {
 
 
 def alerts() -> dict[str, str]:
-    """The remedy of each alert."""
+    """Returns the remedy text of each alert."""
     return {rule.split()[0]: re.search(r'remedy: "(.+)"', rule)[1]
             for rule in RULES.read_text("utf-8").split("- alert: ")[1:]}
 
@@ -123,7 +123,7 @@ def repaired(name: str, values: str) -> str:
 
 class Alerts(unittest.TestCase):
     def check(self, wanted: str | None, series: dict[str, str], minutes: int = 20) -> None:
-        """Has promtool play the series, and look after `minutes` which alerts there are."""
+        """Runs the series through promtool, and checks which alerts fire after `minutes`."""
         with tempfile.TemporaryDirectory() as folder:
             seen = pathlib.Path(folder, "seen.yml")
             seen.write_text(json.dumps({
@@ -141,35 +141,35 @@ class Alerts(unittest.TestCase):
                                   text=True, timeout=60, check=False)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
-    def test_each_comes_for_its_cause_alone(self) -> None:
+    def test_alert_fires_only_for_its_own_cause(self) -> None:
         self.assertEqual(set(alerts()), set(CAUSES))
         for alert, series in CAUSES.items():
             with self.subTest(alert):
                 self.check(alert, series)
 
-    def test_each_ends_when_its_remedy_says(self) -> None:
+    def test_alert_resolves_when_its_remedy_says_it_will(self) -> None:
         for alert, remedy in alerts().items():
             window = re.search(r"nds after (\d+) minutes", remedy.replace("an hour", "60 minutes"))
             series = {name: repaired(name, values) for name, values in CAUSES[alert].items()}
             with self.subTest(alert):
                 self.check(None, series, 20 + int(window[1]) if window else 23)
 
-    def test_a_backup_that_never_ran_is_too_old(self) -> None:
+    def test_backup_alert_fires_if_no_backup_ever_ran(self) -> None:
         self.check("CloakroomBackupTooOld", {"cloakroom_last_backup_time_seconds": "0x20"})
 
-    def test_users_fill_a_memory_quota(self) -> None:
+    def test_quota_alert_fires_when_users_fill_a_memory_quota(self) -> None:
         self.check("CloakroomQuotaAlmostFull", {
             "cloakroom_sessions": "100x20", "cloakroom_anonymous_sessions": "0x20",
             "cloakroom_sessions_memory_bytes": "8500x20",
             "cloakroom_sessions_memory_limit_bytes": "9000x20"})
 
-    def test_none_comes_while_all_is_well(self) -> None:
+    def test_alerts_stay_silent_on_a_healthy_server(self) -> None:
         self.check(None, QUIET)
         for what, series in PLANNED.items():
             with self.subTest(what):
                 self.check(None, series)
 
-    def test_each_is_explained(self) -> None:
+    def test_alerts_are_all_documented(self) -> None:
         page = (servers.ROOT / "docs" / "operations.md").read_text("utf-8")
         for alert, remedy in alerts().items():
             self.assertIn(remedy, page.replace("`", ""))
@@ -208,7 +208,7 @@ class Scrape(unittest.TestCase):
                 return False
         wait_for(up)
 
-    def test_it_knows_what_dashboard_and_alerts_ask_for(self) -> None:
+    def test_prometheus_has_every_metric_of_the_dashboard_and_alerts(self) -> None:
         admin = [servers.free_port() for _ in range(3)]
         targets = [f"127.0.0.1:{port}" for port in admin]
         ca = Authority(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "ca"))
@@ -236,7 +236,7 @@ class Scrape(unittest.TestCase):
                 query = (target["expr"].replace("$instance", targets[0])
                          .replace("$__rate_interval", "1m"))
                 with self.subTest(query):
-                    self.values(query)  # an error if it is wrong
+                    self.values(query)  # raises if the query is invalid
         kinds = {sample["metric"]["kind"] for sample in self.values("cloakroom_warning")}
         for pattern in re.findall(r'kind=~?"(.*?)"', RULES.read_text("utf-8")):
             for choice in pattern.split("|"):

@@ -1,4 +1,4 @@
-"""An express app whose express-rate-limit counts in rate-limit-redis, all from npm."""
+"""Tests express-rate-limit with the rate-limit-redis store."""
 
 import http.client
 import os
@@ -21,7 +21,7 @@ class ExpressRateLimit(UserCase):
     def guess(self, app: servers.Server, password: str = "wrong") -> int:
         return self.post(app, f"/login?password={password}").status
 
-    def test_two_apps_count_together(self) -> None:
+    def test_rate_limit_is_shared_by_two_apps(self) -> None:
         one, two = self.app(), self.app()
         self.assertEqual([self.guess(app) for app in (one, two, one)], [401] * 3)
         self.assertEqual([self.guess(app) for app in (one, two)], [429] * 2)
@@ -31,13 +31,13 @@ class ExpressRateLimit(UserCase):
         self.assertEqual(self.post(one, "/forgive").status, 204)
         self.assertEqual(self.guess(two, "right"), 200)
 
-    def test_right_passwords_do_not_count(self) -> None:
+    def test_rate_limit_ignores_successful_logins(self) -> None:
         app = self.app()
         for _ in range(5):
             self.assertEqual(self.guess(app, "right"), 200)
             wait_for(lambda: self.client.call("GET", "rl:127.0.0.1") == b"0")
 
-    def test_it_goes_on_when_the_server_has_forgotten_its_scripts(self) -> None:
+    def test_rate_limit_works_after_script_flush(self) -> None:
         app = self.app()
         self.assertEqual(self.guess(app), 401)
         self.client.call("SCRIPT", "FLUSH")

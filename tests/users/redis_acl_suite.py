@@ -45,7 +45,7 @@ def prepare(source: pathlib.Path, folder: pathlib.Path, unchanged: bool) -> None
     (folder / "src").mkdir()
     (folder / "src/redis-server").symlink_to((servers.BUILD / "cloakroom-server").resolve())
     (folder / "src/redis-cli").symlink_to(shutil.which("redis-cli") or "redis-cli")
-    # The harness would write into /var/run, and wait for the logo of Redis.
+    # Keep the harness from writing to /var/run and from waiting for Redis's startup banner.
     replace(tests / "assets/default.conf", {r"pidfile .*\n": ""})
     replace(tests / "support/server.tcl", {r'" PID: \$pid"': '"Ready to accept"'})
     for unit in () if unchanged else UNITS:

@@ -15,7 +15,7 @@ class RedisPyLocks(UserCase):
     def connect(self) -> redis.Redis:
         return self.enterContext(redis.Redis(port=self.server.port, socket_timeout=60))
 
-    def test_a_lock_has_one_owner_at_a_time(self) -> None:
+    def test_lock_has_one_owner_at_a_time(self) -> None:
         mine, other = (self.connect().lock("stock", timeout=600) for _ in range(2))
         self.assertTrue(mine.acquire())
         self.assertFalse(other.acquire(blocking=False))
@@ -24,7 +24,7 @@ class RedisPyLocks(UserCase):
         other.release()
         self.assertFalse(mine.locked())
 
-    def test_its_owner_moves_its_end(self) -> None:
+    def test_lock_can_be_extended_by_its_owner(self) -> None:
         client = self.connect()
         with client.lock("stock", timeout=600) as lock:
             lock.extend(600)
@@ -34,7 +34,7 @@ class RedisPyLocks(UserCase):
             lock.reacquire()
             self.assertIn(client.pttl("stock"), range(1, 600_001))
 
-    def test_who_has_lost_it_cannot_end_that_of_another(self) -> None:
+    def test_lock_cannot_be_released_by_a_former_owner(self) -> None:
         lost = self.connect().lock("stock", timeout=0.001)
         other = self.connect().lock("stock", timeout=600)
         self.assertTrue(lost.acquire())
@@ -44,8 +44,8 @@ class RedisPyLocks(UserCase):
                 change()
         self.assertTrue(other.owned())
 
-    def test_threads_wait_for_each_other(self) -> None:
-        """Each reads and writes a number in two steps: without a lock some of them are lost."""
+    def test_lock_serializes_threads(self) -> None:
+        """Each thread reads and then writes a counter, which would lose updates without a lock."""
         client = self.connect()
         client.set("sold", 0)
 
@@ -60,7 +60,7 @@ class RedisPyLocks(UserCase):
 
 
 class RedisPyOverShards(GrowingCase):
-    """A pipeline is a transaction unless the application says otherwise."""
+    """redis-py wraps each pipeline in a transaction by default."""
     SESSIONS = "session:*"
 
     def setUp(self) -> None:
@@ -82,11 +82,11 @@ class RedisPyOverShards(GrowingCase):
         pipeline = self.redis.pipeline().delete(key).srem(f"devices:{self.user_of(key)}", key)
         self.assertEqual(pipeline.execute(), [1, 1])
 
-    def test_pipelines_and_locks_outlast_growth_and_failover(self) -> None:
+    def test_pipelines_and_locks_survive_resharding_and_failover(self) -> None:
         self.set_rule("multi", "split")
         self.check_logins_outlast_growth_and_failover()
 
-    def test_a_refused_pipeline_names_the_setting_and_changes_nothing(self) -> None:
+    def test_pipeline_refusal_names_the_setting_and_changes_nothing(self) -> None:
         self.add_shard()
         pipeline = self.redis.pipeline()
         for user in USERS:

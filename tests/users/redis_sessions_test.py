@@ -22,7 +22,7 @@ class RedisSessions(UserCase):
     def devices(self, method: str, **options: object) -> list[str]:
         return [session["ip"] for session in self.call(method, **options)["sessions"]]
 
-    def test_a_user_is_logged_out_on_one_device_or_on_all(self) -> None:
+    def test_logout_covers_one_device_or_all_devices(self) -> None:
         phone, laptop, _ = [self.log_in("ana", device) for device in ("phone", "laptop", "tv")]
         other = self.log_in("bob", "desk")
         self.call("set", token=phone, d={"cart": 2})
@@ -35,7 +35,7 @@ class RedisSessions(UserCase):
         self.assertEqual(self.call("killall"), {"kill": 1})
         self.assertEqual(self.client.call("KEYS", "*"), [])
 
-    def test_it_knows_who_is_active_and_wipes_who_is_not(self) -> None:
+    def test_redis_sessions_counts_active_users_and_deletes_expired_sessions(self) -> None:
         phone = self.log_in("ana", "phone", ttl=600)
         self.log_in("bob", "desk", ttl=600)
         self.call("later", seconds=300)
@@ -45,6 +45,6 @@ class RedisSessions(UserCase):
         self.assertEqual(self.call("activity", deltaTime=250), {"activity": 2})
         self.assertEqual(self.devices("soapp", deltaTime=250), ["phone", "tv"])
         self.call("later", seconds=200)
-        self.call("_wipe")  # what its timer calls
+        self.call("_wipe")  # the library calls this periodically
         self.assertEqual(self.client.call("ZRANGE", "rs:shop:_users", 0, -1), [b"eve", b"ana"])
         self.assertEqual(self.client.call("ZCARD", "rs:SESSIONS"), 2)

@@ -1,5 +1,5 @@
-"""usage: run.py [TEST ...]: runs the named tests (redis_py_test, say), or all of this folder; ends
-with 1 when one fails, or when there is none."""
+"""usage: run.py [TEST ...]: runs the named tests, such as redis_py_test, or all in this folder.
+Exits with 1 if a test fails or none has run."""
 
 import os
 import pathlib
@@ -15,9 +15,9 @@ def main(names: list[str]) -> int:
     loader = unittest.defaultTestLoader
     tests = loader.loadTestsFromNames(names) if names else loader.discover(str(HERE), "*_test.py")
     result = unittest.TextTestRunner(verbosity=2).run(tests)
-    failed = len({str(getattr(test, "test_case", test))  # all subtests count as their test
+    failed = len({str(getattr(test, "test_case", test))  # failed subtests count as one test
                   for test, _ in result.failures + result.errors})
-    # The skip of a whole class is not among the tests that ran.
+    # testsRun does not include classes that were skipped as a whole.
     skipped_runs = sum(isinstance(test, unittest.TestCase) for test, _ in result.skipped)
     print(f"tests/users: {result.testsRun - failed - skipped_runs} passed, {failed} failed, "
           f"{len(result.skipped)} skipped", flush=True)

@@ -8,7 +8,7 @@ from users import UserCase
 
 
 class SentinelClients(UserCase):
-    def test_they_find_the_new_primary(self) -> None:
+    def test_sentinel_clients_find_the_new_primary(self) -> None:
         watched = Watched(self, password="secret")
         sentinel = redis.sentinel.Sentinel([("127.0.0.1", watched.sentinel.port)],
                                            password="secret", socket_timeout=60)

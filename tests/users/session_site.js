@@ -41,7 +41,7 @@ app.post('/logout', (request, response, next) => {
   request.session.destroy((error) => (error ? next(error) : response.send('bye')));
 });
 app.use((error, request, response, next) => {
-  delete request.session; // or express-session would try to save it once more
+  delete request.session; // keeps express-session from saving the session again
   if (!response.headersSent) response.status(503).send(error.message);
 });
 client.connect().then(() => app.listen(port, '127.0.0.1'));

@@ -4,7 +4,7 @@
 require "sidekiq"
 require "sidekiq/api"
 
-Redis.sadd_returns_boolean = false # or redis-rb 4.8 warns of each SADD that Sidekiq 6.4 sends
+Redis.sadd_returns_boolean = false # silences redis-rb 4.8's warning about Sidekiq 6.4's SADD
 
 module Job
   def self.included(job) = job.include(Sidekiq::Worker)
@@ -36,7 +36,7 @@ class Endless
   end
 end
 
-# A worker looks for jobs that are due at once and often, not after up to 5 seconds.
+# Poll for scheduled jobs immediately and often, instead of waiting up to 5 seconds.
 Sidekiq.configure_server do |config|
   require "sidekiq/scheduled"
   config.options[:poll_interval_average] = 0.05

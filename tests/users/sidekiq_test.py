@@ -37,7 +37,7 @@ class SidekiqCase(UserCase):
 
 
 class Sidekiq(SidekiqCase):
-    def test_jobs_run_by_queue_then_by_age_and_when_due(self) -> None:
+    def test_sidekiq_runs_due_jobs_by_queue_then_by_age(self) -> None:
         self.ruby("Mail.perform_bulk([['ana'], ['bob'], ['eve'], ['joe']])")
         self.ruby("Mail.set(queue: 'urgent').perform_async('boss')")
         self.ruby("Mail.perform_in(7200, 'later'); Mail.perform_in(3600, 'soon')")
@@ -57,7 +57,7 @@ class Sidekiq(SidekiqCase):
         self.assertEqual(self.ruby("Sidekiq::ScheduledSet.new.flat_map(&:args)"), ["later"])
         self.assertNotRegex(self.log.read(), "WARN|ERROR")
 
-    def test_a_failed_job_is_retried_then_kept_as_dead(self) -> None:
+    def test_sidekiq_retries_a_failed_job_then_moves_it_to_the_dead_set(self) -> None:
         self.start_worker(2)
         self.await_blocked(2)
         self.ruby("Charge.perform_async('ana')")
@@ -72,7 +72,7 @@ class Sidekiq(SidekiqCase):
         self.assertEqual(self.ruby("Sidekiq::Stats.new.then { [_1.retry_size, _1.dead_size] }"),
                          [0, 0])
 
-    def test_no_job_is_lost_with_a_worker_that_ends(self) -> None:
+    def test_sidekiq_loses_no_job_when_a_worker_exits(self) -> None:
         """A killed worker's BRPOP takes nothing. A stopped worker puts its job back."""
         killed = self.start_worker(2)
         self.await_blocked(2)
@@ -98,7 +98,7 @@ class SidekiqAtReplica(SidekiqCase, ClusterCase):
         self.replica = next(node for node in nodes if node is not self.primary)
         return self.replica.server
 
-    def test_a_worker_goes_on_when_the_primary_dies(self) -> None:
+    def test_sidekiq_worker_continues_after_failover(self) -> None:
         self.start_worker(2)
         self.ruby("Mail.perform_bulk((1..20).map { [_1] })")
         self.assertCountEqual([self.done() for _ in range(20)],

@@ -1,4 +1,4 @@
-"""Other people's clients on a server that has nothing but TLS, and asks for certificates."""
+"""Tests third-party clients against a TLS-only server that requires client certificates."""
 
 import os
 import ssl
@@ -29,19 +29,19 @@ class TlsClients(TlsCase):
         with opener.open(url, timeout=60) as page:
             return str(page.read().decode())
 
-    def test_ioredis(self) -> None:
+    def test_ioredis_connects_with_mutual_tls(self) -> None:
         self.assertEqual(self.printed_by("node", "tls_client.js"), "ioredis\n")
 
-    def test_phpredis(self) -> None:
+    def test_phpredis_connects_with_mutual_tls(self) -> None:
         self.assertEqual(self.printed_by("php", "tls_client.php"), "phpredis\n")
 
-    def test_redis_py(self) -> None:
+    def test_redis_py_connects_with_mutual_tls(self) -> None:
         client = redis.Redis("127.0.0.1", self.server.port, ssl=True, ssl_ca_certs=self.ca.cert,
                              ssl_certfile=self.ca.client.cert, ssl_keyfile=self.ca.client.key)
         self.addCleanup(client.connection_pool.disconnect)
         self.assertEqual(client.pipeline().set("of", "py").get("of").execute(), [True, b"py"])
 
-    def test_the_exporter_of_debian(self) -> None:
+    def test_redis_exporter_connects_with_mutual_tls(self) -> None:
         port = servers.free_port()
         self.enterContext(servers.Server(
             ["prometheus-redis-exporter", f"-web.listen-address=127.0.0.1:{port}",
@@ -52,6 +52,6 @@ class TlsClients(TlsCase):
         self.assertIn("\nredis_up 1\n", page)
         self.assertIn("\nredis_connected_clients ", page)
 
-    def test_metrics_over_https(self) -> None:
+    def test_metrics_are_served_over_https(self) -> None:
         self.assertIn("\ncloakroom_",
                       self.page(f"https://127.0.0.1:{self.admin_port}/metrics", self.server.tls))

@@ -1,4 +1,4 @@
-"""What these tests share: the server under test, and programs that use it."""
+"""Shared fixtures that start the server under test and the programs that use it."""
 
 import http.client
 import json
@@ -33,14 +33,15 @@ class UserCase(unittest.TestCase):
         return self.enterContext(server_under_test())
 
     def await_blocked(self, clients: int) -> None:
-        """Waits until exactly that many clients wait in a blocking command."""
+        """Waits until the number of blocked clients is exactly `clients`."""
         line = b"\nblocked_clients:%d\r" % clients
         wait_for(lambda: line in self.client.call("INFO", "clients"))
 
     def start_console(self, *command: object, log: typing.IO[str] | None = None
                       ) -> Callable[[str], typing.Any]:
-        """Starts a program that answers each line with a line of JSON. Returns how to ask it."""
-        ours, theirs = socket.socketpair()  # unlike a pipe, it has a timeout
+        """Starts a program that answers each input line with a line of JSON. Returns a function
+        that sends a line and returns the answer."""
+        ours, theirs = socket.socketpair()  # unlike a pipe, a socket supports a timeout
         self.enterContext(ours).settimeout(60)
         with theirs:
             process = subprocess.Popen(list(map(str, command)), stdin=theirs, stdout=theirs,
@@ -57,7 +58,7 @@ class UserCase(unittest.TestCase):
         return ask
 
     def serve(self, command: Callable[[int], list[str]]) -> servers.Server:
-        """Starts the web server that `command` makes of a free port."""
+        """Starts a web server on a free port, with the command line `command(port)`."""
         port = servers.free_port()
         folder = tempfile.mkdtemp(prefix="cloakroom-users-")
         return self.enterContext(servers.Server(command(port), port, folder, True))
@@ -70,7 +71,7 @@ class UserCase(unittest.TestCase):
         return process
 
     def output(self, process: subprocess.Popen[str]) -> str:
-        """What a program has printed when it ends well."""
+        """Waits for a program to exit successfully, and returns its output."""
         printed = process.communicate(timeout=60)[0]
         self.assertEqual(process.returncode, 0, printed)
         return printed

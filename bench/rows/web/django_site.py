@@ -1,4 +1,4 @@
-"""A Django application whose only middleware is that of the sessions."""
+"""A Django application with only the session middleware."""
 
 from django import http, urls  # type: ignore[import]
 from django.conf import settings  # type: ignore[import]

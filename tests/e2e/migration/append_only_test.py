@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Append-only files: a start takes over that of a real redis-server, whatever that went through."""
+"""Tests importing redis-server's append-only files at startup, also after rewrites and crashes."""
 
 import os
 import pathlib
@@ -33,7 +33,7 @@ class AppendOnlyTest(InFolder):
     maxDiff = 2000
 
     def redis(self, folder: str, *options: str) -> tuple[servers.Server, Connection]:
-        # With everysec it may answer before it has written, while a sync is under way.
+        # With everysec, Redis may reply before writing to the file while an fsync is running.
         server = servers.redis("--dir", folder, "--appendonly", "yes", "--appendfsync", "no",
                                *options)
         self.addCleanup(server.__exit__)
@@ -42,7 +42,7 @@ class AppendOnlyTest(InFolder):
         return server, client
 
     def write_some(self) -> None:
-        """A base and an increment, in self.folder, and a dump file that lacks the last change."""
+        """Creates a base and an incremental AOF, and an RDB file that lacks the last change."""
         server, client = self.redis(self.folder)
         client.call("SET", "a", "1")
         client.call("SAVE")
@@ -60,7 +60,7 @@ class AppendOnlyTest(InFolder):
         self.assertEqual(files(folder), before)
 
     @slow
-    def test_files_that_went_through_rewrites_and_kills_are_loaded(self) -> None:
+    def test_aof_import_works_after_rewrites_and_crashes(self) -> None:
         for name, options in WAYS.items():
             with self.subTest(name), tempfile.TemporaryDirectory() as folder:
                 for life in range(3):
@@ -71,7 +71,7 @@ class AppendOnlyTest(InFolder):
                     self.addCleanup(writer.stop)
                     wait_for(lambda: writer.rounds > 30)
                     client.call("BGREWRITEAOF")
-                    if life < 2:  # the last one is killed while it rewrites, or soon after
+                    if life < 2:  # the last Redis is killed during its rewrite, or soon after
                         wait_for(lambda: info(client, "aof_rewrite_in_progress") == "0")
                     begun = writer.rounds
                     wait_for(lambda: writer.rounds > begun + 30)
@@ -93,7 +93,7 @@ class AppendOnlyTest(InFolder):
                 self.assertEqual(found[key], value, key)
             self.server.stop()
 
-    def test_a_torn_end_is_treated_as_redis_treats_it(self) -> None:
+    def test_aof_with_a_truncated_tail_loads_as_in_redis(self) -> None:
         server, client = self.redis(self.folder)
         client.call("SET", "a", "1")
         client.send_bytes(b"".join(map(encode, (
@@ -109,7 +109,7 @@ class AppendOnlyTest(InFolder):
                 shutil.copytree(self.folder, folder, dirs_exist_ok=True)
                 self.compare(folder)
 
-    def test_later_starts_load_our_own_files(self) -> None:
+    def test_aof_is_imported_only_at_the_first_start(self) -> None:
         self.write_some()
         os.remove(self.folder + "/dump.rdb")
         before = files(self.folder)
@@ -124,7 +124,7 @@ class AppendOnlyTest(InFolder):
         after = files(self.folder)
         self.assertEqual({name: after[name] for name in before}, before)
 
-    def test_of_a_dump_file_and_an_append_only_file_the_newer_is_taken(self) -> None:
+    def test_import_takes_the_newer_of_rdb_and_aof(self) -> None:
         self.write_some()
         client = self.start()
         self.assertEqual(client.call("GET", "a"), b"2")
@@ -137,17 +137,19 @@ class AppendOnlyTest(InFolder):
                 path = pathlib.Path(folder, name)
                 path.parent.mkdir(exist_ok=True)
                 path.write_bytes(text)
-                os.utime(path, (1, 1))  # it was switched off long before the dump was saved
+                # Simulates an AOF that was disabled long before the RDB file was saved.
+                os.utime(path, (1, 1))
             client = self.start(folder=folder)
             self.assertEqual(client.call("GET", "a"), b"1")
             wait_for(lambda: "dump.rdb instead of ./appendonlydir/appendonly.aof.manifest"
                      in self.server.log())
             self.server.stop()
 
-    def test_the_file_to_import_can_be_named(self) -> None:
+    def test_import_aof_option_names_the_file(self) -> None:
         self.write_some()
         manifest = self.folder + "/appendonlydir/appendonly.aof.manifest"
-        single = self.folder + "/single"  # as Redis 6 has it: the commands stand behind the dump
+        # In Redis 6, the commands follow the RDB preamble in one file.
+        single = self.folder + "/single"
         pathlib.Path(single).write_bytes(b"".join(
             pathlib.Path(self.folder, name).read_bytes() for name in
             ("appendonlydir/appendonly.aof.1.base.rdb", NEWEST)))
@@ -167,14 +169,14 @@ class AppendOnlyTest(InFolder):
         self.assertEqual(code, 1, said)
         self.assertIn("--import-aof: the data directory holds a snapshot or a log already", said)
 
-    def test_the_one_file_of_redis_6_is_found(self) -> None:
+    def test_aof_import_finds_the_single_file_of_redis_6(self) -> None:
         commands = encode(("SELECT", 3)) + encode(("SET", "a", "1"))
         pathlib.Path(self.folder, "appendonly.aof").write_bytes(commands)
         client = self.start()
         client.call("SELECT", 3)
         self.assertEqual(client.call("GET", "a"), b"1")
 
-    def test_damage_stops_the_start(self) -> None:
+    def test_aof_corruption_stops_startup(self) -> None:
         self.write_some()
         newest = pathlib.Path(self.folder, NEWEST)
         whole = newest.read_bytes()
@@ -186,7 +188,7 @@ class AppendOnlyTest(InFolder):
         client = self.start("--import-other-types", "skip")
         self.assertEqual(client.call("KEYS", "*"), [b"a"])
 
-    def test_a_torn_end_stops_the_start_where_that_is_asked_for(self) -> None:
+    def test_aof_load_truncated_no_rejects_a_truncated_tail(self) -> None:
         self.write_some()
         with open(self.folder + "/" + NEWEST, "ab") as file:
             file.write(b"*2\r\n$3\r\nDEL\r\n$1")
@@ -197,7 +199,7 @@ class AppendOnlyTest(InFolder):
         self.assertEqual(client.call("GET", "a"), b"2")
         wait_for(lambda: "the last 15 of its" in self.server.log())
 
-    def test_what_is_missing_stops_the_start(self) -> None:
+    def test_aof_with_missing_files_stops_startup(self) -> None:
         self.write_some()
         os.rename(self.folder + "/" + NEWEST, self.folder + "/elsewhere")
         self.refused("manifest lists appendonly.aof.1.incr.aof, which does not exist",
@@ -211,7 +213,7 @@ class AppendOnlyTest(InFolder):
         commands = b"".join(encode(("SET", f"{n:07}", "v" * 20)) for n in range(10000))
         size = 0
         with open(self.folder + "/appendonly.aof", "wb") as file:
-            for first in range(300):  # each time other keys
+            for first in range(300):  # each pass writes different keys
                 size += file.write(commands.replace(b"$7\r\n0", b"$10\r\n%04d" % first))
         self.server = servers.cloakroom("--dir", self.folder, folder=self.folder)
         client = self.server.connect()

@@ -25,7 +25,7 @@ TAGS = [f"tag{number}" for number in range(40)]
 
 
 class Copy:
-    """A run of the tool."""
+    """A running `cloakroom-cli copy-in` process."""
 
     def __init__(self, case, port, *arguments, before=(), **streams):
         self.case = case
@@ -70,7 +70,7 @@ def url_of(server):
 
 
 def random_commands(draw, tag):
-    """A command, a transaction or a script for the slot of `tag`. No deadline is near."""
+    """Returns a random command, transaction or script for the slot of `tag`. All TTLs are long."""
     def key(kind):
         return f"{{{tag}}}{kind}{draw.randrange(3)}"
     number = draw.randrange(20)
@@ -179,7 +179,8 @@ class FromClusterTest(ShardsCase):
                          if each["port"] == nodes[0].port)
             primary, heir = nodes_of(nodes, shard)
             other = next(node for node in nodes if node not in (primary, heir))
-            client.call("DEL", *list(source.everything())[:50])  # as if they had been lost
+            # Simulates writes lost in the failover.
+            client.call("DEL", *list(source.everything())[:50])
             self.assertEqual(client.call("WAIT", 1, 20_000), 1)
             self.write(50)
             primary.kill()
@@ -196,10 +197,10 @@ class FromClusterTest(ShardsCase):
         self.assertIsNotNone(client.call("SESSION.GET", token))
 
     @slow
-    def test_a_redis_cluster_is_followed_through_moves_and_failures(self):
+    def test_copy_in_follows_a_redis_cluster_through_migrations_and_failures(self):
         self.follow_through_everything(MODEL)
 
-    def test_the_clusters_of_newer_peers_are_followed(self):
+    def test_copy_in_follows_clusters_of_newer_redis_and_valkey(self):
         if not peers.programs():
             self.skipTest("CLOAKROOM_PEERS names no newer Redis or Valkey")
         for program in peers.programs():
@@ -245,7 +246,7 @@ class FromOneRedisTest(unittest.TestCase):
     def copy(self, *arguments, **streams):
         return Copy(self, self.target.port, url_of(self.redis), *arguments, **streams)
 
-    def test_all_databases_arrive_and_the_end_waits_for_the_last_write(self):
+    def test_copy_in_copies_all_databases_and_finishes_after_the_last_write(self):
         draw = random.Random(2)
         copy = self.copy().says("In step with 1 shard")
 
@@ -258,7 +259,7 @@ class FromOneRedisTest(unittest.TestCase):
         copy.process.stdin.flush()
         copy.until(write)
         self.source.call("SWAPDB", *follow_test.DATABASES[:2])
-        for db in follow_test.DATABASES:  # keys that end by themselves could not be compared
+        for db in follow_test.DATABASES:  # keys that are about to expire cannot be compared
             self.source.call("SELECT", db)
             for key in self.source.call("KEYS", "*"):
                 self.source.call("EXPIRE", key, 3600, "XX")
@@ -269,7 +270,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.source.call("CLIENT", "UNPAUSE")
 
     @slow
-    def test_a_second_run_deletes_what_was_deleted_meanwhile(self):
+    def test_copy_in_rerun_removes_keys_deleted_from_the_source(self):
         self.source.call("MSET", "stays", 1, "goes", 1, "goes later", 1)
         self.client.call("SET", "of the target", 1)
         copy = self.copy().says("In step")
@@ -282,7 +283,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.assertCountEqual(self.client.call("KEYS", "*"), [b"stays", b"of the target"])
 
     @slow
-    def test_keys_of_the_target_are_overwritten_only_on_request(self):
+    def test_copy_in_overwrites_existing_keys_only_with_replace(self):
         self.source.call("SET", "sess:0123456789", "of the source")
         self.client.call("SET", "sess:0123456789", "of the target")
         self.copy("--finish").ends(1, r"has a key sess:\.\.\. \(db 0\).*--replace")
@@ -291,7 +292,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.assertEqual(self.client.call("GET", "sess:0123456789"), b"of the source")
 
     @slow
-    def test_streams_are_named_and_left_out_on_request(self):
+    def test_copy_in_reports_consumer_groups_and_skips_them_on_request(self):
         self.source.call("SET", "kept", 1)
         copy = self.copy().says("In step")
         self.source.call("XADD", "jobs:0123456789", "*", "f", "v")
@@ -305,7 +306,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.assertEqual(self.client.call("KEYS", "*"), [b"kept"])
 
     @slow
-    def test_what_cannot_work_is_said(self):
+    def test_copy_in_explains_each_failure(self):
         Copy(self, self.redis.port, url_of(self.target)).ends(1, "is not a Cloakroom")
         Copy(self, self.target.port, url_of(self.target)).ends(1, "must be a Redis")
         Copy(self, self.target.port, "http://a").ends(2, "must be of the form redis://")
@@ -324,7 +325,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.assertEqual(self.client.call("STRLEN", "large"), 3_000_000)
 
     @slow
-    def test_only_a_policy_that_evicts_keys_gets_a_warning(self):
+    def test_copy_in_warns_only_if_the_target_evicts_keys(self):
         for policy in ("noeviction", "sessions-anonymous-first", "allkeys-lru"):
             self.client.call("FLUSHALL")
             self.client.call("CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", "1gb")
@@ -333,7 +334,7 @@ class FromOneRedisTest(unittest.TestCase):
             self.assertEqual("evicts keys" in copy.text(), policy == "allkeys-lru", copy.text())
 
     @slow
-    def test_a_terminal_shows_a_bar(self):
+    def test_copy_in_shows_a_progress_bar_on_a_terminal(self):
         ours, its = pty.openpty()
         for end in ours, its:
             self.addCleanup(os.close, end)
@@ -342,7 +343,7 @@ class FromOneRedisTest(unittest.TestCase):
 
 
 class WithTlsTest(TlsCase):
-    def test_both_sides_may_have_tls_and_users_with_few_rights(self):
+    def test_copy_in_works_with_tls_and_a_restricted_account(self):
         redis = self.start("--repl-diskless-sync-delay", 0, program="redis-server")
         call(redis, "SET", "sess:1", "ana")
         call(redis, "ACL", "SETUSER", "mover", "on", ">p@ss", "~*", "+psync", "+replconf", "+ping",

@@ -40,7 +40,7 @@ def fill(client: Connection) -> peers.Contents:
 
 
 class OnOurServers(InFolder):
-    def test_they_outlast_a_kill_and_reach_a_replica(self) -> None:
+    def test_field_ttls_survive_a_crash_and_reach_a_replica(self) -> None:
         held = fill(self.start())
         client = self.restart()
         self.assertEqual(contents(client), held, "from the log")
@@ -58,7 +58,7 @@ class OnOurServers(InFolder):
             self.assertEqual(contents(copy), contents(client))
             self.assertEqual(copy.call("DEBUG", "DIGEST"), client.call("DEBUG", "DIGEST"))
 
-    def test_only_an_image_with_them_has_format_2(self) -> None:
+    def test_snapshot_uses_format_2_only_with_field_ttls(self) -> None:
         client = self.start()
         formats = []
         for command in (("HSET", "h", "f", "v"), ("HPEXPIREAT", "h", FAR_MS, "FIELDS", 1, "f"),
@@ -68,7 +68,7 @@ class OnOurServers(InFolder):
             formats.append(self.images()[-1].read_bytes()[8])
         self.assertEqual(formats, [1, 2, 1])
 
-    def test_their_end_is_told_though_nobody_reads(self) -> None:
+    def test_field_expiry_publishes_an_event_without_a_read(self) -> None:
         client = self.start("--notify-keyspace-events", "Khg")
         listener = self.server.connect()
         self.addCleanup(listener.close)
@@ -78,7 +78,7 @@ class OnOurServers(InFolder):
                          [b"hset", b"hexpire", b"hexpired", b"del"])
         self.assertEqual(client.call("DBSIZE"), 0)
 
-    def test_a_redis_that_cannot_keep_them_gets_no_field_without(self) -> None:
+    def test_copy_out_never_drops_field_ttls_for_an_older_redis(self) -> None:
         servers.need_model()
         client = self.start()
         with servers.redis() as old:
@@ -139,13 +139,13 @@ class BesideTheirs(InFolder):
         return [(command, reply, list(iter(lambda: listener.read()[3], b"end")))
                 for command, reply in zip(commands, shown(replies))]
 
-    def test_replies_and_events_are_those_of_redis(self) -> None:
+    def test_field_ttl_replies_and_events_match_redis(self) -> None:
         self.start()
         for program in peers.programs():
             if program.name != "redis-server":
                 continue
             with peers.start(program) as redis:
-                # Later versions have other words for the same mistakes.
+                # Later Redis versions word the same errors differently.
                 has_our_errors = b"redis_version:8.0." in self.connect(redis).call("INFO")
                 for seed in range(SEEDS):
                     rng = random.Random(seed)
@@ -154,7 +154,7 @@ class BesideTheirs(InFolder):
                                             self.play(redis, commands)):
                         self.assertEqual(ours, theirs, f"{program}, seed {seed}")
 
-    def test_dumps_and_dump_files_go_both_ways(self) -> None:
+    def test_field_ttls_move_to_and_from_redis_in_dumps_and_rdb_files(self) -> None:
         for program in peers.programs():
             dialect = ("--rdb-dialect", program.name.split("-")[0])
             with self.subTest(program), tempfile.TemporaryDirectory() as folder:

@@ -1,4 +1,4 @@
-"""`--merge-backup` takes the dump files of a Redis Cluster, also beside backups of our own."""
+"""Tests `--merge-backup` with a Redis Cluster's RDB files, alone and with Cloakroom backups."""
 
 import contextlib
 import os
@@ -40,7 +40,7 @@ class MergeDumpsTest(unittest.TestCase):
         for key, value in wanted.items():
             self.assertTrue(peers.near(list(value), list(found[key]), 50), (value, found[key]))
 
-    def test_the_files_of_a_cluster_become_one_backup(self):
+    def test_merge_backup_combines_the_rdb_files_of_a_cluster(self):
         for program in [MODEL, *peers.programs()]:
             with self.subTest(program=program), RedisCluster(program) as source:
                 self.merge_cluster(source)
@@ -80,7 +80,7 @@ class MergeDumpsTest(unittest.TestCase):
                 self.assertEqual(client.call("SESSION.POLICY", "default"), policy)
             self.assertNotIn("may be missing", self.merge(f"{self.folder}/own.rdb", *dumps[:2]))
 
-    def test_files_that_cannot_be_merged_are_named(self):
+    def test_merge_backup_names_files_that_it_cannot_merge(self):
         redis = self.enterContext(servers.redis())
         empty = self.save(redis, "empty.rdb")
         call(redis, "MSET", "a", 1, "b", 2, "c", 3)

@@ -44,7 +44,7 @@ class Recording(typing.NamedTuple):
 
 
 def settled(client: Connection) -> Contents:
-    """The contents, when the server has ended all that had a short life."""
+    """Returns the server's contents once all short-lived keys and fields have expired."""
     def is_short(deadline: int) -> bool:
         return deadline != -1 and deadline < peers.LONG_S * 1000
 
@@ -106,7 +106,7 @@ class PlayedPrimary:
         self.thread.start()
 
     def serve(self) -> None:
-        with contextlib.suppress(OSError):  # the listener is shut down
+        with contextlib.suppress(OSError):  # accept() fails once the listener is shut down
             while True:
                 self.greet(self.listener.accept()[0])
 
@@ -176,7 +176,7 @@ class RecordedTest(PeersCase):
         self.addCleanup(primary.close)
         return primary
 
-    def test_a_stream_is_followed(self) -> None:
+    def test_replication_applies_recorded_traffic(self) -> None:
         for name, recording in self.recordings():
             with self.subTest(name):
                 primary = self.played(recording.dump)
@@ -189,14 +189,14 @@ class RecordedTest(PeersCase):
                     self.wait_for_offset(copy, offset)
                     self.assert_copy(held, copy)
 
-    def test_other_types_are_named_once(self) -> None:
+    def test_replication_stops_and_reports_unsupported_types_once(self) -> None:
         for name, recording in self.recordings():
             with self.subTest(name):
                 server, copy = self.follow(self.played(recording.dump).port)
                 self.assert_stops(server, "of type stream")
                 self.assertEqual(copy.call("DBSIZE"), 0)
 
-    def test_a_dump_and_an_append_only_file_are_imported(self) -> None:
+    def test_import_loads_recorded_rdb_and_aof_files(self) -> None:
         for name, recording in self.recordings():
             with self.subTest(name), tempfile.NamedTemporaryFile(buffering=0) as file:
                 file.write(recording.dump)
@@ -207,8 +207,8 @@ class RecordedTest(PeersCase):
 
 
 class RenamedTest(PeersCase):
-    def test_commands_are_taken_under_both_names(self) -> None:
-        """A Redis sends what it has rewritten under the original name, and the rest as called."""
+    def test_renamed_commands_replicate_under_both_names(self) -> None:
+        """Redis replicates rewritten commands under their original name, and others as called."""
         names = [word for name in ("SET", "DEL", "XADD")
                  for word in ("--rename-command", name, f"my-{name}")]
         redis, client = self.connected(servers.redis(*names, "--repl-diskless-sync", "no"))
@@ -226,8 +226,9 @@ class NewerOptionsTest(PeersCase):
     REPLIES = {
         "ZRANK z b WITHSCORE": [1, b"2.5"], "ZREVRANK z b withscore": [0, b"2.5"],
         "ZRANK z none WITHSCORE": None, "ZRANK none a WITHSCORE": None,
-        "ZSCAN z 0 NOSCORES MATCH a": [b"0", [b"a"]],  # Valkey
-        "ZUNION 2 z t AGGREGATE COUNT WITHSCORES": [b"b", b"1", b"a", b"2"],  # Redis 8.8
+        "ZSCAN z 0 NOSCORES MATCH a": [b"0", [b"a"]],  # NOSCORES is an option of Valkey
+        # COUNT is from Redis 8.8.
+        "ZUNION 2 z t AGGREGATE COUNT WITHSCORES": [b"b", b"1", b"a", b"2"],
         "ZINTER 2 z t WEIGHTS 2 3 AGGREGATE COUNT WITHSCORES": [b"a", b"5"]}
     REFUSED = ("ZRANK z a WITHSCORES", "ZRANK z a WITHSCORE x", "ZRANK t a WITHSCORE")
 
@@ -235,12 +236,12 @@ class NewerOptionsTest(PeersCase):
         peers.send_all(client, [("ZADD", "z", 1, "a", "2.5", "b"), ("SADD", "t", "a")])
         return client
 
-    def test_sorted_sets_take_them(self) -> None:
+    def test_sorted_set_commands_accept_newer_options(self) -> None:
         client = self.filled(self.ours()[1])
         self.assertEqual({line: client.call(*line.split()) for line in self.REPLIES}, self.REPLIES)
         self.assertEqual(client.raw("ZRANK", "z", "none", "WITHSCORE"), b"*-1\r\n")
 
-    def test_they_answer_as_in_the_servers_that_have_them(self) -> None:
+    def test_sorted_set_options_reply_as_in_newer_servers(self) -> None:
         client = self.filled(self.ours()[1])
         for program in peers.programs():
             theirs = self.filled(self.connected(peers.start(program))[1])
@@ -275,20 +276,20 @@ class RealPeersTest(PeersCase):
                         client.call("CLIENT", "KILL", "TYPE", "replica")
                 self.assertEqual(server.log().count("Full sync from"), 1)
 
-    def test_all_of_our_types_is_followed(self) -> None:
+    def test_replication_copies_all_supported_types(self) -> None:
         self.follow_under_load(Load(SEED), (), diskless="yes")
 
-    def test_other_types_are_left_out(self) -> None:
+    def test_replication_skips_unsupported_types_on_request(self) -> None:
         self.follow_under_load(Load(SEED, other_types=True), SKIP, diskless="no")
 
-    def test_a_stream_stops_the_link(self) -> None:
+    def test_replication_stops_at_a_consumer_group(self) -> None:
         for program in peers.programs():
             with self.subTest(str(program)):
                 peer, client = self.connected(peers.start(program))
                 peers.fill_rare_forms(client)
                 self.assert_stops(self.follow(peer.port)[0], "1 of type stream")
 
-    def test_their_append_only_files_are_imported(self) -> None:
+    def test_aof_import_reads_files_of_newer_servers(self) -> None:
         for program in peers.programs():
             for preamble in ("yes", "no"):
                 with self.subTest(str(program), preamble=preamble):
@@ -305,7 +306,7 @@ class RealPeersTest(PeersCase):
                     folder = os.path.join(peer.folder, "appendonlydir")
                     self.assert_copy(held, self.ours("--import-aof", folder, *SKIP)[1])
 
-    def test_all_is_copied_out_to_them(self) -> None:
+    def test_copy_out_sends_all_data_to_newer_servers(self) -> None:
         for program in peers.programs():
             with self.subTest(str(program)):
                 peer, theirs = self.connected(peers.start(program))
@@ -322,7 +323,7 @@ class RealPeersTest(PeersCase):
 
     @staticmethod
     def copied_wrong(held: Contents, theirs: Connection) -> dict[str, typing.Any]:
-        """Deadlines shift by as long as the answer to TIME was under way."""
+        """Compares the copy, allowing expiry times to shift by the latency of TIME."""
         found = contents(theirs)
         found.pop("0 cloakroom:copy-out", None)
         return differences(held, found, slack_ms=1000)
@@ -339,12 +340,12 @@ class RealPeersTest(PeersCase):
                              for _, client in nodes))
         return nodes
 
-    def test_nodes_of_a_cluster_are_followed_while_slots_move(self) -> None:
+    def test_replication_from_cluster_nodes_continues_during_slot_migration(self) -> None:
         for program in peers.programs():
             with self.subTest(str(program)):
                 (first, giver), (second, taker) = self.cluster(program)
                 followers = [self.follow(node.port) for node in (first, second)]
-                for tag in "abc":  # slots 15495, 3300 and 7365
+                for tag in "abc":  # these tags map to the slots 15495, 3300 and 7365
                     giver.call("SET", f"{{{tag}}}s", "v", "PXAT", peers.FAR_MS)
                     giver.call("HSET", f"{{{tag}}}h", "f", "v")
                 for _, copy in followers:
@@ -369,7 +370,7 @@ class RealPeersTest(PeersCase):
                 self.assertEqual(followers[1][1].call("PEXPIRETIME", "{a}s"),
                                  taker.call("PEXPIRETIME", "{a}s"))
 
-    def test_conditions_on_strings_answer_as_theirs(self) -> None:
+    def test_conditional_string_commands_reply_as_in_newer_servers(self) -> None:
         for program in peers.programs():
             with self.subTest(str(program)):
                 _, theirs = self.connected(peers.start(program))

@@ -29,7 +29,7 @@ def users_csv(count: int) -> str:
 
 
 class TableCase(unittest.TestCase):
-    """`options` lead the tool to the server of `client`."""
+    """Base class whose `options` connect the tool to the same server as `client`."""
     options: list[str]
     client: Connection
 
@@ -60,7 +60,7 @@ class TableCase(unittest.TestCase):
                           for name, value in zip(reply[5][::2], reply[5][1::2])}
 
     def begin_import(self, count: int, *words: str) -> subprocess.Popen:
-        """Returns when the first users are there."""
+        """Starts an import, and returns once the first users have been stored."""
         (self.folder / "in.csv").write_text(users_csv(count), encoding="utf-8")
         tool = subprocess.Popen(self.command("import", "users", "web", "in.csv", *words),
                                 cwd=self.folder, stdout=subprocess.DEVNULL)
@@ -116,21 +116,21 @@ class OneServer(TableCase):
         self.options = ["-p", str(self.server.port)]
 
     @slow
-    def test_a_killed_import_can_be_run_again(self) -> None:
+    def test_import_can_be_rerun_after_being_killed(self) -> None:
         self.check_killed_import(100_000)
 
     @slow
-    def test_an_import_outlasts_a_restart_of_the_server(self) -> None:
+    def test_import_survives_a_server_restart(self) -> None:
         tool = self.begin_import(100_000)
         kill(self.server)
         self.start(self.server.port)
         self.assertEqual(tool.wait(), 0)
         self.assertEqual(len(self.exported("users")), 100_000)
 
-    def test_an_export_comes_back_unchanged(self) -> None:
+    def test_export_and_import_preserve_all_data(self) -> None:
         self.check_round_trip_and_drop()
 
-    def test_refused_rows_can_be_mended_and_imported(self) -> None:
+    def test_import_accepts_rejected_rows_after_correction(self) -> None:
         said = self.load("users", 'ID;Email;Bio\n1;a@x.org;\n2;A@x.org;"two\nlines"\n'
                          "1,2E+15;c@x.org;C:\\new\n1;d@x.org;\n", code=1)
         for place in ("line 3, column 2 (email)", "line 5, column 1 (id)", "line 6, column 1 (id)"):
@@ -143,14 +143,14 @@ class OneServer(TableCase):
                           {"email": "c@x.org", "bio": "C:\\new"}, {"email": "d@x.org"}])
         self.assertFalse((self.folder / "in.csv.refused").exists())
 
-    def test_a_dry_run_touches_no_file(self) -> None:
+    def test_dry_run_changes_no_file(self) -> None:
         self.load("users", "id\n1.0\n", code=1)
         refused = (self.folder / "in.csv.refused").read_bytes()
         for row, code in (("1", 0), ("2.0", 1)):
             self.assertNotIn(".refused", self.load("users", f"id\n{row}\n", "--dry-run", code=code))
             self.assertEqual((self.folder / "in.csv.refused").read_bytes(), refused)
 
-    def test_refused_rows_do_not_overwrite_the_input(self) -> None:
+    def test_import_never_overwrites_its_input_with_rejected_rows(self) -> None:
         (self.folder / "link").symlink_to("in.csv")
         for path in ("./in.csv", "link"):
             self.assertIn("overwrite",
@@ -158,37 +158,37 @@ class OneServer(TableCase):
             self.assertEqual((self.folder / "in.csv").read_text(), "id\n1\n2.0\n")
         self.assertIsNone(self.user(1))
 
-    def test_the_width_of_rows_decides_on_quotes_between_tabs(self) -> None:
+    def test_tsv_import_infers_quoting_from_the_column_count(self) -> None:
         self.load("users", 'id\tusername\tbio\n1\tann\t"l1\nl2"\n2\tbo\t\\N\n')
         self.assertEqual([self.user(1)["bio"], self.user(2)], ["l1\nl2", {"username": "bo"}])
-        self.load("users", 'id\tbio\n3\t"l1\\\nl2"\n4\t\\N\n')  # as MySQL escapes a line break
+        self.load("users", 'id\tbio\n3\t"l1\\\nl2"\n4\t\\N\n')  # MySQL escapes line breaks this way
         self.assertEqual(self.user(3), {"bio": '"l1\nl2"'})
 
-    def test_null_is_no_value_only_among_quoted_cells(self) -> None:
+    def test_import_treats_null_as_missing_only_among_quoted_cells(self) -> None:
         self.load("users", '"id","username"\n"1",NULL\n"2",NULL\n"3","NULL"')
         self.assertIn("--null NULL", self.load("users", 'id,name\n4,NULL\n5,"a, b"\n'))
         self.assertEqual([self.user(i) for i in (2, 3, 4)],
                          [{}, {"username": "NULL"}, {"name": "NULL"}])
 
-    def test_a_row_that_is_cut_off_in_quotes_is_refused(self) -> None:
+    def test_import_rejects_a_row_with_an_unterminated_quote(self) -> None:
         for words in ((), ("--escapes", "yes")):
             said = self.load("users", 'id,email,bio\n1,a@x,"x"\n2,b@x,"cut off', *words, code=1)
             self.assertIn("line 3, column 3 (bio): its quote is not closed", said)
             self.assertEqual([self.user(1)["bio"], self.user(2)], ["x", None])
 
-    def test_numbers_of_json_stay_as_written(self) -> None:
+    def test_json_import_keeps_numbers_as_written(self) -> None:
         fields = {"a": "1.10", "b": "12345678901234567890123", "c": r'[-0,"\"5",{"7":1E2}]'}
         self.load("users", '{"id":9' + "".join(f',"{k}":{v}' for k, v in fields.items()) + "}")
         self.assertEqual(self.user(9), fields)
         self.assertIn("not one JSON object", self.load("users", '{"id":1,"a":1.2.3}', code=1))
 
-    def test_a_short_number_is_not_a_time_in_1970(self) -> None:
+    def test_import_does_not_read_a_small_number_as_a_timestamp(self) -> None:
         text = "a,b,since\n1,2,20240131\n1,3,2024\n1,4,20241331\n"
         self.assertIn("refused 2 rows", self.load("friends", text, code=1))
         self.assertEqual(json.loads(self.exported("friends")[0])["since"][:10], "2024-01-31")
         self.load("friends", text, "--time-unit", "s", ns="other")
 
-    def test_a_note_tells_of_fields_that_are_not_unique(self) -> None:
+    def test_import_notes_fields_that_are_not_unique(self) -> None:
         for text, note in (("id,name\n1,a\n", "no column is a unique field"),
                            ("id,E-Mail,username\n1,a,b\n", r"\(e-mail\) .* name it email"),
                            ('{"id":1,"User Name":"a"}', r"\(user name\) .* name it username"),
@@ -196,11 +196,11 @@ class OneServer(TableCase):
                             "^in.csv: columns: id -> id, Email -> email\n1 row can be read")):
             self.assertRegex(self.load("users", text, "--dry-run"), note)
 
-    def test_an_error_of_the_server_keeps_one_full_stop(self) -> None:
+    def test_import_prints_a_server_error_with_a_single_full_stop(self) -> None:
         self.client.call("CONFIG", "SET", "maxmemory", 1)
         self.assertIn("'maxmemory'. The import", self.load("users", "id\nana\n", code=1))
 
-    def test_an_update_changes_only_the_columns_of_its_file(self) -> None:
+    def test_import_update_changes_only_the_columns_in_the_file(self) -> None:
         self.load("users", "id,a,b,c\n1,x,y,z\n")
         for _ in range(2):
             said = self.load("users", "id,a,b\n1,new,\n2,p,q\n1,last,\n2,p,q\n", "--update", code=1)
@@ -209,12 +209,12 @@ class OneServer(TableCase):
             self.assertEqual(self.client.call("USER.GET", "web", 1)[3], 2)
 
     @slow
-    def test_large_rows_in_both_directions_do_not_block_each_other(self) -> None:
+    def test_import_does_not_deadlock_on_large_requests_and_replies(self) -> None:
         for letter in "ab":
             self.load("users", "id,v\n" + "".join(f"{i},{letter * 60_000}\n" for i in range(600)),
                       "--update", "--patience", "0")
 
-    def test_the_sequence_follows_numeric_ids(self) -> None:
+    def test_import_advances_the_id_sequence_past_numeric_ids(self) -> None:
         self.load("users", f"id\nana\n007\n{ID_MAX + 1}\n")
         self.assertEqual(self.client.call("ID.NEXT", "web"), 1)
         self.load("users", "id\n41\n")
@@ -222,27 +222,27 @@ class OneServer(TableCase):
         for _ in range(2):
             self.load("users", f"id\n{ID_MAX}\n")
 
-    def test_two_rows_of_a_request_do_not_make_friends(self) -> None:
+    def test_import_does_not_turn_two_rows_of_a_friend_request_into_a_friendship(self) -> None:
         said = self.load("friends", "a,b,state\n1,2,sent\n2,1,received\n1,3,pending\n3,1,pending\n"
                          "1,4,friends\n4,1,friends\n", code=1)
         self.assertRegex(said, "line 5, column 3(.|\n)*refused 1 row")
         self.assertEqual(self.client.call("FRIEND.CHECK", "web", 1, 2, 3, 4),
                          [b"sent", b"sent", b"friends"])
 
-    def test_requests_without_a_state_do_not_become_friendships(self) -> None:
+    def test_import_does_not_turn_requests_without_a_state_into_friendships(self) -> None:
         text = "id,sender_id,receiver_id\n7,1,2\n"
         self.assertIn("--default-state", self.load("friends", text, code=1))
         self.load("friends", text, "--default-state", "sent")
         self.assertEqual(self.client.call("FRIEND.CHECK", "web", 1, 2), [b"sent"])
         self.assertIn("as accepted friendships", self.load("friends", "a,b\n1,3\n"))
 
-    def test_a_shifted_row_is_refused_until_it_is_corrected(self) -> None:
+    def test_import_rejects_a_row_with_shifted_columns_until_corrected(self) -> None:
         self.load("users", "id,name,bio\n1,a,,\n2,b,c,,\n1,x,,\n", code=1)
         refused = (self.folder / "in.csv.refused").read_text(encoding="utf-8")
         self.load("users", refused.replace(",1,x", ",3,x"), code=1)
         self.assertEqual([self.user(2), self.user(3)], [None, {"name": "x"}])
 
-    def test_only_a_terminal_gets_control_characters_escaped(self) -> None:
+    def test_export_escapes_control_characters_only_on_a_terminal(self) -> None:
         value = "é\x1b[2J\x7f\x9b\u202e"
         self.client.call("USER.CREATE", "web", 1, "FIELDS", 1, "v", value)
         self.assertIn(value, self.table("export", "users", "web", "--csv"))
@@ -255,14 +255,14 @@ class OneServer(TableCase):
             with open(screen, encoding="utf-8") as lines:
                 self.assertIn(shown, next(line for line in lines if "é" in line))
 
-    def test_an_ambiguous_date_stops_the_import_before_it_writes(self) -> None:
+    def test_import_stops_at_an_ambiguous_date_before_writing(self) -> None:
         text = "a,b,since\n1,2,2024-01-01\n1,3,07/01/2024\n"
         self.assertIn("in.csv: line 3, column 3 (since)", self.load("friends", text, code=1))
         self.assertEqual(self.exported("friends"), [])
         self.load("friends", text, "--dates", "month-first")
         self.assertEqual(json.loads(self.exported("friends")[1])["since"][:10], "2024-07-01")
 
-    def test_csv_has_no_formulas(self) -> None:
+    def test_csv_export_escapes_spreadsheet_formulas(self) -> None:
         self.client.call("USER.CREATE", "web", "@1", "FIELDS", 3, "=a", "=1+1", "b", "-5",
                          "c", "x;=2")
         self.table("export", "users", "web", "out", "--csv")
@@ -272,7 +272,7 @@ class OneServer(TableCase):
                           ["'@1", "'=1+1", "-5", "x;'=2", ""]])
 
     @slow
-    def test_csv_comes_back_unchanged_and_stays_text(self) -> None:
+    def test_csv_round_trip_preserves_values_as_text(self) -> None:
         texts = [b"\xff", b"\0", "", " ", "'", "''=", "-", "-5", "+1", 'a;"=1', "a\n@b", "a;'b",
                  "a\t-b", "\r", "id", "ID", "field:id", "#refused", "#cloakroom", "NULL", "\\N",
                  "a\\", "1.0", "base64:QQ== ", "firstName", "primary_email_address", '"q"', "a@b"]
@@ -288,12 +288,12 @@ class OneServer(TableCase):
                     self.assertEqual(self.client.call("USER.GET", ns + "copy", user)[5],
                                      self.client.call("USER.GET", ns, user)[5])
 
-    def test_an_ordinary_table_is_exported_without_a_mark(self) -> None:
+    def test_export_of_an_ordinary_table_has_no_escape_marker(self) -> None:
         self.load("users", users_csv(1))
         self.table("export", "users", "web", "out", "--csv")
         self.assertEqual((self.folder / "out").read_text(encoding="utf-8-sig"), users_csv(1))
 
-    def test_an_old_export_changes_no_user_unasked(self) -> None:
+    def test_import_of_an_old_export_changes_no_user_by_default(self) -> None:
         text = "\ufeffid,lastName,tel\n1,'t Hart,'+1\n"
         self.load("users", text, "--old-export", "yes")
         self.assertIn("--old-export", self.load("users", text, "--update", code=1))
@@ -303,7 +303,7 @@ class OneServer(TableCase):
             self.load("users", other, "--update")
         self.assertEqual(self.user(1), {"lastName": "'t Hart", "lastname": "'t Hart", "tel": "'+1"})
 
-    def test_refused_rows_keep_their_mapping(self) -> None:
+    def test_import_keeps_the_column_mapping_for_rejected_rows(self) -> None:
         self.load("users", "id,email\n1,taken\n")
         words = ("--map", "m=email", "--map", "x=-")
         for text in ("id,m,x,t,#cloakroom\np|2,taken,x,'+1,\n",
@@ -315,7 +315,7 @@ class OneServer(TableCase):
             self.assertEqual(self.user("p|2"), {"email": "free", "t": "+1"})
             self.client.call("USER.DELETE", "web", "p|2")
 
-    def test_a_dry_run_finds_the_duplicates_that_the_server_refuses(self) -> None:
+    def test_dry_run_finds_the_duplicates_that_the_server_rejects(self) -> None:
         users = json.dumps([{"id": user, "email": email} for user, email in
                             ((1, "Straße"), (2, "STRASSE"), (1, "b"), (3, "b"), (3, "b"),
                              (4, "x" * 1025), (5, "\u0378"))])
@@ -324,13 +324,13 @@ class OneServer(TableCase):
             self.assertIn("refused 1 row", self.load(
                 "friends", "a,b,state\n1,2,sent\n2,1,received\n2,1,sent\n", *words, code=1))
 
-    def test_an_option_without_effect_is_named(self) -> None:
+    def test_table_tool_reports_an_option_that_has_no_effect(self) -> None:
         for words in (("--zone", "UTC"), ("--quotes", "no"), ("--refused", "x", "--dry-run"),
                       ("--columns", "id"), ("--null", "NULL")):
             self.assertIn(f"{words[0]} has no effect", self.load("users", '{"id":1}', *words))
 
     @unittest.skipUnless(shutil.which("sqlite3"), "needs sqlite3")
-    def test_files_of_sqlite_give_the_same_rows(self) -> None:
+    def test_import_reads_the_same_rows_from_each_sqlite_export_format(self) -> None:
         query = """select 1 as ID, 'a@x.org' as Email, '"Jö" C:\\new, x' as name
                    union all select 2, null, ' Bo '"""
         for mode in (["-csv"], ["-tabs"], ["-json"], []):
@@ -343,7 +343,7 @@ class OneServer(TableCase):
                 self.table("drop", "users", "web", "--yes")
 
     @slow
-    def test_the_options_of_the_connection_apply(self) -> None:
+    def test_table_tool_uses_the_connection_options(self) -> None:
         authority = certificates.Authority(self.folder / "tls")
         port = servers.free_port()
         self.enterContext(servers.cloakroom("--tls-port", port, *authority.server_options(),
@@ -363,12 +363,12 @@ class Shards(TableCase, ShardsCase):
         self.options = ["-p", str(self.nodes[0].port)]
 
     @slow
-    def test_import_export_and_drop(self) -> None:
+    def test_import_export_and_drop_work_across_shards(self) -> None:
         self.check_killed_import(5000)
         self.check_round_trip_and_drop()
 
     @slow
-    def test_an_import_outlasts_a_restart_of_a_shard(self) -> None:
+    def test_import_survives_a_shard_restart(self) -> None:
         tool = self.begin_import(5000)
         self.nodes[2].kill()
         self.nodes[2].start()
@@ -376,7 +376,7 @@ class Shards(TableCase, ShardsCase):
         self.assertEqual(len(self.exported("users")), 5000)
 
     @slow
-    def test_a_redirection_names_the_port_to_use(self) -> None:
+    def test_table_tool_names_the_right_port_when_redirected(self) -> None:
         self.load("users", users_csv(50))
         self.options = ["-p", str(self.nodes[0].client_port)]
         self.assertIn("use the main port", self.load("users", users_csv(50), code=1))
@@ -384,7 +384,7 @@ class Shards(TableCase, ShardsCase):
     def finds(self, user: str) -> bool:
         return self.client.call("USER.FIND", "web", "email", f"u{user}@example.org") is not None
 
-    def test_check_repairs_what_a_lost_shard_has_left(self) -> None:
+    def test_table_check_repairs_inconsistencies_after_a_lost_shard(self) -> None:
         self.load("users", users_csv(200))
         self.load("friends", "a,b\n" + "".join(f"{i},{i + 1}\n" for i in range(1, 200)))
         lost = shard_of(self.nodes[2])

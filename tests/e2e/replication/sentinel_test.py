@@ -21,7 +21,7 @@ def transaction(client: Connection, *commands: str) -> list[object]:
 
 
 class Transactions(ReplicaCase):
-    def test_a_promotion_as_sentinel_sends_it(self) -> None:
+    def test_sentinel_promotion_commands_make_a_replica_primary(self) -> None:
         server, primary = self.start()
         other_server, other = self.start("--replicaof", "127.0.0.1", server.port)
         self.wait_level(primary, other)
@@ -36,7 +36,7 @@ class Transactions(ReplicaCase):
         self.assertEqual(other.call("SET", "a", 1), b"OK")
         self.assertEqual(other.call("HELLO", 3)[b"role"], b"master")
 
-    def test_no_write_follows_the_change_to_a_replica(self) -> None:
+    def test_sentinel_demotion_rejects_later_writes(self) -> None:
         server, primary = self.start()
         _, other = self.start()
         primary.call("SET", "theirs", 1)
@@ -49,7 +49,7 @@ class Transactions(ReplicaCase):
         self.wait_level(primary, other)
         self.assertEqual(other.call("DEBUG", "DIGEST"), primary.call("DEBUG", "DIGEST"))
 
-    def test_a_delayed_replica_is_no_candidate(self) -> None:
+    def test_sentinel_cannot_promote_a_delayed_replica(self) -> None:
         server, primary = self.start()
         _, other = self.start("--replicaof", "127.0.0.1", server.port, "--replica-priority", 7)
         self.wait_level(primary, other)
@@ -57,7 +57,7 @@ class Transactions(ReplicaCase):
         other.call("CONFIG", "SET", "replica-apply-delay", 60)
         self.assertEqual(info(other)["slave_priority"], "0")
 
-    def test_a_copy_that_has_stopped_following_is_no_candidate(self) -> None:
+    def test_sentinel_cannot_promote_a_replica_that_stopped_replicating(self) -> None:
         with servers.redis("--repl-diskless-sync-delay", 0) as redis:
             theirs = redis.connect()
             self.addCleanup(theirs.close)
@@ -89,17 +89,17 @@ class RealSentinel(unittest.TestCase):
         if watched.files:
             self.assertNotIn("replicaof 127", pathlib.Path(new.folder, "redis.conf").read_text())
 
-    def test_the_primary_dies_and_returns(self) -> None:
+    def test_sentinel_replaces_a_dead_primary_which_rejoins_as_replica(self) -> None:
         self.lose_the_primary(Watched(self, password="secret"))
 
     @unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no servers")
-    def test_the_sentinels_of_peers(self) -> None:
+    def test_sentinels_of_newer_redis_and_valkey_perform_failovers(self) -> None:
         for program in map(str, peers.programs()):
             with self.subTest(program):
                 self.lose_the_primary(Watched(self, replicas=2, files=False, program=program))
                 watched = Watched(self, password="secret", program=program)
                 old = watched.primary()
-                # Valkey's Sentinel can have the primary hand its role over by FAILOVER.
+                # Valkey's Sentinel can run a planned failover with the FAILOVER command.
                 new = watched.hand_over(*["COORDINATED"] * program.endswith("valkey-server"))
                 watched.wait_follows(old, new)
                 self.assertEqual(watched.call(new, "SET", "a", 1), b"OK")

@@ -21,7 +21,7 @@ public final class Driver {
   /** Opens a site for each line of the input. */
   public static void main(String[] args) throws IOException {
     PrintStream answers = System.out;
-    System.setOut(System.err); // the libraries log there
+    System.setOut(System.err); // the libraries log to System.out, which carries our replies
     Scanner lines = new Scanner(System.in, StandardCharsets.UTF_8);
     while (lines.hasNextLine()) {
       String[] words = lines.nextLine().split(" ");

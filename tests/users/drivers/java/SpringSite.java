@@ -71,7 +71,8 @@ class SpringSite {
       String[] account = urls.get(0).getUserInfo().split(":");
       settings.put("spring.data.redis.username", account[0]);
       settings.put("spring.data.redis.password", account[1]);
-      settings.put("spring.session.data.redis.configure-action", "none"); // it may not use CONFIG
+      // The account may not run CONFIG.
+      settings.put("spring.session.data.redis.configure-action", "none");
     }
     return new SpringApplicationBuilder(SpringSite.class).properties(settings).run()
         .getEnvironment().getRequiredProperty("local.server.port", Integer.class);
