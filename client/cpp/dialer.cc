@@ -67,7 +67,7 @@ class Attempts {
     if (attempt.fd >= 0) close(std::exchange(attempt.fd, -1));
   }
 
-  std::vector<pollfd> sockets_;  // one for each target; -1: the attempt has ended
+  std::vector<pollfd> sockets_;  // one socket per target, with fd -1 once its attempt has ended
   std::optional<int> first_error_;
 };
 

@@ -22,7 +22,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kPartBytes = size_t{16} << 10;  // a record of TLS
+constexpr size_t kPartBytes = size_t{16} << 10;  // the maximum payload of a TLS record
 constexpr std::chrono::milliseconds kProbeTimeout{1000};
 
 const char* SocketError() {
@@ -40,7 +40,7 @@ bool IsAnyOf(std::string_view command, std::initializer_list<std::string_view> n
   });
 }
 
-/// Whether a second execution of the command does no harm.
+/// Whether the command is safe to execute twice.
 bool IsRepeatable(std::string_view command) {
   return IsAnyOf(
       command, {"PING", "GET", "SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED",
@@ -79,11 +79,11 @@ std::string Endpoint::Address() const {
   return all;
 }
 
-// Connecting
+// Opening a connection.
 
 Result<Link> Link::Connect(const Endpoint& endpoint) { return Connect(endpoint, {}); }
 
-/// `last_peer` is tried after all other addresses.
+/// Connects to the endpoint, trying `last_peer` after all other addresses.
 Result<Link> Link::Connect(const Endpoint& endpoint, std::string_view last_peer) {
   Result<Link> link = endpoint.socket.empty() ? ConnectTcp(endpoint, last_peer)
                                               : Adopt(ConnectUnix(endpoint), endpoint, nullptr);
@@ -97,14 +97,15 @@ Result<Link> Link::ConnectTcp(const Endpoint& endpoint, std::string_view last_pe
   if (!IsOneServer(targets)) {
     const auto last = std::ranges::find(targets, last_peer, &DialTarget::address);
     if (last != targets.end()) std::rotate(targets.begin(), std::next(last), targets.end());
-    // The kernel accepts connections for a frozen server too, so one that responds goes first.
+    // Prefer a server that answers a probe, because the kernel also accepts connections for a
+    // frozen one.
     Endpoint brief = endpoint;
     if (brief.timeout.count() == 0 || brief.timeout > kProbeTimeout) brief.timeout = kProbeTimeout;
     std::span<const DialTarget> left = targets;
     while (const Result<Dialed> dialed = DialAny(left, brief.timeout)) {
       left = left.subspan(dialed->index);
       Result<Link> probe = Adopt(redisConnectFd(dialed->fd), brief, &left.front());
-      // QUIT needs no account, and an HTTP port responds to it too.
+      // Probe with QUIT, which needs no authentication and also gets a response from an HTTP port.
       if (probe && probe->Write("QUIT\r\n\r\n") && probe->Receive()) {
         std::rotate(targets.begin(), targets.end() - std::ssize(left), targets.end());
         break;
@@ -164,7 +165,7 @@ Result<Link> Link::Open(const Endpoint& endpoint) {
 
 Link Link::OnSocket(int fd) { return Link(redisConnectFd(fd)); }
 
-// Reconnecting
+// Reconnecting after a failure.
 
 Result<void> Link::Reconnect() {
   if (endpoint_ == nullptr) return Fail(Code::kUnavailable, "cannot reconnect without an address");
@@ -175,7 +176,7 @@ Result<void> Link::Reconnect() {
   return {};
 }
 
-/// Also detects a connection that the server has closed while it was idle.
+/// Whether the connection has failed, or was closed by the server while it was idle.
 bool Link::IsBroken() const {
   pollfd file{.fd = socket(), .events = POLLRDHUP, .revents = 0};
   return lost_ || poll(&file, 1, 0) > 0;
@@ -189,13 +190,15 @@ void Link::TrackTransaction(std::string_view command) {
   if (IsAnyOf(command, {"UNWATCH"})) transaction_ = Transaction::kNone;
 }
 
-/// Keeps the account or database that a successful command has chosen.
+/// Remembers the account or database that a successful command has selected, for use after a
+/// reconnect.
 void Link::TrackLogin(std::span<const std::string> words) {
   const std::string& last = words.back();
   if (IsAnyOf(words[0], {"SELECT"}))
     std::from_chars(last.data(), last.data() + last.size(), endpoint_->database);
   if (IsAnyOf(words[0], {"HELLO"})) {
-    for (size_t i = 2; i + 2 < words.size(); i += 2)  // the other option is SETNAME name
+    // Step by two to skip HELLO's only other option, SETNAME name.
+    for (size_t i = 2; i + 2 < words.size(); i += 2)
       if (IsAnyOf(words[i], {"AUTH"})) return TrackLogin(words.subspan(i, 3));
   }
   if (IsAnyOf(words[0], {"RESET"})) {
@@ -207,13 +210,14 @@ void Link::TrackLogin(std::span<const std::string> words) {
   endpoint_->password = last;
 }
 
-// Commands
+// Sending commands.
 
 Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
   if (endpoint_ == nullptr || words.empty()) return Exchange(words);
-  // On a new connection, the rest of a transaction would run unguarded.
+  // Never reconnect inside a transaction, because the remaining commands would run without its
+  // WATCH or MULTI.
   const bool reconnects = endpoint_->reconnect && transaction_ == Transaction::kNone;
-  TrackTransaction(words[0]);  // even if no connection can be made
+  TrackTransaction(words[0]);  // update the transaction state even if the call fails
   for (size_t attempt = 1;; ++attempt) {
     if (reconnects && IsBroken()) TRY_VOID(Reconnect());
     Result<ReplyPtr> reply = Exchange(words);
@@ -223,7 +227,8 @@ Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
     const bool is_refused = IsAnyOf(error, {"LOADING", "READONLY", "MASTERDOWN"});
     if (is_refused || error == "CLUSTERDOWN") static_cast<void>(Lose((*reply)->str));
     if (!lost_) return reply;
-    // A script can return any error after it has written.
+    // Do not retry scripts, because a script can return any error after it has already written
+    // data.
     const bool tries_all = is_refused && !IsAnyOf(words[0], {"EVAL", "EVALSHA", "FCALL"});
     if (tries_all ? attempt >= peers_ : attempt > 1 || !IsRepeatable(words[0])) return reply;
   }
@@ -300,7 +305,8 @@ Result<size_t> Link::Read(std::span<char> out) {
 
 void Link::FreeTls::operator()(TlsSocket* tls) const { delete tls; }
 
-/// A reply that comes late must not be taken for that of the next command.
+/// Marks the connection as lost, so that a late reply is not mistaken for the reply to the next
+/// command.
 tl::unexpected<Error> Link::Lose(std::string_view reason, const char* what) {
   if (!lost_) lost_ = Fail(Code::kUnavailable, "{}: {}", what, reason).value();
   return tl::unexpected(*lost_);

@@ -26,7 +26,8 @@ Error ReadError(const redisReply& reply) {
       {"OOM", Code::kNoMemory},
   };
   const std::string_view line = StringOf(reply);
-  // Redis quotes the arguments of an unknown command, and so the token. Cloakroom redacts them.
+  // Redis echoes the arguments of an unknown command, including the token, so cut them off.
+  // Cloakroom redacts them itself.
   if (line.starts_with("ERR unknown command 'SESSION.") && !line.ends_with("(redacted)"))
     return {Code::kVerbatim, std::string(line.substr(0, line.find(", with args"))) +
                                  ": this is not a Cloakroom server"};
@@ -34,7 +35,8 @@ Error ReadError(const redisReply& reply) {
   const auto* const known = std::ranges::find(kPrefixes, prefix, &ErrorPrefix::prefix);
   if (known == std::end(kPrefixes)) return {Code::kVerbatim, std::string(line)};
   std::string_view message = line.substr(std::min(prefix.size() + 1, line.size()));
-  // For this error, keep only the limit, so that programs can parse it. Drop the explanation.
+  // For TOOBIG, keep only the limit and drop the explanation, so that programs can parse the
+  // message.
   if (known->code == Code::kTooBig) message = message.substr(0, message.find(' '));
   return {known->code, std::string(message)};
 }

@@ -69,7 +69,7 @@ Result<void> ReadFriendCounts(const redisReply& reply, FriendCounts& out) {
 
 }  // namespace
 
-// Ids
+// The ID.* commands.
 
 Result<int64_t> IdClient::Next(std::string_view sequence, std::optional<int64_t> above) {
   ArgList args = ArgsOf("ID.NEXT", sequence);
@@ -87,7 +87,7 @@ Result<std::vector<std::string>> IdClient::Uuids(uint32_t count) {
   return CallFor(*link_, ArgsOf("ID.UUID", "COUNT", count), ReadArray<std::string, ReadText>);
 }
 
-// Users
+// The USER.* commands.
 
 std::optional<UserRefusal> UserRefusal::Of(const Error& error, const NamedValues& written) {
   constexpr std::string_view kTakenPrefix = "TAKEN ";
@@ -99,7 +99,8 @@ std::optional<UserRefusal> UserRefusal::Of(const Error& error, const NamedValues
   line.remove_prefix(kTakenPrefix.size());
   size_t end = line.find(' ');
   if (end == line.npos) return std::nullopt;
-  // Both the field and the holder may contain spaces.
+  // Match the error against the written field names, because both a field name and a user id may
+  // contain spaces.
   for (const auto& [name, value] : written)
     if (line.starts_with(name + ' ')) end = std::max(end, name.size());
   return UserRefusal{Kind::kTaken, std::string(line.substr(0, end)),
@@ -164,7 +165,7 @@ Result<void> UserClient::Repair(std::string_view ns, std::string_view id) {
   return CallForOk(*link_, ArgsOf("USER.REPAIR", ns, id));
 }
 
-// Friendships
+// The FRIEND.* commands.
 
 Result<std::optional<Relation>> FriendClient::Add(std::string_view ns, std::string_view user,
                                                   std::string_view other,

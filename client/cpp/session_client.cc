@@ -55,7 +55,7 @@ Result<void> ReadAddresses(const redisReply& reply, std::vector<RecentAddress>& 
   });
 }
 
-/// Reads a value that several of SessionView, ListedSession and EndedSession have.
+/// Reads a field that SessionView, ListedSession and EndedSession have in common.
 template <typename Session>
 Result<void> ReadCommon(std::string_view name, const redisReply& value, Session& out) {
   if (name == "handle") return ReadText(value, out.handle);

@@ -29,7 +29,8 @@ tl::unexpected<Error> Unusable(std::string_view what, const std::string& path) {
   return Fail(Code::kInvalid, "{} '{}' cannot be used: {}", what, path, TakeError());
 }
 
-/// Without a callback, OpenSSL would ask for the password at the terminal.
+/// Supplies the private key's password. Without this callback, OpenSSL would prompt on the
+/// terminal.
 int GivePassword(char* out, int size_bytes, int /*encrypts*/, void* data) {
   const std::string& password = *static_cast<const std::string*>(data);
   if (password.empty() || password.size() > static_cast<size_t>(size_bytes)) return -1;
@@ -58,9 +59,10 @@ Result<SettingsPtr> SettingsOf(const TlsOptions& options) {
   SettingsPtr owned(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
   SSL_CTX* const settings = owned.get();
   if (settings == nullptr) return Fail(Code::kUnavailable, "{}", TakeError());
-  if (SSL_CTX_get_min_proto_version(settings) < TLS1_2_VERSION)  // the system may demand more
+  // Require TLS 1.2, but keep a higher minimum from the system's configuration.
+  if (SSL_CTX_get_min_proto_version(settings) < TLS1_2_VERSION)
     SSL_CTX_set_min_proto_version(settings, TLS1_2_VERSION);
-  // A reply shows by itself whether it is whole.
+  // A missing TLS close_notify is harmless, because RESP framing reveals a truncated reply.
   SSL_CTX_set_options(settings, SSL_OP_IGNORE_UNEXPECTED_EOF);
   if (!options.ca_file.empty() && SSL_CTX_load_verify_file(settings, options.ca_file.c_str()) != 1)
     return Unusable("the CA certificate", options.ca_file);
@@ -138,7 +140,8 @@ Result<void> TlsSocket::Write(std::string_view bytes) {
   const int result = Uninterrupted(connection, [&] {
     return SSL_write_ex(connection, bytes.data(), bytes.size(), &size_bytes);
   });
-  // With TLS 1.3 a server refuses a certificate after the handshake. The next Read tells why.
+  // With TLS 1.3, the server rejects a client certificate after the handshake. Ignore the write
+  // error, so that the next Read() reports the reason.
   if (result == 1 || errno == EPIPE || errno == ECONNRESET) return {};
   return Failed(result);
 }
