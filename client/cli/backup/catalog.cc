@@ -35,7 +35,8 @@ std::optional<TimeMs> TimeOfFolder(const std::string& name) {
   return FolderName(time) == name ? std::optional(time) : std::nullopt;
 }
 
-/// Fails for anything but a regular file, so that no pipe or device is read.
+/// Returns the size of a regular file. Fails for other file types, so that a pipe or device is
+/// never read.
 Result<uint64_t> SizeOfFile(const fs::path& path) {
   std::error_code error;
   const uint64_t size = fs::file_size(path, error);
@@ -61,7 +62,7 @@ Result<Manifest> ReadManifest(const fs::path& path) {
   return DecodeManifest(text);
 }
 
-/// A folder is a backup if it has a manifest, or the name of a backup.
+/// A folder counts as a backup if it contains a manifest or is named like a backup.
 std::optional<Backup> OpenBackup(fs::path path) {
   if (!path.has_filename()) path = path.parent_path();
   const std::optional<TimeMs> named = TimeOfFolder(path.filename());
@@ -112,7 +113,8 @@ uint64_t EntriesOf(const Manifest& manifest) {
   return std::accumulate(counts.begin(), counts.end(), uint64_t{0});
 }
 
-/// Whether the source is empty, or has started over and has less than half of its entries.
+/// Whether the server seems to have lost data between two backups: it is now empty, or its log has
+/// restarted and it has less than half as many entries.
 bool HasLostData(const Manifest& old, const Manifest& newest) {
   const bool started_over = newest.files.front().record < old.files.front().record;
   return (EntriesOf(newest) == 0 || started_over) && 2 * EntriesOf(newest) < EntriesOf(old);
@@ -176,7 +178,7 @@ Result<void> PruneBackups(const std::string& directory, const Backup& newest, ui
                           FunctionRef<void(const std::string&)> say) {
   TRY(std::vector<Backup> others, ListBackups(directory));
   const auto is_empty = [](const Backup& backup) { return EntriesOf(*backup.manifest) == 0; };
-  // Of two simultaneous runs, the earlier one must not delete the backup of the later one.
+  // When two backups run concurrently, the earlier run must not delete the later run's backup.
   std::erase_if(others, [&](const Backup& backup) {
     return !IsPrunable(backup) || backup.created_ms >= newest.created_ms ||
            backup.manifest->cluster != newest.manifest->cluster;

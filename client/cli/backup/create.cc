@@ -16,10 +16,12 @@
 namespace cloakroom::backups {
 namespace {
 
-constexpr std::chrono::seconds kBackupReplyTimeout{40};  // a live server answers sooner
+// A healthy server always replies within this timeout.
+constexpr std::chrono::seconds kBackupReplyTimeout{40};
 constexpr uint64_t kPipelinedReads = 8;
 
-/// Turns the signals that end a process into a broken connection, so that destructors run.
+/// Makes termination signals shut down the connection instead of killing the process, so that
+/// destructors run.
 class InterruptGuard {
  public:
   explicit InterruptGuard(const Link& link) {
@@ -40,8 +42,9 @@ class InterruptGuard {
 
  private:
   static void Install(void (*handler)(int)) {
+    // Leave a signal ignored if it was ignored before, for example by nohup.
     for (const int number : {SIGINT, SIGTERM, SIGHUP})
-      if (std::signal(number, handler) == SIG_IGN) std::signal(number, SIG_IGN);  // as by nohup
+      if (std::signal(number, handler) == SIG_IGN) std::signal(number, SIG_IGN);
   }
 
   static inline volatile std::sig_atomic_t socket_ = -1;
@@ -63,7 +66,7 @@ tl::unexpected<Error> UnexpectedReply(const redisReply* reply) {
   return Fail(Code::kVerbatim, "{}", BytesOf(reply));
 }
 
-/// Returns the manifest without sizes and checksums.
+/// Asks the server to start a backup. Returns its manifest, still without file sizes and checksums.
 Result<Manifest> RequestBackup(Link& link, ShowProgress show) {
   ReplyPtr reply;
   for (int attempt = 0; attempt < kBusyAttempts; ++attempt) {
@@ -75,7 +78,8 @@ Result<Manifest> RequestBackup(Link& link, ShowProgress show) {
   if (parts.size() < 5 || parts[4]->elements == 0) return UnexpectedReply(reply.get());
   Manifest manifest;
   manifest.id = BytesOf(parts[0]);
-  manifest.created_ms = UvClock().WallMs();  // one clock orders all backups of a directory
+  // Use the local time, so that all backups in a directory are ordered by the same clock.
+  manifest.created_ms = UvClock().WallMs();
   manifest.cluster = BytesOf(parts[2]);
   for (auto pairs = ElementsOf(parts[3]); pairs.size() >= 2; pairs = pairs.subspan(2))
     manifest.settings.emplace(BytesOf(pairs[0]), BytesOf(pairs[1]));

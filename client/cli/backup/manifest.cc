@@ -15,9 +15,11 @@ using Json = nlohmann::json;
 
 constexpr uint64_t kManifestFormat = 1;
 constexpr uint64_t kTimeLimitMs = uint64_t{1} << 47;
-constexpr int64_t kManifestValuesMax = 1'000'000;  // each takes about 100 bytes once it is parsed
+// Limits the parser's memory use, which is about 100 bytes per JSON value.
+constexpr int64_t kManifestValuesMax = 1'000'000;
 
-/// Settings may contain any bytes, but JSON strings must be UTF-8.
+/// Percent-encodes a setting, because settings may contain any bytes while JSON strings must be
+/// UTF-8.
 std::string PercentEncoded(std::string_view bytes) {
   std::string text;
   for (const char byte : bytes)
@@ -91,7 +93,8 @@ uint64_t Manifest::bytes() const {
 
 std::string EncodeManifest(const Manifest& manifest) { return ToJson(manifest).dump(2) + '\n'; }
 
-// Reads leniently, and then requires that the result encodes to the same document.
+// Parses a manifest leniently, then validates it by checking that it encodes back to the same
+// document.
 Result<Manifest> DecodeManifest(std::string_view text) {
   if (tables::IsJsonTooDeep(text))
     return Fail(Code::kDamaged, "{} is nested too deeply", kManifestName);

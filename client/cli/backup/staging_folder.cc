@@ -20,7 +20,7 @@ namespace fs = std::filesystem;
 constexpr const char* kStagingPrefix = ".cloakroom-partial-";
 constexpr const char* kDiscardedSuffix = ".discarded";
 
-/// Returns a descriptor that holds the lock, or -1.
+/// Locks a folder. Returns the file descriptor that holds the lock, or -1 on failure.
 int LockFolder(const fs::path& path) {
   const int fd = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0) return fd;
@@ -30,7 +30,8 @@ int LockFolder(const fs::path& path) {
 
 void RemoveIfAbandoned(const fs::path& path) {
   std::error_code error;
-  if (fs::is_empty(path, error)) return;  // its process may be about to lock it
+  // An empty folder may belong to a process that is about to lock it.
+  if (fs::is_empty(path, error)) return;
   const int lock = LockFolder(path);
   if (lock < 0) return;
   close(lock);
@@ -75,7 +76,9 @@ Result<void> StagingFolder::Create(const std::string& directory) {
   if (mkdtemp(path.data()) == nullptr)
     return Fail(Code::kIo, "cannot create a directory in {}: {}", directory, std::strerror(errno));
   path_ = std::move(path);
-  lock_ = LockFolder(path_);  // where locks do not work, no other process gets one either
+  // A failure to lock is harmless: on a file system without locks, no other process can lock the
+  // folder and remove it.
+  lock_ = LockFolder(path_);
   return {};
 }
 
@@ -97,7 +100,8 @@ Result<void> StagingFolder::Discard(const std::string& path) {
     fs::rename(path, hidden, error);
   }
   if (!error) fs::remove_all(hidden, error);
-  if (!error || error == std::errc::no_such_file_or_directory) return {};  // another run was faster
+  // A missing folder is not an error, because another run may have deleted it first.
+  if (!error || error == std::errc::no_such_file_or_directory) return {};
   return Fail(Code::kIo, "cannot delete {}: {}", path, error.message());
 }
 
