@@ -16,14 +16,15 @@
 namespace cloakroom {
 namespace {
 
-/// What the nodes have replied to ACCESS.LIST.
+/// The combined replies of all nodes to ACCESS.LIST.
 struct AccessReport {
   struct Total {
     int64_t count = 0;
     std::vector<std::string> nodes;
   };
-  std::map<std::array<std::string, 4>, Total> entries;  // by kind, account, address and detail
-  std::map<std::string, std::string> failures;          // by node
+  // Totals, keyed by kind, account, address and detail.
+  std::map<std::array<std::string, 4>, Total> entries;
+  std::map<std::string, std::string> failures;  // Error messages, keyed by node name.
 
   void Add(const std::string& node, const ReplyTree& list) {
     for (const ReplyTree& entry : list.elements) {
@@ -79,7 +80,8 @@ Result<std::map<std::string, Conversation>> NodesToAsk(const Endpoint& given) {
   } else if (!status.error().message.ends_with("cluster support disabled")) {
     return tl::unexpected(status.error());
   }
-  // Behind a load balancer, only this connection is sure to reach that node.
+  // Reuse the first connection, because behind a load balancer a new one may reach a different
+  // node.
   nodes.insert_or_assign(name, std::move(first));
   return nodes;
 }

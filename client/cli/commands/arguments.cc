@@ -12,7 +12,7 @@
 namespace cloakroom {
 namespace {
 
-// CLI11 tells the checks of an option only in the name of its type: "TEXT:{yes,no}", or
+// CLI11 exposes an option's validators only through its type name, such as "TEXT:{yes,no}" or
 // "INT:INT in [1 - 512]".
 std::string TypePart(const CLI::Option& option, std::string_view open, char close) {
   const std::string type = option.get_type_name();
@@ -23,7 +23,8 @@ std::string TypePart(const CLI::Option& option, std::string_view open, char clos
 }
 
 std::string ValueName(const CLI::Option& option) {
-  // For "HOST:PORT": CLI11 2.4 throws if the name of an argument has a colon.
+  // Names such as "HOST:PORT" are set as option text, because CLI11 2.4 throws if an argument name
+  // contains a colon.
   if (!option.get_option_text().empty()) return option.get_option_text();
   const std::string choices = TypePart(option, "{", '}');
   if (!choices.empty()) return absl::StrReplaceAll(choices, {{",", "|"}});
@@ -91,7 +92,8 @@ std::string PlainHelp(const CLI::App* app, const std::string& name, CLI::AppForm
     for (const CLI::Option* const option : app->get_options())
       if (!option->get_positional() && !group.empty() && option->get_group() == group)
         options += HelpEntry(OptionHead(*option), OptionText(*option));
-    add_list(group == "OPTIONS" ? "Options" : group, options);  // versions of CLI11 differ in this
+    // The capitalization of the default group's name differs between CLI11 versions.
+    add_list(group == "OPTIONS" ? "Options" : group, options);
   }
   const std::string footer = app->get_footer();
   return fmt::format("Usage: {}\n\n{}\n{}{}", usage, app->get_description(), lists,
@@ -108,7 +110,8 @@ void UsePlainHelp(CLI::App& app) {
 std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>& args) {
   UsePlainHelp(app);
   try {
-    app.parse(std::vector<std::string>(args.rbegin(), args.rend() - 1));  // CLI11 takes them so
+    // CLI11 expects the arguments in reverse order.
+    app.parse(std::vector<std::string>(args.rbegin(), args.rend() - 1));
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : 2;
   }

@@ -27,7 +27,8 @@ namespace cloakroom {
 namespace {
 
 constexpr int kClusterFailed = 1, kWrongClusterUsage = 2;
-// For what needs no agreement. It is longer than a command may hold a node up.
+// The timeout for requests that need no consensus. It is longer than any command is allowed to
+// block a node.
 constexpr std::chrono::seconds kAnswerTime{8};
 
 struct ClusterArguments {
@@ -44,7 +45,8 @@ struct ClusterArguments {
   LocalClusterOptions local;
 };
 
-/// The node knows best what is to do: it may be joining, or have been removed.
+/// Returns the error for a node that is in no cluster. It includes the node's own advice, because
+/// the node knows whether it is joining or was removed.
 tl::unexpected<Error> NotInCluster(const Endpoint& endpoint, const ClusterReport& report) {
   return Fail(Code::kUnavailable, "the node at {}:{} belongs to no cluster: {}", endpoint.host,
               endpoint.port,
@@ -55,7 +57,7 @@ Result<std::string> Create(const Endpoint& endpoint) {
   TRY(Link link, Link::Open(endpoint));
   TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "CREATE"}));
   TRY(const ClusterReport report, AskReport(link));
-  // Scripts may match the line that a pipe gets.
+  // Piped output keeps the word "founded", because scripts may match it.
   return fmt::format("{} cluster {} with this node; cluster add adds others\n",
                      isatty(STDOUT_FILENO) != 0 ? "created" : "founded", report.cluster);
 }
@@ -68,7 +70,8 @@ Result<std::string> Status(const Endpoint& endpoint, bool json) {
   return ClusterTables(report);
 }
 
-/// Sends a command that replies with JSON. Unless `json` is set, `format` makes that readable.
+/// Sends a command that replies with JSON. Unless `json` is set, `format` converts the reply to
+/// readable text.
 Result<std::string> Query(const Endpoint& endpoint, const std::vector<std::string>& args, bool json,
                           std::string (*format)(std::string_view reply)) {
   TRY(Link link, Link::Open(endpoint));
@@ -76,8 +79,8 @@ Result<std::string> Query(const Endpoint& endpoint, const std::vector<std::strin
   return json ? text + "\n" : format(text);
 }
 
-/// Moves the NAME of `cluster locate` into `name`, and leaves a placeholder for the parser, which
-/// would take a token that begins with a dash for an option.
+/// Moves the NAME of `cluster locate` into `name`, and leaves a placeholder. Otherwise the parser
+/// would treat a token that starts with a dash as an option.
 std::vector<std::string> TakeLocatedName(std::vector<std::string> args, std::string& name) {
   if (args.size() < 3 || args[1] != "locate") return args;
   auto arg = std::find_if(args.begin() + 2, args.end(), [](const std::string& each) {
@@ -88,7 +91,7 @@ std::vector<std::string> TakeLocatedName(std::vector<std::string> args, std::str
   return args;
 }
 
-/// Tells the new node where the cluster is.
+/// Adds a node by telling it to join the cluster.
 Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
   const std::optional<HostAndPort> split = SplitHostPort(address);
   if (!split)
@@ -116,7 +119,8 @@ Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
   return fmt::format("{} has joined the cluster\n", address);
 }
 
-/// Removes a node. A person who takes a node for dead or alive by mistake is told so.
+/// Removes a node from the cluster. Fails with advice if `is_dead` contradicts whether the node is
+/// reachable.
 Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bool is_dead) {
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
@@ -129,7 +133,8 @@ Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bo
   if (is_dead && node.IsReachable())
     return Fail(Code::kUnavailable, "{} is alive: use cluster remove, which moves its roles first",
                 NameOf(node));
-  // A node without any contact may have joined a moment ago, or have been dead for long.
+  // Allow removing a node that has never been in contact: it may have just joined, or may be long
+  // dead.
   if (!is_dead && node.since_contact_ms && !node.IsReachable())
     return Fail(
         Code::kUnavailable,
@@ -140,7 +145,7 @@ Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bo
   return fmt::format("{} is no longer in the cluster\n", NameOf(node));
 }
 
-/// The replica that can take over the shard of the node that answers, with the least delay.
+/// Returns the replica that can take over the reporting node's shard with the least delay.
 Result<ClusterReport::Node> BestReplica(const ClusterReport& report) {
   const ClusterReport::Node* const self = report.Find(report.self);
   const ClusterReport::Node* best = nullptr;
@@ -166,15 +171,16 @@ Result<std::string> Failover(const Endpoint& endpoint, const std::string& name) 
   return fmt::format("{} is the primary\n", NameOf(node));
 }
 
-/// Founds a new cluster with the node at `endpoint`. Refuses if another node of the old one has
-/// more data, because what only that one has would be lost.
+/// Creates a new cluster from the node at `endpoint`. Refuses if another node of the old cluster
+/// has newer data, because that data would be lost.
 Result<std::string> Recover(const Endpoint& endpoint) {
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
   const ClusterReport::Node* const self = report.Find(report.self);
   std::string unreachable;
   for (const ClusterReport::Node& node : report.nodes) {
-    if (report.shards.size() > 1) break;  // the node refuses, and says what to do instead
+    // With several shards, the server itself refuses the recovery and explains the alternative.
+    if (report.shards.size() > 1) break;
     if (self == nullptr || node.id == report.self || node.role == "witness") continue;
     Endpoint there = EndpointOf(node, endpoint);
     Result<Link> other = Link::Open(there);
@@ -253,7 +259,7 @@ CLI::App* AddQueryCommand(CLI::App& app, const char* name, const char* help, boo
   return command;
 }
 
-/// Adds a subcommand whose arguments are all nodes that the cluster shall have.
+/// Adds a subcommand whose arguments list all the nodes that the cluster should have.
 CLI::App* AddWantedCommand(CLI::App& app, const char* name, const char* help,
                            WantedCluster& wanted) {
   constexpr int kReplicasMax = 10;
@@ -299,7 +305,7 @@ CLI::App* AddPlanCommand(CLI::App& app, ClusterArguments& arguments) {
   return command;
 }
 
-/// Returns the exit code.
+/// Prints the result of a cluster subcommand, and returns the exit code.
 int PrintClusterResult(const Result<std::string>& text) {
   if (!text) {
     fmt::print(stderr, "cloakroom-cli cluster: {}\n", text.error().message);

@@ -24,7 +24,8 @@ namespace {
 
 constexpr int kNotArrived = 1, kCopyInMisused = 2;
 constexpr std::chrono::seconds kSourceTimeout(10);
-constexpr std::chrono::seconds kTargetTimeout(20);  // a node waits 5 s for a new primary
+// The target gets a longer timeout, because a node may wait 5 s for a new primary.
+constexpr std::chrono::seconds kTargetTimeout(20);
 
 constexpr const char* kCopyInHelp =
     "Copies all keys from a Redis, Valkey or Redis Cluster into the server or cluster\n"
@@ -36,12 +37,13 @@ constexpr const char* kCopyInHelp =
 
 Progress* logged_to = nullptr;
 
-/// Prints the warnings of the replication links. The copy itself tells why they are down.
+/// Prints the warnings of the replication links, except for link failures, which copy-in reports
+/// itself.
 void SayLogLine(LogLevel /*level*/, std::string_view line) {
   if (!line.starts_with("The primary ")) logged_to->Say(std::string(line));
 }
 
-/// Whether a line with the word finish has arrived on standard input. Does not wait.
+/// Checks, without blocking, whether the line "finish" has arrived on standard input.
 class FinishLine {
  public:
   [[nodiscard]] bool WasTyped() {
@@ -158,9 +160,10 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
       ->needs(cert);
   UsePlainHelp(app);
   try {
-    std::vector<std::string> rest(args.rbegin(), args.rend() - 1);  // CLI11 takes them so
+    // CLI11 expects the arguments in reverse order.
+    std::vector<std::string> rest(args.rbegin(), args.rend() - 1);
     app.parse(rest);
-  } catch (const CLI::ExtrasError&) {  // its message could show a password
+  } catch (const CLI::ExtrasError&) {  // CLI11's own message could reveal a password
     fmt::print(stderr,
                "cloakroom-cli: copy-in takes one address. See copy-in --help for options\n");
     return kCopyInMisused;

@@ -21,7 +21,8 @@ Result<ClusterReport> ReportAt(Endpoint endpoint) {
   return AskReport(link);
 }
 
-/// Prefers `given`. Through a tunnel, the address of another node may lead to another cluster.
+/// Returns a reachable node, preferably `given`. Any other node must report the same cluster,
+/// because through a tunnel its address may lead to a different one.
 Endpoint RespondingNode(const Endpoint& given, const ClusterReport& known) {
   if (known.cluster.empty() || ReportAt(given)) return given;
   for (const ClusterReport::Node& node : known.nodes) {

@@ -26,9 +26,9 @@
 namespace cloakroom {
 namespace {
 
-/// The rules of an account as ACL LIST writes them, in two parts.
+/// An account's rules from ACL LIST, split into login rules and permissions.
 struct AccountRules {
-  std::string login;  // on or off, and nopass or the password hashes
+  std::string login;  // "on" or "off", then "nopass" or the password hashes
   std::string permissions;
 
   explicit AccountRules(std::string_view rules) {
@@ -40,8 +40,8 @@ struct AccountRules {
   [[nodiscard]] bool is_open() const { return login == "on nopass "; }
 };
 
-/// Turns `rules`, which are those of the backup, into those that the target gets. Returns what that
-/// does to the account.
+/// Merges an account's `rules` from the backup with its current rules on the target, in place.
+/// Returns a description of the change.
 std::string MergeAccount(std::string_view name, const AccountRules& present,
                          bool restores_passwords, std::string& rules) {
   const AccountRules saved(rules);
@@ -49,7 +49,8 @@ std::string MergeAccount(std::string_view name, const AccountRules& present,
     rules = present.login + present.permissions;
     return "unchanged, because it needs no password in the backup";
   }
-  // The default account of a new server has no password to keep, and would expose the data.
+  // A new server's default account has no password. Restore the backup's password, so that the data
+  // is not exposed.
   const bool takes_login = restores_passwords || (name == kDefaultUser && present.is_open());
   if (!takes_login) rules = present.login + saved.permissions;
   const bool differs = saved.permissions != present.permissions;
@@ -76,7 +77,7 @@ class TargetConnection {
     return {};
   }
 
-  /// The target's accounts, by name.
+  /// Fetches the target's accounts, keyed by name.
   [[nodiscard]] Result<std::map<std::string, AccountRules>> Accounts() {
     Result<ReplyPtr> reply;
     for (size_t attempt = 0; attempt <= 2 * endpoints_.size(); ++attempt) {
@@ -93,7 +94,7 @@ class TargetConnection {
                   std::string_view(lines.str, lines.len));
     std::map<std::string, AccountRules> accounts;
     for (const redisReply* const each : std::span(lines.element, lines.elements)) {
-      std::string_view line(each->str, each->len);  // user NAME RULES
+      std::string_view line(each->str, each->len);  // each line is "user NAME RULES"
       line.remove_prefix(line.find(' ') + 1);
       const std::string_view name = line.substr(0, line.find(' '));
       accounts.emplace(name, line.substr(name.size()));
@@ -155,7 +156,8 @@ Result<RestoreOptions> RestoreOptionsOf(const RestoreArguments& arguments) {
   return options;
 }
 
-/// Merges each account in `settings` with the target's. Returns a line about each.
+/// Merges each account in `settings` with the same account on the target. Returns one report line
+/// per account.
 Result<std::string> MergeAccounts(TargetConnection& connection, bool restores_passwords,
                                   std::map<std::string, std::string>& settings) {
   std::optional<std::map<std::string, AccountRules>> accounts;
@@ -177,7 +179,8 @@ Result<std::string> MergeAccounts(TargetConnection& connection, bool restores_pa
   return lines;
 }
 
-/// `accounts` gets a line about each account of the backup.
+/// Runs the restore and shows its progress. `accounts` receives one report line per account in the
+/// backup.
 Result<RestoreReport> RestoreWithProgress(const RestoreArguments& arguments, Clock& clock,
                                           TargetConnection& connection, TargetShards& target,
                                           std::string& accounts) {

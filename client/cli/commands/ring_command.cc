@@ -72,7 +72,8 @@ std::optional<Weight> ParseWeight(std::string_view text) {
   return static_cast<Weight>(value);
 }
 
-// Parses --weights. It has a weight for each old shard, and may have one for each that joins.
+// Parses --weights, which lists a weight for each existing shard and optionally for each added
+// shard.
 Result<std::vector<Weight>> ParseWeights(const RingArguments& arguments) {
   const auto shards = static_cast<size_t>(arguments.shards);
   const auto all = static_cast<size_t>(arguments.shards + arguments.add);
@@ -126,7 +127,7 @@ Result<Change> ReadChange(const RingArguments& arguments) {
   return change;
 }
 
-// Reads keys, one a line, without blanks at their ends. Skips blank lines.
+// Reads one key per line, trimming whitespace and skipping blank lines.
 Result<void> AddKeys(RingSimulation& simulation, const std::string& name) {
   std::ifstream file;
   if (name != "-") {
@@ -137,7 +138,7 @@ Result<void> AddKeys(RingSimulation& simulation, const std::string& name) {
   for (std::string lines; std::getline(in, lines);) {
     for (std::string_view rest = lines; !rest.empty();) {
       const std::string_view line = NextLine(rest);
-      // Later keys may be binary.
+      // Check the file's encoding only on the first key, because later keys may be binary.
       if (const std::string_view fault = EncodingFault(line);
           simulation.keys() == 0 && fault.starts_with("The encoding"))
         return Fail(Code::kInvalid, "--keys: {}: {}", name, fault);
@@ -231,7 +232,7 @@ int RunRingCommand(int argc, const char* const* argv) {
   draw->add_option("-o,--output", arguments.output, "The file to write; default: standard output")
       ->type_name("FILE");
 
-  // CLI11 would only report a missing subcommand.
+  // Name the unknown subcommand, because CLI11 would only say that one is missing.
   if (argc > 2 && argv[2][0] != '-' && !simulate->check_name(argv[2]) &&
       !draw->check_name(argv[2])) {
     fmt::print(stderr, "cloakroom-cli ring: \"{}\" is neither simulate nor draw\n", argv[2]);

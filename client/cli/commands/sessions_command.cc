@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-/// The arguments of a list or revocation that covers a namespace, or has conditions.
+/// The arguments for listing or revoking sessions across a namespace, or by condition.
 struct SearchArguments {
   std::optional<std::string> user;
   incident::SessionFilter::Options conditions;
@@ -88,7 +88,7 @@ Result<std::string> RunSearch(Conversation& server, UserNames& names,
              stats && (*stats)["live"].Number() == 0) {
     dialog.Warn(fmt::format("the namespace {} has no sessions at all", request.ns));
   }
-  // A bar would overwrite the unfinished line of JSON.
+  // Hide the progress bar, which would overwrite an unfinished line of JSON.
   const bool is_quiet = !a.revokes && request.json && isatty(STDOUT_FILENO) != 0;
   const auto show = [&](std::optional<double> done, const std::string& text) {
     if (!is_quiet) dialog.progress().Show(done, text);

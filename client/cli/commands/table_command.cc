@@ -24,7 +24,7 @@ namespace {
 
 constexpr int kTableFailed = 1, kTableMisused = 2;
 
-/// The command's arguments. An empty one was not given.
+/// The arguments of the `table` command. An empty string means that the option was not given.
 struct TableArguments {
   std::string kind;
   tables::Target target;
@@ -137,7 +137,7 @@ void WarnOfUnusedOptions(const CLI::App& command, const TableArguments& a) {
   if (a.in.only_checks) warn({"--refused", "--connections", "--retry-timeout"}, "with --dry-run");
 }
 
-/// Sets the options whose values are given as text.
+/// Converts the textual command-line options into FileOptions.
 Result<void> ReadFileOptions(TableArguments& a, tables::Kind kind) {
   tables::FileOptions& file = a.in.file;
   file.kind = kind;
@@ -161,7 +161,7 @@ Result<void> ReadFileOptions(TableArguments& a, tables::Kind kind) {
   if (a.time_unit == "ms") file.times.unit = tables::TimeUnit::kMilliseconds;
   if (a.time_unit == "days") file.times.unit = tables::TimeUnit::kDays;
   if (a.zone.empty() || a.zone == "UTC") return {};
-  // The C library takes a zone that it does not know for UTC.
+  // Check that the time zone exists, because the C library silently treats an unknown zone as UTC.
   const char* const folder = std::getenv("TZDIR");
   const std::string path = fmt::format("{}/{}", folder ? folder : "/usr/share/zoneinfo", a.zone);
   if (!CLI::ExistingFile(path).empty())
@@ -172,8 +172,9 @@ Result<void> ReadFileOptions(TableArguments& a, tables::Kind kind) {
   return {};
 }
 
-/// One connection keeps the order of the file. But a user whose unique value is in another shard
-/// holds up the connection, so several shards need many.
+/// Chooses the number of connections. A single connection preserves the file's row order. With
+/// several shards, many are needed, because claiming a unique value in another shard blocks a
+/// connection.
 Result<size_t> ConnectionsFor(const Endpoint& endpoint, tables::Kind kind) {
   TRY(Link link, Link::Open(endpoint));
   const Result<ClusterReport> report = AskReport(link);
@@ -201,7 +202,7 @@ Result<tables::Outcome> RunOnTable(const std::string& command, tables::Kind kind
   if (command == "drop" && !a.is_confirmed && !UserConfirmsDrop(a))
     return Fail(Code::kInvalid, "nothing was deleted; --yes deletes without asking");
   Progress progress("");
-  // A bar would stand among the rows.
+  // Hide the progress bar, which would be mixed in with the exported rows.
   const bool is_quiet = command == "export" && a.out.path == "-" && isatty(STDOUT_FILENO) != 0;
   tables::Meter meter({Progress::kLookEachMs,
                        [&](std::optional<double> done, const std::string& text) {
