@@ -21,14 +21,15 @@ bool IsOneOf(std::string_view arg, std::initializer_list<std::string_view> names
   return std::ranges::count(names, arg) > 0;
 }
 
-/// How many arguments come before the options, including the name. A policy has no secrets.
+/// Returns how many leading arguments, including the command name, are safe to log. These are the
+/// ones before the options, or all of them for SESSION.POLICY, which has no secrets.
 size_t OpenArgCount(const ArgList& args) {
   if (args[0] == "SESSION.POLICY") return args.size();
   return std::min<size_t>(args.size(), args[0] == "SESSION.REVOKEMATCH" ? 2 : 3);
 }
 
-/// An unknown argument may be a secret, and is replaced with "?". So is the reason of a block,
-/// which must go when its user is erased.
+/// Formats a command for the audit log. Unknown arguments may be secrets, and are replaced with
+/// "?". A block's reason is hidden too, because it must not survive the user's erasure.
 std::string Redacted(const ArgList& args) {
   std::string text = args[0];
   size_t at = 1;
@@ -58,12 +59,13 @@ std::string Redacted(const ArgList& args) {
 
 std::string Outcome(const redisReply* reply) {
   if (reply == nullptr) return "unknown";
-  // SESSION.REVOKEMATCH returns a cursor and a count, and SESSION.POLICY all settings.
+  // SESSION.REVOKEMATCH returns a cursor and a count. SESSION.POLICY returns all settings.
   if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 2) reply = reply->element[1];
   if (reply->type == REDIS_REPLY_ARRAY) return "OK";
   if (reply->type == REDIS_REPLY_INTEGER) return std::to_string(reply->integer);
   const std::string_view text = TextIn(*reply);
-  return PrintableText(text.substr(0, text.find(' ')));  // the rest of an error may quote a value
+  // Log only the error code, because the message may quote a value.
+  return PrintableText(text.substr(0, text.find(' ')));
 }
 
 }  // namespace

@@ -51,14 +51,15 @@ HttpResponse Page(const HttpRequest& request) {
   return Response(200, file, name.ends_with(".svg") ? "image/svg+xml" : "text/html; charset=utf-8");
 }
 
-/// Ids and fields are any bytes, so JSON has them in base64.
+/// Encodes bytes as a base64 JSON string, because ids and fields may be binary.
 std::string JsonOf(std::string_view bytes) {
   return '"' + absl::Base64Escape(std::string(bytes)) + '"';
 }
 
 std::string JsonArray(const ArgList& elements) { return '[' + absl::StrJoin(elements, ",") + ']'; }
 
-/// A map of meta gets the further pair "agent in words".
+/// Converts a reply to JSON. A metadata map gets an extra entry, "agent in words", with a readable
+/// form of its user agent.
 std::string JsonOf(const redisReply& reply, bool is_meta = false) {
   if (reply.type == REDIS_REPLY_NIL) return "null";
   if (reply.type == REDIS_REPLY_INTEGER) return std::to_string(reply.integer);
@@ -133,7 +134,8 @@ void Gateway::LogIn(const HttpRequest& request, const RespondHttp& respond) {
                      });
 }
 
-/// An account without a password takes any. So the node that has taken one must refuse another.
+/// An account without a password accepts any password. Allow the login only if the same node
+/// rejects a random one.
 void Gateway::AdmitIfProtected(NodeLinks& node, const Account& account,
                                const RespondHttp& respond) {
   node.Ask({account.user, RandomSecret(env_.random)}, {},
@@ -179,7 +181,8 @@ void Gateway::Audit(std::string_view account, std::string_view address, const Co
                     const Nodes::Answers& answers) const {
   for (size_t i = 0; i < commands.size(); ++i) {
     const ArgList& args = commands[i];
-    // Pages test a right with an empty namespace, user or first option, which the store refuses.
+    // Do not audit permission probes. Pages send them with an empty namespace, user or first
+    // option, which the server always rejects.
     const bool is_trial =
         args.size() < 2 || args[1].empty() || (args.size() > 2 && args[2].empty());
     if (!IsWrite(args) || is_trial) continue;
@@ -194,7 +197,8 @@ void Gateway::KeepUp() {
   const Account* const account = login != nullptr ? &login->account : own_ ? &*own_ : nullptr;
   if (account == nullptr) return upkeep_->Start(kUpkeepMs);
   env_.nodes.Discover(*account, [this](bool again) {
-    constexpr TimeMs kAfterRefusalMs = 30'000;  // each refusal is an entry of ACL LOG
+    // Retry slowly after a refusal, because each one adds an entry to ACL LOG.
+    constexpr TimeMs kAfterRefusalMs = 30'000;
     upkeep_->Start(again ? kUpkeepMs : kAfterRefusalMs);
     if (!again && own_ && own_->password.empty()) own_.reset();
   });

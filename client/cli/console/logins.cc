@@ -15,7 +15,7 @@ constexpr size_t kLoginsMax = 1000;
 
 constexpr int kFreeFailures = 3;
 constexpr TimeMs kForgetMs = 15 * kMinuteMs;
-constexpr size_t kAddressesMax = 10'000;  // further ones count as one
+constexpr size_t kAddressesMax = 10'000;  // addresses beyond this limit share one failure counter
 
 }  // namespace
 

@@ -12,7 +12,8 @@
 namespace cloakroom::console {
 namespace {
 
-constexpr std::chrono::seconds kReplyTimeout{15};  // a node takes less to answer PARTIAL
+// The reply timeout leaves a node enough time to answer with a PARTIAL error.
+constexpr std::chrono::seconds kReplyTimeout{15};
 constexpr int kRedirectionsMax = 3;
 constexpr size_t kIdleLinksMax = 4;
 constexpr size_t kStuckQuestions = 4;
@@ -31,14 +32,14 @@ struct NodeLinks::Exchange {
   std::function<void(Replies)> done;
   std::multiset<int64_t>::iterator asked;
   std::optional<Link> link{};
-  std::map<std::string, Link> owners{};  // by the address that MOVED has named
+  std::map<std::string, Link> owners{};  // connections to MOVED targets, keyed by address
   std::vector<ReplyPtr> replies{};
   Result<void> talked{};
   uv_work_t work{};
 
-  /// Runs on a thread of the pool.
+  /// Exchanges the commands and replies with the node. Runs on a thread pool worker.
   Result<void> Talk() {
-    if (!link || link->HasReply({})) {  // an idle connection has input only if it has ended
+    if (!link || link->HasReply({})) {  // input on an idle connection means that it was closed
       TRY(link, Link::Open(node->endpoint_));
     }
     TRY_VOID(LogIn(*link));
@@ -59,8 +60,8 @@ struct NodeLinks::Exchange {
                 "{}", TextIn(*login));
   }
 
-  /// Sends a command to the node of "MOVED slot host:port". That is a reply of
-  /// cluster-client-port, where the console reaches nodes with TLS.
+  /// Follows a "MOVED slot host:port" redirect. Redirects come from cluster-client-port, which the
+  /// console uses to reach nodes over TLS.
   Result<ReplyPtr> Follow(std::string_view moved, const ArgList& args) {
     const std::string address(moved.substr(moved.rfind(' ') + 1));
     if (!owners.contains(address)) {
@@ -79,7 +80,7 @@ struct NodeLinks::Exchange {
 
   void Finish() {
     node->asked_us_.erase(asked);
-    // Each further connection to a hung node would cost another timeout.
+    // Drop the idle connections to an unresponsive node, because each would cost another timeout.
     if (!talked && talked.error().code == Code::kUnavailable) node->idle_.clear();
     if (!talked) return done(tl::unexpected(talked.error()));
     node->answered_us_ = node->clock_.MonotonicUs();

@@ -6,14 +6,14 @@
 namespace cloakroom::console {
 namespace {
 
-/// Removes the nodes that are `bad`, unless all are.
+/// Removes the nodes that satisfy `bad`, unless that would remove all of them.
 void Avoid(auto& nodes, const auto& bad) {
   if (!std::all_of(nodes.begin(), nodes.end(), bad)) std::erase_if(nodes, bad);
 }
 
 }  // namespace
 
-/// One question to several nodes. It lives until the last of them has answered or failed.
+/// A request sent to several nodes. It lives until every node has answered or failed.
 struct Nodes::Round {
   Done done;
   TimeMs grace_ms = 0;
@@ -23,7 +23,8 @@ struct Nodes::Round {
   Error error{Code::kUnavailable, {}};
 
   void Take(const std::shared_ptr<NodeLinks>& node, Replies replies) {
-    // A node that has not joined yet refuses accounts that the others know.
+    // After a refused login, wait for other nodes, because a node that is still joining does not
+    // know the cluster's accounts.
     constexpr TimeMs kSecondOpinionMs = 3000;
     if (replies) {
       if (answers.empty()) grace->Start(grace_ms);
@@ -98,7 +99,8 @@ void Nodes::Learn(const std::vector<Answer>& statuses) {
   if (newest.nodes.empty()) return;
   cut_off_ = std::move(cut_off);
   auto known = std::exchange(nodes_, {});
-  nodes_.insert(known.extract({given_.host, given_.port}));  // the others may be out of reach
+  // Always keep the configured node, because the other nodes' addresses may be unreachable.
+  nodes_.insert(known.extract({given_.host, given_.port}));
   for (const Endpoint& node : newest.nodes) {
     nodes_.insert(known.extract({node.host, node.port}));
     auto& links = nodes_[{node.host, node.port}];

@@ -12,7 +12,7 @@
 namespace cloakroom::console {
 namespace {
 
-/// Returns an empty list if an argument is not valid base64.
+/// Decodes dot-separated base64 arguments. Returns an empty list if any of them is invalid.
 ArgList ArgsOf(const std::string& text) {
   ArgList args;
   for (const auto part : absl::StrSplit(text, '.'))
@@ -20,7 +20,8 @@ ArgList ArgsOf(const std::string& text) {
   return args;
 }
 
-/// None of these commands shows a token.
+/// Whether this is one of the read commands that the console's pages may send. None of them reveals
+/// a token.
 bool IsReadOfPages(const ArgList& args) {
   constexpr std::string_view kNames[] = {
       "ACCESS.LIST",  "FRIEND.LIST",        "INFO",         "SESSION.BLOCKED", "SESSION.ENDED",
@@ -66,7 +67,8 @@ std::string ClientAddress(const HttpRequest& request, const Reach& reach) {
   constexpr size_t kAddressBytesMax = 64;
   const std::string_view chain = request.Field("x-forwarded-for");
   if (!reach.behind_proxy || chain.empty()) return HostOf(request.peer);
-  // The proxy has written the last address, and the client all others.
+  // Trust only the last X-Forwarded-For address, which the proxy added. The client controls the
+  // others.
   return HostOf(chain.substr(chain.find_last_of(", ") + 1, kAddressBytesMax));
 }
 

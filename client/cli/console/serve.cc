@@ -63,7 +63,7 @@ Result<TlsContext> HttpsOf(const Options& options) {
   return TlsContext::OfServer(files);
 }
 
-/// A name for a browser. "All addresses" is none.
+/// Returns the host name to show in the console's URL. Wildcard addresses are skipped.
 std::string ShownHost(const Reach& reach) {
   for (const std::string& host : reach.hosts)
     if (host.find_first_not_of("0.:*") != std::string::npos)
@@ -80,7 +80,7 @@ Result<void> Serve(const Endpoint& endpoint, const Options& options, ReadStatus 
   if (!options.cert_file.empty()) {
     TRY(https, HttpsOf(options));
   }
-  setenv("UV_THREADPOOL_SIZE", "128", 1);  // each open question to a node holds a thread
+  setenv("UV_THREADPOOL_SIZE", "128", 1);  // each pending request to a node occupies a thread
   UvLoop loop;
   UvClock clock;
   UvRandom random;
@@ -103,7 +103,8 @@ Result<void> Serve(const Endpoint& endpoint, const Options& options, ReadStatus 
   if (const Result<void> listens = server.Listen(address); !listens)
     return Fail(Code::kUnavailable, "cannot listen on {}: {}; choose another address with --listen",
                 options.listen, listens.error().message);
-  // There is nothing to save, and a thread may be waiting for a hung node.
+  // Exit immediately on a signal: there is nothing to save, and a thread may be stuck on a hung
+  // node.
   for (const int number : {SIGINT, SIGTERM}) loop.OnSignal(number, [] { std::_Exit(0); });
   fmt::print("The console is at {}://{}:{}/\n", https ? "https" : "http", ShownHost(reach),
              server.port());
