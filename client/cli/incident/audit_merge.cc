@@ -18,7 +18,8 @@ namespace {
 
 using Warn = FunctionRef<void(const std::string&)>;
 
-/// Editors add byte order marks and carriage returns. A power failure can leave zeros.
+/// Strips the byte order marks and carriage returns that editors add, and the NUL bytes that a
+/// power failure can leave.
 std::string_view WithoutPadding(std::string_view line) {
   constexpr std::string_view kPadding(" \t\r\0", 4), kMark = "\xEF\xBB\xBF";
   if (line.starts_with(kMark)) line.remove_prefix(kMark.size());
@@ -26,7 +27,7 @@ std::string_view WithoutPadding(std::string_view line) {
   return line.substr(0, line.find_last_not_of(kPadding) + 1);
 }
 
-/// The records of one file.
+/// Reads the records of one audit log file.
 class AuditFile {
  public:
   AuditFile(std::string name, std::unique_ptr<LineSource> lines)
@@ -57,13 +58,14 @@ class AuditFile {
   }
 
   [[nodiscard]] const AuditRecord& record() const { return record_; }
-  /// Within one millisecond, a rotated file precedes its successor.
+  /// The merge order. For records with the same timestamp, the older log file comes first.
   [[nodiscard]] std::pair<TimeMs, TimeMs> order() const {
     return {record_.time(), first_time_.value_or(0)};
   }
 
  private:
-  /// Returns whether the line has a record. One may follow what a crash has left of another.
+  /// Parses a line, and returns whether it contains a record. A valid record may follow one that a
+  /// crash has truncated.
   bool Read(std::string_view line) {
     if (line.empty()) return false;
     if (record_.Parse(line)) return true;

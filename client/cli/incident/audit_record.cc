@@ -60,7 +60,7 @@ bool AuditRecord::SplitPlainObject() {
 bool AuditRecord::ParseAnyObject() {
   members_.clear();
   decoded_.clear();
-  if (json_.find('\0') != json_.npos) return false;  // the library would ignore the rest
+  if (json_.find('\0') != json_.npos) return false;  // the JSON library stops parsing at a NUL
   const auto object = nlohmann::json::parse(json_, nullptr, /*allow_exceptions=*/false);
   if (!object.is_object()) return false;
   for (const auto& member : object.items()) {
@@ -85,7 +85,7 @@ std::string_view AuditRecord::operator[](std::string_view name) const {
 std::string AuditRecord::Text() const {
   constexpr std::string_view kShown[] = {"namespace", "user",    "handle", "address", "reason",
                                          "duration",  "account", "client", "command"};
-  constexpr size_t kEventColumns = 13;  // login_refused
+  constexpr size_t kEventColumns = 13;  // the length of the event name "login_refused"
   std::string event = AsTyped((*this)["event"]);
   event.resize(std::max(event.size(), kEventColumns), ' ');
   std::string text = DescribeDate(time_) + "  " + event;

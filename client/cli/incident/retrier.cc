@@ -14,7 +14,7 @@ namespace {
 
 constexpr TimeMs kRetryPauseMs = 200;
 
-/// A node that hangs must look like one that is down.
+/// Sets a reply timeout, so that a hung node is treated like one that is down.
 Conversation WithReplyTimeout(Endpoint endpoint) {
   endpoint.timeout = std::chrono::seconds(20);
   return {std::move(endpoint), false};

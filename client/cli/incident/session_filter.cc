@@ -10,7 +10,8 @@
 namespace cloakroom::incident {
 namespace {
 
-/// Only * and ? are wildcards, because the agents of apps contain brackets.
+/// Converts a user agent pattern to a glob. Only * and ? are wildcards, because the user agents of
+/// apps contain brackets.
 std::string AgentGlob(const std::string& pattern) {
   const std::string glob = absl::StrReplaceAll(pattern, {{"\\", "\\\\"}, {"[", "\\["}});
   return pattern.find_first_of("*?") == pattern.npos ? '*' + glob + '*' : glob;

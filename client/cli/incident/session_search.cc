@@ -88,14 +88,16 @@ Result<SessionSearch::Revocation> SessionSearch::Revoke() {
 }
 
 Result<void> SessionSearch::EndAndVerify(Revocation& revocation) {
-  // For an account that may not read the server's clock, no match counts as newer.
+  // If the account may not read the server's clock, assume that all matching sessions predate the
+  // revocation.
   const TimeMs start = ServerTime().value_or(kDeadlineMax);
   uint64_t left = 0;
   const auto count_left = [&](const std::vector<ReplyTree>& sessions) {
     for (const ReplyTree& session : sessions) left += session["created"].Number() <= start ? 1 : 0;
     return Result<void>();
   };
-  // A pass misses a session that moves behind its cursor, and a failover can undo a page.
+  // Repeat until no match is left: a pass can miss a session that moves behind its cursor, and a
+  // failover can undo a page of revocations.
   for (int pass = 0; pass < kRevocationPassesMax; ++pass) {
     TRY_VOID(EndMatches(revocation.ended));
     left = 0;

@@ -12,7 +12,8 @@
 namespace cloakroom::incident {
 namespace {
 
-/// Also accepts the abbreviation of the local zone at the end. Others are ambiguous.
+/// Parses a local date, which may end with the local time zone's abbreviation. Other abbreviations
+/// are ambiguous.
 Result<tables::ReadTime> ParseLocalDate(const std::string& folded) {
   const tables::TimeOptions local{.is_local = true};
   Result<tables::ReadTime> whole = tables::ParseTime(folded, local);
@@ -27,7 +28,7 @@ Result<tables::ReadTime> ParseLocalDate(const std::string& folded) {
 }  // namespace
 
 Result<TimeMs> ParseTypedSpan(std::string_view text) {
-  // "m" is missing, because "6m" can mean minutes or months.
+  // The unit "m" is not accepted, because "6m" could mean minutes or months.
   constexpr std::pair<std::string_view, std::string_view> kLongUnits[] = {
       {"sec", "s"},  {"second", "s"}, {"min", "min"}, {"minute", "min"},
       {"hour", "h"}, {"day", "d"},    {"week", "w"}};

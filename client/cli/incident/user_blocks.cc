@@ -16,7 +16,8 @@
 namespace cloakroom::incident {
 namespace {
 
-/// A block on the wrong name would leave the person free to log in, so this does not guess.
+/// Resolves the id of the user to block. An ambiguous name is an error, because blocking the wrong
+/// id would leave the person able to log in.
 Result<std::string> IdToBlock(UserNames& names, const BlockRequest& request) {
   if (request.is_id) return request.name;
   TRY(const NamedUser user, names.Find(request.name));
@@ -82,7 +83,8 @@ Result<std::string> UnblockUser(Retrier& server, UserNames& names, const BlockRe
 }
 
 Result<std::string> ListBlocks(Retrier& server, const BlockRequest& request) {
-  // A scan may repeat a user. Shorter ids come first, so that numbers ascend.
+  // The map removes duplicates from the scan. It sorts shorter ids first, so that numeric ids are
+  // in ascending order.
   std::map<std::pair<size_t, std::string>, ReplyTree> blocks;
   const auto keep = [&blocks](ReplyTree& page, double /*done*/) {
     for (ReplyTree& block : page.elements) {
