@@ -78,7 +78,7 @@ void HidePasswords(std::span<char* const> arguments, std::string_view password) 
   }
 }
 
-/// The options of TLS, with the names that redis-cli gives them.
+/// The TLS options, named as in redis-cli.
 struct TlsArguments {
   bool on = false;
   bool insecure = false;
@@ -107,8 +107,9 @@ struct TlsArguments {
       if (!on && option->count() > 0) throw CLI::RequiresError(option->get_name(), "--tls");
   }
 
-  /// Certificates that were made for Redis often name no host, because redis-cli asks for none. But
-  /// the authorities of the system sign for anybody.
+  /// With a private CA, the host name is not verified by default: certificates made for Redis often
+  /// contain none, because redis-cli does not check it. With the system's CAs, which sign for
+  /// anyone, it must be verified.
   [[nodiscard]] std::optional<TlsOptions> Chosen() const {
     if (!on) return std::nullopt;
     TlsOptions chosen = options;
@@ -120,7 +121,7 @@ struct TlsArguments {
   }
 };
 
-/// Takes from the address of -u what no other option has said.
+/// Applies the URL given with -u. Explicit options take precedence over its parts.
 void ApplyUrl(const CLI::App& app, const std::string& text, Endpoint& endpoint, TlsArguments& tls) {
   const Result<RedisUrl> url = ParseRedisUrl(text);
   if (!url) throw CLI::ValidationError("-u", url.error().message);
@@ -137,7 +138,8 @@ bool QueriesCluster(const std::vector<std::string>& args) {
          (args[1] == "status" || args[1] == "locate" || args[1] == "plan");
 }
 
-/// The commands of the tool that also work at the prompt and from standard input.
+/// Runs the cloakroom-cli subcommands that are also available at the prompt and from standard
+/// input.
 std::optional<int> RunOwnCommand(Conversation& server, const std::vector<std::string>& args,
                                  bool as_json) {
   if (server.in_transaction()) return std::nullopt;
@@ -179,9 +181,9 @@ int RunArgs(const ShellOptions& options, const std::vector<std::string>& args) {
 
 int RunCommand(int argc, char** argv) {
   Endpoint endpoint;
-  endpoint.timeout = {};  // a command may take long, and the user can interrupt it
-  // Until HidePasswords has run, every user of the machine can read a password in the arguments. A
-  // variable of the environment avoids that.
+  endpoint.timeout = {};  // no timeout: commands may be slow, and the user can interrupt them
+  // Until HidePasswords() has run, any local user can see a password in the arguments. An
+  // environment variable avoids that.
   if (const char* password = std::getenv("REDISCLI_AUTH")) endpoint.password = password;
   const bool is_terminal = isatty(STDOUT_FILENO) != 0;
   bool raw = !is_terminal;

@@ -10,8 +10,8 @@ struct AgentMark {
   std::string_view name;
 };
 
-// The first match counts, because an agent also names those that it descends from: Edge says
-// "Chrome" and "Safari", Android says "Linux", and an iPhone "like Mac OS X".
+// The first match wins, because user agents also name their ancestors: Edge includes "Chrome" and
+// "Safari", Android includes "Linux", and an iPhone includes "like Mac OS X".
 constexpr AgentMark kBrowsers[] = {{"Googlebot/", "Googlebot"},
                                    {"bingbot/", "Bingbot"},
                                    {"Edg/", "Edge"},
@@ -60,7 +60,7 @@ std::string DescribeAgent(std::string_view user_agent) {
   std::string program = FirstNamed(user_agent, kBrowsers);
   std::string system = FirstNamed(user_agent, kSystems);
   if (system.empty()) return program.empty() ? std::string(user_agent) : program;
-  // An app begins with its own name, where all browsers say "Mozilla".
+  // An app's user agent starts with the app's name, while a browser's starts with "Mozilla".
   if (program.empty() && !user_agent.starts_with("Mozilla/")) program = user_agent.substr(0, slash);
   return program.empty() ? system : program + " on " + system;
 }

@@ -25,7 +25,8 @@ std::string DescribeDistance(TimeMs at, TimeMs now) {
       {365.25 * 86400, "years"}, {86400, "days"}, {3600, "h"}, {60, "min"}, {1, "s"}};
   const double seconds = std::abs(static_cast<double>(at) - static_cast<double>(now)) / 1000;
   for (const Unit& unit : kUnits) {
-    if (seconds < 1.95 * unit.seconds) continue;  // "1 h" would be too rough for 89 minutes
+    // Use a unit only for values of about 2 or more, because "1 h" is too coarse for 89 minutes.
+    if (seconds < 1.95 * unit.seconds) continue;
     const std::string span = fmt::format("{:.0f} {}", seconds / unit.seconds, unit.name);
     return at > now ? "in " + span : span + " ago";
   }

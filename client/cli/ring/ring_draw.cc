@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-// Measures in pixels. The circle is on the left, and the columns of the legend on its right.
+// Dimensions in pixels. The ring is on the left, and the legend's columns are on the right.
 constexpr double kCentreX = 430, kCentreY = 420, kRadius = 300, kBand = 72;
 constexpr int kHeight = 840, kLegendX = 880, kLegendY = 120, kRow = 28, kColumn = 390;
 constexpr size_t kRows = 22, kRowsMax = 4 * kRows;
@@ -91,8 +91,8 @@ void DrawScale(std::string& out) {
   Text(out, kCentreX - kOut - 38, kCentreY + 5, "mark", "12288");
 }
 
-// Draws a row of the legend: the colour, the shard, its part of the circle, and a bar for its ratio
-// to the fair share, with a tick at 1.00.
+// Draws one legend row: the shard's colour, name and share of the ring, and a bar that compares
+// this with its fair share, with a tick at 1.00.
 void DrawLegendRow(std::string& out, double x, double y, size_t index, ShardId id, double part,
                    double ratio) {
   out += fmt::format(

@@ -17,7 +17,7 @@ double TotalWeight(const ShardList& shards) {
   return total;
 }
 
-// The fair part of all keys for shard `id`. 0 if the shard is not in the list.
+// Returns the fair share of all keys for shard `id`, or 0 if the shard is not in the list.
 double FairPart(const ShardList& shards, ShardId id) {
   const auto at = std::ranges::lower_bound(shards, id, {}, &WeightedShard::id);
   return at == shards.end() || at->id != id ? 0 : at->weight / TotalWeight(shards);
@@ -46,7 +46,8 @@ Result<RingSimulation> RingSimulation::Make(std::span<const Strategy> strategies
   for (const Strategy strategy : strategies) {
     Track track{strategy, MakeSharding(strategy, vnodes), MakeSharding(strategy, vnodes), {}, {}};
     TRY_VOID(track.before->Reshard(before));
-    TRY_VOID(track.after->Reshard(before));  // a plan depends on the earlier placement
+    // Start from the old shards, because a rebalancing plan depends on the previous placement.
+    TRY_VOID(track.after->Reshard(before));
     TRY_VOID(track.after->Reshard(after));
     track.count_before.resize(ids);
     track.count_after.resize(ids);

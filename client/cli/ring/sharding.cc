@@ -11,9 +11,8 @@
 namespace cloakroom {
 namespace {
 
-/// The weights laid end to end: number n in [0, total) belongs to the shard whose stretch contains
-/// it. The weights are first divided by their greatest common divisor, so that equal shards get one
-/// number each.
+/// Divides [0, total) into one interval per shard, sized by its weight. The weights are first
+/// divided by their greatest common divisor, so that equal shards get one number each.
 class Stretches {
  public:
   Result<void> Set(std::span<const WeightedShard> shards) {
