@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-/// Visits each token that a session has or had last, whether that lives or has ended.
+/// Visits the latest token of every session, whether the session is live or has ended.
 void ForEachToken(const SessionSpace& sessions, TimeMs now,
                   FunctionRef<void(const SessionKey&, const SessionSpace::Found&)> visit) {
   const SlotSet all = ~SlotSet();
@@ -24,16 +24,16 @@ void ForEachToken(const SessionSpace& sessions, TimeMs now,
   } while (cursor != 0);
 }
 
-/// A key without its slot. A session has the same while it waits and when it has arrived.
+/// Clears the slot in a session key. The result is the same before and after a cross-shard move.
 SessionKey WithoutSlot(SessionKey key) {
   StoreInt(key.bytes.data(), uint16_t{0});
   return key;
 }
 
-/// The user sessions that have had another token, as anonymous sessions do after a login.
+/// The user sessions whose token has been rotated, for example at login.
 struct PastLogins {
-  std::map<SessionHandle, TimeMs> at;        // when the user logged in
-  std::map<SessionKey, SessionKey> arrived;  // their keys, by WithoutSlot
+  std::map<SessionHandle, TimeMs> at;        // login times by session handle
+  std::map<SessionKey, SessionKey> arrived;  // session keys, indexed by WithoutSlot
 };
 
 PastLogins FindPastLogins(const SessionSpace& sessions, TimeMs now) {
@@ -41,7 +41,7 @@ PastLogins FindPastLogins(const SessionSpace& sessions, TimeMs now) {
   ForEachToken(sessions, now, [&](const SessionKey& key, const SessionSpace::Found& found) {
     if (found.entry == nullptr || found.view.own_handle == nullptr) return;
     for (size_t i = 0; i < found.view.rotated_count();
-         ++i)  // one may be a ticket: see remote_login.h
+         ++i)  // A rotated token may be the ticket of a cross-shard move: see remote_login.h.
       if (sessions.Find(found.view.rotated_key(i), now).nonce.chosen())
         logins.arrived[WithoutSlot(found.view.rotated_key(i))] = key;
     if (found.view.anonymous()) return;
@@ -51,7 +51,7 @@ PastLogins FindPastLogins(const SessionSpace& sessions, TimeMs now) {
   return logins;
 }
 
-/// Whether a later source than that of a live session knows that it has ended.
+/// Whether a session that is live in its own source has ended according to a newer source.
 bool HasEndedSince(const SessionSpace& sessions, const SessionView& session, TimeMs as_of,
                    const PastLogins& logins, TimeMs now) {
   const Namespace& ns = sessions.NamespaceOf(session);
@@ -75,7 +75,7 @@ void SettleMergedSessions(const SessionSpace& sessions, TimeMs now,
   std::vector<SessionKey> ended;
   ForEachToken(sessions, now, [&](const SessionKey& key, const SessionSpace::Found& found) {
     const SlotAge age = age_of(key.slot());
-    if (found.entry == nullptr) {  // it may have ended while it waited
+    if (found.entry == nullptr) {  // The session may have ended while it was moving between shards.
       const auto arrived = logins.arrived.find(WithoutSlot(key));
       if (age.is_current && arrived != logins.arrived.end()) ended.push_back(arrived->second);
     } else if (IsOutgoing(sessions, found, now)) {

@@ -20,8 +20,9 @@ namespace {
 
 constexpr size_t kCopiedAtOnceBytes = size_t{1} << 20;
 constexpr size_t kFreedAtOnce = 4096;
-constexpr uint64_t kMergeSeed = 1;  // no client chooses keys in this state
-// A directory that ends so long before the newest source may be a snapshot of a running node.
+// A fixed hash seed is safe, because no client chooses keys during a merge.
+constexpr uint64_t kMergeSeed = 1;
+// A data directory this much older than the newest source may be a copy taken from a running node.
 constexpr TimeMs kSameEndMs = 10'000;
 
 /// Whether all parts are snapshots of one consistent cluster backup, which share a history.
@@ -33,7 +34,7 @@ bool IsOneBackup(const MergePlan& plan) {
          });
 }
 
-/// The state that the parts are copied into. It has the time of the newest one.
+/// The keyspace into which the sources are merged. It takes the timestamp of the newest source.
 class MergedState {
  public:
   MergedState(const MergePlan& plan, uint32_t databases)
@@ -76,7 +77,8 @@ class MergedState {
       batch_.SetOrigin(document->bytes);
       Commit(batch_);
     }
-    if (!is_backup_) header_.history = {};  // the result must not pass for part of one
+    // Clear the history id, so that the result is not mistaken for part of a consistent backup.
+    if (!is_backup_) header_.history = {};
     TRY(const SnapshotInfo info, SaveSnapshotNow(disk, keys_, header_, into));
     return MergedSnapshot{info, TableCheckWarning(origin)};
   }
@@ -87,7 +89,7 @@ class MergedState {
            part.source->wall_ms() + kSameEndMs > header_.time_ms + header_.wall_offset_ms;
   }
 
-  /// Whether the parts are a state that the whole cluster has had.
+  /// Whether the sources form a consistent point-in-time state of the whole cluster.
   [[nodiscard]] bool IsOfOneTime() const {
     if (!plan_.missing.empty() || (plan_.newest != nullptr && IsAnyIdSkipDue(*plan_.newest)))
       return false;
@@ -127,7 +129,7 @@ class MergedState {
     } while (cursor != 0);
   }
 
-  /// Keeps the last REVOKE ALL of each user. It is true whoever owns the user's slot.
+  /// Copies each user's latest REVOKE ALL, which stays valid whichever shard owns the user's slot.
   void CopyRevocations(const SessionSpace& from, TimeMs shift) {
     const SessionSpace& sessions = keys_.sessions();
     const SlotSet all = ~SlotSet();
@@ -146,7 +148,7 @@ class MergedState {
     } while (cursor != 0);
   }
 
-  /// Copies keys, sessions and policies. What has expired by the time of this state is left out.
+  /// Copies keys, sessions and policies, skipping entries that have expired in the merged state.
   [[nodiscard]] Result<void> CopyEntries(const MergePart& part, Keyspace& from, TimeMs shift) {
     SlotSender sender(from, part.slots, kMergeSeed, /*with_policies=*/true);
     WriteBatch ops;
@@ -172,7 +174,7 @@ class MergedState {
       shard.dedicated = false;
       if (ShardOfEpoch(shard.epoch) != shard.id) shard.epoch = FirstEpochOf(shard.id);
     }
-    if (origin.FindShard(shard_) == nullptr) {  // it has left the cluster since
+    if (origin.FindShard(shard_) == nullptr) {  // The shard has since left the cluster.
       origin.shards.push_back({.id = shard_, .epoch = header_.epoch});
       std::ranges::sort(origin.shards, {}, &TopologyShard::id);
     }
@@ -193,7 +195,8 @@ class MergedState {
   const bool is_backup_;
   WriteBatch batch_;
   std::vector<SlotAge> ages_ = std::vector<SlotAge>(kSlotCount);
-  std::vector<std::pair<SessionKey, TimeMs>> ended_;  // and until when their tokens are refused
+  // The keys of ended sessions, with the deadlines of their tombstones.
+  std::vector<std::pair<SessionKey, TimeMs>> ended_;
 };
 
 }  // namespace
