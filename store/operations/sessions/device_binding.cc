@@ -17,13 +17,13 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kSecretBytes = SessionDevice::kSecretBytes;
-constexpr size_t kBindingIdBytesMax = 2048;  // enough for the longest user name
+constexpr size_t kBindingIdBytesMax = 2048;  // A binding id must fit the longest user name.
 constexpr TimeMs kOfferMs = kMinuteMs;
 constexpr TimeMs kChallengeMs = 2 * kMinuteMs;
 // Proxies buffer and workers queue, so a request can arrive this long after its cookie has expired.
 constexpr TimeMs kLateRequestMs = kMinuteMs;
-// Requests that the browser sends during the registration have no device cookie yet. A cookie with
-// this hash stands for any cookie, or none, during that time.
+// Requests sent during device registration have no device cookie yet. During the grace period, the
+// all-zero hash matches any cookie, or a missing one.
 constexpr TimeMs kRegistrationGraceMs = 5 * kSecondMs;
 constexpr std::array<char, kSecretBytes> kAnyCookieBytes{};
 constexpr std::string_view kAnyCookie(kAnyCookieBytes.data(), kSecretBytes);
@@ -42,19 +42,19 @@ bool IsSameSecret(std::string_view a, std::string_view b) {
   return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
-/// The handle, the secret and the user, or "" if `id` is malformed.
+/// Decodes a binding id into its handle, secret and user. Returns "" if `id` is malformed.
 std::string DecodedId(std::string_view id) {
   if (id.size() < kSlotSuffixChars || id.size() > kBindingIdBytesMax) return {};
   return FromBase64Url(id.substr(0, id.size() - kSlotSuffixChars));
 }
 
-/// The key of an offer's tombstone. It is in the user's slot, like the id.
+/// Returns the key of the tombstone that records a binding offer. The key is in the user's slot.
 SessionKey OfferKey(std::string_view id, std::string_view challenge) {
-  // Scoped twice, so that no ended session of SESSION.SAVE leaves a tombstone with this key.
+  // The key is scoped twice, so that it cannot collide with a tombstone left by SESSION.SAVE.
   return ScopedKey(ScopedKey(KeyOfToken(id), "offer"), challenge);
 }
 
-/// If the user's slot is in another shard, the offer is in the session's slot instead.
+/// A binding offer is stored in the session's slot if another shard owns the user's slot.
 bool IsOffered(const SessionSpace& space, const SessionKey& session, const SessionKey& offer,
                TimeMs now) {
   return std::ranges::any_of(
@@ -63,13 +63,13 @@ bool IsOffered(const SessionSpace& space, const SessionKey& session, const Sessi
       });
 }
 
-/// A binding holds two cookies. An older one that is still valid has a tombstone with this key.
+/// A binding stores two cookies. Any older cookie that is still valid has a tombstone at this key.
 SessionKey ReplacedCookieKey(const SessionKey& session, const SessionDevice::Binding& binding,
                              std::string_view hash) {
   return InSlot(ScopedKey(ScopedKey(KeyOfToken(binding.id_hash), "cookie"), hash), session.slot());
 }
 
-/// A challenge is its time and an HMAC of that time, so issuing one writes nothing.
+/// A challenge consists of a timestamp and its HMAC, so issuing one requires no write.
 std::string ChallengeAt(const SessionDevice::Binding& binding, TimeMs age) {
   std::string time;
   AppendInt(time, age);
@@ -159,7 +159,8 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
   const Namespace& ns = space.NamespaceOf(session);
   if (space.PolicyOf(&ns).quota.any()) TRY_VOID(FitQuota(space, {&ns, &found}, op, now, batch));
   if (!old) space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kBind});
-  RecordUseInMemory(found, now);  // or a move that is withdrawn would restore the old cookie
+  // Mark the session as used, or a cancelled cross-shard move would restore the old cookie.
+  RecordUseInMemory(found, now);
   Add(batch, op);
   if (old && age < old->cookies[1].until && old->cookies[1].hash != kAnyCookie)
     Add(batch, SessionPlaceOp{.key = ReplacedCookieKey(found.key, *old, old->cookies[1].hash),

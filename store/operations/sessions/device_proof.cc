@@ -21,7 +21,7 @@ constexpr char kRs256 = 'R';
 constexpr size_t kCoordinateBytes = 32;
 constexpr size_t kModulusBytesMin = 256;
 constexpr size_t kModulusBytesMax = 512;
-// Other exponents are refused, because a large one makes each verification slow.
+// Only the standard RSA exponent is accepted, because a large one makes verification slow.
 constexpr unsigned kRsaExponent = 65537;
 
 const unsigned char* Unsigned(std::string_view bytes) {
@@ -34,7 +34,7 @@ Result<nlohmann::json> ParseObject(std::string_view part, std::string_view name)
   return BadProof(fmt::format("the {} is not a JSON object in base64url", name));
 }
 
-/// The string `name` of `object`, or "" if there is none.
+/// Returns the string member `name` of a JSON object, or "" if there is none.
 std::string StringMember(const nlohmann::json& object, const char* name) {
   const auto member = object.find(name);
   return member != object.end() && member->is_string() ? member->get<std::string>() : "";
@@ -64,7 +64,7 @@ BIGNUM* NewNumber(std::string_view big_endian) {
   return number;
 }
 
-/// Returns nullptr if OpenSSL refuses the key, as it does a point that is not on the curve.
+/// Returns nullptr if OpenSSL rejects the public key, for example a point that is not on the curve.
 OpenSslPtr<EVP_PKEY, EVP_PKEY_free> LoadKey(char algorithm, std::string_view bytes) {
   const OpenSslPtr<OSSL_PARAM_BLD, OSSL_PARAM_BLD_free> builder(OSSL_PARAM_BLD_new());
   const OpenSslPtr<BIGNUM, BN_free> modulus(algorithm == kRs256 ? NewNumber(bytes) : nullptr);
@@ -86,7 +86,8 @@ OpenSslPtr<EVP_PKEY, EVP_PKEY_free> LoadKey(char algorithm, std::string_view byt
   return OpenSslPtr<EVP_PKEY, EVP_PKEY_free>(key);
 }
 
-/// A token has the two numbers of an ECDSA signature side by side, and OpenSSL expects DER.
+/// Converts an ECDSA signature from the concatenated r and s of a JWT to DER, which OpenSSL
+/// expects.
 std::string DerSignature(std::string_view numbers) {
   const OpenSslPtr<ECDSA_SIG, ECDSA_SIG_free> signature(ECDSA_SIG_new());
   CHECK(signature != nullptr &&
@@ -140,7 +141,8 @@ bool DeviceProof::IsSignedBy(std::string_view key) const {
       EVP_DigestVerifyInit(context.get(), nullptr, EVP_sha256(), nullptr, public_key.get()) == 1 &&
       EVP_DigestVerify(context.get(), Unsigned(signature), signature.size(), Unsigned(signed_text_),
                        signed_text_.size()) == 1;
-  ERR_clear_error();  // TLS connections on this thread would take a leftover for their own error
+  // TLS connections on this thread would mistake a leftover error for their own.
+  ERR_clear_error();
   return is_valid;
 }
 

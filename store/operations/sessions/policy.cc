@@ -16,7 +16,7 @@ constexpr int64_t kSpanSecondsMax = kSpanMsMax / kSecondMs;
 constexpr int64_t kTombstoneSecondsMax = 30 * kDayMs / kSecondMs;
 constexpr int64_t kMaxBytesMax = int64_t{64} << 20;
 
-/// A number in the policy: how to read and set it in the unit that is shown, and its interval.
+/// A numeric policy setting, with its valid range and accessors that use its display unit.
 struct NumberItem {
   enum class Kind : uint8_t { kCount, kBytes, kSeconds, kMilliseconds };
   std::string_view name;
@@ -72,7 +72,7 @@ constexpr std::array kNumbers = {
     Number<&SessionPolicy::history_max, Kind::kCount>("history-max", 1, kHistoryMaxLimit),
 };
 
-// Clients may read the items by their positions, so new ones come last.
+// Clients may read policy settings by position, so new settings must be added at the end.
 constexpr std::array<std::string_view, 19> kOrder = {
     "idle",         "abs",          "anon-idle",  "anon-abs",       "max",
     "on-limit",     "grace-ms",     "quantum-ms", "tombstone",      "max-bytes",
@@ -84,7 +84,7 @@ constexpr std::array<std::string_view, 2> kOnReuse = {"count", "revoke"};
 constexpr std::array<std::string_view, 2> kNoYes = {"no", "yes"};
 constexpr std::array<std::string_view, 4> kPresets = {"none", "aal1", "aal2", "aal3"};
 constexpr std::array<std::string_view, 4> kAcks = {"server", "memory", "os", "disk"};
-constexpr std::string_view kAckReplicas = "replicas";  // followed by a number
+constexpr std::string_view kAckReplicas = "replicas";  // A replica count follows this word.
 
 std::string Lower(std::string_view text) {
   std::string lower(text);
@@ -111,8 +111,8 @@ struct Lifetimes {
   TimeMs idle_ms;
   TimeMs abs_ms;
 };
-// NIST SP 800-63B-4, sections 2.1.3, 2.2.3 and 2.3.3: when a user must authenticate again at the
-// latest. The first level has no inactivity limit, so only the absolute one ends the session.
+// The reauthentication limits of NIST SP 800-63B-4, sections 2.1.3, 2.2.3 and 2.3.3. AAL1 has no
+// inactivity limit, so only the absolute timeout ends its sessions.
 constexpr TimeMs kAnyLifetime = std::numeric_limits<TimeMs>::max();
 constexpr std::array<Lifetimes, kPresets.size()> kLongest = {{{kAnyLifetime, kAnyLifetime},
                                                               {30 * kDayMs, 30 * kDayMs},
@@ -153,7 +153,7 @@ Result<void> SetAck(SessionPolicy& policy, std::string_view value) {
   return {};
 }
 
-/// Sizes and times may have the units that options take.
+/// Parses a policy value. Sizes and durations accept the same units as configuration options.
 Result<int64_t> ReadNumber(const NumberItem& item, std::string_view value) {
   int64_t number = 0;
   if (ParseInteger(value, number) || (item.kind == Kind::kBytes && ParseMemory(value, number)))

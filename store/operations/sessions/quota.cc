@@ -16,7 +16,7 @@ namespace {
 // After a quota is lowered, a command evicts this many anonymous sessions, or more if it needs to.
 constexpr uint64_t kAnonymousAtOnceMax = 256;
 
-/// Sessions and bytes that are wanted. 0 or less: none.
+/// A required number of sessions and bytes. Zero or a negative value means that none are required.
 struct Amount {
   int64_t sessions = 0;
   int64_t bytes = 0;
@@ -28,7 +28,8 @@ struct Amount {
   }
 };
 
-/// By how much `need` exceeds the quota, beside what is there. A part that does not grow is free.
+/// Returns how far the current usage plus `need` exceeds the quota. A limit is ignored if the usage
+/// that it covers does not grow.
 Amount Excess(const SessionQuota& quota, uint64_t sessions, uint64_t bytes, const Amount& need) {
   const auto over = [](uint64_t limit, uint64_t used, int64_t more) -> int64_t {
     if (limit == 0 || more <= 0) return 0;
@@ -37,8 +38,8 @@ Amount Excess(const SessionQuota& quota, uint64_t sessions, uint64_t bytes, cons
   return {over(quota.sessions, sessions, need.sessions), over(quota.bytes, bytes, need.bytes)};
 }
 
-/// How long the token of an evicted anonymous session stays a tombstone. A flood must not fill
-/// the memory with tombstones, so only some leave one within the tombstone time.
+/// Returns the tombstone lifetime for an evicted anonymous session. The number of tombstones per
+/// period is limited, so that a flood of sessions cannot fill memory with them.
 TimeMs TombstoneMs(const Namespace& ns, const SessionPolicy& policy, TimeMs now) {
   constexpr uint64_t kSessionsForEach = 8;
   constexpr uint64_t kLeast = 100;
@@ -70,7 +71,7 @@ void EndAnonymous(const SessionSpace& space, const QuotaChange& change, Amount n
     excess.TakeOff(bytes);
     return excess.any() && (ended.size() < kAnonymousAtOnceMax || need.any());
   });
-  if (space.work().exceeded()) return;  // a discarded attempt must not use up tombstones
+  if (space.work().exceeded()) return;  // A discarded attempt must not use up tombstones.
   for (const SessionKey& key : ended)
     Add(batch,
         SessionEndOp{key, SessionEnd::kEvicted, now + TombstoneMs(ns, space.PolicyOf(&ns), now)});
@@ -100,7 +101,7 @@ void TakeOffEvicted(const SessionSpace& space, const QuotaChange& change, std::s
       amount.TakeOff(space.BytesOf(*space.Find(*key, now).entry));
 }
 
-/// `bytes` tells what the session of `user` counts for after the change.
+/// Enforces the quota for a change. `bytes` returns the session's charged size after the change.
 Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::string_view user,
                  FunctionRef<uint64_t()> bytes, TimeMs now, WriteBatch& batch) {
   const Namespace* const ns = change.ns;
@@ -114,7 +115,7 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
     need.bytes = static_cast<int64_t>(bytes()) - static_cast<int64_t>(old_bytes);
   if (!need.any()) return {};
   const SessionQuota quota = space.quotas().PartOf(whole);
-  // These counts include expired sessions and those of other shards, so they are an upper bound.
+  // Namespace counts are an upper bound, since they include expired and migrated sessions.
   SessionCounts counts = ns == nullptr ? SessionCounts() : ns->counts;
   if (!Excess(quota, counts.live, counts.bytes, need).any()) [[likely]]
     return {};
@@ -139,7 +140,7 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
   return CheckWork(space);
 }
 
-/// Fit for an op that sets meta and fields.
+/// Enforces the quota for an op that sets metadata and fields.
 template <typename ItemsOp>
 Result<void> FitItems(const SessionSpace& space, const QuotaChange& change, std::string_view user,
                       const ItemsOp& op, TimeMs now, WriteBatch& batch) {
@@ -165,7 +166,7 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change, cons
 
 Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                       const SessionMergeOp& op, TimeMs now, WriteBatch& batch) {
-  // Deleting always works, although the version of a deletion may be longer than a short value.
+  // Deleting fields is always allowed, even though a deletion marker can be larger than the value.
   if (op.meta.empty() && op.fields.empty()) return {};
   return FitItems(space, change, change.old->view.user, op, now, batch);
 }
@@ -197,7 +198,7 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
 
 Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                       std::span<const SessionMergeOp> ops, TimeMs now, WriteBatch& batch) {
-  const auto bytes = [&] {  // as if one session grew by as much as all do
+  const auto bytes = [&] {  // Charge the growth of all sessions as if it were one session's.
     uint64_t before = 0;
     uint64_t after = 0;
     SessionDraft draft;

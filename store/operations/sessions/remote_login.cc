@@ -16,26 +16,26 @@ namespace {
 
 using Form = SessionPlaceOp::Form;
 
-constexpr TimeMs kRefusedMs = 10 * kMinuteMs;  // messages between shards are never so late
+constexpr TimeMs kRefusedMs = 10 * kMinuteMs;  // No message between shards is delayed this long.
 
-constexpr TimeMs kRevokingMs = 10 * kSecondMs;  // a command has reached all shards by then
+constexpr TimeMs kRevokingMs = 10 * kSecondMs;  // A revocation reaches all shards within this time.
 
 SessionKey ReceiptOf(SessionKey ticket) {
   ticket.bytes.back() = static_cast<char>(~ticket.bytes.back());
   return ticket;
 }
 
-/// The token that the session has had before its present one.
+/// Returns the key of the session's previous token, if any.
 std::optional<SessionKey> LastRotated(const SessionView& session) {
   const size_t count = session.rotated_count();
   return count == 0 ? std::nullopt : std::optional(session.rotated_key(count - 1));
 }
 
-/// Checks that a session may arrive under a chosen token.
+/// Checks that a session from another shard may be stored under a token that the client chose.
 Result<void> CheckChosen(const SessionSpace& space, const SessionPlaceOp& described,
                          const ArrivalRequest& request, TimeMs now) {
   TRY_VOID(CheckUnused(space, *request.to, now));
-  // A revocation that has been here already would miss the session in both shards.
+  // A revocation that has already run on this shard would miss the moving session on both shards.
   if (!request.knows_revocation && WasJustRevoked(space, described, now))
     return Fail(Code::kVerbatim, "TRYAGAIN Sessions are being revoked");
   const Namespace* const ns = space.FindNamespace(described.ns);
@@ -44,7 +44,7 @@ Result<void> CheckChosen(const SessionSpace& space, const SessionPlaceOp& descri
   return {};
 }
 
-/// Whether `changes` change a field or the meta of `session`.
+/// Whether applying `changes` would modify the fields or metadata of `session`.
 bool ChangesItems(const SetSessionRequest& changes, const SessionPlaceOp& session) {
   const std::set<std::string_view> deleted(changes.deleted.begin(), changes.deleted.end());
   return !changes.meta.empty() || !changes.fields.empty() ||
@@ -53,8 +53,8 @@ bool ChangesItems(const SetSessionRequest& changes, const SessionPlaceOp& sessio
          });
 }
 
-/// Ends those of `victims` that this shard serves, and appends them to `evicted`. Sessions that are
-/// already in `evicted` count towards their number.
+/// Evicts the `victims` that this shard serves, and appends them to `evicted`. Sessions already in
+/// `evicted` count toward the number to evict.
 void EndVictims(const SessionSpace& space, const Namespace& ns, std::string_view user,
                 std::span<const SessionHandle> victims, TimeMs now,
                 std::vector<SessionHandle>& evicted, WriteBatch& batch) {
@@ -100,7 +100,8 @@ Result<OutgoingSession> BeginOutgoing(const SessionSpace& space, const Presented
   const Namespace& ns = space.NamespaceOf(view);
   const SessionPolicy& policy = space.PolicyOf(&ns);
   if (policy.quota.any()) {
-    // The old tokens stay here. If the login is refused, the new one stays in the other shard.
+    // The old tokens leave tombstones on this shard. If the login is refused, the new token leaves
+    // one on the target shard.
     const bool stays_anonymous = view.anonymous() && !request.user;
     TRY_VOID(FitTombstones(space, ns, stays_anonymous, now, batch));
     ns.quota_state.TombstonesOf(stays_anonymous)
@@ -134,7 +135,7 @@ Result<OutgoingSession> BeginOutgoing(const SessionSpace& space, const Presented
 
 bool DescribeOutgoing(const SessionSpace& space, const OutgoingSession& outgoing, TimeMs now,
                       SessionSpace::Placed& out) {
-  // Its old tokens stay here, so no slot goes along.
+  // Pass an empty slot set, because the session's old tokens stay on this shard.
   const bool said = space.PlaceOf(outgoing.parked, now, SlotSet(), out);
   if (!said || out.op.form != Form::kSession) return false;
   out.op.key = outgoing.next;
@@ -147,7 +148,8 @@ void EndOutgoing(const SessionSpace& space, const OutgoingSession& outgoing, Tim
   const bool said = space.PlaceOf(outgoing.parked, now, ~SlotSet(), session);
   if (!said || session.op.form != Form::kSession) return;
   const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(session.op.ns));
-  // This shard never learns when the session ends. To detect theft, it assumes the latest time.
+  // This shard never learns when the moved session ends. To detect the reuse of stolen tokens, it
+  // assumes the longest possible lifetime.
   const TimeMs life_ms = policy.on_reuse == OnReuse::kRevoke
                              ? std::max(session.op.abs_ms, policy.abs_ms)
                              : session.op.idle_ms;
@@ -233,7 +235,7 @@ Result<IssuedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
   if (policy.quota.any())
     TRY_VOID(
         FitQuota(space, {ns, nullptr, issued.evicted, merges ? &merge : nullptr}, op, now, batch));
-  // Checked last, so that a retry whose first answer was lost learns why it was refused.
+  // Check the tombstone last, so that a retry after a lost reply gets the original error.
   if (found.state == SessionSpace::TokenState::kEnded)
     return Fail(Code::kVerbatim, "TRYAGAIN The other shard has not accepted the session");
   op.seen = now;
@@ -245,7 +247,7 @@ Result<IssuedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
   Add(batch, op);
   if (merges) Add(batch, merge);
   if (request.to) {
-    // The other shard could revive a user's session for as long as its parked copy lives.
+    // The source shard could revive a user's session for as long as it keeps its parked copy.
     const TimeMs parked_ms = described.user.empty() ? 0 : described.idle_ms;
     Add(batch, SessionPlaceOp{.key = ReceiptOf(described.key),
                               .form = Form::kEnded,
@@ -271,7 +273,7 @@ void RefuseArrival(const SessionSpace& space, const SessionKey& next, TimeMs now
                    WriteBatch& batch) {
   const SessionSpace::Found found = space.Find(next, now);
   if (found.entry != nullptr && found.nonce.chosen()) {
-    // Only the ticket is refused from now on. The chosen token may be tried again.
+    // Reject only this move's ticket from now on, so that the client can retry its chosen token.
     Add(batch, SessionPlaceOp{.key = found.key, .until = now + kRefusedMs});
     Add(batch, SessionPlaceOp{.key = ReceiptOf(next)});
   } else if (found.state == SessionSpace::TokenState::kLive && !found.old_token) {

@@ -21,7 +21,7 @@ uint64_t ItemBytes(const SessionView& session, const FieldNames& names, bool met
   return bytes;
 }
 
-/// A new session by the request and the policy. The caller fills in key, handle and version.
+/// Builds a new session from the request and policy. The caller sets the key, handle and version.
 Result<SessionPutOp> Draft(const SessionSpace& space, const Namespace* ns,
                            const SessionRequest& request, TimeMs now) {
   const SessionPolicy& policy = space.PolicyOf(ns);
@@ -48,8 +48,8 @@ TimeMs DeadlineOfPut(const SessionPutOp& op) {
   return std::min(op.seen + op.idle_ms, op.abs_start + op.abs_ms);
 }
 
-/// What a PUT changes in a live session. To give an anonymous session its user is a login: the
-/// lifetimes start again, with those for users.
+/// Builds the op with which SESSION.PUT replaces a live session. Assigning a user to an anonymous
+/// session is a login, which restarts its timeouts with the values for authenticated sessions.
 Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::Found& found,
                                  const SessionRequest& request, TimeMs now) {
   const SessionView& old = found.view;
@@ -68,7 +68,7 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
   op.seen = now;
   TRY(op.auth_at,
       CheckAuthAt(space, &ns, request.user, request.auth_at, login ? now : old.auth_at, now));
-  // Whoever has planted the old token may know the new one, too.
+  // An attacker who planted the old token may also know the new one.
   if (found.old_token && (login || op.auth_at > old.auth_at))
     return Fail(Code::kUserMismatch,
                 "this token was replaced: log in with the new one, or with SESSION.ROTATE");
@@ -112,7 +112,7 @@ Result<IssuedSession> CreateSession(const SessionSpace& space, const SessionRequ
     TRY_VOID(FitQuota(space, {ns, nullptr, issued.evicted}, op, now, batch));
   issued.token = IssueToken(slot, random);
   op.key = KeyOfToken(issued.token);
-  space.PrefetchBucket(op.key);  // the op will add the session there
+  space.PrefetchBucket(op.key);  // Applying the op will insert the session into this bucket.
   op.handle = issued.handle = DerivedHandle(op.key);
   issued.version = op.version;
   issued.deadline = DeadlineOfPut(op);
@@ -125,7 +125,7 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const PresentedTo
                                     const SessionRequest& request, const PutCondition& condition,
                                     TimeMs now, Random& random, WriteBatch& batch) {
   FoundSession found = FindSession(space, token.key, now);
-  // If a session has ended or was rotated, only its own namespace may learn that, and act on it.
+  // Only a session's own namespace may learn that it has ended or was rotated, and act on that.
   if (found.state != TokenState::kLive && found.entry != nullptr &&
       space.NamespaceOf(found.view).name == request.ns)
     found = LookUp(space, PresentedToken(token.text, token.key), true, now, batch);

@@ -14,7 +14,7 @@ std::string InLowerCase(std::string_view text) {
   return absl::AsciiStrToLower({text.data(), text.size()});
 }
 
-/// A "remember me" login counts from its password check, and an anonymous session from its start.
+/// A "remember me" login dates from its password check, and an anonymous session from its creation.
 TimeMs LoginTime(const SessionView& session) {
   return session.anonymous() ? session.created : std::min(session.auth_at, session.abs_start);
 }

@@ -14,8 +14,8 @@
 namespace cloakroom {
 namespace {
 
-/// A token is in its user's slot. An anonymous session keeps the slot that it has. So does one
-/// that PUT created outside its user's slot.
+/// A new token belongs in its user's slot. Anonymous sessions keep their current slot, as do
+/// sessions that PUT created outside their user's shard.
 uint16_t SlotFor(const SessionSpace& space, std::string_view user, const SessionKey& token) {
   return user.empty() || !space.Owns(SlotOf(user)) ? token.slot() : SlotOf(user);
 }
@@ -26,8 +26,8 @@ std::string Successor(const PresentedToken& token, const SessionNonce& nonce,
   return LoginToken(request.login_key, token.text, nonce, request.user.value_or(""));
 }
 
-/// The new token that an earlier call of this rotation has made, if it never reached a client and
-/// still leads to the session. Otherwise no value.
+/// Returns the token issued by an earlier attempt at this rotation, if it never reached a client
+/// and still resolves to the session.
 std::optional<std::string> UndeliveredSuccessor(const SessionSpace& space,
                                                 const PresentedToken& token,
                                                 const RotateRequest& request, TimeMs now) {
@@ -40,7 +40,7 @@ std::optional<std::string> UndeliveredSuccessor(const SessionSpace& space,
   return successor;
 }
 
-/// The reply to a repeated rotation: `successor`, which an earlier call has made.
+/// Builds the reply to a retried rotation, with the token `successor` from the earlier attempt.
 IssuedSession SameAnswer(std::string successor, const OpenedSession& opened) {
   const SessionView& view = opened.found.view;
   IssuedSession issued;
@@ -52,8 +52,7 @@ IssuedSession SameAnswer(std::string successor, const OpenedSession& opened) {
   return issued;
 }
 
-/// The token that an earlier call of this rotation has given to the session, if the caller may have
-/// it again. Otherwise no value.
+/// Returns the token issued by an earlier attempt at this rotation, if the caller may see it again.
 std::optional<std::string> EarlierSuccessor(const SessionSpace& space, const PresentedToken& token,
                                             const RotateRequest& request, TimeMs now) {
   if (!request.to) return UndeliveredSuccessor(space, token, request, now);
@@ -63,7 +62,7 @@ std::optional<std::string> EarlierSuccessor(const SessionSpace& space, const Pre
   return std::string(request.to->text);
 }
 
-/// The reply to a rotation of a token in its grace. What it changes is not lost.
+/// Handles the rotation of an old token during its grace period, applying the requested changes.
 Result<IssuedSession> RotateInGrace(const SessionSpace& space, const PresentedToken& token,
                                     OpenedSession opened, const SetSessionRequest& changes,
                                     TimeMs now, WriteBatch& batch) {
@@ -78,7 +77,7 @@ Result<IssuedSession> RotateInGrace(const SessionSpace& space, const PresentedTo
   return SameAnswer(SuccessorToken(token.text, opened.found.nonce), opened);
 }
 
-/// Checks that the new token can be in this shard now.
+/// Checks that this shard can currently store the new token.
 Result<void> CheckPlace(const SessionSpace& space, const RotateRequest& request,
                         std::string_view user, bool login, TimeMs now) {
   if (!request.to && user.empty()) return {};
@@ -105,7 +104,7 @@ bool IsRepeated(const SessionSpace::Found& found, const SessionKey& id,
 Result<void> CheckRotation(const SessionSpace::Found& found, const RotateRequest& request) {
   if (request.user && *request.user != found.view.user && !found.view.anonymous())
     return Fail(Code::kUserMismatch, "the session belongs to another user");
-  // The session's token cannot be told, and to replace it would log out whoever has it.
+  // The session's current token cannot be derived, and replacing it would log out its holder.
   if (found.old_token && (found.nonce.chosen() || (request.to && !request.IsLogin())))
     return Fail(Code::kNoSession, "another ROTATE has replaced this token");
   return CheckVersion(found.view, request.changes.if_version);
@@ -148,7 +147,7 @@ Result<IssuedSession> RotateSession(const SessionSpace& space, const PresentedTo
   op.key = opened.found.key;
   op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(checked, policy))
                         : IssueNonce(SlotFor(space, user, token.key), random);
-  // Nothing else in the op shows a password check in the same millisecond as the last one.
+  // Only the `disarms` flag reveals a second password check within the same millisecond.
   op.disarms =
       RevokesOldTokens(space, view, request, now) || (checked && space.writer().reports_logins());
   op.grace_until = checked ? now : now + request.grace_ms.value_or(policy.grace_ms);
@@ -173,7 +172,7 @@ Result<IssuedSession> RotateSession(const SessionSpace& space, const PresentedTo
                       now, batch));
   issued.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
   op.next = KeyOfToken(issued.token);
-  space.PrefetchBucket(op.next);  // the op will add the session there
+  space.PrefetchBucket(op.next);  // Applying the op will insert the session into this bucket.
   issued.handle = view.handle();
   issued.version = op.version;
   issued.abs = op.abs_start + op.abs_ms;

@@ -19,7 +19,7 @@ TimeMs SlidDeadline(const SessionView& session, TimeMs now) {
 
 TimeMs UntilSlide(const SessionView& session, TimeMs deadline, const SessionPolicy& policy,
                   TimeMs now) {
-  constexpr TimeMs kQuantumPartOfIdle = 20;  // 5 %
+  constexpr TimeMs kQuantumPartOfIdle = 20;  // The quantum is at most 5% of the idle timeout.
   const TimeMs quantum = std::min(policy.quantum_ms, session.idle_ms / kQuantumPartOfIdle);
   return std::max(quantum, TimeMs{1}) - (SlidDeadline(session, now) - deadline);
 }
@@ -32,7 +32,7 @@ SessionHandle HandleAfterEnd(SessionKey key, const SessionHandle& handle) {
 int64_t AuthMark(const SessionView& session) {
   constexpr uint64_t kPrime = (uint64_t{1} << 31) - 1;
   constexpr uint64_t kFactor = 1'583'458'089;
-  // A move does not shift an AUTHAT near 0 exactly, so all very early ones count as the same.
+  // Migration cannot shift an AUTHAT near 0 exactly, so all very early values are treated as equal.
   const auto auth_ms =
       static_cast<uint64_t>(std::max<TimeMs>(session.auth_at - session.created + kSpanMsMax, 0));
   const auto start_ms = static_cast<uint64_t>(session.abs_start - session.created);
@@ -72,7 +72,8 @@ FoundSession FindSession(const SessionSpace& space, const SessionKey& token, Tim
 void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch) {
   SessionPutOp op = UnchangedPut(space, found);
   if (found.state == SessionSpace::TokenState::kEnded) {
-    // The end is not in the past: nodes differ in how much of the past they have freed.
+    // End the session now, not retroactively, because nodes free expired sessions at different
+    // times.
     op.idle_ms = space.View(*found.entry).idle_ms;
     op.abs_ms = now - op.abs_start;
   }
@@ -166,7 +167,7 @@ Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::
                            std::optional<AuthTime> given, TimeMs otherwise, TimeMs now) {
   if (!given) return otherwise;
   if (ns != nullptr && !user.empty()) {
-    // A shared revocation may be that of another user. So it refuses only new logins.
+    // A revocation shared by a slot may belong to another user, so it rejects only new logins.
     const TimeMs revoked = otherwise == now || given->at > otherwise
                                ? LastRevocation(space, *ns, user, now)
                                : space.users().RevokedAt(*ns, user, now);
@@ -180,16 +181,17 @@ Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::
 
 namespace {
 
-// How sessions over the cap are ended. Up to kEndedEachMax get an op each. If there are more, and
-// at most kKeptMax stay, one op ends them all. Otherwise kEndedAtOnceMax end at a time.
+// Thresholds for evicting sessions over the per-user limit. Up to kEndedEachMax sessions get one op
+// each. Beyond that, a single op ends them all if at most kKeptMax remain. Otherwise they are
+// evicted kEndedAtOnceMax at a time.
 constexpr size_t kEndedEachMax = 32;
 constexpr size_t kKeptMax = 256;
 constexpr size_t kEndedAtOnceMax = 256;
 
-/// Ends the `over` least recently seen sessions of a user, except `self`, by one op, so that `max`
-/// - 1 others stay. The sessions in `cut` have ended and do not count. The op names the sessions by
-/// the order of their last use. If several were used in this millisecond, `self` may not be the
-/// newest, and the op would end it too. Then this ends none and returns no value.
+/// Evicts a user's `over` least recently used sessions with a single op, keeping `self` and `max -
+/// 1` others. Ignores the sessions in `cut`, which have already ended. The op selects sessions by
+/// last use, so it could also end `self` if several were used in this millisecond. In that case,
+/// evicts nothing and returns nullopt.
 std::optional<std::vector<SessionHandle>> Trim(const SessionSpace& space, const Namespace& ns,
                                                std::string_view user, size_t max, size_t over,
                                                const SessionKey* self,
@@ -217,8 +219,8 @@ std::optional<std::vector<SessionHandle>> Trim(const SessionSpace& space, const 
   return evicted;
 }
 
-/// Ends sessions of a user whose lifetimes are over because a newer preset has cut them. Such
-/// sessions count as live until they are used. Looks only at the least recently seen ones.
+/// Ends a user's sessions that have expired under the shorter timeouts of a new preset. They would
+/// otherwise count as live until their next use. Checks only the least recently used sessions.
 std::set<SessionKey> EndOverByPreset(const SessionSpace& space, const Namespace& ns,
                                      std::string_view user, TimeMs now, WriteBatch& batch) {
   std::set<SessionKey> ended;
@@ -257,8 +259,8 @@ Result<std::vector<SessionHandle>> EnforceLimit(const SessionSpace& space, const
       return *std::move(trimmed);
   for (const UserSession& oldest :
        space.users().Oldest(*ns, user, now, self, std::min(over + cut.size(), kEndedAtOnceMax))) {
-    // A change to a held slot would not reach its next owner. Such a session is outside the slot
-    // of the login, so the cross-shard check that follows the login evicts it.
+    // Skip sessions in a slot that is being handed over, because the change would not reach the new
+    // owner. The cross-shard limit check after the login evicts them instead.
     if (cut.count(oldest.key) > 0 || !space.IsOpen(oldest.key.slot())) continue;
     AddEnd(space, *ns, oldest.key, SessionEnd::kEvicted, now, batch);
     evicted.push_back(oldest.handle);

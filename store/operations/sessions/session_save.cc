@@ -16,7 +16,7 @@ namespace {
 
 using TokenState = SessionSpace::TokenState;
 
-/// What a save does to the fields of a session. Fields are alternating names and values.
+/// The field changes that SESSION.SAVE makes. Field lists alternate between names and values.
 class SavedFields {
  public:
   /// `old` is nullptr if there is no session.
@@ -35,7 +35,7 @@ class SavedFields {
 
     for (const SessionItem& item : before.all())
       if (!item.deleted && after.Find(item.name) == nullptr) deleted_.push_back(item.name);
-    // A merge leaves each field at the place that it has or had, and appends new ones.
+    // A merge keeps each field at its current or former position, and appends new fields.
     size_t last_place = 0;
     for (const SessionItem& item : after.all()) {
       all_.insert(all_.end(), {item.name, item.value});
@@ -51,13 +51,13 @@ class SavedFields {
 
   [[nodiscard]] StringSpan all() const { return all_; }
   [[nodiscard]] StringSpan changed() const { return changed_; }
-  /// The names of the fields that are gone.
+  /// The names of the deleted fields.
   [[nodiscard]] StringSpan deleted() const { return deleted_; }
   /// Whether a merge of the differences gives the fields in the right order.
   [[nodiscard]] bool is_merge() const { return is_merge_; }
 
  private:
-  /// The fields that are not deleted: those in `order` first, then the others.
+  /// Returns the fields that are not deleted, starting with those listed in `order`.
   static SessionItems Ordered(SessionItems& fields, StringSpan order) {
     SessionItems ordered;
     const auto add = [&ordered](const SessionItem* item) {
@@ -75,7 +75,7 @@ class SavedFields {
   bool is_merge_ = true;
 };
 
-/// Whether `request` has ended the session that it names already, and only its reply was lost.
+/// Whether `request` is the retry of a save that ended the session but whose reply was lost.
 bool RepeatsEnd(const SessionSpace& space, const SessionSpace::Found& found,
                 const SaveRequest& request) {
   if ((!request.user && !request.restarts) ||
@@ -86,21 +86,21 @@ bool RepeatsEnd(const SessionSpace& space, const SessionSpace::Found& found,
   return fields.changed().empty() && fields.deleted().empty();
 }
 
-/// Whether `id` has had a session a short while ago, in this namespace or perhaps in another.
+/// Whether `id` recently belonged to a session, in this namespace or possibly in another.
 bool HasTombstone(const SessionSpace& space, const PresentedToken& id, TimeMs now) {
   return FindSession(space, id.key, now, id.ns).state != TokenState::kUnknown ||
          FindSession(space, ScopedKey(id.key, id.ns), now, id.ns).state != TokenState::kUnknown;
 }
 
-/// The key at which `id` gets a new session.
+/// Returns the key under which to create a session for `id`.
 SessionKey FreeKey(const SessionSpace& space, const PresentedToken& id, TimeMs now) {
   const SessionSpace::Found found = space.Find(id.key, now);
   const bool is_free = found.entry == nullptr && !found.elsewhere;
   return is_free && id.text.size() >= kForeignTokenCharsMin ? id.key : ScopedKey(id.key, id.ns);
 }
 
-/// Stores a session as a whole, under the lifetimes of a new one if it is new or has a new login.
-///   old  the live session of the id, or nullptr
+/// Writes a whole session. The timeouts restart if the session is new or a user logs in. `old` is
+/// the live session with this id, or nullptr.
 Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id,
                              const FoundSession* old, const SaveRequest& request, StringSpan fields,
                              TimeMs now, Random& random, WriteBatch& batch) {
@@ -140,7 +140,8 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
     const SessionKey* const self = user == old_user ? &op.key : nullptr;
     TRY(evicted, EnforceLimit(space, ns, user, std::nullopt, self, now, batch));
   }
-  // The quota must not refuse a logout as it would a new anonymous session.
+  // Charge a logout to the old user, so that the quota does not reject it as a new anonymous
+  // session.
   op.user = user.empty() ? old_user : user;
   if (policy.quota.any()) [[unlikely]]
     TRY_VOID(FitQuota(space, {ns, old, evicted}, op, now, batch));
@@ -148,7 +149,8 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
 
   if (old != nullptr && begins) {
     ForgetUndeliveredRotation(space, *old, now, batch);
-    // A put changes neither one user into another nor the rule that a logout leaves for writes.
+    // A put op can neither change a session's user nor reset its logout marker, so log out or end
+    // the old session first.
     if (user.empty() && !old_user.empty())
       Add(batch, SessionLogoutOp{op.key, op.handle, op.idle_ms, op.abs_ms, op.version});
     else if (ends || old->view.logged_out != 0)
@@ -158,7 +160,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
   return SavedSession{op.handle, user, is_login, old != nullptr && ends};
 }
 
-/// Changes a live session that keeps its user, or loses it.
+/// Merges changes into a live session whose user stays the same or logs out.
 Result<SavedSession> Merge(const SessionSpace& space, const PresentedToken& id,
                            const SessionSpace::Found& found, const SaveRequest& request, TimeMs now,
                            WriteBatch& batch) {
@@ -196,7 +198,7 @@ Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const
   if (!opened) {
     if (request.handle || request.only_existing) return std::nullopt;
     if (request.only_new) {
-      // A session that moves here from another store may hide a login, so REVOKEALL covers it.
+      // A session imported from another store may contain a login, so REVOKEALL applies to it.
       TRY_VOID(CheckAfterRevokeAll(space, space.FindNamespace(id.ns), request.auth_at, now));
       if (HasTombstone(space, id, now)) return std::nullopt;
     }
@@ -213,11 +215,11 @@ Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const
   }
   const std::string_view user = request.user.value_or(old.user);
   const bool logs_in = !user.empty() && user != old.user;
-  // Whoever has planted an id that was replaced may know the new one, too.
+  // An attacker who planted the old session id may also know the new one.
   if (found.old_token && (logs_in || request.restarts)) return std::nullopt;
   if (logs_in && !request.restarts && space.PolicyOf(&space.NamespaceOf(old)).strict_login)
     return Fail(Code::kUserMismatch, "strict-login: a login must replace the session's id");
-  // The data of two users never merge.
+  // Never merge the session data of two different users.
   if (logs_in && !old.anonymous() && !request.replaces) return std::nullopt;
 
   const bool continues = !logs_in && !request.restarts;

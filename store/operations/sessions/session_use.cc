@@ -18,7 +18,7 @@ namespace {
 
 using TokenState = SessionSpace::TokenState;
 
-/// Records a use at `now`, if it is due, and also that the session's lifetimes were cut.
+/// Logs a use of the session if one is due, along with any shortening of its timeouts.
 void RecordUse(const SessionSpace& space, OpenedSession& opened, TimeMs now, WriteBatch& batch) {
   const SessionView& view = opened.found.view;
   if (opened.found.cut) [[unlikely]]
@@ -41,8 +41,8 @@ Result<void> CheckVersions(const SessionView& session, const FieldNames& names,
   if (!request.since) return CheckVersion(session, request.if_version);
   const int64_t since = *request.since;
   if (since > session.version || since < session.logged_out) return conflict();
-  // Old deletions are not known one by one, but only by the latest version among them. So this may
-  // report a conflict too often, but never too seldom.
+  // Only the highest version of old field deletions is remembered. The check may therefore report a
+  // false conflict, but never misses a real one.
   std::set<std::string_view> unknown(request.unchanged.begin(), request.unchanged.end());
   bool changed = false;
   ForEachStoredField(session, names, [&](const SessionItem& item) {
@@ -52,7 +52,7 @@ Result<void> CheckVersions(const SessionView& session, const FieldNames& names,
   return {};
 }
 
-/// Checks the size that the session would have.
+/// Checks that the session stays within its size limit after a merge.
 Result<void> CheckMerged(const SessionSpace::Found& found, const FieldNames& names,
                          const SessionMergeOp& op, const SessionPolicy& policy) {
   const SessionView& session = found.view;
@@ -69,12 +69,12 @@ Result<void> CheckMerged(const SessionSpace::Found& found, const FieldNames& nam
   SessionDraft draft;
   draft.Load(session, names);
   draft.SetItems(op);
-  // If the policy has become tighter, a session may still shrink towards it.
+  // A session that exceeds a lowered size limit may still shrink.
   const uint64_t after = draft.meta.Bytes() + draft.fields.Bytes();
   return after < before ? Result<void>() : CheckSize(after, policy);
 }
 
-/// Adds a merge, and the use of the session, if the policy's limits allow it.
+/// Adds ops that update the session and record its use, if the policy's limits allow the update.
 Result<void> AddMerge(const SessionSpace& space, const Namespace& ns, OpenedSession& opened,
                       const SessionMergeOp& op, TimeMs now, WriteBatch& batch) {
   const SessionPolicy& policy = space.PolicyOf(&ns);
@@ -86,7 +86,7 @@ Result<void> AddMerge(const SessionSpace& space, const Namespace& ns, OpenedSess
   return {};
 }
 
-/// Whether the session has a field with one of these names.
+/// Whether the session has any of the fields named in `wanted`.
 bool AnyPresent(const SessionView& session, const FieldNames& names, StringSpan wanted) {
   if (wanted.empty()) return false;
   const std::set<std::string_view> set(wanted.begin(), wanted.end());
@@ -97,7 +97,7 @@ bool AnyPresent(const SessionView& session, const FieldNames& names, StringSpan 
   return any;
 }
 
-/// The op that logs a session out. The anonymous session gets a new handle.
+/// Builds the op that logs a session out. The resulting anonymous session gets a new handle.
 SessionLogoutOp LogoutOf(const SessionSpace::Found& found, const SetSessionRequest& request,
                          const SessionPolicy& policy) {
   SessionLogoutOp op{.key = found.key,
@@ -109,7 +109,7 @@ SessionLogoutOp LogoutOf(const SessionSpace::Found& found, const SetSessionReque
   return op;
 }
 
-/// Adds the use of a session, with the lifetimes that `request` names.
+/// Records a use of the session, applying any timeouts given in `request`.
 void SlideWith(const SessionSpace& space, OpenedSession& opened, const SetSessionRequest& request,
                TimeMs now, WriteBatch& batch) {
   if (!request.idle_ms && !request.abs_ms) [[likely]]
@@ -219,7 +219,7 @@ Result<TimeMs> TouchSession(const SessionSpace& space, const PresentedToken& tok
 std::optional<SessionKey> SuccessorSession(const SessionSpace& space, const SessionKey& token,
                                            TimeMs now) {
   std::optional<SessionKey> successor;
-  // Tokens may be used again when they are forgotten, so the way might be a circle.
+  // Forgotten tokens can be reused, so the chain of rotations might contain a cycle.
   for (size_t steps = 0; steps < 2 * RotatedToken::kMax; ++steps) {
     const std::optional<RotatedToken> rotated =
         space.RotatedTokenAt(successor.value_or(token), now);
@@ -248,7 +248,7 @@ size_t DestroySessions(const SessionSpace& space, std::span<const PresentedToken
       space.RecordRemoteReuse(*found.elsewhere, token.ns);
     // The owner of the successor's slot ends the session. The local entry may be a migrating copy.
     if (found.entry == nullptr || (successor && !space.IsOpen(successor->slot()))) continue;
-    // An anonymous session may be what the caller's own SET ... LOGOUT has left.
+    // The session may be anonymous because of the caller's own SESSION.SET ... LOGOUT.
     const bool is_followed = found.state == TokenState::kRotated && !may_reuse &&
                              space.IsOpen(found.key.slot()) &&
                              (found.view.anonymous() || Follows(space, token, found, now));

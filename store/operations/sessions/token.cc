@@ -24,9 +24,9 @@ using Hash = Sha256Hash;
 
 using Suffix = std::array<char, kSlotSuffixChars>;
 
-// CRC16 is linear and begins with 0: CRC(text + suffix) = CRC(text + "\0\0\0") xor CRC(suffix). So
-// the suffix depends only on the wanted slot and on the slot that the text has with three zero
-// bytes. The 18 bits of a suffix reach all 14 bits of difference.
+// CRC16 is linear and starts at 0, so CRC(text + suffix) = CRC(text + "\0\0\0") xor CRC(suffix).
+// The suffix therefore depends only on the xor of the target slot and the slot of the zero-padded
+// text. An 18-bit suffix can produce every 14-bit difference.
 std::vector<Suffix> MakeSuffixes() {
   std::vector<Suffix> suffixes(kSlotCount);
   uint32_t missing = kSlotCount;
@@ -41,7 +41,7 @@ std::vector<Suffix> MakeSuffixes() {
   return suffixes;
 }
 
-/// Replaces the zero bytes at the end of `text` by the suffix that gives it the slot `slot`.
+/// Replaces the trailing zero bytes of `text` with a suffix that makes it hash to `slot`.
 void SetSuffix(std::string& text, uint16_t slot) {
   static const std::vector<Suffix> suffixes = MakeSuffixes();
   const Suffix& suffix = suffixes[(Crc16(text) ^ slot) & kSlotMask];
@@ -49,7 +49,7 @@ void SetSuffix(std::string& text, uint16_t slot) {
   DCHECK(SlotOf(text) == (slot & kSlotMask));
 }
 
-/// A token of slot `slot` with these 24 bytes.
+/// Builds a token from 24 bytes, with a suffix that makes it hash to `slot`.
 std::string TokenOf(const unsigned char* bytes, uint16_t slot) {
   std::string token(kTokenChars, '\0');
   PutBase64Url(token.data(), bytes, kTokenRandomBytes);
@@ -59,8 +59,8 @@ std::string TokenOf(const unsigned char* bytes, uint16_t slot) {
 
 }  // namespace
 
-// Fetching an algorithm and making a context costs several times the hash itself. So one of each is
-// kept. The store runs on one thread.
+// The HMAC algorithm and context are cached, because creating them costs several times as much as
+// the hash. That is safe because the store is single-threaded.
 Hash HmacSha256(std::string_view key, std::string_view message) {
   static EVP_MAC* const algorithm = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
   static EVP_MAC_CTX* const context = EVP_MAC_CTX_new(algorithm);
@@ -95,7 +95,7 @@ SessionKey KeyOfToken(std::string_view token) {
 }
 
 SessionKey ScopedKey(const SessionKey& key, std::string_view ns) {
-  // An HMAC, so that no token has this key.
+  // Use an HMAC, so that the scoped key cannot collide with the key of any token.
   const Hash hash = HmacSha256(key.view(), ns);
   SessionKey scoped = key;
   std::memcpy(scoped.bytes.data() + sizeof(uint16_t), hash.data(),
@@ -117,7 +117,7 @@ std::string SuccessorToken(std::string_view token, const SessionNonce& nonce) {
 
 std::string LoginToken(std::string_view login_key, std::string_view token,
                        const SessionNonce& nonce, std::string_view user) {
-  // The login key and the nonce have fixed sizes. So no two logins have the same input.
+  // The login key and nonce have fixed sizes, so the concatenated HMAC inputs are unambiguous.
   std::string key(login_key);
   key += token;
   std::string message(nonce.view());

@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-/// A cursor is the last session of a page: "<seen>-<serial>".
+/// A cursor identifies the last session of a page, in the form "<seen>-<serial>".
 std::string CursorText(const UserSession& last) {
   return fmt::format("{}-{}", last.seen, last.serial);
 }
@@ -37,7 +37,7 @@ std::optional<SeenSerial> ParseCursor(std::string_view text) {
 ///   slot (14) | 01 | handle (37)                                    with kPartOfAll
 ///   slot (14) | 1  | seed (10) | user's order (16) | handle (12)    otherwise
 ///
-/// A server that gets a cursor of another form or seed begins the slot's users anew.
+/// Given a cursor with a different form or seed, a server rescans the slot's users.
 class SessionScanner {
  public:
   static constexpr unsigned kSlotShift = Table::kSlotOfCursorShift;
@@ -47,7 +47,7 @@ class SessionScanner {
                  TimeMs now, SlotSearch& search)
       : space_(space), ns_(ns), scope_(scope), count_(count), now_(now), search_(search) {}
 
-  /// Lists some sessions of one slot, from the position `at` on. Returns the next position.
+  /// Lists some sessions of one slot, starting at position `at`. Returns the next position.
   uint64_t Step(uint64_t at) {
     const uint64_t slot_at = at >> kSlotShift << kSlotShift;
     return at - slot_at < kUsersAt ? ByToken(at, slot_at + kUsersAt) : ByUser(at, slot_at);
@@ -57,12 +57,15 @@ class SessionScanner {
 
  private:
   using Found = std::vector<ScanPage::Session>;
-  static constexpr unsigned kPrefixShift = 13;  // from Position::Prefix to the 37 bits
+  // Reduces Position::Prefix to a cursor's 37 hash bits.
+  static constexpr unsigned kPrefixShift = 13;
   static constexpr uint64_t kUsersAt = uint64_t{1} << 37;
   static constexpr unsigned kSeedShift = 28;
-  static constexpr size_t kReadMax = 10'000;  // a namespace may have few of all sessions
+  // Limits the entries read per page, because few of them may belong to the namespace.
+  static constexpr size_t kReadMax = 10'000;
 
-  /// Whether a session is found by its user. A scattered one's user is outside the run.
+  /// Whether the scan finds a session through the user index. The scan of a slot range cannot do so
+  /// for a session stored outside its user's slot.
   [[nodiscard]] bool IsOfUser(const SessionView& session) const {
     return !session.anonymous() &&
            (scope_ != ScanScope::kOwnRun ||
@@ -75,7 +78,7 @@ class SessionScanner {
   static uint64_t PositionOf(uint64_t prefix) {
     return prefix >> 50 << kSlotShift | (prefix >> kPrefixShift & (kUsersAt - 1));
   }
-  /// The first `bits` bits of a handle, in the order in which handles compare.
+  /// Returns the first `bits` bits of a handle as a number that preserves the order of handles.
   static uint64_t BitsOf(const SessionHandle& handle, unsigned bits) {
     uint64_t number = 0;
     for (size_t i = 0; i < sizeof number; ++i)
@@ -90,7 +93,7 @@ class SessionScanner {
     return handle;
   }
 
-  /// Lists those of `found` in [from, end) that fit, and returns the position behind them.
+  /// Adds the sessions of `found` in [from, end) until the page is full. Returns the next position.
   uint64_t List(const Found& found, uint64_t from, uint64_t end) {
     auto next = std::ranges::lower_bound(found, from, {}, &ScanPage::Session::position);
     for (; next != found.end() && next->position < end; ++next) {
@@ -123,7 +126,7 @@ class SessionScanner {
     return List(segment_, at, std::min(segment_end_, users_at));
   }
 
-  /// The positions of the users of one slot.
+  /// Maps the users of one slot to cursor positions.
   struct Users {
     uint16_t slot;
     bool by_order;
@@ -141,8 +144,8 @@ class SessionScanner {
     }
   };
 
-  /// Adds the sessions in [at, end) of some users to `found`, and lowers `end` if it stops within a
-  /// user's sessions. Begins at the user's order `from`, and returns the next one.
+  /// Adds the sessions in [at, end) of a batch of users to `found`. Lowers `end` if it stops
+  /// partway through a user. Starts at user position `from`, and returns the next user position.
   uint32_t Collect(const Users& users, uint32_t from, uint64_t at, uint64_t& end, Found& found) {
     const auto add = [&](uint64_t where, const Entry& entry, const SessionView& session) {
       if (where >= at && where < end && IsOfUser(session) && IsListed(entry, session))
@@ -185,7 +188,8 @@ class SessionScanner {
 
   /// Collects all users of a slot, for kPartOfAll. Returns false if that needs another call.
   bool Search(const Users& users, uint64_t at, uint64_t& end, Found& found) {
-    constexpr size_t kKeptMin = 3000;  // so that a crowded slot is not read too often
+    // Cache enough results to avoid rereading a large slot often.
+    constexpr size_t kKeptMin = 3000;
     const bool is_first_step = read_ == 0;
     if (search_.order != 0) {
       end = search_.end;
@@ -200,7 +204,7 @@ class SessionScanner {
           found.push_back({each.position, space_.At(*key)});
       return true;
     }
-    if (!is_first_step) return false;  // the next page begins here
+    if (!is_first_step) return false;  // Leave this slot for the next page.
     std::vector<SlotSearch::Kept>& kept = search_.kept;
     for (const ScanPage::Session& each : found) {
       const SessionView session = space_.View(*each.entry);
@@ -246,9 +250,9 @@ class SessionScanner {
   const TimeMs now_;
   SlotSearch& search_;
   Found listed_;
-  size_t read_ = 0;           // entries
-  Found segment_;             // what ByToken has found in the segment that it read last
-  uint64_t segment_end_ = 0;  // the position behind that segment
+  size_t read_ = 0;           // the number of entries read
+  Found segment_;             // the sessions in the segment that ByToken read last
+  uint64_t segment_end_ = 0;  // the position just past the last segment read
 };
 
 }  // namespace
@@ -263,7 +267,7 @@ ScanPage ScanSessions(const SessionSpace& space, std::string_view ns, ScanScope 
   const Namespace* const found = space.FindNamespace(ns);
   const bool is_empty = found == nullptr || found->counts.live == 0;
   if (is_empty || scope != ScanScope::kPartOfAll) search = {};
-  // The slots before it had no sessions when the search began.
+  // Resume at the slot being searched. Earlier slots had no sessions when the search began.
   if (search.order != 0) cursor = search.at;
   if (is_empty)
     return {scope == ScanScope::kOwnRun && cursor < SessionScanner::kEnd

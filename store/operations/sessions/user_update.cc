@@ -18,7 +18,7 @@ FoundSession FindByHandle(const SessionSpace& space, const Namespace* ns, std::s
 SessionSlice SliceOfUser(const SessionSpace& space, const Namespace* ns, std::string_view user,
                          std::optional<SessionHandle> from, const SetSessionRequest& changes,
                          TimeMs now) {
-  constexpr size_t kItemCostBytes = 32;  // an item takes time, however short it is
+  constexpr size_t kItemCostBytes = 32;  // Even a short field has a fixed processing cost.
   SessionSlice slice;
   if (ns == nullptr) return slice;
   size_t change_bytes = 0;
@@ -37,7 +37,7 @@ SessionSlice SliceOfUser(const SessionSpace& space, const Namespace* ns, std::st
     slice.sessions.push_back(found);
     return true;
   };
-  if (!from) from.emplace().bytes.fill('\x80');  // handles compare as signed bytes
+  if (!from) from.emplace().bytes.fill('\x80');  // Handles compare as signed bytes.
   if (const ManySessions* const many = space.users().ManyOf(*ns, user)) {
     many->ByHandle(*from, visit);
     return slice;
