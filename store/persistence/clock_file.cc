@@ -18,8 +18,8 @@ StateFile ClockStateFile(const std::string& directory) {
 
 }  // namespace
 
-// The form: id of the machine's start, as text | store time less BootUs, i64 | wall clock less
-// store time, i64 | offsets
+// File layout: boot id (text) | store time minus BootUs (i64) | wall time minus store time (i64) |
+// wall clock offsets
 std::string EncodeClock(const StoreClock::State& kept) {
   std::string contents;
   AppendSized(contents, kept.boot);

@@ -13,7 +13,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kBeginRetryUs = 5'000'000;  // after a log that could not begin
+constexpr int64_t kBeginRetryUs = 5'000'000;  // the retry delay if the log fails to start
 
 }  // namespace
 
@@ -43,7 +43,8 @@ Result<void> DiskLog::SettleLooseLogs() {
   for (const std::string& name : files) {
     const std::optional<uint64_t> first = ParseLooseLogMark(name);
     if (!first) continue;
-    // A snapshot of the record before may be an older one, of another history.
+    // The snapshot must include the log's first record. One that ends just before that record may
+    // belong to an older history.
     const bool joined = in_snapshot >= *first;
     TRY_VOID(joined ? directory_.RemoveSegments(0, *first)
                     : directory_.RemoveSegments(*first, UINT64_MAX));
@@ -91,7 +92,7 @@ bool DiskLog::Switch() {
   return false;
 }
 
-/// Begins a loose log. Blocks for a few syncs.
+/// Starts a log, which recovery can use only once a snapshot reaches it. Blocks for a few fsyncs.
 Result<void> DiskLog::Begin() {
   TRY_VOID(directory_.BeginKeeping());
   TRY_VOID(SettleLooseLogs());
@@ -112,7 +113,7 @@ Result<void> DiskLog::Begin() {
   return {};
 }
 
-/// Ends the log. Its records are still written and synced, because replies may wait for them.
+/// Stops the log. Pending records are still written and synced, because replies may wait for them.
 void DiskLog::End() {
   shard_.SetJournal(nullptr, AckLevel::kMemory);
   shard_.durability().set_disk_incomplete(false);
@@ -121,7 +122,7 @@ void DiskLog::End() {
   ending_log_->Stop([this](const Result<void>& result) {
     if (!result)
       Log(LogLevel::kWarning, "The end of the log may not be on disk: {}", result.error().message);
-    has_ended_ = true;  // it must not be destroyed from here
+    has_ended_ = true;  // The log must not be destroyed inside its own callback.
     events_.changed();
     if (stopped_) std::exchange(stopped_, {})(result);
   });
@@ -195,8 +196,8 @@ bool DiskLog::IsLong(uint64_t snapshot_bytes) const {
          grown >= snapshot_bytes / 100 * options_.log_growth_percent;
 }
 
-/// Removes the files of the older log one at a time, and the marker last. The log counts once the
-/// removal of the marker is durable.
+/// Removes the old log's files one at a time, and the marker file last. The new log becomes valid
+/// for recovery once the marker's removal is durable.
 void DiskLog::Join(const std::function<void()>& done) {
   const auto then = [this, first = loose_from_, done](std::function<void()> next) -> Disk::Done {
     return [this, first, done, next = std::move(next)](const Result<void>& result) {

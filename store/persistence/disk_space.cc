@@ -49,15 +49,15 @@ void DiskSpace::Measure() {
                     });
 }
 
-/// Covers the space that a new segment of the log reserves, and Disk::BulkSpareBytes.
+/// The disk space to keep free for a new log segment's preallocation and Disk::BulkSpareBytes.
 uint64_t DiskSpace::MarginBytes() const { return 4 * options_.log_reserve_bytes; }
 
 bool DiskSpace::Fits(uint64_t bytes) const {
   return !available_bytes_ || bytes + MarginBytes() <= *available_bytes_;
 }
 
-/// The log gets a third of what two snapshots leave. Its records may enlarge the next snapshot by
-/// another third, and the rest is for the records that arrive while that snapshot is written.
+/// The log may use a third of the disk space left after two snapshots. Another third allows the
+/// next snapshot to grow, and the rest holds the records that arrive while it is written.
 uint64_t DiskSpace::LogBytesMax() const {
   if (!available_bytes_) return UINT64_MAX;
   const uint64_t taken = 2 * snapshots_.newest_bytes() + MarginBytes();
@@ -100,7 +100,7 @@ void DiskSpace::OnVerified(const Result<void>& result) {
     return snapshots_.Release();
   }
   const SnapshotFile* const older = snapshots_.Expendable();
-  if (older == nullptr) return snapshots_.Release();  // log-keep was raised meanwhile
+  if (older == nullptr) return snapshots_.Release();  // log-keep was raised during verification.
   RecordRemoval(*older);
   snapshots_.Remove(*older);
 }
@@ -137,12 +137,12 @@ SpaceStatus DiskSpace::status(uint64_t memory_limit_bytes) const {
   const double log = std::max(kept * growth, static_cast<double>(options_.log_keep_bytes));
   const double planned = (kept + 1) * snapshot + (options_.log ? log : 0);
 
-  // With log-keep, or with larger snapshots in the past, the files can exceed that plan.
+  // Actual disk usage can exceed the estimate because of log-keep or older, larger snapshots.
   const bool is_recent = clock_.MonotonicUs() < warns_until_us_;
   const uint64_t peak =
       std::max(UsedBytes(), is_recent ? used_at_removal_bytes_ : 0) + snapshots_.newest_bytes();
   const auto recommended = static_cast<uint64_t>(std::min(planned, 0x1p62));
-  // A volume of the recommended size loses some of it to the file system.
+  // Allow for file system overhead on a volume of the recommended size.
   return {.disk_available_bytes = *available_bytes_,
           .disk_recommended_bytes = std::max(recommended, peak + MarginBytes()),
           .disk_is_small = *available_bytes_ < recommended / 5 * 4 || !Fits(peak),

@@ -8,8 +8,8 @@
 namespace cloakroom {
 namespace {
 
-// The most that one sample adds to the wait. While the loop is busy or frozen, it cannot see that
-// the disk has finished.
+// One sample adds at most this much to the measured disk wait, because a busy or suspended event
+// loop cannot notice that the I/O has finished.
 constexpr TimeMs kWaitStepMaxMs = 500;
 
 }  // namespace
@@ -73,7 +73,8 @@ void DiskWatch::OpenProbe() {
 void DiskWatch::WriteProbe() {
   probe_file_->Write(0, "probe", DiskFile::Then::kSync,
                      [this](const Result<void>& written, const std::string& /*bytes*/) {
-                       // After a failed sync, all later ones of that file fail.
+                       // Reopen the probe file, because after one failed fsync all later ones fail
+                       // too.
                        if (!written && written.error().code == Code::kSyncFailed)
                          probe_file_.reset();
                        EndProbe(written ? "" : written.error().message);

@@ -8,8 +8,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDumpUnits = 16;  // of one Step
-constexpr size_t kDumpShare = 4;   // a dump may use one part in so many of the memory in use
+constexpr size_t kDumpUnits = 16;  // units of work per step of a dump
+constexpr size_t kDumpShare = 4;   // A dump may buffer up to 1/N of the memory in use.
 
 }  // namespace
 
@@ -29,7 +29,7 @@ void DumpJob::Begin() {
                                                        .wall_offset_ms = shard_.wall_offset_ms(),
                                                        .zstd_level = kept.zstd_level,
                                                        .dialect = options_.dialect});
-  // A changed value may wait twice: as a key, and in the snapshot.
+  // A modified value may be buffered twice: as a Redis key, and in the embedded snapshot.
   waiting_bytes_max_ =
       std::max<size_t>(2 * kept.snapshot_waiting_bytes, shard_.Measure().Used() / kDumpShare);
   captures_ = true;

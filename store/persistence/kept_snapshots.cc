@@ -47,8 +47,8 @@ Result<void> KeptSnapshots::RemoveAfter(uint64_t sequence) {
   return disk_.SyncDirectoryNow(options_.directory);
 }
 
-/// The next snapshot to remove, or nullptr. Retained log can only be replayed onto a snapshot from
-/// before it. So up to two more snapshots stay: that base, and the one that will succeed it.
+/// Returns the next snapshot to remove, or nullptr. The retained log can be replayed only onto an
+/// older snapshot, so up to two extra snapshots are kept: that base and its future replacement.
 const SnapshotFile* KeptSnapshots::Surplus(size_t kept) const {
   if (snapshots_.size() <= kept) return nullptr;
   if (snapshots_[snapshots_.size() - 2].sequence < kept_from_()) return &snapshots_.back();

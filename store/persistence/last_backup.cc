@@ -24,7 +24,7 @@ void LastBackup::Set(TimeMs time_ms, std::function<void()> done) {
   if (saving_ == nullptr) Save();
 }
 
-/// Two writes at once would share their temporary file, so a newer time waits for this one.
+/// Saves the time of the last backup. Saves run one at a time, because they share a temporary file.
 void LastBackup::Save() {
   std::string bytes;
   AppendInt(bytes, time_ms_);

@@ -35,13 +35,12 @@ Result<void> LoadOrStoreLoginKey(Disk& disk, const std::string& directory, Rando
   if (!key.empty()) return file.SaveNow(disk, key);
   Result<void> loaded = Load(disk, file, key);
   if (loaded) {
-    // Writes the file again with its own mode. Whoever has copied it may have left it readable for
-    // everybody.
+    // Rewrite the key file to reset its permissions, since copying may have made it world-readable.
     static_cast<void>(file.SaveNow(disk, key));
     return {};
   }
   key = RandomLoginKey(random);
-  // A file that could not be read is kept, because it may be readable another time.
+  // Keep an unreadable key file, because the read error may be temporary.
   if (loaded.error().code == Code::kNotFound || loaded.error().code == Code::kDamaged)
     TRY_VOID(file.SaveNow(disk, key));
   return loaded;

@@ -47,7 +47,7 @@ void Persistence::SetOptions(const Options& options) {
   if (!loading()) snapshots_.Trim();
 }
 
-// The start
+// Server startup
 
 Result<void> Persistence::Open() {
   TRY_VOID(directory_.FinishReplacing());
@@ -99,14 +99,14 @@ Result<void> Persistence::EndLoading() {
   shard_.set_loading(false);
   if (state.new_history) TRY_VOID(RemoveNewHistoryMark(disk_, options_.directory));
   started_ = true;
-  // The last process may have ended after it renamed a snapshot and before it synced the directory.
+  // The previous process may have died between renaming a snapshot and syncing the directory.
   TRY_VOID(disk_.SyncDirectoryNow(options_.directory));
   if (options_.keeps()) TRY_VOID(directory_.SaveClock());
   state_given_ = state.is_given;
   if (!options_.log) return {};
   Recovered& recovered = state.recovered;
-  // A server without a log has returned by now and keeps its new history, because replicas must not
-  // continue from records that are not on disk.
+  // Only a server with a log resumes its old history. Without a log it starts a new history,
+  // because replicas must not resume from records that were never on disk.
   if (recovered.history && !state.needs_snapshot) directory_.set_history(*recovered.history);
   if (recovered.log_is_short) {
     Log(LogLevel::kNotice,
@@ -115,14 +115,14 @@ Result<void> Persistence::EndLoading() {
     TRY_VOID(directory_.RemoveSegments(0, UINT64_MAX));
     recovered.log.segments.clear();
   }
-  // The first snapshot also has what the log held.
+  // A snapshot taken at startup covers the replayed log, so log growth then starts from zero.
   return log_.Start(recovered.log, state.needs_snapshot ? 0 : recovered.log_bytes);
 }
 
-// A full resync
+// Full resynchronization
 
 Result<void> Persistence::BeginReplacing() {
-  // A process that has kept nothing so far may still share the directory with others.
+  // A process that has not persisted anything yet may share its directory with other processes.
   if (options_.keeps() && Claim()) TRY_VOID(directory_.BeginReplacing());
   jobs_.DropAll("the state was replaced meanwhile");
   log_.Drop();
@@ -143,7 +143,7 @@ Result<void> Persistence::EndReplacing() {
   return {};
 }
 
-// The return to an earlier record
+// Rolling back to an earlier record
 
 bool Persistence::CanRewind(uint64_t sequence) const {
   if (!log_counts() || directory_.replacing() || loading() || snapshots_.busy()) return false;
@@ -166,7 +166,7 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
   const Result<void> ended = *std::exchange(log_end_, std::nullopt);
   log_.Drop();
   TRY_VOID(ended);
-  // A snapshot that is too new must go first. A start would prefer it to an older one with the log.
+  // Remove snapshots newer than the rollback point first, or a restart would load one of them.
   TRY_VOID(snapshots_.RemoveAfter(sequence));
   TRY(const std::string cut, TruncateWalAt(disk_, directory_.log_path(), sequence + 1));
   Log(LogLevel::kNotice, "{}", cut);
@@ -180,7 +180,7 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
   return true;
 }
 
-// While the shard serves
+// Background maintenance
 
 bool Persistence::Step() {
   if (!disk_watch_.stalls() && log_.Switch()) static_cast<void>(ScheduleSnapshot());
@@ -205,12 +205,13 @@ void Persistence::Housekeep() {
         rules_.ChangesSince(), log_.GrownBytes() >> 20);
 }
 
-/// Drops the log before the oldest snapshot, except for a part that is useful and has room.
+/// Drops the log before the oldest snapshot, except for records that are still useful and fit on
+/// disk.
 void Persistence::TrimLog(uint64_t oldest_snapshot) {
-  // With too few snapshots, a short log is the fallback for a damaged one.
+  // Until there are enough snapshots, keep a short log as the fallback for a damaged snapshot.
   uint64_t useful_bytes = snapshots_.has_enough() ? 0 : options_.log_segment_bytes;
-  // Beyond this size, a full resync is cheaper. Keeping one snapshot is the way to purge deleted
-  // data, which must not wait for a replica.
+  // Keep the log for lagging replicas, up to the size at which a full resync is cheaper. Operators
+  // keep a single snapshot to purge deleted data, and a replica must not delay that.
   if (options_.snapshots_kept > 1 && replica_may_lack_ && replica_may_lack_(oldest_snapshot))
     useful_bytes = 2 * std::max(snapshots_.newest_bytes(), options_.log_segment_bytes);
   const uint64_t bytes_max = rules_.lacks_space() ? 0 : space_.LogBytesMax();
@@ -227,9 +228,10 @@ void Persistence::SnapshotEnded(const SnapshotAttempt& attempt,
     shard_.durability().set_disk_incomplete(log_.is_loose());
     events_.changed();
   }
-  // Otherwise data that was deleted just before the snapshot could stay until the segment is full.
+  // Close the log segment, or data deleted just before the snapshot could stay on disk until the
+  // segment fills.
   if (snapshots_.has_enough()) log_.EndSegment();
-  // While the loose log is joined to the snapshots, none may be removed.
+  // No snapshot may be removed while a newly enabled log replaces the old one.
   if (log_.CanJoin(result->sequence) && snapshots_.Hold())
     log_.Join([this] { snapshots_.Release(); });
   snapshots_.Trim();

@@ -14,11 +14,11 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kStepUnits = 64;                    // of one slice of a snapshot
-constexpr uint64_t kFirstBytes = uint64_t{1} << 20;  // of one slice of the first snapshot
+constexpr size_t kStepUnits = 64;                    // units of work per step of a snapshot
+constexpr uint64_t kFirstBytes = uint64_t{1} << 20;  // bytes per step of the startup snapshot
 constexpr int64_t kLogWaitUs = 10'000'000;           // how long a snapshot waits for the log
 constexpr size_t kMemoryShare = 8;                   // a snapshot may use 1/N of the memory in use
-constexpr size_t kEndedMax = 64;                     // jobs whose results are remembered
+constexpr size_t kEndedMax = 64;                     // the number of job results to remember
 
 }  // namespace
 
@@ -26,14 +26,14 @@ struct SnapshotJobs::Job {
   uint64_t id = 0;
   bool backup = false;
   SnapshotAttempt snapshot;
-  /// The newest record that the snapshot holds. Before the snapshot begins, it is the record that
-  /// the log must have on disk first; 0: Step has not looked yet.
+  /// The last record in the snapshot. Before the snapshot starts, the record that must first be on
+  /// disk in the log. 0 until Step first examines the job.
   uint64_t sequence = 0;
-  int64_t log_awaited_us = 0;  // since when the job has waited for the log
+  int64_t log_awaited_us = 0;  // when the job started waiting for the log
   size_t memory_peak_bytes = 0;
-  /// Set while the name of the backup directory is being synced. The disk has a weak reference.
+  /// Set while the backup directory's parent is being synced. The callback holds a weak reference.
   std::shared_ptr<bool> syncs_directory;
-  std::unique_ptr<SnapshotSaver> saver;  // nullptr: the snapshot has not begun
+  std::unique_ptr<SnapshotSaver> saver;  // The saver is nullptr until the snapshot starts.
 };
 
 SnapshotJobs::SnapshotJobs(Clock& clock, Disk& disk, Shard& shard, StateDirectory& directory,
@@ -56,7 +56,7 @@ bool SnapshotJobs::HasState() const {
   return !shard_.loading() || InjectBug(Bug::kSavesSnapshotDuringSync);
 }
 
-// Jobs
+// Background snapshot jobs
 
 /// Only Step starts the snapshot, because a command may request one inside an EXEC, whose record is
 /// still open.
@@ -109,8 +109,8 @@ bool SnapshotJobs::Step() {
     if (!MayCapture(job)) return false;
     BeginCapture(job);
   }
-  // The snapshot must not get ahead of the log on disk. After a crash, the log would have a gap
-  // there, and a start could not fall back to the snapshot before this one.
+  // A snapshot must not get ahead of the log on disk. Otherwise a crash would leave a gap in the
+  // log, and recovery could not fall back to the previous snapshot.
   if (!log_.Has(job.sequence) || job.syncs_directory) return false;
   return job.saver->Step(kStepUnits);
 }
@@ -225,7 +225,7 @@ void SnapshotJobs::DropAll(std::string_view reason) {
   space_.Cancel();
 }
 
-// Snapshots that are not jobs
+// Snapshots taken outside background jobs
 
 SnapshotHeader SnapshotJobs::HeaderNow() const {
   const RecordHeader newest = shard_.newest();
@@ -285,7 +285,7 @@ Result<bool> SnapshotJobs::StepFirst() {
   return more;
 }
 
-// Status
+// Status reporting
 
 SnapshotJobStatus SnapshotJobs::status() const {
   SnapshotJobStatus status = status_;

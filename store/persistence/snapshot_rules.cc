@@ -7,7 +7,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kSnapshotRetryUs = 5'000'000;  // after a snapshot that failed
+constexpr int64_t kSnapshotRetryUs = 5'000'000;  // the retry delay after a failed snapshot
 
 double Seconds(int64_t us) { return static_cast<double>(us) / 1e6; }
 
@@ -48,8 +48,8 @@ void SnapshotRules::RecordEnd(const SnapshotAttempt& attempt, const Result<Snaps
   changes_ = attempt.changes;
 }
 
-/// A snapshot aborted for its memory use is no reason to refuse writes. Nor is one that has left
-/// the remaining space to a log that protects them.
+/// Writes are not refused if a snapshot was aborted for its memory use, or if it ran out of disk
+/// space while the log still makes writes durable.
 bool SnapshotRules::RefusesWrites() const {
   if (lacks_space_ && options_.log && shard_.durability().Reached(AckLevel::kOs) > 0) return false;
   return !status_.last_save_good && !gave_up_ && options_.stop_writes_on_failure &&
@@ -60,9 +60,9 @@ void SnapshotRules::ApplyToWrites() { shard_.durability().set_snapshots_fail(Ref
 
 bool SnapshotRules::IsDue(bool is_needed) const {
   if (clock_.MonotonicUs() < not_before_us_) return false;
-  if (RefusesWrites()) return true;  // until one succeeds
+  if (RefusesWrites()) return true;  // Keep retrying until a snapshot succeeds.
   if (!status_.last_save_good && options_.keeps() && clock_.MonotonicUs() >= retry_us_) return true;
-  if (lacks_space_) return false;  // each attempt writes until the disk is almost full
+  if (lacks_space_) return false;  // Each snapshot attempt would almost fill the disk.
   if (is_needed) return true;
   const TimeMs since_ms = (clock_.MonotonicUs() - saved_us_) / 1000;
   for (const SaveRule& rule : options_.save_rules)

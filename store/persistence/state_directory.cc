@@ -10,9 +10,10 @@
 namespace cloakroom {
 namespace {
 
-/// Says that the directory holds no whole state.
+/// This marker file indicates that the data directory is incomplete.
 constexpr const char* kReplacedMarker = "replaced";
-/// Says that a full resync has replaced the state here, and nothing of the new one was kept.
+/// This marker file indicates that a full resync replaced the data, and nothing was persisted
+/// since.
 constexpr const char* kSyncedMarker = "synced";
 
 Result<bool> HasMarker(Disk& disk, const std::string& directory, const char* marker) {
@@ -36,8 +37,8 @@ StateDirectory::StateDirectory(Clock& clock, Random& random, Disk& disk, Shard& 
 Result<void> StateDirectory::BeginKeeping() {
   TRY_VOID(Claim());
   if (foreign_) {
-    // The snapshots of the other state may have higher numbers than ours. Then the next start would
-    // load them.
+    // Remove the files of the unrelated data set. Its snapshots may have higher sequence numbers,
+    // and the next startup would then load them.
     TRY_VOID(BeginReplacing());
     TRY_VOID(RemoveAll());
   }
@@ -55,7 +56,7 @@ Result<void> StateDirectory::FinishReplacing() {
   return RemoveMarker(kReplacedMarker);
 }
 
-/// Removes a marker that could not be set. Returns whether there is certainly none.
+/// Cleans up after a failure to create the marker file. Returns whether the marker is durably gone.
 bool StateDirectory::DropMarker() {
   const Result<void> removed = disk_.RemoveNow(path() + "/" + kReplacedMarker);
   return (removed || removed.error().code == Code::kNotFound) && disk_.SyncDirectoryNow(path());
@@ -63,8 +64,7 @@ bool StateDirectory::DropMarker() {
 
 Result<void> StateDirectory::BeginReplacing() {
   if (Result<void> marked = CreateMarker(kReplacedMarker); !marked) {
-    // The old state stays in use. But if the marker may still be on disk, a start would ignore that
-    // state.
+    // The old data stays in use, but a restart would ignore it if the marker file reached the disk.
     if (!replacing_ && !DropMarker()) shard_.durability().set_disk_incomplete(true);
     return marked;
   }
@@ -82,12 +82,13 @@ Result<void> StateDirectory::Replace() {
   }
   TRY_VOID(RemoveAll());
   if (options_.keeps()) return {};
-  replacing_ = false;  // nothing is kept any more
+  replacing_ = false;  // Persistence is now disabled.
   shard_.durability().set_disk_incomplete(false);
   return disk_.RemoveNow(path() + "/" + kReplacedMarker);
 }
 
-/// Blocks, because a removal in the background could hit the marker of the next full resync.
+/// Removes the marker file synchronously, because a background removal could delete the marker of
+/// the next full resync.
 bool StateDirectory::EndReplacing() {
   if (const Result<void> removed = RemoveMarker(kReplacedMarker); !removed) {
     Log(LogLevel::kWarning, "{}", removed.error().message);

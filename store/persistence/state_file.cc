@@ -11,7 +11,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kBytesMax = 1 << 20;  // the accounts of a cluster may take half of it
+// A cluster's accounts may take up half of this size limit.
+constexpr uint64_t kBytesMax = 1 << 20;
 
 }  // namespace
 
@@ -48,7 +49,8 @@ std::string StateFile::Sealed(std::string_view contents) const {
 }
 
 Result<void> StateFile::SaveNow(Disk& disk, std::string_view contents) const {
-  const std::string unfinished = path + ".now.tmp";  // a Save may be writing to the other name
+  // Use a separate temporary file, because an asynchronous Save may be in progress.
+  const std::string unfinished = path + ".now.tmp";
   TRY(DiskFilePtr file, disk.OpenNow(unfinished, Disk::Mode::kCreate));
   TRY_VOID(file->WriteNow(0, Sealed(contents)));
   TRY_VOID(file->SyncNow());

@@ -17,9 +17,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kLoadBytes = uint64_t{1} << 20;  // of a slice
-constexpr int64_t kProgressEachUs = 2'000'000;      // between two lines about the progress
-constexpr size_t kSweepUnits = 4096;                // after each slice of the log
+constexpr uint64_t kLoadBytes = uint64_t{1} << 20;  // bytes loaded per step
+constexpr int64_t kProgressEachUs = 2'000'000;      // the interval between progress messages
+constexpr size_t kSweepUnits = 4096;                // the sweep budget after each replay step
 
 }  // namespace
 
@@ -49,13 +49,14 @@ Result<void> StateLoading::Open() {
                    .directory = directory_.path(),
                    .backup = first.backup,
                    .log_directory = directory_.log_path(),
-                   // A merged backup has gone back already.
+                   // A merged backup has already been rolled back to the recovery target.
                    .until = first.backup.empty() ? options_.until : RecoverUntil(),
                    .offsets = kept_clock_.offsets,
                    .now = shard_.now(),
                });
     const Result<void> opened = kept_->Open();
-    if (first.backup_is_copy) TRY_VOID(disk_.RemoveNow(first.backup));  // it stays open
+    // The temporary copy can be unlinked, because the loader keeps it open.
+    if (first.backup_is_copy) TRY_VOID(disk_.RemoveNow(first.backup));
     TRY_VOID(opened);
   }
   began_us_ = told_us_ = clock_.MonotonicUs();
@@ -63,7 +64,7 @@ Result<void> StateLoading::Open() {
   return {};
 }
 
-/// What reads the state of a Redis server, if the start is to begin with one.
+/// Creates the importer for Redis data, if the server is to start from an RDB or AOF file.
 std::unique_ptr<StateImport> StateLoading::MakeImport() {
   const FirstState& first = options_.first;
   if (!first.commands.empty()) {
@@ -83,7 +84,8 @@ std::unique_ptr<StateImport> StateLoading::MakeImport() {
 }
 
 Result<bool> StateLoading::Step() {
-  if (import_ != nullptr) {  // its deadlines are wall clock times
+  // An import needs the clock first, because Redis deadlines are wall-clock times.
+  if (import_ != nullptr) {
     TRY(const bool resumed, TryResumeTime());
     if (!resumed) return true;
   }
@@ -100,10 +102,10 @@ Result<bool> StateLoading::Step() {
   return false;
 }
 
-// What the directory holds
+// Loading the data directory
 
 Result<bool> StateLoading::StepKept() {
-  // The log's later records have fitted only because the entries that had ended were freed.
+  // Free expired entries before replaying more, since later records may need their memory.
   if (shard_.budget().limited() && shard_.Measure().IsOver() &&
       !shard_.keys().Sweep(shard_.newest().time_ms, kSweepUnits))
     return true;
@@ -118,7 +120,7 @@ Result<bool> StateLoading::StepKept() {
   const Recovery::Target target{shard_.keys(), continue_behind, replay};
   TRY(const bool more, kept_->Step(kLoadBytes, target));
   TRY_VOID(fits);
-  // Frees expired entries during the load, so that they do not take memory until its end.
+  // Free expired entries during loading, so that they do not occupy memory until it finishes.
   static_cast<void>(shard_.keys().Sweep(shard_.newest().time_ms, kSweepUnits));
   RecordProgress(kept_->read_bytes(), kept_->size_bytes());
   if (!more) TRY_VOID(EndKept());
@@ -127,13 +129,12 @@ Result<bool> StateLoading::StepKept() {
 
 Result<void> StateLoading::EndKept() {
   const bool is_backup = !options_.first.backup.empty();
-  // New records will have the same numbers as those that are given up. A new history tells them
-  // apart.
+  // New records will reuse the sequence numbers of discarded ones, so start a new history.
   if (kept_->goes_back()) TRY_VOID(MarkNewHistory(disk_, directory_.path()));
   TRY(loaded_.new_history, HasNewHistoryMark(disk_, directory_.path()));
   TRY(loaded_.recovered, kept_->Finish());
   kept_clock_.Complete(kept_->offsets(), kept_->clock_skew_ms());
-  kept_.reset();  // a removed file gives its space back once it is closed
+  kept_.reset();  // Close the files, because an unlinked file occupies disk space while it is open.
   const Recovered& recovered = loaded_.recovered;
   status_.loaded_entries = recovered.entries - recovered.expired;
   status_.loaded_expired = recovered.expired;
@@ -148,7 +149,7 @@ Result<void> StateLoading::EndKept() {
   if (recovered.went_back)
     Log(LogLevel::kNotice, "Rolled back to record {} of {} ms", recovered.newest.sequence,
         recovered.newest.time_ms + kept_clock_.offsets.At(recovered.newest.time_ms));
-  // The server that a backup was taken from may have continued. So this state begins a new history.
+  // A restored backup starts a new history, because its source server may have kept writing.
   loaded_.needs_snapshot = loaded_.new_history || is_backup;
   loaded_.is_given = loaded_.new_history || (is_backup && !options_.first.found);
   const FirstState& first = options_.first;
@@ -156,7 +157,7 @@ Result<void> StateLoading::EndKept() {
   return {};
 }
 
-// A state of a Redis server
+// Importing Redis data
 
 Result<bool> StateLoading::StepImport() {
   TRY(const bool more, import_->Step(kLoadBytes));
@@ -171,11 +172,12 @@ void StateLoading::EndImport(const StateImport::Progress& imported) {
   status_.loaded_expired = imported.expired_keys;
   Log(LogLevel::kNotice, "Imported {} keys in {:.3f} s; {} had expired", imported.keys,
       ElapsedSeconds(), imported.expired_keys);
-  loaded_.needs_snapshot = options_.log;  // from which the log continues
+  // The log needs a snapshot of the imported data as a base.
+  loaded_.needs_snapshot = options_.log;
   loaded_.is_given = !options_.first.found;
 }
 
-// Progress
+// Progress reporting
 
 void StateLoading::RecordProgress(uint64_t read_bytes, uint64_t size_bytes) {
   status_.loaded_bytes = read_bytes;
@@ -191,7 +193,7 @@ double StateLoading::ElapsedSeconds() const {
   return static_cast<double>(clock_.MonotonicUs() - began_us_) / 1e6;
 }
 
-// Time
+// Resuming store time
 
 /// Resumes store time, unless that must wait for the wall clock. Returns whether it was resumed.
 Result<bool> StateLoading::TryResumeTime() {
@@ -215,7 +217,8 @@ Result<void> StateLoading::ResumeTime() {
   time_resumed_ = true;
   if (import_ == nullptr) {
     shard_.clock().Resume(kept_clock_, shard_.newest().time_ms);
-  } else if (waited) {  // it was made with a clock that may have been wrong
+  } else if (waited) {
+    // Recreate the importer, because the clock may have been wrong when it was created.
     import_.reset();
     shard_.BeginIteration();
     import_ = MakeImport();
