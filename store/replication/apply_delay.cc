@@ -10,8 +10,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kOpenRetryUs = 1'000'000;  // after the disk has refused
-constexpr TimeMs kDueMs = 100;               // wait until due records are applied
+constexpr int64_t kOpenRetryUs = 1'000'000;  // the retry delay after a disk error
+constexpr TimeMs kDueMs = 100;               // the time allowed for applying records that are due
 
 /// Whether an op empties a database or a namespace.
 bool IsFlush(OpKind kind) {
@@ -49,7 +49,8 @@ std::string ApplyDelay::Directory() const { return persistence_->options().direc
 
 Result<void> ApplyDelay::Resume(bool known, bool follows) {
   if (env_.disk == nullptr || persistence_ == nullptr) return {};
-  if (!persistence_->options().keeps()) return {};  // the directory may belong to other processes
+  // Without persistence, the directory may belong to other processes.
+  if (!persistence_->options().keeps()) return {};
   const Result<std::vector<std::string>> files = env_.disk->ListNow(Directory());
   if (!files || files->empty()) return {};
   TRY_VOID(Open(known));
@@ -68,7 +69,7 @@ TimeMs ApplyDelay::AgeMs() const {
   return applied.sequence == 0 ? delay_ms_ : shard_.now() - applied.time_ms;
 }
 
-// Records
+// Applying delayed records
 
 bool ApplyDelay::ShardHasCapacity() const {
   return shard_.HasLogSpace(0) && !shard_.durability().Congested();
@@ -99,7 +100,7 @@ void ApplyDelay::Take(const RecordHeader& header, std::string_view ops) {
 }
 
 bool ApplyDelay::IsDue(const DelayedRecords::Record& record) const {
-  // Without a delay, it must not matter that clocks differ.
+  // With no delay configured, records are due immediately, regardless of clock skew.
   if (!promotion_) return delay_ms_ == 0 || record.header.time_ms + delay_ms_ <= shard_.now();
   const PromotionPoint& point = promotion_->point;
   if (point.sequence && record.header.sequence > *point.sequence) return false;
@@ -153,7 +154,7 @@ Result<void> ApplyDelay::SetAside() {
   const std::string to = diverged_.FreeDirectory(first, last);
   records_.reset();
   if (Result<void> moved = DelayedRecords::Move(*env_.disk, Directory(), to); !moved) {
-    static_cast<void>(Open(true));  // they stay delayed
+    static_cast<void>(Open(true));  // Reopen the queue, so that the records stay delayed.
     return moved;
   }
   diverged_.set_kept(to);
@@ -173,7 +174,7 @@ void ApplyDelay::Drop(std::string_view reason) {
     Log(LogLevel::kWarning, "{}", removed.error().message);
 }
 
-// A full resync
+// Delaying a full resync
 
 /// How much longer a full resync must wait. The snapshot may contain the very mistake that the
 /// delay protects from. An empty node has nothing to protect, and need not wait.
@@ -194,7 +195,7 @@ Result<void> ApplyDelay::DelayFullSync(ReplicaLink& link) {
         "the primary can only send a snapshot, which will be accepted in {} s: replica-apply-delay",
         (left_ms + 999) / 1000);
   }
-  // Once due records are applied, they are part of the old state, of which a copy is kept.
+  // Apply due records first, so that the copy saved before the full resync includes them.
   if (!holds_records()) return {};
   const DelayedRecords::Record* const next = records_->Next();
   if (next != nullptr && !IsDue(*next)) return {};
@@ -209,7 +210,7 @@ Result<void> ApplyDelay::EndFullSync() {
   return DelaysRecords() ? Open(false) : Result<void>();
 }
 
-// A promotion
+// Promoting a delayed replica
 
 Result<void> ApplyDelay::BeginPromotion(Promotion promotion) {
   const WallOffsets& offsets = shard_.clock().offsets();
@@ -228,9 +229,10 @@ Result<void> ApplyDelay::BeginPromotion(Promotion promotion) {
   return {};
 }
 
-/// Called when all records up to the point are applied.
+/// Called once all records up to the promotion point have been applied.
 void ApplyDelay::EndPromotion(const Promotion& promotion) {
-  const auto promote = promotion.promote;  // a copy, because the call ends the promotion
+  // Copy the callback, because calling it destroys `promotion`.
+  const auto promote = promotion.promote;
   Result<void> done = SetAside();
   if (done) done = promote();
   if (!done) Log(LogLevel::kWarning, "This node was not promoted: {}", done.error().message);

@@ -14,7 +14,7 @@ Result<void> ClusterReplica::Begin(ClusterMember& member) {
   replication_.SetDirector(this);
   PersistedLineage& lineage = replication_.kept_lineage();
   TRY(std::optional<ReplicationState> stored, lineage.Read());
-  if (stored) stored->role.reset();  // only the topology gives a role
+  if (stored) stored->role.reset();  // In a cluster, only the topology determines the role.
   lineage.Resume(stored, /*ignore_history=*/false);
   TRY(const std::optional<RecordHeader> mark,
       LoadRollbackMark(disk_, replication_.persistence()->options().directory));
@@ -30,25 +30,25 @@ Result<void> ClusterReplica::Begin(ClusterMember& member) {
 
 ShardHost::Position ClusterReplica::newest() const {
   const RecordHeader newest = shard_.newest();
-  // An empty replica may remember the epoch of a state that it has given up.
+  // An empty replica may still remember the epoch of data that it has discarded.
   if (newest.sequence == 0 || replication_.syncing()) return {};
   return {.epoch = newest.epoch, .sequence = newest.sequence};
 }
 
-/// Whether the state belongs to another shard than `epoch`. This node had a replica of that one
-/// before, and other nodes have its data.
+/// Whether the local data belongs to a different shard than `epoch` does. This node used to
+/// replicate that shard, whose data other nodes still hold.
 bool ClusterReplica::IsOfAnotherShard(uint64_t epoch) const {
   const RecordHeader newest = shard_.newest();
   return newest.sequence > 0 && ShardOfEpoch(newest.epoch) != ShardOfEpoch(epoch);
 }
 
 void ClusterReplica::Rest() {
-  // What waits for other replicas must not be answered here.
+  // A node without a role must not release replies that are waiting for replicas.
   shard_.replica_acks().set_commit_index(0);
   LeaveRole();
 }
 
-/// Neither leads nor follows. The state stays as it is.
+/// Stops acting as a primary or replica, without discarding the data.
 void ClusterReplica::LeaveRole() {
   if (!rewinds_) rewind_to_.reset();
   replication_.streams().DropAll("this node is not the shard's primary");
@@ -61,7 +61,7 @@ void ClusterReplica::LeaveRole() {
   role_ = Role::kReplica;
 }
 
-/// Removes the rollback mark once the shard has a primary whose state wins elections without it.
+/// Removes the rollback marker once the shard has a primary that would win elections without it.
 void ClusterReplica::EndRollback() {
   const ReplicaLink* const link = replication_.primary_link();
   const bool follows = replication_.syncing() || (link != nullptr && link->online());
@@ -74,7 +74,7 @@ void ClusterReplica::EndRollback() {
     Log(LogLevel::kWarning, "The rollback mark cannot be removed: {}", removed.error().message);
 }
 
-// As the primary
+// Acting as the primary
 
 bool ClusterReplica::Lead(uint64_t epoch) {
   events_.appointed();
@@ -83,7 +83,7 @@ bool ClusterReplica::Lead(uint64_t epoch) {
         begun.error().message);
     return false;
   }
-  LeaveRole();  // it makes no record before SetServing
+  LeaveRole();  // The node writes no log record until SetServing is called.
   role_ = Role::kPrimary;
   return true;
 }
@@ -105,7 +105,8 @@ void ClusterReplica::SetServing(bool serves) {
   shard_.EndFollowing();
   shard_.BeginIteration();
   const uint64_t epoch = replication_.lineage().newest().epoch;
-  if (!shard_.blank() && shard_.newest().epoch >= epoch) return;  // it has only paused
+  // The primary is only resuming after a pause, so it needs no new epoch.
+  if (!shard_.blank() && shard_.newest().epoch >= epoch) return;
   if (shard_.blank()) shard_.BeginState();
   shard_.BeginEpoch(epoch);
   if (rollback_ != Rollback::kNone) {
@@ -116,7 +117,7 @@ void ClusterReplica::SetServing(bool serves) {
       shard_.newest().sequence);
 }
 
-/// Only the process that was appointed is sure to have all that the shard has committed.
+/// Only the elected primary process is guaranteed to have every record that the shard committed.
 bool ClusterReplica::ServesReplicas() const {
   return role_ == Role::kPrimary || InjectBug(Bug::kServesUnappointed);
 }
@@ -146,7 +147,8 @@ uint64_t ClusterReplica::ConfirmedBy(NodeId node) const {
 
 bool ClusterReplica::HasAnswered() const {
   const Durability& durability = shard_.durability();
-  if (durability.Refuses()) return true;  // what the disk has not taken by now may never be there
+  // Do not wait for records that a failing disk may never write.
+  if (durability.Refuses()) return true;
   if (!shard_.HasReached(durability.promised(), shard_.newest().sequence)) return HasHungDisk();
   const ReplicaAcks& acks = shard_.replica_acks();
   return acks.IsCommitted(acks.awaited());
@@ -157,17 +159,18 @@ bool ClusterReplica::HasHungDisk() const {
   return persistence != nullptr && persistence->disk_watch().is_hung();
 }
 
-// While it follows
+// Acting as a replica
 
 void ClusterReplica::Follow(NodeId /*primary*/, const PeerAddress& address, uint64_t epoch) {
   followed_epoch_ = epoch;
-  rewind_to_.reset();  // another primary may continue where the last one did not
+  rewind_to_.reset();  // The new primary may not require the rollback that the old one did.
   role_ = Role::kReplica;
   replication_.Follow(address);
 }
 
 void ClusterReplica::AdjustLink(ReplicaLink::Options& options) const {
-  constexpr TimeMs kRetryMs = 50;  // clients wait for the replicas to follow the next primary
+  // Reconnect quickly, because clients wait until the replicas follow the new primary.
+  constexpr TimeMs kRetryMs = 50;
   options.retry_ms = kRetryMs;
 }
 
@@ -177,7 +180,7 @@ void ClusterReplica::CompleteGreeting(Hello& hello) const {
 }
 
 bool ClusterReplica::IsFresh(int64_t now_us) {
-  constexpr int64_t kFreshUs = 3'000'000;  // longer than a failover takes
+  constexpr int64_t kFreshUs = 3'000'000;  // The freshness window is longer than a failover.
   if (replication_.syncing() || (HasHungDisk() && !member_->leads())) return false;
   const ReplicaLink* const link = replication_.primary_link();
   if (member_->leads())
@@ -191,14 +194,14 @@ bool ClusterReplica::IsFresh(int64_t now_us) {
   return is_fresh;
 }
 
-/// Refuses a peer that is not the primary of the epoch in which it is to be followed. Its records
-/// may be those of a former primary.
+/// Rejects a peer that is not the primary of the expected epoch, because its records may come from
+/// a former primary.
 Result<void> ClusterReplica::CheckPrimary(const Welcome& welcome) const {
   const uint64_t epoch = welcome.lineage.newest().epoch;
   if (epoch < followed_epoch_)
     return Fail(Code::kUnavailable, "it is in epoch {}, and epoch {} has begun", epoch,
                 followed_epoch_);
-  // Nodes of build 3 stream to replicas without being appointed.
+  // Nodes of build 3 stream to replicas even if they were not elected.
   const RecordHeader own = replication_.newest();
   if (!replication_.syncing() && own.epoch == epoch && own.sequence > welcome.newest &&
       !InjectBug(Bug::kServesUnappointed))
@@ -215,15 +218,15 @@ Result<bool> ClusterReplica::PrepareFullSync(const Welcome& welcome) {
   return !IsOfAnotherShard(welcome.lineage.newest().epoch);
 }
 
-/// Whether a full resync may replace the records. What this replica has confirmed in its
-/// incarnation is counted on. So it begins a new incarnation, and connects again to say so.
+/// Whether a full resync may replace the local records. The primary relies on this incarnation's
+/// acknowledgements, so the replica first starts a new incarnation and reconnects to announce it.
 bool ClusterReplica::MayGiveUpRecords() {
   if (newest().sequence == 0 || given_up_incarnation_ == member_->incarnation()) return true;
   if (member_->BeginNewIncarnation()) given_up_incarnation_ = member_->incarnation();
   return false;
 }
 
-// The return to an earlier record
+// Rolling back to an earlier record
 
 /// Rolls back to the last record shared with the primary, if the local files allow it. Replication
 /// then continues from there without a snapshot.
@@ -236,7 +239,7 @@ Result<void> ClusterReplica::RewindInstead(const Welcome& welcome) {
   if (replication_.syncing() || replication_.delay().is_open()) return {};
   Persistence* const persistence = replication_.persistence();
   if (persistence == nullptr || !persistence->CanRewind(*common)) return {};
-  // A rollback that fails stops the server.
+  // Check the disk first, because a failed rollback stops the server.
   if (shard_.durability().Refuses())
     return Fail(Code::kUnavailable, "the disk must take writes before records can be discarded");
   TRY_VOID(replication_.KeepDiverged(welcome));
@@ -244,16 +247,16 @@ Result<void> ClusterReplica::RewindInstead(const Welcome& welcome) {
   return Fail(Code::kUnavailable, "the records after {} are discarded first", *common);
 }
 
-/// Continues the return that RewindInstead has asked for.
+/// Continues the rollback that RewindInstead requested.
 void ClusterReplica::BeforeReceiving() {
   if (!rewind_to_) return;
   const uint64_t last = *rewind_to_;
   if (!std::exchange(rewinds_, true)) {
-    member_->Suspend();  // until Reloaded, this replica has no role
+    member_->Suspend();  // The replica has no role until Reloaded is called.
     LeaveRole();
   }
   const Result<bool> begun = replication_.persistence()->Rewind(last);
-  if (begun) return;  // it is loading, or is about to
+  if (begun) return;  // The replica is reloading its data, or is about to.
   Log(LogLevel::kWarning, "This replica cannot roll back to record {}: {}", last,
       begun.error().message);
   rewind_to_.reset();

@@ -14,11 +14,11 @@
 namespace cloakroom {
 namespace {
 
-// With more unwritten bytes than this, CanTake is false.
+// No more delayed records are accepted while this many bytes are waiting to be written.
 constexpr uint64_t kPendingBytesMax = uint64_t{4} << 20;
 
-/// Recovers the records that the last process has left, if they continue after `applied`. Reads
-/// only the newest segment. The others are read when their records are applied.
+/// Recovers the delayed records left by the previous process, if they follow record `applied`.
+/// Reads only the newest segment. Older segments are read when their records are applied.
 Result<std::optional<WalEnd>> Recover(Disk& disk, const std::string& directory, uint64_t applied) {
   TRY(const std::vector<WalSegment> segments, ListWalSegments(disk, directory));
   const auto holds = [](const WalSegment& segment) { return !segment.empty && segment.has_header; };

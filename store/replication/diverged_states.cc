@@ -17,8 +17,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kHistoryDigits = 8;  // in the name of a directory
-constexpr size_t kDigestUnits = 256;  // of one slice
+constexpr size_t kHistoryDigits = 8;  // digits of the history id used in directory names
+constexpr size_t kDigestUnits = 256;  // units of work per step of a digest
 
 /// Whether a directory has any files. Unfinished snapshots of earlier processes do not count.
 bool HasFiles(const Result<std::vector<std::string>>& names) {
@@ -37,15 +37,14 @@ bool IsWorthKeeping(const Keyspace& keys, TimeMs now) {
   return std::any_of(namespaces.begin(), namespaces.end(), [](const auto& counted) {
     const Namespace& ns = *counted.ns;
     if (!ns.policy) return false;
-    // The namespace `default` has one of these policies from the beginning.
+    // The namespace `default` always has a policy, so only a modified one is worth saving.
     return ns.name != kDefaultNamespace ||
            (*ns.policy != SessionPolicy() && *ns.policy != NewDefaultPolicy());
   });
 }
 
-/// The name of a directory for these records. A node without a log on disk may share its directory
-/// with other nodes, which may keep records with the same numbers. So its names have the history id
-/// too.
+/// Returns the directory name for a range of diverged records. A node without persistence adds its
+/// history id, because nodes that share its data directory may save the same range.
 std::string DivergedStates::DefaultDirectory(uint64_t first, uint64_t last) const {
   const Persistence::Options& options = persistence_->options();
   std::string name = fmt::format("{}/diverged-{}-{}", options.directory, first, last);
@@ -74,7 +73,7 @@ Result<std::string> DivergedStates::ReadRecords(uint64_t first, uint64_t last) c
     if (!InjectBug(Bug::kSkipsDivergedRecords))
       AppendWalRecord(bytes, WalSalt(history), header, ops);
   };
-  // Without a log on disk, the directory may have the log of another state.
+  // If the log is disabled, any log files in the directory may belong to unrelated data.
   if (first < shard_.log().first() && persistence_->log() != nullptr) {
     TRY(WalReader reader, WalReader::Open(*disk_, persistence_->LogDirectory(), first));
     RecordHeader header;
@@ -107,7 +106,7 @@ Result<void> DivergedStates::KeepRecords(uint64_t first, uint64_t last) {
     return disk_->SyncDirectoryNow(directory);
   };
   if (Result<void> written = write(); !written) {
-    static_cast<void>(disk_->RemoveNow(path));  // a partial file would take space, and be no log
+    static_cast<void>(disk_->RemoveNow(path));  // A partially written log file only wastes space.
     return written;
   }
   records_ = wanted;

@@ -9,8 +9,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kAnswerSliceUs = 300;       // time per iteration for the replica's messages
-constexpr int64_t kServeRetryUs = 1'000'000;  // after the disk has failed
+constexpr int64_t kAnswerSliceUs = 300;  // time per iteration for processing the replica's messages
+constexpr int64_t kServeRetryUs = 1'000'000;  // the retry delay after a disk error
 
 }  // namespace
 
@@ -69,8 +69,8 @@ bool Failover::Step() {
   return false;
 }
 
-/// Asks the first replica that has every record. If clients were promised that records are on disk,
-/// a replica with a log must have them on disk, too.
+/// Asks the first replica that has caught up to take over. If clients were promised durability on
+/// disk, a replica with a log must also have synced the records.
 void Failover::AwaitSync() {
   const FailoverRequest& request = attempt_->request;
   const int64_t now_us = clock_.MonotonicUs();
@@ -110,19 +110,19 @@ void Failover::AskToTakeOver(const PeerAddress& replica) {
 bool Failover::AwaitAnswer() {
   ReplicaLink& link = *link_;
   const bool more = link.Step(kAnswerSliceUs);
-  if (state() != FailoverState::kInProgress) return more;  // it has taken over
+  if (state() != FailoverState::kInProgress) return more;  // The replica has taken over.
   if (link.session() != nullptr) {
     if (link.session()->state() >= ReplicaSession::State::kWelcome) attempt_->asked = true;
     return more;
   }
   if (role_ == Role::kInDoubt) {
-    // A replica that denies it has not taken over, and will not unless it is asked again.
+    // A replica that denied the request has not taken over, and will not unless asked again.
     if (link.last_end() == ReplicaLink::End::kDenied) EndDoubt();
     return more;
   }
   if (link.connecting()) return more;
-  // A replica says that it takes over before it does anything else as the primary. So if it has
-  // closed the connection normally and has not said it, it has not taken over.
+  // A replica announces its takeover before acting as the primary. If it closed the connection
+  // cleanly without an announcement, it has not taken over.
   if (attempt_->asked && link.last_end() == ReplicaLink::End::kBroken)
     EnterDoubt();
   else
@@ -130,8 +130,8 @@ bool Failover::AwaitAnswer() {
   return more;
 }
 
-/// The connection is made again until there is an answer. Meanwhile no replica may follow this
-/// node: the one that was asked could have records that this node has not, and would lose them.
+/// Reconnects to the failover target until it answers. Meanwhile no replica may follow this node,
+/// because the target may already have newer records and would lose them.
 void Failover::EnterDoubt() {
   Log(LogLevel::kWarning,
       "Failover: {}:{} was asked to take over and has not answered. Writes are refused until it is "

@@ -40,7 +40,8 @@ bool PersistedLineage::Resume(const std::optional<ReplicationState>& stored, boo
 Result<void> PersistedLineage::Set(Lineage lineage, std::optional<FailoverRole> role) {
   const bool keeps = has_disk() && persistence_->options().keeps();
   const bool has_role = has_disk() && (role || role_);
-  if (has_role) TRY_VOID(persistence_->Claim());  // other processes would take the role for theirs
+  // Claim the data directory, or other processes would mistake the saved role for their own.
+  if (has_role) TRY_VOID(persistence_->Claim());
   if ((keeps || has_role) && !InjectBug(Bug::kForgetsLineage))
     TRY_VOID(SaveReplicationState(*disk_, persistence_->options().directory,
                                   {persistence_->history(), lineage, role}));
@@ -73,7 +74,7 @@ Lineage PersistedLineage::Branch(uint64_t epoch) {
   Lineage lineage = Cut();
   if (!InjectBug(Bug::kKeepsHistoryAtPromotion) || epoch == NewestEpoch())
     lineage.Add({NewHistoryId(), epoch, last + 1});
-  // No other node has the policy with which an empty state begins.
+  // An empty node starts a fresh lineage, because no other node has its initial policy.
   if (last == 0) lineage = Lineage::Of(NewHistoryId(), epoch);
   return lineage;
 }

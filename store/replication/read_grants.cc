@@ -45,8 +45,8 @@ uint64_t ReadGrants::ConfirmedBy(const Reader& reader) const {
   return member_.replicas().ConfirmedBy(reader.node, reader.incarnation);
 }
 
-// A grant counts from when the replica was last caught up. So a replica that keeps asking but
-// confirms nothing delays a reply no longer than a dead one.
+// A read lease runs from when the replica was last caught up. A replica that keeps renewing but
+// acknowledges nothing therefore delays replies no longer than a dead replica would.
 void ReadGrants::Grant(uint64_t run, Reader& reader) {
   const int64_t now_us = reader.last_contact_us;
   const uint64_t newest = shard_.newest().sequence;
@@ -61,14 +61,15 @@ void ReadGrants::Grant(uint64_t run, Reader& reader) {
       std::min(reader.caught_up_us + kGrantMs * 1000, member_.lease().UntilUs(member_.shard()));
   const TimeMs span_ms = (until_us - now_us) / 1000;
   if (span_ms <= 0) return;
-  DCHECK(span_ms <= kGrantMs && shard_.last_change() <= newest);  // no record is open
+  // No log record may be open while a read lease is granted.
+  DCHECK(span_ms <= kGrantMs && shard_.last_change() <= newest);
   reader.until_us = std::max(reader.until_us, until_us);
   reader.is_recalled = false;
   if (!acks_.has_readers()) acks_.set_read_index(newest);
   Send(run, reader, span_ms);
 }
 
-/// Sends a grant, or a recall if `span_ms` is 0.
+/// Grants a read lease to a replica, or recalls it if `span_ms` is 0.
 void ReadGrants::Send(uint64_t run, const Reader& reader, TimeMs span_ms) {
   ShardMessage grant{.run = run, .round = reader.round, .version = member_.topology()->version};
   grant.shards.push_back({.id = ShardOfEpoch(epoch_),
@@ -91,11 +92,11 @@ void ReadGrants::Advance() {
   uint64_t index = ReplicaAcks::kNoReaders;
   for (const auto& [run, reader] : readers_)
     if (reader.until_us != 0) index = std::min(index, ConfirmedBy(reader));
-  // A new holder may be behind the index, but does not read before it has reached it.
+  // A new lease holder may lag behind the read index, but serves no reads until it catches up.
   acks_.set_read_index(std::max(index, acks_.read_index()));
 }
 
-/// Ends the grants that are over, and resumes whatever has waited for them.
+/// Removes expired read leases, and resumes the work that was waiting for them.
 void ReadGrants::Expire() {
   const int64_t now_us = clock_.BootUs();
   const int64_t early_us = InjectBug(Bug::kDropsReaderEarly) ? kGrantMs * 1000 / 2 : 0;

@@ -55,7 +55,7 @@ void ReadLease::OnAnswer(const ShardMessage& answer) {
     return;
   const ShardEntry& grant = answer.shards.front();
   if (!grant.yes) return Release();
-  // The margin for clocks of different speeds is that between a primary and the voters.
+  // Read leases use the same margin for clock drift as the primary's lease.
   const int64_t until_us = static_cast<int64_t>(answer.round) +
                            grant.span_ms * 1000 * Lease::kHoldMs / LeaseVoter::kGrantMs;
   if (until_us <= until_us_) return;

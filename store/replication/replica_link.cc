@@ -11,11 +11,11 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kWaitingMax = size_t{1} << 20;  // with more waiting bytes, nothing is read
-constexpr size_t kStepBytes = size_t{64} << 10;  // between two readings of the clock
+constexpr size_t kWaitingMax = size_t{1} << 20;  // Reading pauses above this many buffered bytes.
+constexpr size_t kStepBytes = size_t{64} << 10;  // bytes processed between clock checks
 constexpr int64_t kAckEachUs = 1'000'000;        // the longest time between two acknowledgements
-constexpr TimeMs kRetrySoonMs = 20;  // before the next connection, if the last one has lasted
-// The longest pause of a replica that keeps ending connections itself, as with a full disk.
+constexpr TimeMs kRetrySoonMs = 20;  // the reconnect delay after a stable connection drops
+// The maximum backoff for a replica that keeps disconnecting, for example because its disk is full.
 constexpr TimeMs kBackOffMaxMs = 5000;
 
 }  // namespace
@@ -83,7 +83,7 @@ void ReplicaLink::Disconnect(std::string reason) {
   Drop();
 }
 
-/// Messages that came before the end of the connection are still processed.
+/// Messages received before the connection closed are still processed.
 bool ReplicaLink::Step(int64_t slice_us) {
   const int64_t until_us = env_.clock.MonotonicUs() + slice_us;
   const bool was_online = online();
@@ -96,7 +96,7 @@ bool ReplicaLink::Step(int64_t slice_us) {
     last_end_ = session_->denied() ? End::kDenied : End::kBroken;
     gives_up_ = !session_->denied() && session_->state() >= ReplicaSession::State::kWelcome;
   }
-  // One message may be larger than the limit of waiting bytes.
+  // Keep reading an incomplete message, which may be larger than the buffer limit.
   const bool has_capacity = !more || session_->waiting_bytes() <= kWaitingMax / 2;
   if (session_ != nullptr && !reading_ && !lost_ && has_capacity) ResumeReading();
   if (online() && !gives_up_) {
@@ -166,7 +166,8 @@ void ReplicaLink::Acknowledge(const Ack& newest) {
 void ReplicaLink::Housekeep() {
   const bool waits = connecting_ != nullptr || stream_ != nullptr;
   if (!waits || lost_) return;
-  if (stream_ != nullptr && !reading_) return;  // this node does not read, so silence means nothing
+  // Do not time out the primary while this node has paused reading.
+  if (stream_ != nullptr && !reading_) return;
   const int64_t listened_us = std::max(last_contact_us_, reads_since_us_);
   const int64_t since_contact_ms = (env_.clock.MonotonicUs() - listened_us) / 1000;
   if (since_contact_ms > options_.timeout_ms)

@@ -11,9 +11,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kSliceUs = 300;       // time per iteration to receive, and to send
-constexpr TimeMs kCopyMs = 10'000;      // maximum wait for the old state's snapshot
-constexpr TimeMs kCopyRetryMs = 5'000;  // retry delay after that snapshot fails
+constexpr int64_t kSliceUs = 300;       // the time slice for receiving or sending records
+constexpr TimeMs kCopyMs = 10'000;      // the maximum wait for a snapshot of diverged data
+constexpr TimeMs kCopyRetryMs = 5'000;  // the retry delay if saving diverged data fails
 
 }  // namespace
 
@@ -58,7 +58,7 @@ TimeMs Replication::LagMs() const {
   return delay_.holds_records() ? std::max(behind_ms, delay_.AgeMs()) : behind_ms;
 }
 
-// The state as a whole
+// Replacing the whole data set
 
 Result<void> Replication::BeginHistory() {
   TRY_VOID(lineage_.Set(lineage_.Branch(lineage_.NewestEpoch())));
@@ -68,8 +68,8 @@ Result<void> Replication::BeginHistory() {
 
 Result<void> Replication::GiveUpSync() {
   if (!syncing_) return {};
-  // Its connection would load more of the snapshot into this keyspace. If the disk fails below, the
-  // link stays.
+  // Disconnect first, so that no more of the snapshot is loaded. The link object is kept in case
+  // discarding the data fails with a disk error.
   DropPrimary("the full sync was aborted");
   TRY_VOID(GiveUpState(shard_.newest().epoch));
   Log(LogLevel::kWarning, "A full sync was aborted: this node starts empty");
@@ -98,7 +98,7 @@ Result<void> Replication::MakeOwnRecords() {
   return BeginHistory();
 }
 
-// Connections
+// Replication connections
 
 ReplicaLink::Options Replication::LinkOptions() const {
   ReplicaLink::Options options{options_.auth, options_.timeout_ms};
@@ -115,7 +115,7 @@ void Replication::Follow(const PeerAddress& primary) {
   streams_.DropAll("this node has switched to another primary");
   delay_.StopPromoting();
   delay_.ResetSyncTimer();
-  KeepBacklog();  // for replicas of this node, now or after a promotion
+  KeepBacklog();  // This node may have replicas of its own, now or after a promotion.
   shard_.BeginFollowing();
   link_ = MakeLink(primary);
 }
@@ -131,8 +131,9 @@ void Replication::Unfollow() {
   link_.reset();
 }
 
-/// Whether the peer that has sent `hello` is the primary of the link, or will be. Behind a gateway,
-/// other nodes may have that address. So it counts only until the link has learnt the primary's id.
+/// Whether the sender of `hello` is the primary that this node follows or is connecting to. Nodes
+/// behind NAT may share an address, so the address is compared only until the primary's id is
+/// known.
 bool Replication::IsPrimary(const Hello& hello, const PeerAddress& address) const {
   const ReplicaSession* const session = link_->session();
   const std::string node = session == nullptr ? std::string() : session->welcome().node;
@@ -157,7 +158,7 @@ bool Replication::Step() {
     if (!diverged_.busy() && link_ != nullptr) link_->Retry();
   }
   if (link_ != nullptr && Receive()) more = true;
-  if (link_ != nullptr) Acknowledge();  // a promotion may have ended the link
+  if (link_ != nullptr) Acknowledge();  // A promotion may have closed the link.
   if (director_->BeforeSending()) more = true;
   streams_.AnswerTakeOverRequests([this](const Hello& primary) { return TakeOverFrom(primary); });
   return streams_.Step(kSliceUs) || more;
@@ -172,12 +173,12 @@ void Replication::ApplyArrived() {
   Receive();
 }
 
-/// Takes what the primary has sent, and applies what is due. True: there is more.
+/// Receives records from the primary and applies those that are due. Returns whether work remains.
 bool Replication::Receive() {
-  // The start of a link writes files with blocking calls, which would freeze the whole node.
+  // Starting replication makes blocking file writes, which would freeze a node whose disk stalls.
   if (!link_->online() && persistence_ != nullptr && persistence_->disk_watch().stalls())
     return false;
-  // Records for which the disk has no space wait at the primary.
+  // If the disk is full, stop reading and leave the records on the primary.
   const bool reads = !delay_.promoting() && (syncing_ || link_->found_redis() || delay_.CanTake());
   const bool more = reads && link_->Step(kSliceUs);
   return (!syncing_ && delay_.Step(*link_, kSliceUs)) || more;
@@ -191,20 +192,19 @@ void Replication::Acknowledge() {
                       streams_.last_backup_ms()});
 }
 
-/// Takes over, or denies that this node has taken over or will. After a denial the other node
-/// continues as the primary.
-///   errors  kLoading  there is no answer yet: the other node asks again
+/// Accepts or permanently denies a takeover request. After a denial, the requesting node remains
+/// the primary. Fails with kLoading if it cannot decide yet, and the requester then retries.
 Result<void> Replication::TakeOverFrom(const Hello& primary) {
   if (syncing_) return Fail(Code::kLoading, "a full sync is in progress here");
   const uint64_t last = shard_.newest().sequence;
   const std::optional<uint64_t> common = lineage().CommonWith(primary.lineage, last, primary.last);
   const bool forced = primary.take_over && primary.take_over->forced;
   const uint64_t needed = forced ? std::min(last, primary.last) : primary.last;
-  // An empty state has no history in common with what this node has made of it since.
+  // Skip the check for an empty primary, which shares no history with this node.
   if (needed > 0 && common.value_or(0) < needed)
     return Fail(Code::kUnavailable, "the replica has record {} of this history, which ends at {}",
                 common.value_or(0), primary.last);
-  if (!is_replica()) return {};  // it has taken over before, and is asked again
+  if (!is_replica()) return {};  // The request is a retry, and this node has already taken over.
   return director_->TakeOverFrom(primary);
 }
 
@@ -221,7 +221,7 @@ void Replication::Stop() {
   streams_.DropAll("this node is stopping");
 }
 
-// ReplicaTarget
+// Implementation of ReplicaTarget
 
 Hello Replication::Greeting() const {
   shard_.clock().OnConnect();
@@ -229,7 +229,7 @@ Hello Replication::Greeting() const {
               .port = options_.port,
               .lineage = lineage(),
               .last = newest().sequence,
-              .empty = syncing_ || shard_.blank(),  // a blank state lacks even the first policy
+              .empty = syncing_ || shard_.blank(),  // A blank shard lacks even the default policy.
               .take_over = {}};
   hello.host = options_.host;
   hello.held_back = newest().sequence - shard_.newest().sequence;
@@ -267,7 +267,7 @@ Result<Keyspace*> Replication::BeginFullSync(const Welcome& welcome) {
 
 Result<void> Replication::EndFullSync(const Welcome& welcome, const SnapshotHeader& header,
                                       uint64_t entries) {
-  // Replicas that have connected meanwhile were told the old lineage.
+  // Disconnect replicas that connected during the full sync, because they got the old lineage.
   if (!InjectBug(Bug::kKeepsStreamsOverSync)) streams_.DropAll("a full sync has ended");
   shard_.Restart({header.sequence, header.epoch, header.time_ms});
   shard_.set_loading(false);
@@ -292,11 +292,11 @@ void Replication::Published(const Publish& publish) {
   streams_.SendPublished(publish);
 }
 
-// What the new primary lacks
+// Saving data that the new primary lacks
 
 Result<void> Replication::KeepDiverged(const Welcome& welcome) {
   const uint64_t last = shard_.newest().sequence;
-  const uint64_t received = newest().sequence;  // with what is held back
+  const uint64_t received = newest().sequence;  // The count includes delayed records.
   const std::optional<uint64_t> common =
       welcome.lineage.CommonWith(lineage(), welcome.newest, received);
   if (common && *common < last) {

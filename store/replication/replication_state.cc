@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-// History of the log's files (16) | lineage | role. The role may be missing; else it is
+// File layout: history id of the log (16 bytes) | lineage | optional role. The role is
 //     configured host text, port varint | successor host text, port varint | node text |
 //     asked_from_us i64 | forced varint | taken varint
 // where an empty host means none.

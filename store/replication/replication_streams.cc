@@ -13,17 +13,18 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kSendBytes = size_t{128} << 10;  // of one write to a replica
+constexpr size_t kSendBytes = size_t{128} << 10;  // the size of one write to a replica
 // The time per iteration spent on a replica's snapshot, during which clients wait. The replica
 // needs longer than this to load the output, so a longer slice would not help.
 constexpr int64_t kSnapshotSliceUs = 100;
-// A replica sends something at least once a second. After a longer silence than this it may be
-// gone, along with the records that it had not synced.
+// A replica sends a message at least once a second. If it is silent for this long, it may have
+// crashed and lost its unsynced records.
 constexpr int64_t kStreamPresentUs = 3'000'000;
-constexpr int64_t kUnderWayUs = 1'000'000;      // what a dead process has sent may still arrive
-constexpr int64_t kHeartbeatMaxUs = 1'000'000;  // even if records are sent all the time
+constexpr int64_t kUnderWayUs = 1'000'000;  // Data from a dead process may arrive this much later.
+// Heartbeats are sent even while records are flowing.
+constexpr int64_t kHeartbeatMaxUs = 1'000'000;
 
-/// "127.0.0.1" of "127.0.0.1:50412", "::1" of "[::1]:50412".
+/// Returns the host part of an address such as "127.0.0.1:50412" or "[::1]:50412".
 std::string HostOf(const std::string& address) {
   std::string host = address.substr(0, address.rfind(':'));
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
@@ -52,7 +53,7 @@ class ReplicationStreams::ReplicaStream final : public StreamEvents {
     stream->StartReading();
   }
 
-  // StreamEvents
+  // Implementation of StreamEvents
   [[nodiscard]] std::span<char> ReadSpace() override { return space_; }
   void Received(size_t size_bytes) override { Take({space_.data(), size_bytes}); }
   void Ended() override { Lose("it closed the connection"); }
@@ -70,8 +71,8 @@ class ReplicationStreams::ReplicaStream final : public StreamEvents {
     Lose(reason);
   }
 
-  /// Whether the replica is connected and has the records that it has acknowledged. Before it is
-  /// greeted, an older connection of the same replica still counts.
+  /// Whether the replica is connected and still has the records that it acknowledged. A connection
+  /// counts only after the handshake, because until then the replica's previous one still counts.
   [[nodiscard]] bool Present() const {
     return greeted && protocol.state() == PrimaryStream::State::kRecords && lost.empty() &&
            !doubted_us && owner_.clock_.MonotonicUs() - last_contact_us <= kStreamPresentUs;
@@ -83,8 +84,8 @@ class ReplicationStreams::ReplicaStream final : public StreamEvents {
   std::string address;
   std::string host;
   std::string out;
-  size_t sending_bytes = 0;  // memory of the last write, until all of it has left
-  std::string lost;          // why it ended; empty: it has not
+  size_t sending_bytes = 0;  // the buffer size of the write in progress
+  std::string lost;          // the reason for the disconnection, or empty while connected
   bool greeted = false;
 
  private:
@@ -110,8 +111,8 @@ class ReplicationStreams::ReplicaStream final : public StreamEvents {
   const int64_t began_us;
   int64_t last_contact_us;
   int64_t sent_us;
-  int64_t beat_us = 0;                // the last heartbeat
-  std::optional<int64_t> doubted_us;  // since when another process serves at its address
+  int64_t beat_us = 0;                // when the last heartbeat was sent
+  std::optional<int64_t> doubted_us;  // when another process appeared at the replica's address
 };
 
 /// The host at which the replica serves clients.
@@ -157,7 +158,8 @@ bool ReplicationStreams::Step(int64_t slice_us) {
     Log(LogLevel::kWarning, "Replica {} disconnected: {}", stream->address, stream->lost);
     return true;
   });
-  if (gone > 0) awaited_on_disk_.reset();  // the waiting replica may be gone
+  // The replica that was waiting for a snapshot may have disconnected.
+  if (gone > 0) awaited_on_disk_.reset();
   RecordCapture();
   HoldRecords();
   return more;
@@ -174,10 +176,10 @@ void ReplicationStreams::SetCorked(bool corked) {
   for (const auto& stream : streams_) stream->stream->SetCorked(corked);
 }
 
-/// Keeps records in memory that replicas have not been sent yet, and that no log on disk has. The
-/// backlog is not enough, because one iteration may write more than it holds.
-/// client-output-buffer-limit limits that memory. Replicas can wait for the log's next write,
-/// except in-sync replicas of a cluster: they must take over if that write hangs.
+/// Pins records in memory that are neither sent to the replicas nor in a log on disk, up to
+/// client-output-buffer-limit. The backlog is not enough, because one iteration may overflow it.
+/// Replicas can normally wait for the next log write, but a cluster's in-sync replicas must be able
+/// to take over if that write hangs.
 void ReplicationStreams::HoldRecords() {
   uint64_t first = OpLog::kHoldNone;
   if (!shard_.durability().has_journal() || shard_.replica_acks().commit_index())
@@ -187,8 +189,8 @@ void ReplicationStreams::HoldRecords() {
   shard_.log().HoldFrom(first, options_.snapshot_bytes_max);
 }
 
-/// Whether this node follows the replica itself. Both would seem to be healthy, but no node would
-/// accept writes.
+/// Whether this node and the connecting replica would replicate from each other. Both would appear
+/// healthy, but neither would accept writes.
 bool ReplicationStreams::FormsCycle(const ReplicaStream& stream) const {
   if (stream.greeted || stream.protocol.state() == PrimaryStream::State::kGreeting) return false;
   const Hello& hello = stream.protocol.hello();
@@ -221,13 +223,13 @@ bool ReplicationStreams::StepStream(ReplicaStream& stream, int64_t until_us) {
           full ? "gets a snapshot"
                : fmt::format("continues after record {}", stream.protocol.hello().last));
     }
-    // A step of a snapshot may end within a block. Then there is nothing to send yet.
+    // A snapshot step that ends in the middle of a block has no output yet.
     const bool in_snapshot = stream.protocol.state() == PrimaryStream::State::kSnapshot;
     if (stream.out.empty() && !in_snapshot) return false;
     if (!stream.out.empty()) {
       stream.sent_us = clock_.MonotonicUs();
       stream.sending_bytes = stream.out.capacity();
-      if (!stream.stream->Send(stream.out)) return false;  // the kernel takes no more now
+      if (!stream.stream->Send(stream.out)) return false;  // The socket's send buffer is full.
     }
     if (!stream.protocol.HasMore()) return false;
     if (clock_.MonotonicUs() >= (in_snapshot ? snapshot_until_us : until_us)) return true;
@@ -235,10 +237,9 @@ bool ReplicationStreams::StepStream(ReplicaStream& stream, int64_t until_us) {
   return false;
 }
 
-/// Ends older connections of a replica that has just connected again, because it must not count
-/// twice. If another process serves at the address of an older replica, the older one is most
-/// likely dead. But behind a gateway, several replicas may have one address. So the older one does
-/// not count until it sends something again.
+/// Closes the old connections of a replica that has reconnected, so that it is not counted twice. A
+/// different replica at the same address is probably dead, but may just share a NAT gateway. It
+/// stays connected, and is not counted until it sends data again.
 void ReplicationStreams::DropOlderConnections(const ReplicaStream& stream) {
   if (InjectBug(Bug::kCountsReplicaTwice)) return;
   const Hello& hello = stream.protocol.hello();
@@ -273,7 +274,7 @@ void ReplicationStreams::GiveUpSnapshots() {
   }
 }
 
-/// Whether this node's log is on disk as far as it was when the snapshot was first asked for.
+/// Whether the log is synced up to the record that was newest when the snapshot was requested.
 bool ReplicationStreams::IsOnDisk() {
   GroupCommit* const log = persistence_ == nullptr ? nullptr : persistence_->log();
   if (log == nullptr) return true;
@@ -291,12 +292,11 @@ std::unique_ptr<SnapshotScan> ReplicationStreams::BeginSnapshot() {
   if (persistence_ != nullptr && persistence_->captures()) return nullptr;
   if (awaits_disk_ && !IsOnDisk()) return nullptr;
   const RecordHeader newest = shard_.newest();
-  // The header has no history id, because the replica's files get one of their own. Its time is
-  // that of the newest record. If this node is a replica itself, its own clock may be ahead of its
-  // primary's.
+  // The snapshot header has no history id, because the replica assigns its own. It uses the newest
+  // record's time, because this node may itself be a replica whose clock is ahead of its primary's.
   const TimeMs time = InjectBug(Bug::kLeavesOutDeadByOwnClock) ? shard_.now() : newest.time_ms;
   const SnapshotHeader header{HistoryId{}, newest.sequence, newest.epoch, time, offsets().At(time)};
-  // The snapshot is not compressed. The replica is near, and compressing costs more than sending.
+  // Snapshots for replicas are uncompressed, because on a local network sending is cheaper.
   auto scan =
       std::make_unique<SnapshotScan>(shard_.keys(), header, SnapshotScan::Options{.zstd_level = 0});
   shard_.SetInterruptibleCapture([this] { GiveUpSnapshots(); });
@@ -341,8 +341,8 @@ void ReplicationStreams::Housekeep() {
   }
 }
 
-/// While this node is a replica itself, acknowledgements of its own replicas do not count for what
-/// it promised as a primary. In a cluster only a primary has replicas, also while it hands over.
+/// Once this node is demoted, acknowledgements from its replicas no longer confirm its earlier
+/// writes. In a cluster only the primary has replicas, so they count even during a handover.
 void ReplicationStreams::RecordAcks() {
   if (shard_.following() && !shard_.replica_acks().commit_index()) return;
   applied_.clear();

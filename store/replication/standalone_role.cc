@@ -10,7 +10,8 @@
 namespace cloakroom {
 namespace {
 
-// Longer than a machine is up. So no process can ask with a later time than the next one.
+// Each restart advances the timestamps of takeover requests by more than any machine's uptime, so
+// that a new process's requests always sort after those of its predecessor.
 constexpr int64_t kUptimeMaxUs = int64_t{1} << 48;
 constexpr int64_t kAskedFromMaxUs = int64_t{1} << 62;
 
@@ -27,7 +28,7 @@ StandaloneRole::StandaloneRole(Clock& clock, Shard& shard, Replication& replicat
 
 StandaloneRole::~StandaloneRole() { replication_.SetDirector(nullptr); }
 
-// The start
+// Choosing the role at startup
 
 Result<void> StandaloneRole::Start(const std::optional<PeerAddress>& primary) {
   configured_ = primary;
@@ -42,8 +43,8 @@ Result<void> StandaloneRole::Start(const std::optional<PeerAddress>& primary) {
   return {};
 }
 
-/// Takes over what the last process has left on disk. The role that a failover gave it counts more
-/// than the configuration, unless that has changed since.
+/// Loads the replication state saved by the previous process. A role assigned by a failover
+/// overrides the configuration, unless the configuration has changed since.
 Result<void> StandaloneRole::Load() {
   TRY(const std::optional<ReplicationState> stored, lineage_.Read());
   bool outdated = false;
@@ -51,10 +52,11 @@ Result<void> StandaloneRole::Load() {
   if (stored && stored->role) {
     const FailoverRole& kept = *stored->role;
     const Persistence& persistence = *replication_.persistence();
-    // An operator who gives the node another state wants the node to serve it.
+    // Ignore the saved role after a restore, because the operator wants the node to serve that
+    // data.
     outdated = persistence.state_given() || kept.configured != configured_;
-    // Without a log the files do not say whose state it is. But the replica that was asked to take
-    // over must recognise this node.
+    // Without a log, the data files do not identify their history. Keep the saved lineage anyway,
+    // because the replica that was asked to take over must recognize this node.
     asks = !outdated && kept.successor && !kept.taken && !persistence.options().log;
   }
   const bool known = lineage_.Resume(stored, asks);
@@ -63,7 +65,7 @@ Result<void> StandaloneRole::Load() {
   return replication_.delay().Resume(known, (kept ? kept->successor : configured_).has_value());
 }
 
-/// Continues in the role that the process before had.
+/// Resumes the role that the node had before the restart.
 Result<void> StandaloneRole::ResumeRole(FailoverRole kept) {
   const std::optional<PeerAddress> successor = kept.successor;
   if (successor && !kept.taken) return AskAgain(*successor, std::move(kept));
@@ -132,7 +134,7 @@ void StandaloneRole::Follow(const PeerAddress& primary) {
   BeginAsReplica(primary);
 }
 
-/// Makes a replica the primary. The next start takes `role`.
+/// Promotes this replica to primary, and saves `role` for the next startup.
 Result<void> StandaloneRole::PromoteAs(const std::optional<FailoverRole>& role) {
   if (!replication_.is_replica()) return {};
   ApplyDelay& delay = replication_.delay();
@@ -171,7 +173,7 @@ Result<bool> StandaloneRole::PromoteAt(const PromotionPoint& point) {
   return true;
 }
 
-// The primary that hands over
+// The primary's side of a failover
 
 void StandaloneRole::BeginFailover(const FailoverRequest& request) {
   failover_.Begin(request);
@@ -183,8 +185,8 @@ Result<void> StandaloneRole::AbortFailover() {
   return PromoteAs(PrimaryRole());
 }
 
-/// What a start must know if a failover has made this node the primary. The configuration alone
-/// says it where it names no primary.
+/// Returns the role to save after a failover promotes this node. Nothing needs saving if the
+/// configuration already makes it a primary.
 std::optional<FailoverRole> StandaloneRole::PrimaryRole() const {
   if (!configured_) return std::nullopt;
   FailoverRole role;
@@ -218,8 +220,8 @@ void StandaloneRole::StopServing() {
   replication_.streams().DropAll("the primary is unknown");
 }
 
-/// The state may be that of a start, which has lost records that replicas have. So the node begins
-/// a history.
+/// Resumes as the primary with a new history, because a restart may have lost records that the
+/// replicas still have.
 Result<void> StandaloneRole::ServeAgain() {
   shard_.EndFollowing();
   Result<void> begun = BeginAsPrimary();
@@ -231,7 +233,7 @@ void StandaloneRole::TakenOver() {
   replication_.FollowOver(failover_.TakenOver());
   const PeerAddress& primary = replication_.primary_link()->primary();
   std::optional<FailoverRole> kept = lineage_.role();
-  CHECK(kept.has_value());  // RecordAsked has set it
+  CHECK(kept.has_value());  // RecordAsked has saved the role.
   kept->taken = true;
   if (const Result<void> recorded = lineage_.SetRole(std::move(kept)); !recorded)
     Log(LogLevel::kWarning,
@@ -242,12 +244,12 @@ void StandaloneRole::TakenOver() {
   events_.hold_writes(false);
 }
 
-// The replica that takes over
+// The replica's side of a failover
 
 Result<void> StandaloneRole::TakeOverFrom(const Hello& primary) {
   const ReplicaLink* const link = replication_.primary_link();
   if (link != nullptr && link->online() && link->session()->welcome().node != primary.node) {
-    // If this node has taken over before, it has handed the role on since.
+    // A higher epoch means that this node took over earlier, and has since passed the role on.
     if (lineage_.get().newest().epoch > primary.lineage.newest().epoch) return {};
     return Fail(Code::kUnavailable, "the replica follows another primary");
   }

@@ -12,11 +12,12 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kRecordHeadBytes = 24;
-constexpr uint64_t kBehindMaxMs = uint64_t{1} << 40;  // so that it can be counted in microseconds
-// Bytes that were read are removed if there are so many of them, and more than of unread ones.
+// The reported lag is capped so that converting it to microseconds cannot overflow.
+constexpr uint64_t kBehindMaxMs = uint64_t{1} << 40;
+// The buffer is compacted once the consumed bytes reach this size and outnumber the unread bytes.
 constexpr size_t kMoveBytes = size_t{256} << 10;
 
-/// Writes the head of a message. Its kind and payload are in `out` already.
+/// Fills in a message's length and checksum. Its kind and payload must already be in `out`.
 void CloseMessage(std::string& out, size_t start) {
   const std::string_view rest = std::string_view(out).substr(start + 12);
   StoreInt(out.data() + start, static_cast<uint64_t>(rest.size()));
@@ -67,7 +68,7 @@ void AppendHello(std::string& out, const Hello& hello) {
   CloseMessage(out, start);
 }
 
-// A newer build may send more after the parts that this one knows.
+// Trailing bytes are ignored, because a newer build may append fields to the message.
 Result<Hello> DecodeHello(std::string_view payload) {
   ByteReader in(payload);
   Hello hello;
@@ -81,11 +82,11 @@ Result<Hello> DecodeHello(std::string_view payload) {
   hello.port = static_cast<uint16_t>(port);
   std::string_view rest = payload.substr(payload.size() - in.left());
   TRY(hello.lineage, Lineage::Decode(rest));
-  if (hello.version < kTakeOverVersion) return hello;  // older versions end here
+  if (hello.version < kTakeOverVersion) return hello;  // Older versions send no further fields.
   ByteReader more(rest);
   hello.host = std::string(more.Sized());
   hello.held_back = more.Varint();
-  if (more.left() > 0) {  // only members of a cluster say more
+  if (more.left() > 0) {  // Only cluster members send the remaining fields.
     hello.member = more.Int<uint64_t>();
     hello.incarnation = more.Int<uint64_t>();
   }
@@ -164,7 +165,7 @@ Result<Heartbeat> DecodeHeartbeat(std::string_view payload) {
   Heartbeat heartbeat;
   heartbeat.newest = in.Varint();
   heartbeat.now_ms = in.Int<TimeMs>();
-  // Older builds end here.
+  // Older builds do not send the replication lag.
   if (in.left() > 0) heartbeat.behind_ms = static_cast<TimeMs>(std::min(in.Varint(), kBehindMaxMs));
   if (!in.ok() || heartbeat.now_ms < 0 || heartbeat.now_ms > kDeadlineMax)
     return Malformed("heartbeat");
@@ -211,8 +212,8 @@ Result<Record> DecodeRecord(std::string_view payload) {
 }
 
 void MessageReader::Append(std::string_view bytes) {
-  // A full resync leaves a buffer of megabytes, which maxmemory would count after a promotion. It
-  // is freed when the link is calm again.
+  // A full resync leaves a buffer of several megabytes, which would count toward maxmemory after a
+  // promotion. Free it once traffic is light again.
   constexpr size_t kKeptBytesMax = 256 << 10;
   constexpr size_t kCalmBytesMax = 256;
   if (at_ == bytes_.size()) {

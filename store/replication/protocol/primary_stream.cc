@@ -7,8 +7,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kReplicaMessageBytesMax = uint64_t{64} << 10;  // of a message from a replica
-constexpr size_t kSnapshotUnits = 64;                             // of one step of a snapshot
+// The maximum size of a message from a replica.
+constexpr uint64_t kReplicaMessageBytesMax = uint64_t{64} << 10;
+constexpr size_t kSnapshotUnits = 64;  // units of work per step of a snapshot
 
 }  // namespace
 
@@ -32,7 +33,7 @@ Result<void> PrimaryStream::Receive(std::string_view bytes) {
     } else if (message->kind == MessageKind::kAck) {
       TRY(ack_, DecodeAck(message->payload));
     }
-    // A newer build may send other messages. They are ignored.
+    // Ignore unknown messages, which a newer build may send.
   }
 }
 
@@ -50,7 +51,7 @@ Result<void> PrimaryStream::Greet() {
   const uint64_t last = source_.log().last();
   const std::optional<uint64_t> common =
       hello_.empty ? std::nullopt : source_.lineage().CommonWith(hello_.lineage, last, hello_.last);
-  // A replica with records that are not ours would have to forget them. So it gets a full resync.
+  // A replica whose records have diverged from the primary's needs a full resync.
   const bool follows = common && (*common == hello_.last || InjectBug(Bug::kIgnoresEpoch));
   const bool there =
       follows && (hello_.last + 1 >= source_.log().first() ||

@@ -11,8 +11,10 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kPrimaryMessageBytesMax = uint64_t{1}
-                                             << 40;  // the record of a huge EXEC may be large
+constexpr uint64_t kPrimaryMessageBytesMax =
+    uint64_t{1}  // The message limit is generous, because a huge
+                 // transaction is sent as a single record.
+    << 40;
 constexpr size_t kLineBytesMax = 4096;
 
 void AppendRequest(std::string& out, std::initializer_list<std::string_view> strings) {
@@ -117,7 +119,7 @@ Result<void> ReplicaSession::Take(const Message& message) {
       denied_ = true;
       return Fail(Code::kUnavailable, "{}", message.payload);
     default:
-      return {};  // a newer build may send other messages; they are ignored
+      return {};  // Ignore unknown messages, which a newer build may send.
   }
 }
 
@@ -158,9 +160,9 @@ Result<void> ReplicaSession::TakeSnapshot(std::string_view bytes) {
   return target_.EndFullSync(welcome_, *snapshot->header(), snapshot->entries());
 }
 
-/// Invariant: records follow each other with no gap and no repeat, and neither their epoch nor
-/// their time goes back. Why: we must apply exactly what the primary has executed, and a former
-/// primary must not undo what its successor did.
+/// Invariant: sequence numbers have no gaps or repeats, and epochs and timestamps never decrease.
+/// Why: a replica must apply exactly what the primary executed, and a former primary must not undo
+/// its successor's writes.
 Result<void> ReplicaSession::TakeRecord(std::string_view payload) {
   if (state_ != State::kRecords) return Fail(Code::kDamaged, "a record before the snapshot's end");
   TRY(const Record record, DecodeRecord(payload));
