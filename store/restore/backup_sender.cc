@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-/// Tombstones, revocations and the history stay.
+/// Removes live sessions, but keeps tombstones, revocations and session history.
 void DropLiveSessions(const SnapshotPiece& piece) {
   WriteBatch batch;
   for (const SessionKey& key : piece.Tokens())
@@ -25,7 +25,8 @@ void DropLiveSessions(const SnapshotPiece& piece) {
   piece.Apply(batch);
 }
 
-/// A user's sessions may go to any shard, so the shards cannot do this themselves.
+/// Drops the sessions of blocked users. The target shards cannot do so, because a user's sessions
+/// may be restored to any shard.
 void LeaveOutBlockedUsers(const SnapshotPiece& piece, const BlockDeadlines& blocks,
                           KeptBlocks& kept) {
   const SessionSpace& sessions = piece.keys.sessions();
@@ -43,7 +44,7 @@ void LeaveOutBlockedUsers(const SnapshotPiece& piece, const BlockDeadlines& bloc
     const auto own = blocks.find(std::string(entry.key()));
     if (own == blocks.end()) return;
     batch.Delete(kBlocksDb, piece.keys.Ref(entry.key()));
-    // Two copies of a block may differ slightly, because each server converts its time.
+    // Copies of a user block may have slightly different deadlines, due to clock conversion.
     if (own->second != kNoDeadline &&
         entry.LiveAt(FromWall(own->second, piece.header.wall_offset_ms) + kSecondMs))
       ++kept.shorter;
@@ -58,7 +59,8 @@ void LeaveOutBlockedUsers(const SnapshotPiece& piece, const BlockDeadlines& bloc
 Result<void> BackupSender::Open(uint32_t databases) {
   databases_ = databases;
   for (const std::string& path : options_.snapshots) {
-    TRY_VOID(SnapshotLoader::Open(disk_, path));  // ExamineSource also accepts other formats
+    // Check that the file is a snapshot, because ExamineSource also accepts other formats.
+    TRY_VOID(SnapshotLoader::Open(disk_, path));
     TRY(sources_.emplace_back(), ExamineSource(disk_, path, {.databases = databases}));
   }
   TRY(plan_, PlanMerge(sources_, WithoutTopology::kLaterSource));

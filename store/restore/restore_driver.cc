@@ -10,7 +10,7 @@ namespace {
 
 using RestoreOperation = RestoreRequest::Operation;
 
-/// Sends `request` to all shards that this run has marked. Only the last one gets the settings.
+/// Sends `request` to every shard marked by this restore. Only the last shard gets the settings.
 Result<void> SendToMarked(TargetShards& target, const RestoreRequest& request) {
   std::vector<TargetShard*> marked;
   for (TargetShard& shard : target.all())
@@ -21,7 +21,8 @@ Result<void> SendToMarked(TargetShards& target, const RestoreRequest& request) {
   return {};
 }
 
-/// Fences all earlier runs, so that the stages of the marks no longer change.
+/// Fences off earlier restore attempts, so that they can no longer change the shards' restore
+/// marks.
 Result<void> TakeOverMarks(TargetShards& target) {
   for (TargetShard& shard : target.all())
     if (const RestoreMark mark = shard.status.mark; mark.exists())
@@ -29,7 +30,7 @@ Result<void> TakeOverMarks(TargetShards& target) {
   return {};
 }
 
-/// Whether an earlier run has loaded everything. Shards without a mark were then opened by it.
+/// Whether an earlier restore attempt loaded all data. If so, it reopened any unmarked shards.
 bool IsFullyLoaded(const TargetShards& target) {
   using enum RestoreMark::Stage;
   return target.IsAnyMarked() && target.CountAt(kLoading) == 0 &&
@@ -56,10 +57,11 @@ Result<void> CheckRestorable(TargetShards& target, const std::string& name) {
               lines);
 }
 
-/// A shard may hand slots over until it is marked, so the owners are read again afterwards.
+/// Marks all shards for the restore. Slots can migrate until then, so their owners are reread.
 Result<void> MarkAllShards(TargetShards& target, const RestoreRequest& begin) {
   const auto is_ours = [&target](const TargetShard& shard) { return target.IsOurs(shard); };
-  target.Broadcast(begin);  // so that a tool that dies leaves no shard open
+  // Mark all shards at once, so that none stays open to clients if the restore tool dies.
+  target.Broadcast(begin);
   do {
     for (TargetShard& shard : target.all()) TRY_VOID(target.Send(shard, begin));
     TRY_VOID(target.Discover());
@@ -88,7 +90,7 @@ Result<RestoreReport> RestoreBackup(Disk& disk, const RestoreOptions& options,
     const bool is_rerun = target.IsAnyMarked();
     const Result<void> marked = MarkAllShards(
         target, {.operation = RestoreOperation::kBegin, .body = report.name, .settings = settings});
-    // A client may have written to a shard just before its mark.
+    // Undo the marks on failure, since a client may have written to a shard before it was marked.
     if (!marked && !is_rerun && target.Discover())
       static_cast<void>(SendToMarked(target, {RestoreOperation::kOpen}));
     TRY_VOID(marked);
@@ -100,7 +102,8 @@ Result<RestoreReport> RestoreBackup(Disk& disk, const RestoreOptions& options,
   TRY_VOID(SendToMarked(target, {RestoreOperation::kSettle}));
   TRY_VOID(SendToMarked(target, {.operation = RestoreOperation::kPrepare, .settings = settings}));
   settings = backup.Settings();
-  TRY_VOID(options.merge_accounts(settings));  // a password may have changed meanwhile
+  // Merge the accounts again, because a password may have changed during the restore.
+  TRY_VOID(options.merge_accounts(settings));
   TRY_VOID(SendToMarked(target, {.operation = RestoreOperation::kOpen, .settings = settings}));
   for (const TargetShard& shard : target.all()) report.warning += shard.status.warning;
   return report;

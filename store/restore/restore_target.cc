@@ -15,12 +15,13 @@
 namespace cloakroom {
 namespace {
 
-/// A restore neither lifts a block nor issues an id twice.
+/// A restore must neither unblock a user nor cause an id to be issued twice.
 bool OutlivesRestore(uint32_t db) { return db == kBlocksDb || db == kSequencesDb; }
 
-/// Whether an op has nothing to do in a restore.
+/// Whether a restore should skip `op`.
 bool IsMootOp(const Keyspace& keys, const Op& op, TimeMs now) {
-  // A record of the history comes with its token's place, which another piece may have filled.
+  // A history record comes with an op that clears its token's entry. Skip that op, because another
+  // part of the backup may have restored the entry.
   if (op.kind == kOpSessionPlace)
     return op.payload.starts_with(static_cast<char>(SessionPlaceOp::Form::kEmpty));
   if (op.kind == OpKind::kPutString && op.db == kSequencesDb) {
@@ -28,12 +29,12 @@ bool IsMootOp(const Keyspace& keys, const Op& op, TimeMs now) {
     return own != nullptr &&
            ByteReader(own->value()).Int<int64_t>() >= ByteReader(op.payload).Int<int64_t>();
   }
-  // All fields of a hash may have expired on the way.
+  // A hash may be missing because all its fields expired in transit.
   return op.kind == OpKind::kSetDeadline && op.db < keys.databases() &&
          keys.Find(op.db, keys.Ref(op.key), now) == nullptr;
 }
 
-/// A session stores its creation as 40 bits before its deadline.
+/// A session's creation time must fit in a 40-bit offset from its deadline.
 bool HasStorableTimes(const Op& op) {
   SessionPlaceOp place;
   PlacedParts parts;
@@ -45,8 +46,8 @@ bool HasStorableTimes(const Op& op) {
          life_ms < TimeMs{1} << 40 && place.created + life_ms < kDeadlineMax / 2;
 }
 
-/// Whether an op keeps what the readers of its database rely on, and allocates no more than it
-/// brings. A slot move may leave holes in a string, but a snapshot is sent in order.
+/// Whether an op preserves its database's invariants and allocates no more bytes than it carries.
+/// Slot migration may leave holes in a string, but a snapshot is sent in order.
 bool IsSnapshotOp(const Keyspace& keys, const Op& op, TimeMs now) {
   if (op.kind == kOpSessionPlace) return HasStorableTimes(op);
   if (op.ForSessions() || op.kind == OpKind::kDelete) return true;
@@ -68,7 +69,7 @@ Result<bool> RestoreTarget::Admit(const RestoreRequest& request) const {
   if (request.operation == kStatus || (request.operation == kOpen && !mark.exists())) return false;
   if (request.operation == kBegin && !mark.exists()) {
     if (!IsEmpty()) return Fail(Code::kUnavailable, "the target is not empty");
-    // The topology that gives held slots to another shard may already be proposed.
+    // Wait for a slot handover to finish, because its topology change may already be proposed.
     if (context_.peers.held != nullptr && context_.peers.held->any())
       return Fail(Code::kVerbatim, "TRYAGAIN slots are migrating");
     return true;
@@ -94,7 +95,8 @@ Result<bool> RestoreTarget::Admit(const RestoreRequest& request) const {
 Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
   using enum RestoreRequest::Operation;
   using Stage = RestoreMark::Stage;
-  const uint64_t log_bytes = 2 * request.body.size() + (32 << 10);  // shifted times may be longer
+  // Reserve extra log space, because converted timestamps may take more bytes.
+  const uint64_t log_bytes = 2 * request.body.size() + (32 << 10);
   if (!shard_.durability().CanAccept(log_bytes) ||
       (!shard_.HasLogSpace(log_bytes) &&
        shard_.durability().ReserveLogSpace(log_bytes) != LogSpace::kYes))
@@ -111,9 +113,9 @@ Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
     Log(LogLevel::kNotice, "A restore has started. Until it ends, clients get LOADING");
   } else if (request.operation == kClear) {
     batch.FlushAll();
+    // Flush only nonempty row databases, because an older replica does not support all of them.
     for (uint32_t db = kUsersDb; IsRowDb(db); ++db)
-      if (keys.Size(db) > 0 && !OutlivesRestore(db))
-        batch.FlushDb(db);  // an older replica lacks some of them
+      if (keys.Size(db) > 0 && !OutlivesRestore(db)) batch.FlushDb(db);
   } else if (request.operation == kOpen) {
     Log(LogLevel::kNotice, "The restore {}", mark.is_partial() ? "was aborted" : "is complete");
   }
@@ -133,14 +135,15 @@ Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
 Result<void> RestoreTarget::CheckMemory(size_t bytes) {
   if (shard_.keys().Detached() > 0)
     return Fail(Code::kVerbatim, "TRYAGAIN the data of an earlier run is being freed");
-  // History gives way. The tolerance admits the backup of a server that was full.
+  // Session history can be evicted to make room. The tolerance lets a full server's backup fit.
   constexpr uint64_t kTolerancePart = 50;
   const MemoryBudget& budget = shard_.Measure();
   if (!budget.limited() || budget.Excess() <= shard_.keys().sessions().history().bytes() +
                                                   budget.limit() / kTolerancePart + bytes)
     return {};
   shard_.keys().sessions().RepackIndexes();
-  shard_.keys().compressor().Hurry();  // values arrive plain, and may fit only compressed
+  // Values arrive uncompressed, and may fit in memory only after compression.
+  shard_.keys().compressor().Hurry();
   return Fail(Code::kNoMemory, "the backup does not fit into a shard's memory limit of {} bytes",
               shard_.budget().limit());
 }
@@ -199,7 +202,7 @@ RestoreContents RestoreTarget::Contents(std::string_view cursor) const {
                                              ? kNoDeadline
                                              : ToWall(entry.deadline(), shard_.wall_offset_ms()));
   };
-  // A page has whole slots, because the order within a slot changes at a failover.
+  // Each page covers whole slots, because a failover changes the scan order within a slot.
   uint32_t slot = cursor.empty() ? 0 : ByteReader(cursor).Int<uint32_t>();
   for (; slot < kSlotCount && contents.blocks.size() < kPageBlocks; ++slot) {
     if (keys.SlotSize(kBlocksDb, slot) == 0 || !keys.sessions().Owns(slot)) continue;

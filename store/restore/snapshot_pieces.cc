@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-/// Sessions are removed one by one, because a flush would drop the shapes that the loader holds.
+/// Sessions are removed one by one, because a flush would drop session shapes that the loader uses.
 void EmptyPiece(const SnapshotPiece& piece) {
   const SessionSpace& sessions = piece.keys.sessions();
   const SlotSet all = ~SlotSet();

@@ -8,10 +8,11 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kRestoreRetryMs = 60'000;
-constexpr TimeMs kRestoreOomRetryMs = 5000;  // compression may free memory meanwhile
+// Out-of-memory errors are retried briefly, because compression may free memory.
+constexpr TimeMs kRestoreOomRetryMs = 5000;
 constexpr TimeMs kRestoreBackoffMaxMs = 200;
 
-/// For how long a request is retried that fails with `error`.
+/// Returns how long to keep retrying a request that fails with `error`.
 TimeMs RetrySpanOf(const Error& error) {
   constexpr std::array kTransient = {"TRYAGAIN", "CLUSTERDOWN", "UNCERTAIN", "LOADING", "BUSY"};
   const auto says = [&error](std::string_view prefix) { return error.message.starts_with(prefix); };
@@ -104,7 +105,8 @@ void TargetShards::Broadcast(RestoreRequest request) {
 }
 
 Result<void> TargetShards::CheckOwners() {
-  for (TargetShard copy : shards_) {  // a copy, so that the next step still notices lost ones
+  // Query a copy of each shard's state, so that the next request still detects lost writes.
+  for (TargetShard copy : shards_) {
     TRY_VOID(Send(copy, {}));
     if (copy.status.slots != copy.slots)
       return Fail(Code::kUnavailable, "slots have changed their owner during the restore");
