@@ -18,9 +18,10 @@ bool IsAsciiText(std::string_view text) { return std::ranges::all_of(text, absl:
 constexpr int kFoldOptions =
     UTF8PROC_STABLE | UTF8PROC_COMPOSE | UTF8PROC_COMPAT | UTF8PROC_CASEFOLD | UTF8PROC_IGNORE;
 
-/// Sorts each run of combining marks by their classes. utf8proc_map takes quadratic time for that.
+/// Sorts each run of combining marks by combining class. utf8proc_map would take quadratic time.
 void OrderMarks(std::vector<int32_t>& codes) {
-  constexpr int kCodeBits = 21;  // the class is kept above them meanwhile
+  // While sorting, the combining class is stored above the code point.
+  constexpr int kCodeBits = 21;
   const auto class_of = [](int32_t code) { return code >> kCodeBits; };
   for (int32_t& code : codes) code |= utf8proc_get_property(code)->combining_class << kCodeBits;
   for (auto end = codes.begin(); end != codes.end();) {
@@ -32,12 +33,13 @@ void OrderMarks(std::vector<int32_t>& codes) {
   }
 }
 
-/// The code points that utf8proc_map would return, or its error.
+/// Returns the same code points or error as utf8proc_map would.
 tl::expected<std::u32string, utf8proc_ssize_t> FoldWith(int more_options, std::string_view text) {
   const auto options = static_cast<utf8proc_option_t>(kFoldOptions | more_options);
   std::vector<int32_t> codes;
   codes.reserve(text.size());
-  std::array<int32_t, 32> decomposed{};  // Unicode expands no character to more than 18
+  // No Unicode character decomposes into over 18 code points.
+  std::array<int32_t, 32> decomposed{};
   while (!text.empty()) {
     utf8proc_int32_t code = 0;
     const auto read = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
@@ -61,10 +63,10 @@ bool IsInUnicode15(int32_t code) {
   return (std::ranges::upper_bound(kUnicode15Bounds, code) - std::begin(kUnicode15Bounds)) % 2 == 1;
 }
 
-/// What FoldText returns in a build with Unicode 15.0.
+/// Folds `text` as FoldText would in a build that uses Unicode 15.0.
 std::optional<std::string> FoldAsUnicode15(std::string_view text) {
   std::string folded;
-  size_t known = 0;  // the bytes at the start of `text` whose characters are in 15.0
+  size_t known = 0;  // the length of the prefix of `text` that has only Unicode 15.0 characters
   while (known < text.size()) {
     utf8proc_int32_t code = 0;
     const std::string_view rest = text.substr(known);

@@ -52,7 +52,7 @@ size_t CountFriends(const Keyspace& keys, const RowKey& list) {
   return ItemView(list.Find(keys)).size();
 }
 
-// A cursor is the last row of a page: "<since>-<user>".
+// A cursor identifies the last row of a page, in the form "<since>-<user>".
 Result<FriendPage> ListFriends(const Keyspace& keys, const RowKey& list, std::string_view cursor,
                                size_t count) {
   const ItemView rows(list.Find(keys));

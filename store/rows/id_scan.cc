@@ -11,8 +11,8 @@
 namespace cloakroom {
 namespace {
 
-// A higher id counts only for sequences that are that high themselves. Otherwise a single
-// hand-picked id would exhaust them all.
+// Ids above this threshold affect only sequences that have also passed it. Otherwise a single
+// manually chosen id could exhaust every sequence.
 constexpr int64_t kNearEndId = kIdMax - (int64_t{1} << 32);
 
 void RaiseValue(IdScan::Values& values, std::string_view name, int64_t value) {
@@ -57,7 +57,7 @@ void IdScan::RecordRow(const Keyspace& keys, const Entry& entry) {
                  [&](std::string_view item) { RecordId(name.ns, Scored::Of(item).member); });
 }
 
-/// Scans from the cursor, and returns the next one.
+/// Runs one scan step from the current cursor, and returns the next cursor.
 uint64_t IdScan::ScanOnce(const Keyspace& keys, TimeMs now) {
   static const SlotSet all = ~SlotSet();
   const SessionSpace& sessions = keys.sessions();
@@ -65,7 +65,7 @@ uint64_t IdScan::ScanOnce(const Keyspace& keys, TimeMs now) {
     case Stage::kRows:
       return keys.ScanSlots(db_, all, cursor_, now,
                             [&](const Entry& row) { RecordRow(keys, row); });
-    case Stage::kSessions:  // including ended ones, which enter the history when they are freed
+    case Stage::kSessions:  // Include ended sessions, which enter the history when freed.
       return sessions.ScanSlots(all, cursor_, [&](const SessionKey& key) {
         const Entry* const entry = sessions.table().Find(key.ref());
         if (entry->type() != ValueType::kSession) return;

@@ -23,7 +23,7 @@ Result<int64_t> TakeIds(const Keyspace& keys, std::string_view sequence, int64_t
 }
 
 void SkipIds(const Keyspace& keys, std::string_view sequence, int64_t last, WriteBatch& batch) {
-  static_cast<void>(TakeIds(keys, sequence, 0, last, batch));  // taking none cannot overflow
+  static_cast<void>(TakeIds(keys, sequence, 0, last, batch));  // Taking zero ids cannot overflow.
 }
 
 std::string UuidMaker::Next(TimeMs wall, Random& random) {
@@ -33,7 +33,8 @@ std::string UuidMaker::Next(TimeMs wall, Random& random) {
   random.Fill(random_bits.data(), sizeof random_bits);
   if (wall > wall_ || ++counter_ >> kCounterBits != 0) {
     wall_ = std::max(wall, wall_ + 1);
-    counter_ = random_bits[0] >> (64 - kCounterBits + 1);  // the highest bit leaves room to count
+    // Leave the counter's top bit clear, so that it has room to increase.
+    counter_ = random_bits[0] >> (64 - kCounterBits + 1);
   }
   const uint64_t low = counter_ & ((uint64_t{1} << kLowBits) - 1);
   return fmt::format("{:08x}-{:04x}-7{:03x}-{:04x}-{:04x}{:08x}", wall_ >> 16, wall_ & 0xffff,

@@ -8,8 +8,8 @@
 namespace cloakroom {
 namespace {
 
-/// For each slot, the first two bytes in their order that lead to it from between braces. Four
-/// pairs have the slot's checksum, so one without a closing brace is left.
+/// Returns, for each slot, the lowest two-byte hash tag that maps to it. Four byte pairs map to
+/// each slot, so there is always one without a closing brace.
 const std::array<std::array<char, 2>, kSlotCount>& TagsOfSlots() {
   static const auto tags = [] {
     std::array<std::array<char, 2>, kSlotCount> found{};

@@ -13,7 +13,7 @@ Result<RowPage> ScanRows(const Keyspace& keys, TimeMs now, uint32_t db, std::str
       first >> Table::kSlotOfCursorShift >= int64_t{kSlotCount})
     return Fail(Code::kInvalid,
                 "invalid CURSOR, must be 0 or the cursor returned by the previous call");
-  // A namespace may have few of all rows, and a row may be large. So a call's work is limited.
+  // Limit the work per call, because rows may be large and few may belong to the namespace.
   constexpr size_t kWorkAResult = 10;
   std::vector<const Entry*> found;
   size_t work = 0;
