@@ -8,7 +8,8 @@ namespace cloakroom {
 
 struct AnonymousOrder::Trees {
   absl::btree_map<Place, SessionKey> order;
-  /// Where the sessions stand that were moved, by their serials. The others stand at `created`.
+  /// The LRU timestamps of repositioned sessions, by serial. Other sessions use their creation
+  /// time.
   absl::btree_map<uint64_t, TimeMs> moved;
 };
 

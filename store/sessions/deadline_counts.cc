@@ -11,7 +11,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kChunkCellsMax = 512;
-constexpr size_t kChunkNodeBytes = 128;  // the map's node, and malloc's headers
+constexpr size_t kChunkNodeBytes = 128;  // per-chunk overhead of the map node and malloc
 
 uint64_t DeadlineKeyOf(const CountedSession& session) {
   return 2 * static_cast<uint64_t>(session.deadline) + (session.anonymous ? 1 : 0);

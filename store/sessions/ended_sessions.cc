@@ -10,7 +10,8 @@
 namespace cloakroom {
 namespace {
 
-/// The earlier tokens of a session that lead to its record: those in its slot, since its login.
+/// Returns the old tokens by which a session's history record can be found: those that are in its
+/// slot and were issued since its login.
 std::string TokensOf(const Table& table, const SessionView& session) {
   std::string tokens;
   for (size_t i = 0; i < session.rotated_count(); ++i) {
@@ -25,7 +26,8 @@ std::string TokensOf(const Table& table, const SessionView& session) {
   return tokens;
 }
 
-/// The record of a session in memory. No value: it lives, or has none.
+/// Builds the history record of an ended session that is not freed yet. Returns nullopt if the
+/// session is live or leaves no record.
 std::optional<std::string> RecordOfDead(const SessionSpace& space, const Entry& entry, TimeMs now) {
   const SessionView session = space.View(entry);
   const std::optional<SessionEnding> ending = space.EndOf(entry, session, now);

@@ -10,16 +10,16 @@
 namespace cloakroom {
 namespace {
 
-// The memory of a record in the indexes, at their usual fill.
+// The index memory per history record, at the typical load factor.
 constexpr size_t kRecordTreeBytes = 76;
-constexpr size_t kTokenTreeBytes = 23;  // for each earlier token
+constexpr size_t kTokenTreeBytes = 23;  // index memory per rotated token
 constexpr size_t kRecordTableBytes = 12;
 
 Position LocateRecord(const void* /*context*/, std::string_view key) {
   return PositionOfHash(MixBits(LoadInt<uint64_t>(key.data())));
 }
 
-/// A record's number as a key of the table.
+/// Encodes a history record's number as a table key.
 class RecordKey {
  public:
   explicit RecordKey(uint64_t number) { StoreInt(bytes_.data(), number); }

@@ -17,9 +17,10 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kScannedMax = 1024;  // up to this many sessions are scanned, and have no Summary
+constexpr size_t kScannedMax = 1024;  // Users with up to this many sessions need no Summary index.
 constexpr uint32_t kRunMax = 256;
-constexpr size_t kMissesPerSkip = 32;  // a list tries to skip runs after so many unwanted sessions
+// A listing tries to skip whole runs after this many sessions fail its filter.
+constexpr size_t kMissesPerSkip = 32;
 
 template <typename Key, typename Value>
 using Tree =
@@ -41,7 +42,7 @@ UserSession SessionOf(const BySeen::value_type& each) {
   return {order.first, order.second, named.handle, named.key, named.deadline};
 }
 
-/// A session in the order that the history gives to expired ones.
+/// A sort key that orders expired sessions as the session history does.
 struct Expiry {
   TimeMs deadline = 0;
   SessionHandle handle{};
@@ -52,12 +53,12 @@ struct Expiry {
   }
 };
 
-/// Describes up to kRunMax sessions that are adjacent by last use, so that a list can skip them.
+/// Summarizes up to kRunMax sessions that are adjacent in LRU order, so a listing can skip them.
 struct Run {
-  TimeMs latest = 0;       // the latest deadline
-  uint32_t at_latest = 0;  // how many sessions have it
+  TimeMs latest = 0;       // the latest deadline in the run
+  uint32_t at_latest = 0;  // the number of sessions with the latest deadline
   uint32_t size = 0;
-  uint32_t slot = 0;  // of all sessions; kSlotCount: they may differ
+  uint32_t slot = 0;  // the slot shared by all sessions, or kSlotCount if their slots may differ
 
   void Add(const Named& session) {
     slot = size++ == 0 || slot == session.key.slot() ? session.key.slot() : kSlotCount;
@@ -70,8 +71,8 @@ struct Run {
   }
 };
 
-/// The further indexes of a user with too many sessions to scan. Add and Remove are called after
-/// the change of `by_seen`.
+/// Additional indexes for a user with too many sessions to scan. Call Add and Remove after updating
+/// `by_seen`.
 struct Summary {
   using Expiries = absl::btree_set<Expiry, std::less<>, SlabAllocator<Expiry>>;
   using Runs = Tree<SeenSerial, Run>;
@@ -134,12 +135,13 @@ struct Summary {
 
   const BySeen& by_seen;
   Expiries by_deadline;
-  DeadlineCounts per_deadline;  // each session counts for one byte
+  // a histogram of deadlines, with a dummy size of one byte per session
+  DeadlineCounts per_deadline;
   Tree<uint32_t, uint32_t> per_slot;
-  Runs runs;  // each reaches from its key to the next; the first key is {0, 0}
+  Runs runs;  // Each run extends from its key to the next key. The first key is {0, 0}.
 };
 
-/// Keeps the `count` greatest elements, in no order.
+/// Keeps the `count` greatest elements, in unspecified order.
 void KeepGreatest(std::vector<Expiry>& all, size_t count) {
   if (all.size() <= count) return;
   std::ranges::nth_element(all, all.begin() + static_cast<ptrdiff_t>(count),
@@ -176,7 +178,7 @@ struct ManySessions::Trees {
   size_t& histogram_bytes;
   Tree<SessionHandle, SeenSerial> by_handle;
   BySeen by_seen;
-  TimeMs earliest = kDeadlineMax;  // no deadline is before it; spares Count most scans
+  TimeMs earliest = kDeadlineMax;  // a lower bound on all deadlines, which lets Count avoid scans
   std::unique_ptr<Summary> summary;
 };
 
@@ -318,10 +320,10 @@ void ManySessions::LastExpired(TimeMs time, size_t count, VisitKey visit) const 
 }
 
 size_t ManySessions::LastRevoked(TimeMs time, size_t count, VisitKey visit) const {
-  constexpr size_t kLookupCost = 16;  // in steps of an iterator
+  constexpr size_t kLookupCost = 16;  // A tree lookup costs about this many iterator steps.
   const size_t live = Count({time});
   count = std::min(count, live);
-  std::vector<Expiry> found;  // without deadlines, so ordered by handle
+  std::vector<Expiry> found;  // Deadlines are left at 0, so that the results sort by handle.
   // Handles are random, so a search by handle needs about count * size / live lookups.
   if (const Summary* const summary = trees_->summary.get();
       summary != nullptr && live * live < kLookupCost * count * size()) {

@@ -162,7 +162,7 @@ void Namespaces::ForEachByName(FunctionRef<bool(const Namespace&)> visit) const 
 }
 
 size_t Namespaces::bytes() const {
-  constexpr size_t kInOrderBytes = 64;  // a node of by_name_
+  constexpr size_t kInOrderBytes = 64;  // the size of one node in the by_name_ map
   size_t bytes = shapes_.bytes();
   ForEach([&](const Namespace& ns) {
     bytes += sizeof(Namespace) + kInOrderBytes + ns.name.size() + ns.names->bytes();

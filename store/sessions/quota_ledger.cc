@@ -14,18 +14,18 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kListedStepsEach = 1024;  // buckets per step of a command's search
-// After this many anonymous sessions with a stale position, the oldest of them is good enough.
-// The first limit applies before a call's first visit, the second between its visits.
+// After repositioning this many anonymous sessions in the LRU order, the search settles for the
+// oldest one seen. The first limit applies to the first result, and the second to each later one.
 constexpr size_t kFirstMovesMax = 4096;
 constexpr size_t kLaterMovesMax = 16;
-// For how long a namespace counts as crowded after it has reached its quota.
+// How long a namespace is preferred for eviction after it reaches its quota.
 constexpr TimeMs kCrowdedMs = kMinuteMs;
 
 uint32_t SlotOfSession(const SessionView& session) {
   return SessionKey::FromBytes(session.key).slot();
 }
 
-/// Sums the live sessions in a map of histograms by namespace id. nullptr: of all namespaces.
+/// Sums the live sessions in the histograms of `ns`, or of all namespaces if `ns` is nullptr.
 SessionCounts SumLive(const auto& histograms, const Namespace* ns, TimeMs now) {
   auto [at, end] = ns != nullptr ? histograms.equal_range(ns->id)
                                  : std::pair(histograms.begin(), histograms.end());
@@ -36,7 +36,7 @@ SessionCounts SumLive(const auto& histograms, const Namespace* ns, TimeMs now) {
 
 }  // namespace
 
-// Counts
+// Session counts
 
 bool QuotaLedger::CountsAsForeign(const SessionView& session) const {
   if (counted_ == nullptr) return false;
@@ -105,7 +105,7 @@ void QuotaLedger::BeginRecount(const SlotSet& own) const {
     if (!own[slot]) foreign += sessions_.SlotSize(slot);
     if (own[slot] != counted_->from[slot]) changed += sessions_.SlotSize(slot);
   }
-  // Starts over if that reads fewer entries.
+  // Recount from scratch if that reads fewer entries than an incremental update.
   if (foreign <= changed) counted_ = std::make_unique<CountedSlots>();
   counted_->to = own;
 }
@@ -206,9 +206,9 @@ void QuotaLedger::OldestAnonymous(const Namespace& ns, TimeMs now,
   };
   const auto is_open = [this](uint32_t slot) { return sessions_.IsOpen(slot); };
   find_more();
-  std::set<uint64_t> visited;  // their serials
+  std::set<uint64_t> visited;  // the serial numbers of the visited sessions
   AnonymousOrder::Place after{.ns = ns.id};
-  std::optional<AnonymousOrder::Item> oldest;  // of those met since the last visit
+  std::optional<AnonymousOrder::Item> oldest;  // the oldest session seen since the last result
   for (size_t moves_left = kFirstMovesMax; !sessions_.work().exceeded();) {
     std::optional<AnonymousOrder::Item> next = anonymous_order_->Next(after, is_open);
     if (!next) {

@@ -64,8 +64,9 @@ void SessionHistory::Erase(Number number) {
 
 void SessionHistory::Add(std::string_view record, size_t records_max) {
   const EndedSession added = ViewEnded(record);
+  // Rebuild the gap marker's key, because version 0.4.0 used one key for all gaps in a slot.
   if (added.is_gap())
-    records_.Insert(EncodeEnded(added.AsGap()));  // version 0.4.0 gave all gaps of a slot one key
+    records_.Insert(EncodeEnded(added.AsGap()));
   else
     records_.Insert(record);
   HistoryRecords::Found records = records_.OfUser(added.ns, added.user);
@@ -152,7 +153,7 @@ bool SessionHistory::StepCapture(size_t& budget) {
   }
 }
 
-// HistoryCuts
+// Deferred trimming of session history
 
 const HistoryCuts::Cut& HistoryCuts::Numbered(Cut cut) {
   cut.number = newest_.number + 1;
@@ -186,7 +187,7 @@ TimeMs HistoryCuts::LimitMs(uint32_t ns, uint32_t policy_id, const EndedSession&
   const auto exempt = exempt_.find(record.key);
   const auto apply = [&](const Cut& cut) {
     if (exempt != exempt_.end() && cut.number <= exempt->second) return;
-    // An expiry has the serial 0.
+    // The history record of an expired session has serial number 0.
     if (record.ended <= cut.time && record.serial <= cut.serial)
       limit_ms = std::min(limit_ms, cut.history_ms);
   };

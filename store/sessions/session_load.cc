@@ -76,7 +76,7 @@ void SessionLoader::Release(const Loaded& shape) {
     ReleaseNames(SessionShape::Read(shape.description), names);
 }
 
-/// Appends the shape to the value, and counts its use by a session.
+/// Appends the session's shape to its encoded value, and increments the shape's reference count.
 void SessionLoader::AppendShape(const Loaded& shape) {
   Namespaces& namespaces = space_.namespaces();
   AppendVarint(value_, shape.id);

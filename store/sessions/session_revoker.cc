@@ -10,12 +10,12 @@ namespace cloakroom {
 void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUserOp& op) {
   Namespace& ns = sessions_.namespaces().Make(op.ns);
   const ManySessions* const many = users_.ManyOf(ns, op.user);
-  // The serial advances on every role alike, however many sessions each has freed.
+  // The serial number advances identically on all nodes, whichever sessions each has freed.
   const uint64_t serial = sessions_.NextSerial();
   const EndCause cause = op.blocks ? EndCause::kBlocked : EndCause::kRevoked;
   if (op.blocks) sessions_.RecordIncidentFeature();
   if (many == nullptr) {
-    // The user has few sessions. They end at once.
+    // The user has few sessions, so end them immediately.
     std::vector<SessionKey> keys;
     users_.ForEachFew(ns, op.user, [&](const Entry&, const SessionView& session) {
       keys.push_back(SessionKey::FromBytes(session.key));
@@ -55,7 +55,7 @@ void SessionRevoker::TrimUser(const RecordHeader& header, const SessionTrimUserO
           header.time_ms);
     return;
   }
-  // Few sessions stay. They are taken out of the order and put into a new one.
+  // Only a few sessions survive, so move them from the user's old index to a new one.
   Revocation revocation{serial, header.time_ms, op.tombstone_until, EndCause::kCap};
   many->NewestFirst(nullptr, {header.time_ms}, [&](const UserSession& session) {
     if (session.order() <= last) return false;
@@ -85,7 +85,7 @@ size_t SessionRevoker::RevokeMany(Namespace& ns, std::string_view user,
 
 void SessionRevoker::End(const SessionKey& key, const SessionEnding& ending, TimeMs now) {
   Entry* const entry = sessions_.At(key);
-  // The session may have expired before.
+  // The session may already have expired.
   const auto ended = sessions_.EndOf(*entry, sessions_.View(*entry), now);
   writer_.Free(key.ref(), entry, ended.value_or(ending), now);
 }
@@ -93,7 +93,7 @@ void SessionRevoker::End(const SessionKey& key, const SessionEnding& ending, Tim
 void SessionRevoker::RevokeNamespace(const RecordHeader& header, const SessionMarkNamespaceOp& op) {
   Namespace& ns = sessions_.namespaces().Make(op.ns);
   const uint64_t serial = sessions_.NextSerial();
-  if (ns.counts.live == 0) return;  // earlier revocations cover everything in memory
+  if (ns.counts.live == 0) return;  // Earlier revocations already cover every session in memory.
   writer_.ReportLogin({.kind = LoginEvent::Kind::kEndAll,
                        .ns = ns.name,
                        .reason = EndCauseName(EndCause::kRevoked),
@@ -102,7 +102,7 @@ void SessionRevoker::RevokeNamespace(const RecordHeader& header, const SessionMa
   quotas_.UncountAll(ns);
   ns.revocations.push_back(
       {serial, header.time_ms, op.tombstone_until, EndCause::kRevoked, std::string(op.by)});
-  if (walking_) return;  // the present walk starts the next at its end
+  if (walking_) return;  // The running scan starts another one when it finishes.
   walking_ = true;
   walk_cursor_ = 0;
   walk_serial_ = serial;

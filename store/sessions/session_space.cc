@@ -43,8 +43,8 @@ SessionSpace::SessionSpace(uint64_t seed, CompressedValues* compressed_values)
     : SessionTable(seed, compressed_values) {}
 SessionSpace::~SessionSpace() = default;
 
-// The primary's handlers make ops from this very state, at the record's time. So what an op names
-// exists. A replica that finds otherwise has diverged and must stop.
+// The primary built each op from the same state at the record's time, so every session that an op
+// refers to must exist. A replica that finds otherwise has diverged and must stop.
 void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
   if (op.kind == kOpSessionSlide) {
     SessionSlideOp slide;
@@ -167,7 +167,7 @@ void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs
   }
   EndRotatedTokens(now);
   history().Trim(ns, user, PolicyOf(found).history_max);
-  // The sessions that DeadOf has left out must not take the place of a record that is erased.
+  // Older ended sessions that DeadOf skipped must not appear in place of an erased history record.
   if (was_ordered) history_cuts().AddForUser(found->id, user, now, serial());
 }
 
@@ -191,7 +191,7 @@ const Namespaces& SessionSpace::NamespacesOf(const Table& entries) const {
   return *old->sessions.namespaces;
 }
 
-// Freeing
+// Freeing ended sessions
 
 bool SessionSpace::FreeDue(TimeMs now, size_t budget) {
   const bool fired = table().FireDue(now, budget, [&](const KeyRef& key, Entry* entry) {
@@ -214,7 +214,7 @@ bool SessionSpace::Sweep(TimeMs now, size_t budget) {
   EndRotatedTokens(now);
   if (fired && !revoker_.busy()) history_cuts().RecordSwept(now);
   if (fired && forgotten && done) return Compact(budget);
-  // The records of freed sessions need the pages of these sessions, so compaction must keep pace.
+  // History records reuse the memory pages of freed sessions, so compaction must keep pace.
   constexpr size_t kMovesPerUnit = 4;
   if (!history().empty()) Compact(std::min(budget, table().size()) * kMovesPerUnit);
   return false;
@@ -258,7 +258,7 @@ TimeMs SessionSpace::NextDue() const {
   return Earlier(Earlier(table().NextDue(), users_.index().NextDue()), history().NextDue());
 }
 
-// Memory
+// Memory accounting
 
 Table::Memory SessionSpace::memory() const {
   Table::Memory sum;
@@ -295,7 +295,7 @@ MemoryUse SessionSpace::Use() const {
   return use;
 }
 
-// Eviction
+// Finding sessions to evict
 
 size_t SessionSpace::StoredAnonymous() const {
   size_t anonymous = 0;
@@ -303,7 +303,7 @@ size_t SessionSpace::StoredAnonymous() const {
   return anonymous;
 }
 
-// The counts ignore compression, so they only give the share of the table.
+// Session byte counts ignore compression, so they only estimate a share of the table's memory.
 size_t SessionSpace::AnonymousBytes() const {
   SessionCounts sum;
   namespaces().ForEach([&sum](const Namespace& ns) { sum += ns.counts; });
@@ -315,7 +315,8 @@ size_t SessionSpace::AnonymousBytes() const {
 
 bool SessionSpace::SampleAnonymous(TimeMs now, size_t count, RandomBits random,
                                    VisitAnonymous visit) const {
-  constexpr size_t kFew = 8;  // few: less than one session in so many
+  // Random sampling is used only if at least one in this many sessions is anonymous.
+  constexpr size_t kFew = 8;
   if (StoredAnonymous() < table().size() / kFew) return false;
   size_t found = 0;
   for (size_t tries = 2 * kFew * count; tries > 0 && found < count; --tries) {
@@ -340,7 +341,7 @@ size_t SessionSpace::WalkAnonymous(TimeMs now, size_t steps, uint64_t& cursor,
   return taken;
 }
 
-// Statistics
+// Session statistics
 
 SessionCounts SessionSpace::OwnCountsOf(const Namespace* ns, TimeMs now) const {
   SessionCounts counts = CountsOf(ns, now);
@@ -369,7 +370,7 @@ std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now
   return out;
 }
 
-// Checks
+// Consistency checks
 
 void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)> emit) const {
   ForEachEntry([&](const Entry& entry) {

@@ -37,7 +37,7 @@ std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry&
   const Namespace& ns = namespaces.At(session.ns);
   const Revocation* const revocation = ns.Covering(session.user, session.serial);
   const TimeMs deadline = entry.deadline();
-  // Whatever came first has ended the session. It may have expired before the revocation.
+  // A session ends by expiry or by revocation, whichever happened first.
   if (revocation != nullptr && revocation->time < deadline && revocation->serial <= serial_max)
     return SessionEnding{SessionEnd::kRevoked, revocation->tombstone_until, revocation->cause,
                          revocation->time,     revocation->serial,          revocation->by};
@@ -61,7 +61,7 @@ SessionTable::Flushed SessionTable::Flush() {
           std::exchange(history_, std::make_unique<SessionHistory>(seed_))};
 }
 
-// Tokens
+// Token lookup
 
 SessionTable::Found SessionTable::Find(const SessionKey& token, TimeMs now) const {
   Found found;
@@ -103,7 +103,8 @@ void SessionTable::FollowRotated(const Entry& entry, TimeMs now, Found& found) c
   }
   found = session;
   found.nonce = rotated.nonce;
-  // A later login or logout could not end the grace of a token that the session does not list.
+  // Compare with the session's last login or logout, which could not update the grace period of a
+  // token that the session does not list.
   found.old_token = now < rotated.grace_until && session.state == TokenState::kLive &&
                     rotated.rotated_at >= session.view.login_changed_at();
   if (!found.old_token) found.state = TokenState::kRotated;
@@ -125,7 +126,8 @@ const Entry* SessionTable::FindLive(const SessionKey& key, TimeMs now) const {
 }
 
 void SessionTable::RecordRemoteReuse(const SessionKey& session, std::string_view only_ns) const {
-  constexpr size_t kRecordedMax = 1000;  // whoever shows more tokens is noticed by the first ones
+  // The list of reused tokens can be capped, because the first entries already expose an attacker.
+  constexpr size_t kRecordedMax = 1000;
   if (reused_elsewhere_.size() < kRecordedMax && only_ns != kNoNamespace)
     reused_elsewhere_.insert({session, std::string(only_ns)});
 }
@@ -145,7 +147,8 @@ bool SessionTable::FitsLogout(const SessionMergeOp& merge) const {
 }
 
 TimeMs SessionTable::LastUse(const Entry& entry, const SessionView& session, TimeMs now) {
-  if (entry.clock() == 0) return session.seen;  // not used since it was made or loaded
+  // The session has not been used since it was created or loaded.
+  if (entry.clock() == 0) return session.seen;
   constexpr TimeMs kSecond = 1000;
   const TimeMs second = now / kSecond - AccessClock::IdleSeconds(entry, now);
   return std::max(session.seen, second * kSecond + kSecond - 1);
@@ -156,7 +159,7 @@ size_t SessionTable::SavedBytes(const SessionKey& key) const {
   return entry == nullptr ? 0 : entry->plain_size() - entry->value_size();
 }
 
-// Slots
+// Slot ownership
 
 void SessionTable::SetOwnSlots(const SlotSet* own, const SlotSet* held) {
   own_slots_ = own;
@@ -168,7 +171,8 @@ bool SessionTable::IsOpen(uint32_t slot) const {
 }
 
 std::optional<uint16_t> SessionTable::OpenSlot(uint16_t wanted, RandomBits random) const {
-  constexpr int kTriesMax = 1000;  // a shard with few slots is new, or about to leave
+  // Random tries rarely all fail, because only a new or departing shard has few slots.
+  constexpr int kTriesMax = 1000;
   for (int tries = 0; tries < kTriesMax && !IsOpen(wanted); ++tries)
     wanted = static_cast<uint16_t>(random() % kSlotCount);
   for (uint32_t slot = 0; slot < kSlotCount && !IsOpen(wanted); ++slot)
@@ -176,7 +180,7 @@ std::optional<uint16_t> SessionTable::OpenSlot(uint16_t wanted, RandomBits rando
   return IsOpen(wanted) ? std::optional(wanted) : std::nullopt;
 }
 
-// Scans
+// Scanning sessions
 
 uint64_t SessionTable::Scan(uint64_t cursor, TimeMs now, VisitSession visit) const {
   const auto take = [&](const Entry& entry) {
@@ -201,7 +205,7 @@ void SessionTable::ForEachEntry(FunctionRef<void(const Entry&)> visit) const {
   } while (cursor != 0);
 }
 
-// Moves
+// Exporting sessions for slot migration
 
 bool SessionTable::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slots,
                            Placed& out) const {
@@ -232,7 +236,8 @@ bool SessionTable::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slo
     if (slots[rotated.session.slot()]) return false;
     out.op.form = Form::kRotated;
     out.op.until = std::max(OrphanDeadline(view, now), rotated.grace_until);
-    // The key of a parked session disappears. Its last token leads to it however the transit ends.
+    // The key of a session that is moving between shards is temporary. Refer to its last token
+    // instead, which resolves to the session whether or not the move succeeds.
     const SessionKey last = view.rotated_key(view.rotated_count() - 1);
     const SessionNonce nonce = RotatedTokenAt(last, now)->nonce;
     const bool is_parked = nonce.chosen() ? nonce.leaves() : nonce.slot() != rotated.session.slot();
@@ -359,7 +364,7 @@ void SessionTable::EndRotatedTokens(TimeMs now) {
 }
 
 size_t SessionTable::TombstoneBytes() const {
-  constexpr size_t kBytesEach = 64;  // its block, its place in the index, its timer in the wheel
+  constexpr size_t kBytesEach = 64;  // memory per tombstone, including its index entry and timer
   return tombstones_ * kBytesEach;
 }
 

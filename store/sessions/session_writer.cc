@@ -14,8 +14,8 @@
 namespace cloakroom {
 namespace {
 
-// Replaces the nonces of earlier tokens where a session may come into yet another slot. The slot of
-// such a nonce would then tell that the session waits for another shard: see IsOutgoing.
+// Replaces the nonces of a session's old tokens when the session may change slots again. Otherwise
+// the slot in an old nonce would make IsOutgoing report a cross-shard move in progress.
 const SessionNonce kNoSuccessor = SessionNonce::Chosen({}, 0);
 
 SessionChange ChangeOf(SessionEnd reason) {
@@ -33,7 +33,7 @@ SessionChange ChangeOf(SessionEnd reason) {
   return SessionChange::kExpired;
 }
 
-/// Why an op has ended the session of a user. Only caps evict those.
+/// Returns why an op ended a user's session. Only the per-user limit evicts such sessions.
 EndCause CauseOf(SessionEnd reason) {
   if (reason == SessionEnd::kDestroyed) return EndCause::kLogout;
   if (reason == SessionEnd::kEvicted) return EndCause::kCap;
@@ -42,7 +42,7 @@ EndCause CauseOf(SessionEnd reason) {
 
 }  // namespace
 
-// Entries
+// Storing and freeing session entries
 
 Entry* SessionWriter::ClearPlace(const SessionKey& key, TimeMs now) {
   Entry* entry = sessions_.table().Find(key.ref());
@@ -82,7 +82,7 @@ Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
   CountedSession before;
   size_t kept = 0;
   if (entry != nullptr) {
-    sessions_.table().WillChange(key.ref());  // the draft may release its shape
+    sessions_.table().WillChange(key.ref());  // Encoding may release the session's old shape.
     const SessionView old = sessions_.View(*entry);
     before = sessions_.Counted(*entry, old);
     kept = HeadBytes(old, *entry);
@@ -122,7 +122,8 @@ Entry* SessionWriter::Overwrite(const SessionKey& key, Entry* entry) {
 void SessionWriter::Recount(const Entry& entry, const SessionView& session,
                             const CountedSession& before) {
   const CountedSession after = sessions_.Counted(entry, session);
-  if (after == before) return;  // also if a revocation has taken the session out of its order
+  // The counts are unchanged, as they are for a session that a revocation has already unindexed.
+  if (after == before) return;
   quotas_.Replace(session, before, after);
   if ((session.flags & SessionView::kOrdered) != 0)
     users_.index().Recount(session.ns, session.user, before, after);
@@ -191,7 +192,7 @@ void SessionWriter::ReportEnd(const SessionView& session, const SessionEnding& e
   const Namespace& ns = sessions_.NamespaceOf(session);
   if (ending.cause == EndCause::kRevoked &&
       std::ranges::count(ns.revocations, ending.serial, &Revocation::serial) > 0)
-    return;  // kEndAll has covered it
+    return;  // The namespace's kEndAll event has already reported this session.
   ReportLogin(session, {.kind = LoginEvent::Kind::kEnd,
                         .reason = EndCauseName(ending.cause),
                         .by = ending.by,
@@ -199,7 +200,8 @@ void SessionWriter::ReportEnd(const SessionView& session, const SessionEnding& e
 }
 
 void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& ending, TimeMs now) {
-  const SessionKey session_key = SessionKey::FromBytes(key.bytes);  // `key` may be in the entry
+  // Copy the key, because it may point into the entry being freed.
+  const SessionKey session_key = SessionKey::FromBytes(key.bytes);
   sessions_.table().WillChange(session_key.ref());
   const SessionView session = sessions_.View(*entry);
   ReportEnd(session, ending);
@@ -212,7 +214,7 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
   const bool counted = Withdraw(session_key, *entry, session);
   if (ending.reason == SessionEnd::kExpired)
     ++ns.counters.expired;
-  else if (counted) {  // otherwise its revocation has counted it
+  else if (counted) {  // A session covered by a revocation was already counted as revoked.
     if (ending.reason == SessionEnd::kDestroyed) ++ns.counters.destroyed;
     if (ending.reason == SessionEnd::kDestroyed && !session.anonymous()) ++ns.counters.logouts;
     if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
@@ -235,7 +237,7 @@ void SessionWriter::Renumber(const SessionKey& key) {
   Store(key, entry);
 }
 
-// Ops
+// Applying session ops
 
 void SessionWriter::ChangeRotated(std::string_view keys, FunctionRef<void(RotatedToken&)> change) {
   ReportTokens(keys);
@@ -249,7 +251,8 @@ void SessionWriter::ChangeRotated(std::string_view keys, FunctionRef<void(Rotate
 }
 
 void SessionWriter::EndGraces(const SessionKey& key, const SessionView& session, TimeMs now) {
-  sessions_.table().WillChange(key.ref());  // its rotated tokens change with it
+  // A snapshot must capture the session before its rotated tokens change.
+  sessions_.table().WillChange(key.ref());
   ChangeRotated(session.rotated, [now](RotatedToken& rotated) {
     rotated.grace_until = std::min(rotated.grace_until, now);
     if (rotated.nonce.chosen()) rotated.nonce.set_ends_ms(0);
@@ -271,12 +274,12 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
     ++ns.counters.created;
   }
   const auto change = entry == nullptr ? SessionChange::kCreated : SessionChange::kSet;
-  // An op that only slides the session, or cuts its lifetimes, leaves the version. It is no event.
+  // An op that only changes a session's expiry keeps its version, and publishes no event.
   const bool is_event = entry == nullptr || op.version != old.version;
   const bool new_owner = entry == nullptr || old.user != op.user;
   if (new_owner) {
     if (entry != nullptr) {
-      CHECK(old.anonymous());  // a session never goes from one user to another
+      CHECK(old.anonymous());  // A session is never transferred from one user to another.
       quotas_.RemoveAnonymous(old);
     }
     if (!op.user.empty()) ++ns.counters.logins;
@@ -347,7 +350,8 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
   draft_.SetItems(op);
   const uint8_t dictionary = was_compressed ? entry->trailer().dictionary : 0;
   Entry* const stored = Store(op.key, entry);
-  // A full server takes deletions and uses of a device, so they must not expand the session.
+  // Keep the session compressed, because field deletions and device updates are allowed even at the
+  // memory limit.
   if (was_compressed && (op.meta.empty() || op.sets_device()) && op.fields.empty() &&
       !stored->compressed() && stored->value_size() <= CompressedTrailer::kPlainBytesMax)
     sessions_.table().Compress(op.key.ref(), stored, HeadBytes(sessions_.View(*stored), *stored),
@@ -364,16 +368,16 @@ void SessionWriter::End(TimeMs time, const SessionEndOp& op) {
 }
 
 void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op) {
-  sessions_.table().WillChange(op.key.ref());  // its rotated tokens change with it
+  // A snapshot must capture the session before its rotated tokens change.
+  sessions_.table().WillChange(op.key.ref());
   Entry* old_entry = sessions_.At(op.key);
   const SessionView old = sessions_.View(*old_entry);
   Namespace& ns = sessions_.namespaces().At(old.ns);
   CHECK(ClearPlace(op.next, header.time_ms) == nullptr);
   Report(old, SessionChange::kRotated);
 
-  // The rotated tokens stay with the session. The grace of an older one ends with that of the
-  // newest at the latest. Otherwise the older token would give access when the newer one no
-  // longer does.
+  // The session keeps its rotated tokens. Their grace periods are capped at that of the newest one,
+  // so that an older token never stays valid longer than a newer token.
   draft_.Load(old, *ns.names);
   if (old.rotated_count() >= RotatedToken::kMax) {
     const SessionKey oldest = old.rotated_key(0);
@@ -414,12 +418,12 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   Withdraw(op.key, *old_entry, old);
   Entry* const next = Store(op.next, nullptr);
   CHECK(AddToIndex(op.next, next));
-  // A session that leaves for another shard is reported there.
+  // If the session moves to another shard, that shard reports the login.
   const bool leaves = op.nonce.chosen() && op.nonce.leaves();
   if (old.anonymous() || op.abs_start != old.abs_start || (op.disarms && !leaves))
     ReportAuth(*next, old.anonymous(), header.time_ms);
 
-  // The draft has taken over the use of the shape.
+  // The draft now owns the old entry's reference to the session shape.
   old_entry = sessions_.At(op.key);
   sessions_.table().WillReplace(op.key.ref(), *old_entry);
   old_entry = sessions_.table().Resize(op.key.ref(), old_entry, RotatedToken::kBytes);
@@ -467,7 +471,7 @@ void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
   Report(sessions_.View(*entry), SessionChange::kCreated);
 }
 
-// Moves
+// Moving sessions between shards
 
 void SessionWriter::Place(TimeMs time, const SessionPlaceOp& op) {
   using Form = SessionPlaceOp::Form;
@@ -488,7 +492,7 @@ void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
     RemoveRotated(key, RotatedToken::Read(*entry).session);
     return sessions_.table().Erase(key.ref(), sessions_.table().Find(key.ref()));
   }
-  // Nodes differ in which ended sessions they have freed.
+  // Free an ended session normally, because other nodes may already have done so.
   if (const auto ending = sessions_.EndOf(*entry, sessions_.View(*entry), time)) {
     Free(key.ref(), entry, *ending, time);
     sessions_.EndRotatedTokens(time);
@@ -521,8 +525,8 @@ void SessionWriter::RemoveRotated(const SessionKey& token, const SessionKey& ses
   Store(session, entry);
 }
 
-// A session that has been rotated several times since it was sent may come under a token that
-// this shard has never seen. A twin may also be the unswept copy of a session that has left.
+// Finds stale copies by handle, because a session that was rotated several times during migration
+// may arrive under an unknown token. A copy may also remain from a session that migrated away.
 void SessionWriter::EraseStaleCopies(TimeMs time, const SessionPlaceOp& op) {
   if (op.user.empty()) return;
   const Namespace& ns = sessions_.namespaces().Make(op.ns);
@@ -534,7 +538,8 @@ void SessionWriter::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
   for (const PlacedToken& token : op.tokens) Vacate(token.key, time, 0);
   EraseStaleCopies(time, op);
   Namespace& ns = sessions_.namespaces().Make(op.ns);
-  // A login from another shard begins its lifetime here. A session of a moving slot is older.
+  // Count cross-shard logins, whose lifetime starts now, but not older sessions in a migrating
+  // slot.
   if (!op.user.empty() && op.abs_start == time) ++ns.counters.logins;
   draft_.Clear();
   SessionView& head = draft_.head;

@@ -15,10 +15,10 @@ namespace {
 constexpr uint8_t kOrderedFlag = 1;
 constexpr uint8_t kRevokedFlag = 2;
 constexpr size_t kRevocationBytes =
-    48;  // of an entry with its place and its timer, besides its key
+    48;  // The memory of a revocation, including its index entry and timer but excluding its key.
 constexpr size_t kPointerBytes = sizeof(void*);
 
-/// The value of an entry, taken apart.
+/// The decoded value of a user index entry.
 struct Value {
   TimeMs revoked_at = 0;
   ManySessions* many = nullptr;
@@ -111,7 +111,7 @@ UserIndex::User UserIndex::Find(uint32_t ns, std::string_view user) const {
 std::vector<BriefPosition> UserIndex::Few(uint32_t ns, std::string_view user) const {
   std::vector<BriefPosition> places;
   refs_.Find(Ref(ns, user).position, places);
-  // Two sessions may have the same brief position. One place then leads to both.
+  // Remove duplicates. Two sessions may share a truncated position, and one lookup finds both.
   std::sort(places.begin(), places.end());
   places.erase(std::unique(places.begin(), places.end()), places.end());
   return places;
@@ -199,7 +199,7 @@ void UserIndex::RecordRevoked(uint32_t ns, std::string_view user, TimeMs time, T
   Entry* entry = table_.Find(key);
   Write(key, entry, time, entry == nullptr ? nullptr : ReadValue(*entry).many);
   entry = table_.Find(key);
-  // If an earlier policy had a longer time, its revocation keeps that.
+  // Never shorten the lifetime of a revocation that was recorded under an earlier policy.
   table_.SetDeadline(key, entry, std::max(entry->deadline(), until));
 }
 
@@ -228,7 +228,7 @@ bool UserIndex::Sweep(TimeMs now, size_t budget) {
   return table_.FireDue(now, budget, [this](const KeyRef& key, Entry* entry) {
     const Value value = ReadValue(*entry);
     if (value.many == nullptr) return Write(key, entry, 0, nullptr);
-    key_.assign(key.bytes);  // Write may move the entry, and the key with it
+    key_.assign(key.bytes);  // Copy the key, because Write may move the entry that holds it.
     const KeyRef same = {key_, key.position};
     Write(same, entry, 0, value.many);
     table_.SetDeadline(same, table_.Find(same), kNoDeadline);

@@ -18,24 +18,24 @@ constexpr size_t kPairBytesMax = kRemoteBytes;
 constexpr size_t kTagBytes = 2;
 constexpr size_t kSlotAt = 6;
 
-constexpr uint32_t kPairsALeaf = 72;      // a leaf has up to twice as many before it splits
-constexpr uint32_t kLeavesMax = 1 << 16;  // the tags of users tell no more leaves apart
+constexpr uint32_t kPairsALeaf = 72;  // A leaf holds up to twice this many pairs before it splits.
+constexpr uint32_t kLeavesMax = 1 << 16;  // A 16-bit user tag cannot address more leaves.
 constexpr size_t kPlacesAStep = 4;
-constexpr size_t kPlacesExpected = 8;  // how many sessions a user has, mostly
+constexpr size_t kPlacesExpected = 8;  // Most users have at most this many sessions.
 
 uint16_t TagOf(const Position& user) {
   const auto tag = static_cast<uint16_t>(user.hash >> 16);
   return tag == 0 ? uint16_t{1} : tag;
 }
 
-/// Linear hashing: which of `leaves` leaves has the pairs of `tag`.
+/// Returns the index of the leaf that holds `tag`, using linear hashing.
 uint32_t LeafOf(uint16_t tag, uint32_t leaves) {
   const uint32_t half = std::bit_floor(leaves);
   const uint32_t leaf = tag & (2 * half - 1);
   return leaf < leaves ? leaf : leaf - half;
 }
 
-/// A leaf has the tags that end in the same bits, so their reversed bits are adjacent.
+/// The tags in a leaf share their low bits, so reversing the bits makes them a contiguous range.
 uint16_t ReversedTag(uint32_t bits) {
   bits = (bits & 0x5555) << 1 | (bits >> 1 & 0x5555);
   bits = (bits & 0x3333) << 2 | (bits >> 2 & 0x3333);
@@ -43,7 +43,7 @@ uint16_t ReversedTag(uint32_t bits) {
   return static_cast<uint16_t>(bits << 8 | bits >> 8);
 }
 
-/// The first order behind the leaf that has `order`.
+/// Returns the first scan position after the leaf that contains `order`.
 uint32_t EndOfLeaf(uint32_t order, uint32_t leaves) {
   const uint32_t half = std::bit_floor(leaves);
   const bool is_split = (ReversedTag(order) & (half - 1)) < leaves - half;
@@ -57,7 +57,7 @@ BriefPosition PlaceInPair(const char* pair, uint16_t user_slot, bool remote) {
           LoadInt<uint32_t>(pair + kTagBytes)};
 }
 
-/// The bytes of a pair. If the session is in its user's slot, only the first six are stored.
+/// An encoded (user, session) pair. Only six bytes are stored if the session is in its user's slot.
 struct Pair {
   char bytes[kPairBytesMax];
 
@@ -69,7 +69,7 @@ struct Pair {
   }
 };
 
-/// How many bytes of a leaf are pairs. Its last places may be free.
+/// Returns the number of bytes in use in a leaf, excluding the free space at its end.
 size_t UsedBytes(std::string_view places, size_t pair_bytes) {
   size_t used = places.size();
   while (used > 0 && TagAt(places.data() + used - pair_bytes) == 0) used -= pair_bytes;
@@ -109,7 +109,7 @@ size_t UserRefs::Add(const Position& user, const Position& session) {
   Entry* leaf = table_.Find(key);
   size_t used = 0;
   if (leaf == nullptr) {
-    // The first pair of a leaf often is the only one for a while.
+    // Allocate space for just one pair, because a new leaf often stays that small for a while.
     leaf = table_.Insert(key, ValueType::kUserIndex, Encoding::kPlain, group.pair_bytes);
   } else {
     used = UsedBytes(leaf->value(), group.pair_bytes);

@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-/// The order of lists: last seen first. Of sessions seen in one millisecond, the newest is first.
+/// Sorts sessions by last use, most recent first. Ties go to the newer session.
 bool SeenLater(const UserSession& a, const UserSession& b) { return a.order() > b.order(); }
 
 UserSession Indexed(const Entry& entry, const SessionView& session) {
@@ -27,7 +27,7 @@ UserSession Indexed(const Entry& entry, const SessionView& session) {
 UserSessions::UserSessions(SessionTable& sessions)
     : sessions_(sessions), index_(std::make_unique<UserIndex>(sessions.hash_seed())) {}
 
-// Reading
+// Reading a user's sessions
 
 const ManySessions* UserSessions::ManyOf(const Namespace& ns, std::string_view user) const {
   const ManySessions* const many = index_->Find(ns.id, user).many;
@@ -39,7 +39,7 @@ const ManySessions* UserSessions::ManyOf(const Namespace& ns, std::string_view u
 void UserSessions::ForEachFew(const Namespace& ns, std::string_view user,
                               SessionTable::VisitSession visit) const {
   const std::vector<BriefPosition> places = index_->Few(ns.id, user);
-  // The sessions are far apart in memory. So all are prefetched before the first is read.
+  // A user's sessions are scattered in memory, so prefetch them all before reading the first.
   if (places.size() > 1) {
     for (const BriefPosition& at : places) sessions_.table().PrefetchBucket(at.First());
     for (const BriefPosition& at : places) sessions_.table().PrefetchEntry(at.First());
@@ -166,11 +166,12 @@ std::set<SessionKey> UserSessions::DeadOf(const Namespace& ns, std::string_view 
     if (entry != nullptr && entry->type() == ValueType::kSession)
       take(*entry, sessions_.View(*entry));
   };
-  // Returns true if the records of this order displace those of all earlier ones.
+  // Returns true if this index yields enough history records to displace those of older indexes.
   const auto take_newest = [&](const ManySessions& many) {
-    const size_t count = sessions_.PolicyOf(&ns).history_max + 1;  // the last becomes a gap
+    // Take one extra session, which becomes the gap marker in the history.
+    const size_t count = sessions_.PolicyOf(&ns).history_max + 1;
     if (many.size() == 0) return false;
-    // One revocation covers a whole order, except the small ones that OrderMany sets aside.
+    // All sessions in an index share one revocation, except in the small indexes from OrderMany.
     if (many.made_at() == 0) {
       many.LastExpired(kDeadlineMax, many.size(), take_key);
       return false;
@@ -223,7 +224,7 @@ UserRevokedOp UserSessions::RevocationOf(const Namespace& ns, std::string_view u
           .until = at == 0 ? 0 : index_->Find(ns.id, user).revoked_until};
 }
 
-// Changing
+// Updating the user index
 
 bool UserSessions::Add(const SessionKey& key, Entry& entry, const SessionView& session) {
   const Namespace& ns = sessions_.NamespaceOf(session);
@@ -257,8 +258,8 @@ bool UserSessions::OrderMany(const Namespace& ns, std::string_view user) {
       index_->RemoveFew(ns.id, user, session.key);
       StoreOrdered(*sessions_.At(session.key), true);
     }
-  // Covered sessions are set aside, where the history finds them.
-  // A handle that occurs twice is left out, because the history has one record for each.
+  // Move revoked sessions to a detached index, where history queries find them. Duplicate handles
+  // are skipped, because the history has one record per handle.
   if (!covered.empty()) {
     CHECK(index_->Order(ns.id, user, {}, 0));
     for (const UserSession& session : covered) (void)index_->AddOrdered(ns.id, user, session);
@@ -280,7 +281,7 @@ void UserSessions::Remove(const SessionKey& key, const SessionView& session,
   }
 }
 
-// Freeing
+// Freeing revoked sessions
 
 ManySessions& UserSessions::SetAside(Namespace& ns, std::string_view user,
                                      const Revocation& revocation) {
@@ -291,12 +292,12 @@ ManySessions& UserSessions::SetAside(Namespace& ns, std::string_view user,
 
 bool UserSessions::SweepSetAside(size_t& budget,
                                  FunctionRef<void(const SessionKey&, Entry*)> release) {
-  constexpr size_t kUnitsEach = 4;  // freeing one costs as much as so many erased entries
+  constexpr size_t kUnitsEach = 4;  // Freeing a session costs as much as erasing this many entries.
   while (!set_aside_.empty()) {
     Detached& aside = set_aside_.front();
     while (aside.sessions->size() > 0) {
       if (budget == 0) return false;
-      // They are scattered over memory, so a few are prefetched together.
+      // The sessions are scattered in memory, so prefetch them in small batches.
       std::array<SessionKey, 8> keys;
       const size_t affordable = (budget + kUnitsEach - 1) / kUnitsEach;
       const size_t count = std::min({keys.size(), affordable, aside.sessions->size()});
@@ -352,7 +353,7 @@ bool UserSessions::Flushed::Drain(size_t budget) {
   return true;
 }
 
-// Checks
+// Consistency checks
 
 std::set<std::pair<uint32_t, std::string>> UserSessions::Owners() const {
   std::set<std::pair<uint32_t, std::string>> owners;

@@ -6,9 +6,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBytesPerName = 128;  // roughly: the node, the string and the vector's word
+constexpr size_t kBytesPerName = 128;  // the approximate memory overhead per field name
 
-/// Reads a varint from a value. Values are our own bytes, so it cannot be malformed.
+/// Reads a varint from a stored session. The server encoded it, so it needs no validation.
 uint64_t ReadVarint(const char*& at) {
   uint64_t value = 0;
   at = GetVarint(at, at + kVarintBytesMax, &value);

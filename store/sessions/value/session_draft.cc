@@ -17,7 +17,7 @@ void AppendTime(std::string& out, TimeMs time, size_t size) {
   out.append(reinterpret_cast<const char*>(&time), size);
 }
 
-/// The most bytes that PutValue writes, with a version before them.
+/// Returns an upper bound on the output size of PutValue, including a leading version number.
 size_t ValueBytesMax(const SessionItem& item) {
   return kVarintBytesMax + item.stored_value.size() + TextBytesMax(item.value.size());
 }
@@ -187,7 +187,7 @@ void SessionDraft::ForgetDeletions() {
       versions.push_back(item.version);
     }
   if (bytes <= kDeletedNameBytesMax) return;
-  // Drops half of the deletions at once, so that this is not done at each deletion.
+  // Drop the older half of the deletion markers at once, to amortize the cost.
   const auto middle = versions.begin() + static_cast<std::ptrdiff_t>(versions.size() / 2);
   std::nth_element(versions.begin(), middle, versions.end());
   const uint32_t newest = *middle;
@@ -195,8 +195,8 @@ void SessionDraft::ForgetDeletions() {
   fields.RemoveIf([&](const SessionItem& item) { return item.deleted && item.version <= newest; });
 }
 
-// Only a new item changes the order. So if there are as many as before, and all of them are
-// stored, they are the same.
+// Only adding a field changes the field order. The shape is therefore unchanged if the counts match
+// and no field is new.
 bool SessionDraft::KeepsShape() const {
   return loaded_ && head.ns == loaded_->ns && head.idle_ms == loaded_->idle_ms &&
          head.abs_ms == loaded_->abs_ms && meta.all().size() == loaded_->meta_count &&
@@ -307,7 +307,7 @@ bool ReplaceFields(const Entry& entry, const SessionView& session, const FieldNa
 
   ByteReader in(entry.value());
   *end++ = static_cast<char>(in.Int<uint8_t>() | SessionView::kVersions);
-  end = PutVarint(end, in.Varint());  // the shape
+  end = PutVarint(end, in.Varint());  // Copy the shape id.
   (void)in.Varint();
   end = PutVarint(end, version);
 
@@ -317,10 +317,11 @@ bool ReplaceFields(const Entry& entry, const SessionView& session, const FieldNa
     FieldNames::Skip(name);
     value += StoredText(value).bytes().size();
   }
-  const char* copied = in.at();  // up to here; the rest is copied in as few pieces as possible
+  // Tracks how far the old value has been copied, so that unchanged ranges are copied in bulk.
+  const char* copied = in.at();
   if (!versions) {
     copy(copied, session.values);
-    end = PutVarint(end, 0);  // no deletion was forgotten
+    end = PutVarint(end, 0);  // No deletion markers have been dropped yet.
     copied = session.values;
   }
   size_t found = 0;

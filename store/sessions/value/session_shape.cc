@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-// Roughly: the node, the strings and the vector's word.
+// The approximate memory overhead per session shape.
 constexpr size_t kBytesPerShape = 224;
 
 }  // namespace

@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-// The first code of each form. The codes of one form follow one another.
+// The first type code of each text encoding. Each encoding uses a contiguous range of codes.
 constexpr uint8_t kWordCode = 64;
 constexpr uint8_t kHexCode = 128;
 constexpr uint8_t kLineCode = 160;
@@ -23,15 +23,15 @@ constexpr uint8_t kLongLineCode = 220;
 constexpr uint8_t kLongHexCode = 221;
 constexpr uint8_t kLongCode = 255;
 
-// Encoding shorter texts compactly saves nothing.
+// Strings shorter than this gain nothing from a compact encoding.
 constexpr uint32_t kEncodedCharsMin = 4;
 constexpr size_t kEncodedCharsMax = std::tuple_size_v<SessionText>;
 constexpr size_t kUuidBytes = 16;
 constexpr size_t kUuidChars = 36;
 
-constexpr uint8_t kNotInAlphabet = 255;  // the character is not in the alphabet
+constexpr uint8_t kNotInAlphabet = 255;
 
-/// The characters of a form by their bits, and their bits by character.
+/// Lookup tables between the characters of an alphabet and their numeric codes.
 template <size_t kSize>
 struct Alphabet {
   char chars[kSize];
@@ -55,7 +55,7 @@ constexpr Alphabet<64> kWord("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 constexpr Alphabet<64> kLine("abcdefghijklmnopqrstuvwxyz0123456789 .,:;@/-_+=%&?!*'\"()[]{}<>|#");
 constexpr Alphabet<16> kHex("0123456789abcdef");
 
-/// Two characters by their bits together.
+/// A lookup table that decodes two characters at once.
 template <size_t kSize>
 using CharPairs = std::array<std::array<char, 2>, kSize * kSize>;
 
@@ -85,7 +85,7 @@ char ByteOf(const char* digits) {
 
 bool IsDash(size_t at) { return at == 8 || at == 13 || at == 18 || at == 23; }
 
-// Functions for one form return nullptr if the text has another.
+// An encoder returns nullptr if its encoding cannot represent the text.
 
 char* PutUuid(char* out, std::string_view text) {
   for (size_t i = 0; i < kUuidChars; ++i)
@@ -108,8 +108,8 @@ char* PutIntegerBytes(char* out, std::string_view text) {
   return out + bytes;
 }
 
-/// Writes a code for a count. From `least` up to the code `end`, the code says the count. Beyond
-/// that it is `long_code`, then the count.
+/// Writes a type code and a length. Short lengths, starting at `least`, map to the codes in [code,
+/// end). Longer ones are written after `long_code`.
 char* PutCode(char* out, uint8_t code, uint8_t end, uint8_t long_code, size_t least, size_t count) {
   if (count - least < size_t{end} - code) {
     *out++ = static_cast<char>(code + (count - least));
@@ -153,7 +153,7 @@ std::string_view SixBitText(const char* at, size_t chars, const CharPairs<64>& p
     out += 4;
   };
   size_t left = chars;
-  // Reads bytes together with those before them. With the code there are always four.
+  // Each four-byte load overlaps earlier bytes, which is safe because the type code precedes them.
   for (; left >= 4; left -= 4, at += 3) put_four(LoadInt<uint32_t>(at - 1) >> 8);
   if (left > 0) {
     const size_t bytes = SixBitBytes(left);
@@ -165,7 +165,7 @@ std::string_view SixBitText(const char* at, size_t chars, const CharPairs<64>& p
 /// Whether a varint follows `code`.
 constexpr bool HasSize(uint8_t code) { return code > kUuidCode && code != kDeletedCode; }
 
-/// What a code alone says: how many things it counts, and how many bytes follow it.
+/// The element count and payload size that a type code implies.
 struct Extent {
   uint8_t count = 0;
   uint8_t bytes = 0;
@@ -215,8 +215,7 @@ std::string_view UuidText(const char* bytes, SessionText& buffer) {
 char* Encode(char* out, std::string_view text) {
   const size_t size = text.size();
   const bool digit = kHex.BitsOf(text[0]) != kNotInAlphabet;
-  // An integer is never longer than its digits encoded as hex, which are shorter than six bits
-  // each.
+  // Try the encodings from most to least compact: integer, hex, then six bits per character.
   if ((digit || text[0] == '-') && size <= kIntegerTextMax)
     if (char* const end = PutIntegerBytes(out, text)) return end;
   if (digit && size % 2 == 0 && kHex.Has(text)) return PutHex(out, text);

@@ -17,11 +17,11 @@ namespace {
 
 constexpr uint64_t kU40Mask = (uint64_t{1} << 40) - 1;
 
-// A lookup prefetches only the start of an entry. A walk prefetches the rest as it advances.
+// A lookup prefetches only the start of an entry. Iterating over the fields prefetches the rest.
 constexpr size_t kPrefetchedBytes = 512;
 constexpr size_t kPrefetchAheadBytes = 1536;
 
-/// Reads what SessionDraft::Encode has written, from front to back. It checks nothing again.
+/// Reads the output of SessionDraft::Encode sequentially, without validating it.
 class Cursor {
  public:
   explicit Cursor(const char* at) : at_(at) {}
@@ -49,7 +49,7 @@ class Cursor {
   const char* at_;
 };
 
-/// The position of a walk over the items.
+/// The current position in an iteration over a session's fields and metadata.
 struct ItemCursor {
   const char* name;
   const char* value;
@@ -181,7 +181,7 @@ std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body
   const auto has = [flags](uint8_t flag) { return (flags & flag) != 0; };
   SessionBody out;
   ByteReader in(body);
-  bool well_formed = in.Varint() <= UINT32_MAX;  // the version
+  bool well_formed = in.Varint() <= UINT32_MAX;  // The session's version must fit in 32 bits.
   out.serial = in.Varint();
   (void)in.Bytes(kU40);
   out.user = in.Sized();
@@ -222,7 +222,7 @@ size_t SessionItem::Bytes() const {
 }
 
 uint64_t ItemBytesBound(const SessionView& session, const Entry& entry) {
-  // A name is in the dictionary, or else written out in the shape's description.
+  // Each field name is either in the dictionary or spelled out in the shape's description.
   const uint64_t count = uint64_t{session.meta_count} + session.field_count;
   return entry.plain_size() * kTextPerStoredMax + count * FieldNames::kNameBytesMax +
          session.description.size();
@@ -269,7 +269,7 @@ uint32_t CountClientMeta(const SessionView& session, const FieldNames& names) {
 
 std::string_view DeviceBytes(const SessionView& session, const FieldNames& names) {
   if (!HasDevice(session, names)) return {};
-  // The value is not text, so it is stored verbatim, after its code and size.
+  // The device data is binary, so it is stored verbatim after its type code and size.
   const StoredText stored(PlainValues(session));
   return stored.bytes().substr(stored.bytes().size() -
                                std::min(stored.TextSize(), stored.bytes().size()));
