@@ -17,12 +17,13 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint32_t kClockEach = 16;  // evictions between two readings of the clock
+constexpr uint32_t kClockEach = 16;  // the number of evictions between clock checks
 constexpr size_t kDrainEach = 64;    // entries of detached tables that are freed for each eviction
-constexpr int kMissesMax = 64;       // samples without a candidate
-constexpr uint32_t kNoDatabase = std::numeric_limits<uint32_t>::max();  // stands for sessions
-constexpr size_t kWalkStepsEach = 64;  // buckets between two readings of the clock
-constexpr size_t kWalkStepsMin = 256;  // buckets for a full pool, unless the walk ends before
+constexpr int kMissesMax = 64;       // the limit on samples that find nothing to evict
+// The database number that marks an eviction candidate as a session.
+constexpr uint32_t kNoDatabase = std::numeric_limits<uint32_t>::max();
+constexpr size_t kWalkStepsEach = 64;  // buckets scanned between clock checks
+constexpr size_t kWalkStepsMin = 256;  // buckets to scan even if the candidate pool is full
 
 }  // namespace
 
@@ -30,18 +31,18 @@ Evictor::Evictor(Keyspace& keys, MemoryBudget& budget, Clock& clock, uint64_t se
     : keys_(keys), budget_(budget), clock_(clock), random_(seed) {}
 
 void Evictor::set_options(const Options& options) {
-  // A score has no meaning under another policy.
+  // Eviction scores are not comparable across policies.
   if (options.policy != options_.policy) pool_.clear();
   options_ = options;
   if (!options.enabled) options_.policy = EvictionPolicy::kNone;
   stuck_ = false;
 }
 
-// It need not be secret which entries are evicted.
+// Eviction does not need cryptographically secure randomness.
 uint64_t Evictor::NextRandom() { return SplitMix64(random_); }
 
-// The time for eviction in one iteration, on Redis's scale. Up to 10, each step is 50 us. Then each
-// adds 15 %. 100 means no limit.
+// Returns the eviction time budget per iteration, using Redis's tenacity scale. Each level up to 10
+// adds 50 us, each further level adds 15%, and 100 means unlimited.
 int64_t Evictor::IterationUs() const {
   constexpr double kStepUs = 50;
   const double tenacity = options_.tenacity;
@@ -56,12 +57,12 @@ Evictor::Outcome Evictor::FreeMemory(size_t bytes, TimeMs now, MayLog may_log, C
   // One eviction may take long if sessions must be searched.
   const bool walks = options_.policy == EvictionPolicy::kSessionsAnonymousFirst;
   const uint32_t clock_each = walks ? 1 : kClockEach;
-  bool log_refuses = false;  // the log takes no eviction, so there may be candidates left
+  bool log_refuses = false;  // If the log rejects evictions, there may still be candidates left.
   Outcome outcome = Outcome::kAll;
   int64_t began_us = -1;
   for (uint32_t ended = 0; !budget_.HasCapacityFor(bytes); ++ended) {
     if (began_us < 0) began_us = clock_.MonotonicUs();
-    // A command that needs memory also frees detached tables. Writers could outrun the sweep.
+    // Also free detached tables here, because writers could outpace the background sweep.
     keys_.DrainDetached(kDrainEach);
     if (ended % clock_each == clock_each - 1 &&
         used_us_ + (clock_.MonotonicUs() - began_us) >= IterationUs()) {
@@ -77,7 +78,8 @@ Evictor::Outcome Evictor::FreeMemory(size_t bytes, TimeMs now, MayLog may_log, C
         outcome = Outcome::kNothing;
         break;
       }
-      budget_.set_promised(0);  // promised in vain: the command that waits for it is refused
+      // Cancel the memory reservation, which cannot be met. The waiting command will be refused.
+      budget_.set_promised(0);
     }
     budget_.Measured(keys_.Use());
   }
@@ -146,7 +148,7 @@ uint64_t Evictor::Score(const Entry& entry, TimeMs now) const {
   }
 }
 
-/// Adds a candidate to the pool, if the pool has space or its worst one is worse.
+/// Adds an eviction candidate to the pool if there is room, or if it beats the worst candidate.
 void Evictor::Consider(uint64_t score, uint32_t db, std::string_view key) {
   const auto at = std::lower_bound(
       pool_.begin(), pool_.end(), score,
@@ -161,7 +163,7 @@ void Evictor::Consider(uint64_t score, uint32_t db, std::string_view key) {
     pool_.insert(pool_.begin() + place, Candidate{score, db, std::string(key)});
     return;
   }
-  // The worst candidate is replaced. Its string keeps its memory.
+  // Replace the worst eviction candidate, reusing its string buffer.
   std::rotate(pool_.begin(), pool_.begin() + 1, pool_.begin() + place);
   Candidate& candidate = pool_[static_cast<size_t>(place - 1)];
   candidate.score = score;
@@ -208,7 +210,8 @@ bool Evictor::EvictAny(TimeMs now, Commit commit) {
     for (int tries = 0; tries < kMissesMax; ++tries) {
       const Entry* const entry = keys_.Sample(db, NeedsDeadline(), random);
       if (entry == nullptr) break;
-      const std::string name(entry->key());  // the entry is deleted before its name is logged
+      // Copy the key, because the entry is deleted before the op is logged.
+      const std::string name(entry->key());
       const KeyRef key = keys_.Ref(name);
       if (IsProtected(key.position)) continue;
       Evict(db, key, now, commit);
@@ -220,7 +223,7 @@ bool Evictor::EvictAny(TimeMs now, Commit commit) {
 
 void Evictor::Evict(uint32_t db, const KeyRef& key, TimeMs now, Commit commit) {
   const Entry* const entry = keys_.FindStored(db, key);
-  // An entry past its deadline counts as expired, when the delete meets it.
+  // Deleting an entry that is past its deadline counts as an expiry, not an eviction.
   const bool live = KeyLives(*entry, now);
   if (live) ++counters_.evicted_keys;
   batch_.Delete(db, key);
@@ -229,9 +232,8 @@ void Evictor::Evict(uint32_t db, const KeyRef& key, TimeMs now, Commit commit) {
   if (live && observer != nullptr) observer->KeyEvicted(db, key.bytes);
 }
 
-// If many sessions are anonymous, a few are sampled for each eviction, as with keys. If few are, a
-// walk over all sessions finds them. A small space is searched completely before the first
-// eviction.
+// Evicts an anonymous session. If such sessions are common, candidates are sampled as for keys. If
+// they are rare, a scan finds them. A small table is scanned completely before the first eviction.
 bool Evictor::EvictSession(TimeMs now, Commit commit) {
   const auto random = [this] { return NextRandom(); };
   const SessionSpace& sessions = keys_.sessions();
@@ -248,17 +250,17 @@ bool Evictor::EvictSession(TimeMs now, Commit commit) {
   } else if (walk_.steps > 0 || pool_.size() < wanted) {
     walk_.steps += sessions.WalkAnonymous(now, kWalkStepsEach, walk_.cursor, consider);
     const bool full = pool_.size() == kPoolMax && walk_.steps >= kWalkStepsMin;
-    if (walk_.cursor != 0 && !full) return true;  // the search continues there in the next call
+    if (walk_.cursor != 0 && !full) return true;  // The next call resumes the scan.
     walk_.steps = 0;
     if (walk_.cursor == 0 && !std::exchange(walk_.found, false) && pool_.empty())
-      return false;  // the counted sessions are dead, and wait for the sweep
+      return false;  // The remaining anonymous sessions have ended and are waiting to be freed.
   }
   while (!pool_.empty()) {
     const TimeMs used_then = kDeadlineMax - static_cast<TimeMs>(pool_.back().score);
     const SessionKey key = SessionKey::FromBytes(pool_.back().key);
     pool_.pop_back();
     const SessionSpace::Found found = sessions.Find(key, now);
-    // The session may have ended, been used, or got a user or a new token since it was found.
+    // The session may have been ended, used, logged in or rotated since it became a candidate.
     if (IsProtected(key.position()) || found.state != SessionSpace::TokenState::kLive ||
         found.old_token || !found.view.anonymous() ||
         SessionSpace::LastUse(*found.entry, found.view, now) != used_then)
@@ -266,7 +268,7 @@ bool Evictor::EvictSession(TimeMs now, Commit commit) {
     EndSession(key, found.view, now, commit);
     return true;
   }
-  return true;  // all candidates were outdated; others are searched
+  return true;  // All eviction candidates were stale, so the next call looks for new ones.
 }
 
 // A namespace that hits its quota loses its anonymous sessions before any other namespace does.
@@ -282,7 +284,8 @@ bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
   });
   if (!sessions.work().End() && !oldest) return true;  // the next call continues the search
   if (!oldest) return false;
-  sessions.quotas().RecordCrowded(*ns, now);  // only these evictions keep it below its quota
+  // Keep preferring this namespace, since it is below its quota only because of these evictions.
+  sessions.quotas().RecordCrowded(*ns, now);
   EndSession(*oldest, sessions.Find(*oldest, now).view, now, commit);
   return true;
 }
@@ -294,10 +297,10 @@ void Evictor::EndSession(const SessionKey& key, const SessionView& session, Time
   ++counters_.evicted_keys;
 }
 
-// How long the token of an evicted session stays a tombstone. A flood of sessions must not fill
-// memory with tombstones. So there is a limit, above which none is left. It is higher for tokens
-// that were made elsewhere, because these are more likely to be put again. Tombstones cannot be
-// evicted, so they also take no more than the anonymous sessions, which logins can still displace.
+// Returns the tombstone lifetime for an evicted session. Tombstone memory is capped, so that a
+// flood of sessions cannot fill memory with them. The cap is higher for client-generated tokens,
+// which are more likely to be stored again. Tombstones cannot be evicted, so they are also limited
+// to the memory of the anonymous sessions, which logins can displace.
 TimeMs Evictor::TombstoneMs(const SessionView& session) const {
   const SessionSpace& sessions = keys_.sessions();
   const bool foreign = (session.flags & SessionView::kByPut) != 0;

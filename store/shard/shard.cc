@@ -17,29 +17,28 @@
 namespace cloakroom {
 namespace {
 
-// Without writes and deadlines, a record without ops is logged this often, to tell the time.
+// On an idle shard, an empty record is logged at this interval to advance the log's time.
 constexpr TimeMs kIdleTimeMs = 1000;
-// For how long a deadline may still arrive that a client has computed by a wall clock which was
-// since set back.
+// After the wall clock is set back, clients may send deadlines based on the old time for this long.
 constexpr TimeMs kSetBackMs = 60'000;
-// A larger buffer was made by one huge EXEC or by a restore, and is freed.
+// A buffer that a huge transaction or a restore has grown beyond this size is freed after use.
 constexpr size_t kKeepBytesMax = 128 << 10;
-// For how long memory is kept for a command that waits for it but does not return.
+// How long memory stays reserved for a waiting command that is not retried.
 constexpr TimeMs kPromiseMs = 100;
 // The size of the ops that one eviction logs, unless its key is large.
 constexpr size_t kEndBytes = 256;
-// Values are expanded for good only while this part of the limit stays free for writes.
+// Values are decompressed permanently only while 1/N of the memory limit stays free for writes.
 constexpr uint64_t kLimitsAReserve = 32;
-// A primary keeps this part of the limit free of ordinary history. Writes then rarely wait for an
-// eviction, and replicas with the same limit rarely drop records by themselves.
+// A primary evicts ordinary session history to keep 1/N of the memory limit free. Writes then
+// rarely wait for an eviction, and replicas with the same limit rarely drop records on their own.
 constexpr uint64_t kFreeOfHistoryPart = 64;
-// The part of the limit by which history may exceed it: see EvictHistoryLocally.
+// Session history may temporarily exceed the memory limit by 1/N: see EvictHistoryLocally.
 constexpr uint64_t kHistoryExcessPart = 8;
 constexpr size_t kHistoryBytesPerUnit = 256;
-// How much a replica sweeps for each record.
+// The sweep budget that a replica spends on each record it applies.
 constexpr size_t kFollowUnitsMin = 8;
 constexpr size_t kFollowBytesPerUnit = 16;
-// From this size on, a write that cannot fit is refused before it evicts anything.
+// A write of at least this size that cannot fit is refused before it evicts anything.
 constexpr size_t kLargeWriteBytes = 64 << 10;
 
 uint64_t RandomSecret(Random& random) {
@@ -48,9 +47,9 @@ uint64_t RandomSecret(Random& random) {
   return secret;
 }
 
-/// Whether `ops`, which are not applied yet, do more to any session than extend it or record its
-/// device. A replica that lacks such an op finds it due or the cookie unknown, and forwards the
-/// read.
+/// Whether the pending `ops` change a session other than by extending it or recording its device. A
+/// replica can safely lag on those two changes, because it forwards a read if the session is due
+/// for extension or the device cookie is unknown.
 bool ChangesSessions(const SessionSpace& sessions, std::string_view ops, TimeMs now) {
   OpReader reader(ops);
   std::vector<std::string_view> strings;
@@ -95,7 +94,7 @@ TimeMs Shard::largest_wall_offset_ms() const {
   return clock_.offsets().LargestFrom(now() - kSetBackMs);
 }
 
-// Changes
+// Committing changes
 
 RecordHeader Shard::NextHeader() const {
   return {.sequence = log_.last() + 1,
@@ -109,15 +108,15 @@ inline void Shard::Write(const RecordHeader& header, std::string_view ops) {
   if (!ops.empty()) last_change_ = header.sequence;
 }
 
-/// The only place where a primary makes records.
+/// This function is the only place where a primary creates log records.
 inline void Shard::Append(const RecordHeader& header, std::string_view ops) {
   if (header.sequence == 1) [[unlikely]]
     return Write(header, Beginning().append(ops));
   Write(header, ops);
 }
 
-/// The ops that precede those of the first record. With them, a reader of the whole log begins with
-/// the same policy as this node.
+/// Returns the ops to prepend to the first record, so that replaying the whole log starts with the
+/// same default policy as this node.
 std::string Shard::Beginning() const {
   const SessionPolicy& policy = keys_.sessions().PolicyOf(nullptr);
   WriteBatch batch;
@@ -161,7 +160,7 @@ void Shard::AbandonRecord() {
   open_ops_.clear();
 }
 
-// Expiry
+// Freeing expired entries
 
 bool Shard::Sweep(size_t budget) {
   const bool freed = SweepDead(budget);
@@ -176,7 +175,7 @@ bool Shard::Sweep(size_t budget) {
 
 bool Shard::SweepDead(size_t budget) {
   CHECK(!open_);
-  // A dead entry is freed only when it is dead by the log's time, as on a replica.
+  // Entries are freed only once they have expired by the log's time, exactly as on a replica.
   if (!keys_.Sweep(InjectBug(Bug::kExpiresByOwnClock) ? now() : log_.last_time(), budget))
     return false;
   if (following_ || time_held_) return true;
@@ -197,7 +196,7 @@ void Shard::EndDue(size_t budget) {
   (void)keys_.Sweep(now(), budget);
 }
 
-// The state as a whole
+// Loading, replication and role changes
 
 void Shard::Replay(const RecordHeader& header, std::string_view ops) {
   CHECK(!open_ && header.epoch >= epoch_);
@@ -221,7 +220,7 @@ void Shard::Follow(const RecordHeader& header, std::string_view ops) {
   changes_ += ops.empty() ? 0 : 1;
   Write(header, ops);
   keys_.Apply(header, ops);
-  // A replica that catches up receives entries faster than its sweep frees those that have ended.
+  // Sweep here, because a replica that is catching up outpaces its background sweep.
   if (budget_.limited() &&
       (HasExpired(keys_, header.time_ms) || keys_.sessions().IsFreeingRevoked()))
     (void)keys_.Sweep(header.time_ms, kFollowUnitsMin + ops.size() / kFollowBytesPerUnit);
@@ -229,8 +228,8 @@ void Shard::Follow(const RecordHeader& header, std::string_view ops) {
 
 void Shard::EndFollowing() {
   if (!std::exchange(following_, false)) return;
-  // A replica may take over a state of an earlier epoch, and then be promoted into an epoch that it
-  // had before.
+  // Reset the acknowledgement counts, because an epoch number can recur if a replica syncs from an
+  // earlier epoch and is then promoted.
   replica_acks_.ForgetCounts();
   clock_.Lead();
 }
@@ -238,7 +237,8 @@ void Shard::EndFollowing() {
 void Shard::BeginEpoch(uint64_t epoch) {
   CHECK(!following_ && !open_ && epoch > epoch_);
   epoch_ = epoch;
-  replica_acks_.set_awaited(0);  // an earlier term may have awaited a record beyond this log
+  // An earlier epoch may have awaited a record beyond the end of this log.
+  replica_acks_.set_awaited(0);
   Append(NextHeader(), {});
 }
 
@@ -260,7 +260,7 @@ void Shard::Restart(const RecordHeader& newest) {
 
 void Shard::Reset() {
   WriteBatch batch;
-  batch.FlushAll();  // tells watches, client-side caches and subscribers
+  batch.FlushAll();  // The flush notifies WATCH, client-side caches and subscribers.
   Commit(batch);
   InterruptCapture();
   keys_.Reset();
@@ -299,7 +299,7 @@ uint64_t Shard::Reached(AckLevel level) const {
   if (level == AckLevel::kMemory) return log_.last();
   if (level < AckLevel::kReplicas) return durability_.Reached(level);
   if (level == AckLevel::kReaders) return replica_acks_.read_index();
-  // The reply keeps the server's own promise, too.
+  // A reply must also wait for the server's configured durability level.
   const bool syncs = level == AckLevel::kSafe && durability_.has_journal();
   const AckLevel promised = syncs ? AckLevel::kDisk : durability_.promised();
   const uint64_t here = promised == AckLevel::kReplicas ? log_.last() : Reached(promised);
@@ -315,7 +315,7 @@ bool Shard::HasReached(AckLevel level, uint64_t sequence) const {
   return Reached(level) >= sequence || (sequence <= released_ && level != AckLevel::kReaders);
 }
 
-// Memory
+// Enforcing the memory limit
 
 void Shard::SetMemoryOptions(const MemoryOptions& options) {
   budget_.set_limit(options.limit_bytes);
@@ -332,14 +332,15 @@ const MemoryBudget& Shard::Measure() {
   return budget_;
 }
 
-// If the log could not take the evictions, all later replies would wait for them.
+// Evict only while the log accepts writes, or all later replies would wait for the eviction
+// records.
 bool Shard::LogsEvictions() const {
   return !following_ && !loading_ && !time_held_ && !durability_.Refuses() &&
          !HasRestoreMark(keys_);
 }
 
-/// Data from a file, a primary or a backup arrives faster than the sweep could make room for it.
-/// This does work in proportion to what the last iteration has added.
+/// Frees memory in proportion to what the last iteration added. Data from a file, a primary or a
+/// backup arrives faster than the background sweep could make room for it.
 void Shard::OffsetGrowth() {
   evictor_.history().SampleBuffers(steady(), loading_);
   if (!loading_ && HasRestoreMark(keys_)) [[unlikely]]
@@ -359,9 +360,8 @@ bool Shard::EvictOrdinaryHistory(size_t bytes, size_t records_max) {
   return false;
 }
 
-/// Returns false if more than `bytes_max` must go. History may exceed the limit while memory is
-/// about to become free: loaded values will be compressed, expired entries freed, and anonymous
-/// sessions evicted by the primary.
+/// Returns false if more than `bytes_max` of history must be evicted. History may exceed the limit
+/// while memory is about to be freed by compression, expiry or the primary's evictions.
 bool Shard::EvictHistoryLocally(size_t bytes_max) {
   if (!evictor_.history().HasRecords() || !Measure().IsOver()) return true;
   const size_t excess_max = budget_.limit() / kHistoryExcessPart;
@@ -375,7 +375,7 @@ bool Shard::EvictHistoryLocally(size_t bytes_max) {
       bytes_max);
 }
 
-// On a replica, an eviction would be a record that the primary lacks.
+// A replica never evicts keys, because that would create a record that the primary lacks.
 bool Shard::FreeMemory() { return following_ || RunEvictor(0) != Evictor::Outcome::kNothing; }
 
 Shard::Reservation Shard::Reserve(const WriteBatch& batch, size_t credit, size_t& reserved) {
@@ -390,7 +390,7 @@ Shard::Reservation Shard::Reserve(size_t bytes, std::span<const Position> positi
   const size_t available = bytes - std::min(bytes, credit);
   if (available == 0 || available <= reserved || budget_.HasCapacityFor(available))
     return Reservation::kYes;
-  // A command that would not even fit an empty shard is refused before it empties this one.
+  // Refuse a command that would not fit even in an empty shard, before it evicts everything.
   if (available + budget_.outside() > budget_.limit()) return Reservation::kNo;
   const EvictionPolicy policy = evictor_.options().policy;
   if (available >= kLargeWriteBytes &&
@@ -403,8 +403,8 @@ Shard::Reservation Shard::Reserve(size_t bytes, std::span<const Position> positi
   const Evictor::Outcome outcome = EvictFor(available);
   reserved = outcome == Evictor::Outcome::kNothing ? 0 : available;
   if (outcome == Evictor::Outcome::kPart) return Reservation::kLater;
-  // This holds even if there was too little to evict. The command's own key may be evicted, and
-  // then it needs less memory.
+  // Rerun the command after any eviction, even one that freed too little. If the command's own key
+  // was evicted, it may now need less memory.
   if (log_.last() + open_ops_.size() != before) return Reservation::kAgain;
   return outcome == Evictor::Outcome::kNothing ? Reservation::kNo : Reservation::kYes;
 }
@@ -412,7 +412,7 @@ Shard::Reservation Shard::Reserve(size_t bytes, std::span<const Position> positi
 bool Shard::ContinueEvictingFor(size_t bytes) { return EvictFor(bytes) == Evictor::Outcome::kPart; }
 
 Evictor::Outcome Shard::EvictFor(size_t bytes) {
-  // Memory that is kept for a waiting command is meant for this one, or goes to this larger one.
+  // Release the memory reservation to this command, which either made it or needs even more.
   if (bytes >= budget_.promised()) budget_.set_promised(0);
   const Evictor::Outcome outcome = RunEvictor(bytes);
   if (outcome == Evictor::Outcome::kPart) {

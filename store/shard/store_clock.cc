@@ -9,19 +9,19 @@
 namespace cloakroom {
 namespace {
 
-// A better estimate of the primary's time may be a little lower. Then now() stands still until it
-// is reached. If it is lower by more than this, now() goes back.
+// If the estimate of the primary's time drops by at most this much, now() pauses until the estimate
+// catches up. After a larger drop, now() moves backward.
 constexpr TimeMs kStandStillMs = 1000;
-// Two times are compared as if they were wrong by so much. They are rounded, and clocks drift.
+// The tolerance for comparing times, which allows for rounding and clock drift.
 constexpr int64_t kInexactUs = 100'000;
-// For this long after a new connection, both the old time and what the new primary says count. Then
-// only the latter does.
+// For this long after reconnecting, a replica considers its old time estimate as well as the new
+// primary's time. Afterwards it uses only the new primary's time.
 constexpr int64_t kDoubtUs = 10'000'000;
-// Two clocks that NTP steers differ in speed by at most one part in so many.
+// The rates of two clocks synchronized by NTP differ by at most 1/N.
 constexpr int64_t kDriftPart = 1000;
-// The saved offset of a replica lags if the disk was full, by at most this much.
+// The most that a replica's saved clock offset may lag, for example after the disk was full.
 constexpr TimeMs kOffsetLagsMs = 10'000;
-// The offset of a replica is saved when it has changed by this much.
+// A replica saves its clock offset whenever it changes by this much.
 constexpr int64_t kOffsetMovedUs = 10'000;
 
 }  // namespace
@@ -54,7 +54,7 @@ void StoreClock::Read(TimeMs newest) {
     ++version_;
   }
   if (!is_off) return;
-  // Records of this millisecond have the old offset.
+  // Records already written in this millisecond keep the old clock offset.
   offsets_.Set({std::max({now_, newest + 1, offsets_.newest_since() + 1}), wall_offset_ms});
   ++version_;
 }
@@ -66,8 +66,8 @@ void StoreClock::Advance(TimeMs span_ms) {
   offsets_ = WallOffsets(offsets_.newest() - span_ms);
 }
 
-/// Whether `kept` is from the same start of the machine. A clock that is far behind the log is not
-/// the same one.
+/// Whether `kept` was saved since the machine last booted. A boot clock far behind the log is
+/// treated as a different boot.
 bool StoreClock::IsSameBoot(const State& kept, TimeMs newest) {
   return !boot_.empty() && kept.boot == boot_ &&
          (clock_.BootUs() + kept.boot_offset_us) / 1000 >= newest - kOffsetLagsMs;
@@ -86,8 +86,8 @@ void StoreClock::Resume(const State& kept, TimeMs newest) {
   if (IsSameBoot(kept, newest)) {
     boot_offset_us_ = std::max(kept.boot_offset_us, newest * 1000 - clock_.BootUs());
   } else {
-    // A replica learns its time from messages, which are late. A small skew comes from that, and
-    // must not shift the times that clients see.
+    // Message latency gives a replica a small clock skew, which must not shift the times that
+    // clients see.
     const bool is_skewed = std::abs(kept.wall_offset_ms - offsets_.newest()) > 2 * kOffMaxMs;
     const TimeMs wall_offset_ms = is_skewed ? kept.wall_offset_ms : offsets_.newest();
     boot_offset_us_ =
@@ -102,7 +102,7 @@ void StoreClock::Resume(const State& kept, TimeMs newest) {
 
 void StoreClock::Lead() {
   whose_ = Whose::kOwn;
-  // If now() stands still, it continues at once, because others already count from it.
+  // If now() is paused, resume it immediately, because other nodes already base their time on it.
   boot_offset_us_ = std::max(boot_offset_us_, now_ * 1000 - clock_.BootUs());
 }
 
@@ -119,7 +119,7 @@ void StoreClock::ForgetOffsets() {
 void StoreClock::OnPrimaryTime(TimeMs now, const WallOffsets& offsets) {
   OnPrimarySnapshot(now);
   const WallOffsets known = offsets_;
-  // An older build sends no offsets, because its time is the wall clock.
+  // An older build sends no clock offsets, because it uses wall-clock time directly.
   if (!offsets.empty())
     offsets_.Merge(offsets);
   else if (offsets_.newest() != 0)
@@ -131,14 +131,14 @@ void StoreClock::OnPrimarySnapshot(TimeMs now) {
   const int64_t boot_us = clock_.BootUs();
   const int64_t boot_offset_us = now * 1000 - boot_us;
   const bool first = std::exchange(fresh_, false);
-  // The primary said its time after it was asked. So it may have the time that is known here, if
-  // that is later by no more than has passed since. Otherwise it has another time.
+  // The primary read its clock after this node's request. The two clocks may therefore agree if the
+  // local one is ahead by no more than the round-trip time.
   const int64_t behind_us = boot_offset_us_ - boot_offset_us;
   const bool may_be_same = behind_us >= 0 && behind_us <= boot_us - asked_us_ + kInexactUs;
   const bool anew = first && !may_be_same;
   whose_ = Whose::kPrimarys;
   if (first) {
-    // The time that was known here may be that of another primary, and ahead of this one's.
+    // The local time may come from a previous primary whose clock was ahead of the new primary's.
     doubt_until_us_ = anew ? 0 : boot_us + kDoubtUs;
     doubted_boot_offset_us_ = boot_offset_us;
   }
@@ -149,7 +149,7 @@ void StoreClock::OnPrimarySnapshot(TimeMs now) {
       return SetBootOffset(doubted_boot_offset_us_);
     }
   }
-  // Messages arrive late, on a busy link by many seconds. So the largest time counts.
+  // Keep the highest time estimate, because a busy link can delay messages by many seconds.
   const int64_t drift_us = (boot_us - std::exchange(last_contact_us_, boot_us)) / kDriftPart;
   SetBootOffset(anew ? boot_offset_us : std::max(boot_offset_us, boot_offset_us_ - drift_us));
 }
