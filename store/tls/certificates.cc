@@ -87,7 +87,7 @@ Result<void> InstallAuthorities(SSL_CTX* settings, const CertificateOptions& opt
   return {};
 }
 
-/// Precondition: the authorities are installed.
+/// Installs the certificate and private key. The CA certificates must already be installed.
 Result<void> InstallIdentity(SSL_CTX* settings, const CertificateOptions& options) {
   TRY(const std::vector<CertificatePtr> chain, ReadCertificates(options.certificate));
   TRY(const KeyPtr key, ReadKey(options.key, options.key_password));
@@ -100,8 +100,8 @@ Result<void> InstallIdentity(SSL_CTX* settings, const CertificateOptions& option
   if (!used) return Unusable(options.certificate, "cannot be used");
   if (SSL_CTX_use_PrivateKey(settings, key.get()) != 1)
     return Unusable(options.key, "cannot be used");
-  // For a lone certificate OpenSSL looks for the chain among the authorities in each handshake.
-  // Here it does so once. The root is left out, because a peer that trusts it has it.
+  // Build the chain for a single certificate once, or OpenSSL would rebuild it in every handshake.
+  // The root is omitted, because any peer that trusts it already has it.
   SSL_CTX_set_mode(settings, SSL_MODE_NO_AUTO_CHAIN);
   if (chain.size() == 1)
     SSL_CTX_build_cert_chain(settings,
@@ -109,8 +109,8 @@ Result<void> InstallIdentity(SSL_CTX* settings, const CertificateOptions& option
   return {};
 }
 
-/// The names of TLS 1.0 and 1.1 are allowed beside others, but these versions are never spoken.
-/// Nor are those that the system's configuration has ruled out for new `settings`.
+/// TLS 1.0 and 1.1 may be listed alongside newer versions, but are never enabled. Versions that the
+/// system's OpenSSL configuration disables also stay disabled.
 Result<void> InstallProtocols(SSL_CTX* settings, const TlsInput& protocols) {
   bool has_12 = !protocols.given();
   bool has_13 = !protocols.given();
@@ -152,7 +152,7 @@ Result<void> InstallCommon(SSL_CTX* settings, const CertificateOptions& options)
   if (options.cipher_suites.given() &&
       SSL_CTX_set_ciphersuites(settings, options.cipher_suites.text.c_str()) != 1)
     return Fail(Code::kInvalid, "{} names no cipher suite of TLS 1.3", options.cipher_suites.name);
-  // A second handshake could change who the peer is, and costs the server more than the client.
+  // Renegotiation could change the peer's identity, and costs the server more than the client.
   SSL_CTX_set_options(settings, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
   TRY_VOID(InstallAuthorities(settings, options));
   return options.certificate.given() ? InstallIdentity(settings, options) : Result<void>();
@@ -170,17 +170,17 @@ Result<void> InstallDhParameters(SSL_CTX* settings, const TlsInput& file) {
   ERR_clear_error();
   if (SSL_CTX_set0_tmp_dh_pkey(settings, parameters.get()) != 1)
     return Unusable(file, "cannot be used");
-  static_cast<void>(parameters.release());  // `settings` owns them
+  static_cast<void>(parameters.release());  // The SSL_CTX now owns the DH parameters.
   return {};
 }
 
 void InstallSessions(SSL_CTX* settings, const CertificateOptions& options) {
-  // A server that verifies clients resumes only sessions that name its service.
+  // A server that verifies clients needs a session id context to resume TLS sessions.
   constexpr std::string_view kService = "cloakroom clients";
   CHECK(SSL_CTX_set_session_id_context(settings,
                                        reinterpret_cast<const unsigned char*>(kService.data()),
                                        kService.size()) == 1);
-  // One ticket is enough, because it can be used many times, and each use brings a new one.
+  // One session ticket is enough, because it is reusable and each resumption issues a new one.
   CHECK(SSL_CTX_set_num_tickets(settings, options.resumes ? 1 : 0) == 1);
   if (!options.resumes) {
     SSL_CTX_set_options(settings, SSL_OP_NO_TICKET);
@@ -203,7 +203,7 @@ std::string SubjectOf(const X509* certificate) {
   constexpr size_t kSubjectBytesMax = 200;
   const BioPtr text(BIO_new(BIO_s_mem()));
   CHECK(text != nullptr);
-  // This form escapes control characters, and all bytes beyond ASCII.
+  // The RFC 2253 format escapes control characters and non-ASCII bytes.
   X509_NAME_print_ex(text.get(), X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253);
   std::string subject(kSubjectBytesMax, '\0');
   const int size_bytes = BIO_read(text.get(), subject.data(), static_cast<int>(subject.size()));
@@ -212,7 +212,8 @@ std::string SubjectOf(const X509* certificate) {
 }
 
 std::optional<CertificateExpiry> FirstExpiry(const STACK_OF(X509) * certificates) {
-  std::map<std::pair<std::string, std::string_view>, TimeMs> latest;  // by subject and key
+  // The latest expiry time for each combination of subject and public key.
+  std::map<std::pair<std::string, std::string_view>, TimeMs> latest;
   for (int i = 0; i < sk_X509_num(certificates); ++i) {
     const X509* const each = sk_X509_value(certificates, i);
     const ASN1_BIT_STRING* const bits = X509_get0_pubkey_bitstr(each);
@@ -285,7 +286,7 @@ std::optional<CertificateExpiry> ChainExpiryOf(SSL_CTX* settings) {
 
 std::optional<CertificateExpiry> AuthorityExpiryOf(SSL_CTX* settings) {
   X509_STORE* const store = SSL_CTX_get_cert_store(settings);
-  // The store reads a certificate of the folder only when a verification needs it.
+  // OpenSSL loads a certificate from the CA directory only when a verification needs it.
   if (X509* const own = SSL_CTX_get0_certificate(settings)) {
     STACK_OF(X509)* chain = nullptr;
     SSL_CTX_get0_chain_certs(settings, &chain);

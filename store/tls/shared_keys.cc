@@ -26,11 +26,11 @@ Derived Derive(std::string_view secret, std::string_view purpose) {
   return value;
 }
 
-// Each connection records the key it uses in its ex_data slot. 0: none.
+// Each connection records which pre-shared key it uses in its ex_data slot, where 0 means none.
 constexpr intptr_t kUnknownKey = -1;
 constexpr intptr_t kFirstKey = 1;
 
-// 272 years. The clock of a machine may begin in 1970 and be set right later.
+// The timeout is 272 years, because a machine's clock may start in 1970 and be corrected later.
 constexpr long kTimeoutS = 1L << 33;
 
 int MarkSlot() {
@@ -54,11 +54,11 @@ Derived SharedKeys::NameOf(std::string_view secret) {
 }
 
 void SharedKeys::Install(SSL_CTX* settings, std::span<const std::string> secrets) {
-  // A key belongs to one hash, and both of these suites use SHA-256. With a suite of another hash
-  // in the list, a server could choose that one and then find no key for it.
+  // A pre-shared key is tied to one hash function, so allow only SHA-256 cipher suites. Otherwise a
+  // server could choose a suite for which it has no key.
   CHECK(SSL_CTX_set_ciphersuites(settings, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256") ==
         1);
-  // A server that verifies peers must name its service, and so must the sessions of its clients.
+  // A server that verifies peers needs a session id context, which its TLS sessions must match.
   const std::string_view name = "cloakroom";
   const auto* const service = reinterpret_cast<const unsigned char*>(name.data());
   const auto service_bytes = static_cast<unsigned>(name.size());
@@ -76,13 +76,13 @@ void SharedKeys::Install(SSL_CTX* settings, std::span<const std::string> secrets
           SSL_SESSION_set_cipher(key.session.get(), suite) == 1 &&
           SSL_SESSION_set_protocol_version(key.session.get(), TLS1_3_VERSION) == 1);
     OPENSSL_cleanse(value.data(), value.size());
-    // By default a session expires after five minutes, and with it the key.
+    // By default a TLS session expires after five minutes, which would invalidate the key.
     SSL_SESSION_set_timeout(key.session.get(), kTimeoutS);
   }
   OwnedBySettings<SharedKeys>::Give(settings, shared);
   SSL_CTX_set_psk_use_session_callback(settings, Offer);
   SSL_CTX_set_psk_find_session_callback(settings, Find);
-  // There are no certificates to trust, so a server that does not use the key is refused.
+  // No certificates are trusted, so verification rejects any server that does not use the key.
   SSL_CTX_set_verify(settings, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
 }
 
@@ -92,19 +92,20 @@ const SharedKeys& SharedKeys::Of(const SSL* connection) {
 
 std::optional<size_t> SharedKeys::UsedBy(const SSL* connection) {
   const intptr_t mark = GetMark(connection);
-  // OpenSSL counts a connection by a shared key as one that continues a session.
+  // OpenSSL reports a handshake with a pre-shared key as a resumed session.
   if (mark < kFirstKey || SSL_session_reused(connection) != 1) return std::nullopt;
   return static_cast<size_t>(mark - kFirstKey);
 }
 
 bool SharedKeys::Unknown(const SSL* connection) { return GetMark(connection) == kUnknownKey; }
 
-/// Gives OpenSSL the client's key. It takes over the session and writes to it, so each connection
-/// gets its own. `hash` is known if the server has already chosen the cipher suite.
+/// Supplies the client's pre-shared key. OpenSSL takes ownership of the session and modifies it, so
+/// each connection gets a copy. `hash` is set if the server has already chosen the cipher suite.
 int SharedKeys::Offer(SSL* connection, const EVP_MD* hash, const unsigned char** name,
                       size_t* name_bytes, SSL_SESSION** session) {
   *session = nullptr;
-  if (hash != nullptr && EVP_MD_is_a(hash, "SHA256") != 1) return 1;  // there is no key for it
+  // Pre-shared keys exist only for SHA-256.
+  if (hash != nullptr && EVP_MD_is_a(hash, "SHA256") != 1) return 1;
   const Key& key = Of(connection).keys_.front();
   *name = key.name.data();
   *name_bytes = key.name.size();
@@ -113,8 +114,8 @@ int SharedKeys::Offer(SSL* connection, const EVP_MD* hash, const unsigned char**
   return *session != nullptr ? 1 : 0;
 }
 
-/// Gives OpenSSL the key that the client has named. Without one the handshake fails later, because
-/// the server has no certificate either.
+/// Looks up the pre-shared key that the client named. If the key is unknown, the handshake fails
+/// later, because the server has no certificate to fall back on.
 int SharedKeys::Find(SSL* connection, const unsigned char* name, size_t name_bytes,
                      SSL_SESSION** session) {
   *session = nullptr;

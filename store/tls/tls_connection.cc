@@ -13,7 +13,7 @@ TlsConnection::TlsConnection(TlsContext context, TlsWire& wire, bool is_client,
       records_max_(records_max) {
   SSL* const tls = connection_.get();
   BIO* const bio = wire.NewBio();
-  SSL_set_bio(tls, bio, bio);  // takes over the one reference
+  SSL_set_bio(tls, bio, bio);  // The connection takes ownership of the BIO.
   if (is_client)
     SSL_set_connect_state(tls);
   else
@@ -49,7 +49,7 @@ Result<void> TlsConnection::Write(std::string_view bytes) {
   SSL* const tls = connection_.get();
   records_ += static_cast<uint32_t>((bytes.size() + kPlainBytesMax - 1) / kPlainBytesMax);
   ForgetTlsErrors();
-  // TLS 1.2 cannot replace a key.
+  // TLS 1.2 does not support key updates.
   if (records_ > records_max_ && SSL_version(tls) >= TLS1_3_VERSION &&
       SSL_key_update(tls, SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
     records_ = 0;

@@ -18,9 +18,10 @@ namespace {
 std::shared_ptr<SSL_CTX> CommonSettings() {
   std::shared_ptr<SSL_CTX> settings(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   CHECK(settings != nullptr);
-  // An idle connection keeps no buffers. That saves about 34 KB for each.
+  // Releasing the buffers of idle TLS connections saves about 34 KB per connection.
   SSL_CTX_set_mode(settings.get(), SSL_MODE_RELEASE_BUFFERS);
-  SSL_CTX_set_options(settings.get(), SSL_OP_CLEANSE_PLAINTEXT);  // requests contain tokens
+  // Wipe decrypted data after use, because requests contain session tokens.
+  SSL_CTX_set_options(settings.get(), SSL_OP_CLEANSE_PLAINTEXT);
   SSL_CTX_set_session_cache_mode(settings.get(), SSL_SESS_CACHE_OFF);
   return settings;
 }
@@ -68,7 +69,7 @@ Result<TlsContext> TlsContext::WithKeys(std::span<const std::string> keys) {
   std::shared_ptr<SSL_CTX> settings = CommonSettings();
   CHECK(SSL_CTX_set_min_proto_version(settings.get(), TLS1_3_VERSION) == 1);
   SharedKeys::Install(settings.get(), keys);
-  // A handshake by key costs no more than one by ticket.
+  // Session tickets are disabled, because a handshake with a pre-shared key is just as cheap.
   CHECK(SSL_CTX_set_num_tickets(settings.get(), 0) == 1);
   return TlsContext(std::move(settings), Proof::kKey);
 }
@@ -100,7 +101,7 @@ SSL* TlsContext::NewConnection(const std::string& host) const {
   CHECK(connection != nullptr);
   if (proof_ == Proof::kCertificateOfHost)
     CHECK(!host.empty() && SSL_set1_host(connection, host.c_str()) == 1);
-  // A proxy in front of several servers chooses by this name. An address is not allowed here.
+  // Send the host name with SNI, which proxies use for routing. SNI does not allow IP addresses.
   if (!host.empty() && !IsNumericHost(host)) SSL_set_tlsext_host_name(connection, host.c_str());
   return connection;
 }
@@ -109,7 +110,7 @@ Result<TlsPeer> TlsContext::PeerOf(const SSL* connection) const {
   if (proof_ != Proof::kKey) {
     const X509* const certificate = SSL_get0_peer_certificate(connection);
     if (certificate == nullptr) return TlsPeer{};
-    // A resumed session is not verified again, and each resumption prolongs it.
+    // Check the certificate's expiry, because resuming a session extends it without verifying it.
     if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0)
       return Fail(Code::kUnavailable, "the peer's certificate is refused: it has expired");
     TlsPeer peer = NamesOf(certificate);

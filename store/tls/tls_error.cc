@@ -8,10 +8,10 @@
 namespace cloakroom {
 namespace {
 
-/// Actionable messages for failures caused by a wrong setting or peer. nullptr: use OpenSSL's.
+/// Explains a TLS failure caused by a wrong setting or peer. Returns nullptr for other failures.
 const char* Explained(int reason) {
   switch (reason) {
-    case SSL_R_WRONG_VERSION_NUMBER:  // where a record has its version, there is something else
+    case SSL_R_WRONG_VERSION_NUMBER:  // The data does not start with a TLS record header.
     case SSL_R_HTTP_REQUEST:
     case SSL_R_HTTPS_PROXY_REQUEST:
     case SSL_R_PACKET_LENGTH_TOO_LONG:
@@ -45,7 +45,7 @@ std::string ErrorText(unsigned long error) {
 }  // namespace
 
 std::string TakeTlsError(const SSL* connection) {
-  const unsigned long first = ERR_peek_error();  // later ones only say what it has led to
+  const unsigned long first = ERR_peek_error();  // The first queued error is the root cause.
   ERR_clear_error();
   if (SharedKeys::Unknown(connection)) return "the peer has offered a key that is not known here";
   if (const long verdict = SSL_get_verify_result(connection); verdict != X509_V_OK)
@@ -54,7 +54,7 @@ std::string TakeTlsError(const SSL* connection) {
   return ErrorText(first);
 }
 
-// Looking at an empty queue costs less than clearing it.
+// Checking an empty OpenSSL error queue is cheaper than clearing it.
 void ForgetTlsErrors() {
   if (ERR_peek_error() != 0) ERR_clear_error();
 }

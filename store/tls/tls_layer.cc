@@ -59,7 +59,7 @@ void TlsLayer::ResumeAll() {
   resuming_ = std::exchange(later_, {});
   for (size_t i = 0; i < resuming_.size(); ++i) {
     TlsStream* const stream = std::exchange(resuming_[i], nullptr);
-    if (stream == nullptr) continue;  // closed meanwhile
+    if (stream == nullptr) continue;  // The stream was closed after it was queued.
     stream->resumes_ = false;
     stream->Resume();
   }

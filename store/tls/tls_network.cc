@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-/// Connects, and then shakes hands.
+/// Opens a connection and performs the TLS handshake.
 class TlsConnecting final : public Connecting {
  public:
   TlsConnecting(Network& network, TlsLayer& layer, TlsContext context, const PeerAddress& peer,
@@ -32,7 +32,7 @@ class TlsConnecting final : public Connecting {
     stream_ = layer_.Secure(*std::move(made), TlsSide::kClient, context_, ended, host_);
   }
 
-  /// The caller may destroy this object meanwhile.
+  /// The completion callback may destroy this object.
   void Finish(Result<StreamPtr> stream) { std::exchange(done_, nullptr)(std::move(stream)); }
 
   TlsLayer& layer_;

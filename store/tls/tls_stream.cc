@@ -10,10 +10,10 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kRecordBytes = TlsConnection::kPlainBytesMax;
-// A long Write is encrypted in parts of this size, each when the one before has been sent.
+// A large write is encrypted in chunks of this size, each after the previous chunk has been sent.
 constexpr size_t kPartBytes = 16 * kRecordBytes;
-// TLS answers some messages by itself. While the peer does not take so much of that, nothing is
-// read from it.
+// OpenSSL replies to some TLS messages on its own. Reading pauses while this much of that output is
+// unsent.
 constexpr size_t kUnsentMax = size_t{64} << 10;
 
 }  // namespace
@@ -72,7 +72,7 @@ void TlsStream::Resume() {
   Deliver();
 }
 
-// Events of the plain stream.
+// Events from the underlying stream
 
 void TlsStream::Received(size_t size_bytes) {
   const FromLoop from_loop(*this);
@@ -108,7 +108,7 @@ void TlsStream::Written() {
   WriteOn();
 }
 
-// Reading.
+// Reading and decrypting
 
 void TlsStream::Decide(char first) {
   if (first == SSL3_RT_HANDSHAKE) return BeginHandshake();
@@ -137,7 +137,7 @@ void TlsStream::Open(const TlsPeer& peer) {
   WriteOn();
 }
 
-/// Hands the user what can be decrypted, as far as it is wanted.
+/// Decrypts buffered input and delivers it for as long as the consumer is reading.
 void TlsStream::Deliver() {
   while (state_ == State::kOpen && reading_ && !ended_ && has_input()) {
     const std::span<char> space = events_->ReadSpace();
@@ -153,7 +153,7 @@ void TlsStream::Deliver() {
 size_t TlsStream::Decrypt(std::span<char> space) {
   if (!tls_) return wire_.Take(space);
   const Result<TlsConnection::Taken> taken = tls_->Read(space);
-  if (wire_.output_bytes() > 0) wire_.Flush();  // an answer of TLS itself, such as an alert
+  if (wire_.output_bytes() > 0) wire_.Flush();  // Send any TLS protocol output, such as an alert.
   if (!taken) {
     if (between_nodes_)
       Log(LogLevel::kWarning, "TLS with {}: {}", info().peer, taken.error().message);
@@ -177,7 +177,7 @@ void TlsStream::StopReading() {
   if (!from_loop_) SetPlainReading();
 }
 
-/// Nothing more is received while there are bytes that the user has not taken.
+/// Pauses reading from the socket while buffered input is waiting to be consumed.
 void TlsStream::SetPlainReading() {
   const bool wanted = state_ == State::kOpen && reading_ && !ended_;
   const bool waiting = wanted && has_input();
@@ -191,7 +191,7 @@ void TlsStream::SetPlainReading() {
     wire_.plain().StopReading();
 }
 
-// Writing.
+// Encrypting and writing
 
 bool TlsStream::Encrypt(std::string_view bytes) {
   if (!tls_) wire_.Put(bytes);
@@ -205,9 +205,8 @@ bool TlsStream::Encrypt(std::string_view bytes) {
   return written.has_value();
 }
 
-/// A record is either sent as a whole or not taken. But if the plain stream takes only a part of
-/// it, the rest must follow. Then the record has been encrypted ahead, and is skipped when the user
-/// comes with the same bytes again.
+/// Only fully sent TLS records count as written. If the socket accepts part of a record, the rest
+/// is buffered, and that record's plaintext is skipped when the caller retries the same bytes.
 size_t TlsStream::TryWrite(std::string_view bytes) {
   if (state_ != State::kOpen || writing_ || wire_.busy()) return 0;
   size_t taken = std::min(ahead_bytes_, bytes.size());
@@ -265,9 +264,9 @@ size_t TlsStream::Unwritten() const {
   return std::max<size_t>(write_.size() - encrypted_bytes_ + wire_.unwritten_bytes(), 1);
 }
 
-// The end.
+// Errors and shutdown
 
-/// Reports Broken. `reason` goes to the handshake callback if that is pending, else to the log.
+/// Fails the stream. Passes `reason` to a pending handshake callback, or otherwise logs it.
 void TlsStream::Break(const std::string& reason) {
   if (state_ == State::kBroken || state_ == State::kClosed) return;
   failure_ = reason;
@@ -287,7 +286,7 @@ void TlsStream::Break(const std::string& reason) {
 }
 
 void TlsStream::Close() {
-  // A peer that gets less than was written must not take that for the end.
+  // Send close_notify only if all data was sent, so that the peer can detect truncation.
   const bool whole = state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy();
   // A peer that closed without close_notify is almost always gone, and would answer with a reset.
   if (tls_ && whole && !ended_bare_) tls_->End();

@@ -16,7 +16,7 @@ BIO* TlsWire::NewBio() {
     CHECK(made != nullptr);
     BIO_meth_set_read_ex(made, Read);
     BIO_meth_set_write_ex(made, Write);
-    // Of all requests only a flush has to succeed.
+    // Flush is the only BIO control request that must succeed.
     BIO_meth_set_ctrl(made, [](BIO*, int request, long, void*) -> long {
       return request == BIO_CTRL_FLUSH ? 1 : 0;
     });
@@ -90,7 +90,7 @@ int TlsWire::Write(BIO* bio, const char* bytes, size_t size_bytes, size_t* writt
 
 void TlsWire::Gather(size_t size_bytes) {
   gathering_ = true;
-  output_.reserve(size_bytes + size_bytes / 256 + 64);  // a record adds 22 bytes
+  output_.reserve(size_bytes + size_bytes / 256 + 64);  // Each TLS record adds 22 bytes.
 }
 
 void TlsWire::Flush() {
