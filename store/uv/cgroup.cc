@@ -8,22 +8,23 @@
 namespace cloakroom {
 namespace {
 
-// Version 1 cannot say "unlimited". It reports the largest possible number of pages instead.
+// cgroup v1 has no value for "unlimited", and reports the largest possible size instead.
 constexpr size_t kNoLimit = size_t{1} << 60;
 
-/// The limit in a file. kNoLimit: the file has none, or does not exist.
+/// Reads a cgroup limit file. Returns kNoLimit if the file is missing or sets no limit.
 size_t ReadLimit(const std::string& path) {
   std::ifstream file(path);
   std::string text;
   size_t bytes = kNoLimit;
   if (!(file >> text)) return kNoLimit;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), bytes);
-  if (error != std::errc{} || end != text.data() + text.size()) return kNoLimit;  // "max"
+  // cgroup v2 reports "max" if there is no limit.
+  if (error != std::errc{} || end != text.data() + text.size()) return kNoLimit;
   return std::min(bytes, kNoLimit);
 }
 
-/// The smallest limit of the group at `path` below `mount`, and of the groups above it. In a
-/// container, `path` may be the host's and not exist. Then `mount` itself is the container's group.
+/// Returns the smallest limit of the cgroup at `path` and its ancestors. In a container, `path` may
+/// be a host path that does not exist, in which case `mount` itself is the container's cgroup.
 size_t SmallestLimit(const std::string& mount, std::string path, std::string_view file) {
   size_t least = ReadLimit(mount + "/" + std::string(file));
   while (path.starts_with('/') && path.size() > 1) {
@@ -33,7 +34,7 @@ size_t SmallestLimit(const std::string& mount, std::string path, std::string_vie
   return least;
 }
 
-/// Whether a list such as "cpu,memory" has `wanted`.
+/// Whether a comma-separated list such as "cpu,memory" contains `wanted`.
 bool ListContains(std::string_view list, std::string_view wanted) {
   while (!list.empty()) {
     const std::string_view item = list.substr(0, list.find(','));
@@ -49,7 +50,7 @@ size_t CgroupMemoryLimit(const std::string& root) {
   const std::string groups = root + "/sys/fs/cgroup";
   std::ifstream membership(root + "/proc/self/cgroup");
   size_t least = kNoLimit;
-  // Each line is number:controllers:path. Version 2 has no controllers there.
+  // Each line has the form number:controllers:path. For cgroup v2, the controller list is empty.
   for (std::string line; std::getline(membership, line);) {
     const size_t first = line.find(':');
     const size_t second = first == std::string::npos ? first : line.find(':', first + 1);

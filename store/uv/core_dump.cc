@@ -11,14 +11,14 @@
 
 #include "store/base/check.h"
 
-// Missing in a build with a sanitizer.
+// mallctl is a weak symbol, because sanitizer builds do not link jemalloc.
 extern "C" __attribute__((weak)) decltype(mallctl) mallctl;
 
 namespace cloakroom {
 namespace {
 
 extent_hooks_t* hooks_of_jemalloc = nullptr;
-extent_hooks_t hooks;  // those of jemalloc, except for `alloc`
+extent_hooks_t hooks;  // a copy of jemalloc's default hooks, with `alloc` replaced
 
 void* AllocateExtent(extent_hooks_t* /*hooks*/, void* wanted, size_t size, size_t alignment,
                      bool* zero, bool* commit, unsigned arena) {
@@ -28,7 +28,7 @@ void* AllocateExtent(extent_hooks_t* /*hooks*/, void* wanted, size_t size, size_
   return extent;
 }
 
-/// Keeps the kernel's whole mapping that contains `address` out of core dumps.
+/// Excludes the whole memory mapping that contains `address` from core dumps.
 void KeepMappingOut(const void* address) {
   const auto wanted = reinterpret_cast<uintptr_t>(address);
   std::ifstream mappings("/proc/self/maps");
@@ -44,10 +44,10 @@ void KeepMappingOut(const void* address) {
 
 }  // namespace
 
-// The extents that jemalloc got before this call are in one mapping.
+// The extents that jemalloc allocated before this call all lie in one mapping.
 void KeepHeapOutOfCoreDumps() {
   if (mallctl == nullptr) return;
-  size_t size = sizeof(void*);  // both values are pointers
+  size_t size = sizeof(void*);  // Both the old and the new mallctl values are pointers.
   CHECK(mallctl("arena.0.extent_hooks", &hooks_of_jemalloc, &size, nullptr, 0) == 0);
   hooks = *hooks_of_jemalloc;
   hooks.alloc = AllocateExtent;

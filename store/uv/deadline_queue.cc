@@ -17,7 +17,7 @@ void DeadlineQueue::Open(uv_loop_t* loop) {
   descriptor_ = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
   CHECK(descriptor_ >= 0 && uv_poll_init(loop, &poll_, descriptor_) == 0);
   poll_.data = this;
-  // The descriptor is set again before the next poll, so it need not be read.
+  // The timerfd is rearmed before the next poll, so it does not need to be read.
   const auto rang = [](uv_poll_t* poll, int /*status*/, int /*events*/) {
     auto* const queue = static_cast<DeadlineQueue*>(poll->data);
     queue->rang_ms_ = std::min(queue->armed_ms_, uv_hrtime() / kNsPerMs);
@@ -57,7 +57,7 @@ void DeadlineQueue::FireAndArm() {
 
 void DeadlineQueue::Arm(uint64_t due_ms) {
   armed_ms_ = due_ms;
-  itimerspec once{};  // zero disarms it
+  itimerspec once{};  // A zero value disarms the timer.
   if (due_ms != kNever) {
     // A relative time also works if a preloaded library changes the clock of this process.
     const uint64_t now_ns = uv_hrtime();

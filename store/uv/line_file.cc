@@ -50,7 +50,7 @@ class LineFile::File {
   }
 
  private:
-  /// Opens the path unless it names the open file. Returns whether a file is open.
+  /// Reopens the log file if its path now refers to another file. Returns whether a file is open.
   bool Reopen() {
     struct stat named {};
     struct stat opened {};
@@ -84,14 +84,14 @@ class LineFile::File {
 
   const std::string path_;
   int descriptor_;
-  bool is_unchecked_ = true;  // the file may end within a line
+  bool is_unchecked_ = true;  // The file may end with an incomplete line.
   std::mutex mutex_;          // guards losses_
   Losses losses_;
 };
 
 Result<std::unique_ptr<LineFile>> LineFile::Open(const std::string& path) {
   const int descriptor = open(path.c_str(), kAppendFlags | O_NONBLOCK, kLineFileMode);
-  if (descriptor < 0 && errno != ENXIO)  // ENXIO: a named pipe has no reader yet
+  if (descriptor < 0 && errno != ENXIO)  // ENXIO means that a named pipe has no reader yet.
     return Fail(Code::kIo, "cannot open {}: {}", path, LastSystemError());
   if (descriptor >= 0) fcntl(descriptor, F_SETFL, O_APPEND);
   return std::unique_ptr<LineFile>(new LineFile(std::make_shared<File>(path, descriptor)));

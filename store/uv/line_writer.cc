@@ -7,7 +7,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr std::chrono::milliseconds kLineWait{50};  // far less than a lease
+// Logging must block for much less time than a primary's lease lasts.
+constexpr std::chrono::milliseconds kLineWait{50};
 constexpr size_t kWriterStackBytes = size_t{256} << 10;
 
 }  // namespace

@@ -19,7 +19,7 @@ namespace {
 std::atomic<void*> reserve_for_log = nullptr;
 void (*flush_queued_lines)() = nullptr;
 
-/// errno alone is not enough: it may be left over from an earlier, handled failure.
+/// Confirms ENOMEM with a test allocation, because errno may be left over from an earlier failure.
 bool IsMemoryExhausted() {
   constexpr size_t kProbeBytes = size_t{8} << 20;
   return errno == ENOMEM && mmap(nullptr, kProbeBytes, PROT_READ | PROT_WRITE,
@@ -30,13 +30,13 @@ bool IsMemoryExhausted() {
   constexpr std::string_view kMessage =
       "Out of memory: an allocation failed. Lower maxmemory, or raise the limit of the process\n";
   constexpr unsigned kLogSeconds = 5;
-  alarm(kLogSeconds);  // this thread may hold a lock that logging needs
+  alarm(kLogSeconds);  // Logging may deadlock on a lock that this thread already holds.
   if (void* const reserve = reserve_for_log.exchange(nullptr)) {
     std::free(reserve);
-    flush_queued_lines();  // a full queue would drop the line
+    flush_queued_lines();  // Flush first, because a full log queue would drop the message.
     LogLine(LogLevel::kWarning, kMessage.substr(0, kMessage.size() - 1));
     flush_queued_lines();
-  } else {  // logging has failed too, or another thread is at it
+  } else {  // Logging has also failed, or another thread is already reporting the error.
     std::ignore = write(STDERR_FILENO, kMessage.data(), kMessage.size());
     sleep(2);
   }

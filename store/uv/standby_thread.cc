@@ -12,8 +12,8 @@
 namespace cloakroom {
 namespace {
 
-/// The kernel leaves a signal to the main thread, even if that waits for the disk. Another thread
-/// gets it by unblocking it.
+/// The kernel may assign a signal to the main thread even while it is blocked on disk I/O. Another
+/// thread can receive the pending signal by unblocking it.
 void TakePendingSignals() {
   sigset_t all;
   sigset_t usual;
@@ -50,10 +50,9 @@ StandbyThread::~StandbyThread() {
 }
 
 void StandbyThread::Cover(FunctionRef<void()> call) {
-  // Invariant: the alarm rings after the mutex was released.
-  // Why: the thread tries the mutex once for each alarm.
-  // Frequent calls put the alarm off before it rings, and rare calls cancel it, so that the thread
-  // sleeps on.
+  // Invariant: the alarm fires only after the mutex is released.
+  // Why: the standby thread tries to lock the mutex once per alarm.
+  // To keep that thread asleep, frequent calls postpone the alarm and infrequent calls cancel it.
   uv_mutex_unlock(&running_);
   const uint64_t now_ns = uv_hrtime();
   const bool is_rare = now_ns - std::exchange(called_ns_, now_ns) > kTakeoverNs;
@@ -85,7 +84,7 @@ void StandbyThread::Watch() {
     if (read(alarm_, &rings, sizeof rings) < 0 || uv_mutex_trylock(&running_) != 0) continue;
     while (!main_waits_ && iterate_()) TakePendingSignals();
     uv_mutex_unlock(&running_);
-    WipeStack();  // commands have left copies of passwords there
+    WipeStack();  // Commands may have left copies of passwords on the stack.
   }
 }
 

@@ -24,7 +24,7 @@ int64_t UvClock::WallUs() { return ReadUs(CLOCK_REALTIME); }
 int64_t UvClock::MonotonicUs() { return ReadUs(CLOCK_MONOTONIC); }
 int64_t UvClock::BootUs() { return ReadUs(CLOCK_BOOTTIME); }
 
-/// In a time namespace, CLOCK_BOOTTIME has another start, so its offsets are part of the id.
+/// A time namespace shifts CLOCK_BOOTTIME, so its offsets are part of the boot id.
 std::string UvClock::BootId() {
   std::string id;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
@@ -40,7 +40,7 @@ bool UvClock::IsSynchronised() {
   return adjtimex(&state) >= 0 && (state.status & STA_UNSYNC) == 0;
 }
 
-/// Sums over all threads that run the loop, so that the result never decreases.
+/// Sums the CPU time of all threads that run the event loop, so that the result never decreases.
 int64_t UvClock::ThreadCpuUs() {
   static int64_t total_us = 0;
   thread_local int64_t counted_us = 0;

@@ -32,7 +32,7 @@ class UvConnecting final : public Connecting {
     ticket_ = *ticket;
   }
 
-  // Each running attempt ends with a callback. The last one then deletes this object.
+  // Every pending connection attempt gets a callback, and the last callback deletes this object.
   void Close() override {
     closed_ = true;
     if (ticket_ != 0) resolver_.Cancel(ticket_);
@@ -43,14 +43,14 @@ class UvConnecting final : public Connecting {
  private:
   struct Attempt {
     UvConnecting* owner;
-    size_t index;  // in addresses_
+    size_t index;  // the attempt's index in addresses_
     uv_connect_t request{};
-    StreamPtr stream{};  // nullptr: not begun, ended or cancelled
+    StreamPtr stream{};  // The stream is nullptr unless the attempt is in progress.
   };
 
   ~UvConnecting() = default;
 
-  /// Goes on from the loop, because `done` must not be called within Connect.
+  /// Defers the result to the event loop, because `done` must not be called from within Connect.
   void ResolvedSoon(Result<HostAddresses> found) {
     soon_ = loop_.MakeTimer([this, found = std::move(found)] { Resolved(found); });
     soon_->Start(0);
@@ -102,7 +102,7 @@ class UvConnecting final : public Connecting {
     for (Attempt& attempt : attempts_) attempt.stream.reset();
   }
 
-  /// `done` may close this object.
+  /// The completion callback may close this object.
   void Complete(Result<StreamPtr> result) {
     CancelAttempts();
     std::exchange(done_, nullptr)(std::move(result));
@@ -112,13 +112,13 @@ class UvConnecting final : public Connecting {
   UvResolver& resolver_;
   const PeerAddress peer_;
   std::function<void(Result<StreamPtr>)> done_;
-  uint64_t ticket_ = 0;  // of the resolver, while it is asked
+  uint64_t ticket_ = 0;  // the id of the pending DNS lookup, or 0
   std::unique_ptr<Timer> soon_;
   std::unique_ptr<Timer> next_timer_;
   HostAddresses addresses_;
-  std::vector<Attempt> attempts_;  // one for each address; libuv points into it
+  std::vector<Attempt> attempts_;  // One attempt per address. libuv holds pointers to them.
   size_t next_ = 0;
-  size_t pending_ = 0;  // attempts whose callback is still to come
+  size_t pending_ = 0;  // the number of attempts still awaiting their callback
   std::string reason_ = "no address";
   bool closed_ = false;
 };

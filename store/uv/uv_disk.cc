@@ -56,13 +56,13 @@ Result<void> SyncNames(const std::string& directory) {
 
 struct UvDisk::Calls final : JobOwner {};
 
-/// A change of names that a thread is to make. A later call that concerns one of the names makes it
-/// first, if the thread has not come to it.
+/// A directory operation, such as a rename, that is queued for a worker thread. If a later call
+/// uses one of its paths before the worker has run it, that call runs it first.
 struct UvDisk::NameChange {
   std::string from;
-  std::string to;              // empty: there is only one name
-  std::mutex mutex;            // while the change is being made
-  std::function<void()> make;  // nullptr: the change was made
+  std::string to;              // the target path, or empty if the operation has only one path
+  std::mutex mutex;            // The mutex is held while the operation runs.
+  std::function<void()> make;  // the operation, or nullptr once it has run
 
   void Finish() {
     const std::lock_guard lock(mutex);
@@ -73,13 +73,13 @@ struct UvDisk::NameChange {
 UvDisk::UvDisk(UvLoop& loop) : loop_(loop.raw()), calls_(new Calls) {}
 UvDisk::~UvDisk() { calls_->CloseOwner(); }
 
-/// Makes the changes of `path` that were submitted before. Blocks until they are made.
+/// Blocks until all queued directory operations on `path` have completed.
 void UvDisk::FinishChangesOf(const std::string& path) {
   for (const auto& change : changes_)
     if (change->from == path || change->to == path) change->Finish();
 }
 
-/// Runs `work`, which changes the names `from` and `to`, on a thread.
+/// Runs `work`, a directory operation on the paths `from` and `to`, on a worker thread.
 template <typename Work, typename Callback>
 void UvDisk::SubmitChange(std::string from, std::string to, Work work, Callback done) {
   FinishChangesOf(from);
@@ -145,7 +145,7 @@ Result<DiskFilePtr> UvDisk::OpenNow(const std::string& path, Mode mode) {
 void UvDisk::CopyPermissionsNow(const std::string& path, const std::string& model) {
   struct stat wanted {};
   if (stat(model.c_str(), &wanted) != 0) return;
-  // What the model's group may do is not given to another group.
+  // Copy the group permissions only if the group itself can be copied.
   const bool has_group = chown(path.c_str(), static_cast<uid_t>(-1), wanted.st_gid) == 0;
   const mode_t shared = wanted.st_mode & (has_group ? S_IRGRP | S_IROTH : S_IROTH);
   static_cast<void>(chmod(path.c_str(), S_IRUSR | S_IWUSR | shared));

@@ -29,8 +29,7 @@ Result<void> Allocate(int fd, uint64_t begin, uint64_t end, const std::string& p
   return {};
 }
 
-/// Whether the system has refused a call without beginning it, because it does not know the call,
-/// or does not allow it here.
+/// Whether `error` means that a system call was unsupported or forbidden, and so had no effect.
 bool IsRefusal(int error) {
   return error == ENOSYS || error == EPERM || error == EINVAL || error == ESPIPE ||
          error == EOPNOTSUPP;
@@ -50,7 +49,7 @@ Result<uint64_t> FreeBytesOf(const struct statvfs& status) {
   return uint64_t{status.f_bavail} * status.f_frsize;
 }
 
-// Everything that matters was synced before.
+// Errors from close are ignored, because all important data has already been synced.
 UvFile::~UvFile() { close(fd_); }
 
 void UvFile::Write(uint64_t offset, std::string bytes, Then then, WriteDone done) {
@@ -93,8 +92,8 @@ void UvFile::Sync(Done done) {
 }
 
 void UvFile::Forget(uint64_t begin, uint64_t end) {
-  // The kernel first writes the unsynced bytes in that range, and reports no failure. So the last
-  // page stays, because it may have bytes that were not synced.
+  // POSIX_FADV_DONTNEED writes out dirty pages without reporting errors, so exclude the last
+  // partial page, which may hold unsynced bytes.
   end -= end % static_cast<uint64_t>(getpagesize());
   if (end <= begin) return;
   const auto forget = [this, begin, end] {
@@ -109,7 +108,7 @@ void UvFile::Allocate(uint64_t end, Fill fill, Done done) {
       loop_, *this,
       [this, end, fill]() -> Result<void> {
         TRY(const uint64_t size_bytes, SizeNow());
-        // The file system would walk all extents of the part that is already reserved.
+        // Allocate only the new range, or the file system would walk all existing extents.
         TRY_VOID(cloakroom::Allocate(fd_, reserved_end_, end, path_));
         reserved_end_ = end;
         return fill == Fill::kZeros ? WriteZeros(size_bytes, end) : Result<void>();
@@ -117,8 +116,7 @@ void UvFile::Allocate(uint64_t end, Fill fill, Done done) {
       std::move(done));
 }
 
-/// Writes zeros in pieces. Each goes to the disk before the next. So a sync meanwhile waits for one
-/// piece at most.
+/// Writes zeros in chunks and flushes each one, so a concurrent fsync waits for at most one chunk.
 Result<void> UvFile::WriteZeros(uint64_t begin, uint64_t end) {
   static constexpr std::array<char, size_t{128} << 10> kZeros{};
   while (begin < end) {
@@ -130,9 +128,9 @@ Result<void> UvFile::WriteZeros(uint64_t begin, uint64_t end) {
   return {};
 }
 
-/// Makes the kernel write that part of the file, and waits for it. This only helps a later sync,
-/// which alone makes the bytes durable. But it may see the failure of any write to the file, which
-/// the kernel then reports to no other call. One at a time, like Allocate.
+/// Writes back a range of the file and waits for it. This speeds up a later fsync, but does not
+/// make the data durable. It may consume the error of any write to the file, which the kernel
+/// reports only once. As with Allocate, only one call may run at a time.
 void UvFile::WriteOut(uint64_t begin, size_t size_bytes) {
   ++write_outs_;
   const int failed = sync_file_range(fd_, static_cast<off_t>(begin), static_cast<off_t>(size_bytes),
@@ -177,9 +175,9 @@ Result<void> UvFile::WriteNow(uint64_t offset, std::string_view bytes) {
 }
 
 Result<void> UvFile::SyncNow() {
-  // Not even EINTR is tried again, because the kernel may have forgotten what it failed to write.
+  // Never retry fdatasync, even after EINTR, because the kernel may have dropped the failed pages.
   if (fdatasync(fd_) != 0) lost_ = errno;
-  // A running WriteOut may get the error that this sync did not get.
+  // Wait for a concurrent WriteOut, which may have consumed a write error instead of this sync.
   if (const uint32_t begun = write_outs_; begun % 2 == 1) write_outs_.wait(begun);
   const int lost = lost_;
   if (lost == 0) return {};

@@ -15,17 +15,17 @@ namespace {
 
 // How long to wait after the kernel has refused a huge page.
 constexpr TimeMs kRetryAfterRefusalMs = 5000;
-constexpr size_t kSmallPageBytes = 4096;  // the smallest that a kernel or its host has
+constexpr size_t kSmallPageBytes = 4096;  // the smallest page size of any kernel or hypervisor
 
-// Whether the kernel has made a huge page. Then the last small page is present, although only the
-// first byte was touched. With pages of 16 or 64 KiB, few kernels have huge pages of this size.
+// Detects a huge page by checking that the region's last page is resident after only its first byte
+// was touched. Kernels with 16 or 64 KiB pages rarely offer huge pages of this size.
 bool IsHuge(char* page) {
   unsigned char there = 0;
   char* const last = page + ChunkArena::kRegionBytes - getpagesize();
   return mincore(last, 1, &there) == 0 && (there & 1) != 0;
 }
 
-// How many mappings the system allows a process. 0: unknown.
+// Returns the system's limit on memory mappings per process, or 0 if it is unknown.
 size_t MappingsMax() {
   size_t mappings = 0;
   std::ifstream("/proc/sys/vm/max_map_count") >> mappings;
@@ -40,7 +40,7 @@ UvHugePages::UvHugePages(UvLoop& loop)
   constexpr uv_thread_options_t kOptions = {.flags = UV_THREAD_HAS_STACK_SIZE,
                                             .stack_size = 64 << 10};
   has_thread_ = uv_thread_create_ex(&thread_, &kOptions, OnThread, this) == 0;
-  if (!has_thread_) return;  // without it, all pages are small
+  if (!has_thread_) return;  // Huge pages are not used without the helper thread.
   if (const size_t mappings = MappingsMax(); mappings != 0)
     ChunkArena::Get().set_mappings_max(mappings);
   ChunkArena::Get().OnWantsHugePage([this] { RequestPage(); });
@@ -61,25 +61,25 @@ void UvHugePages::RequestPage() {
   if (made_.exchange(false)) return Finish();
   if (busy_) return;
   busy_ = true;
-  timer_->Start(0);  // from the loop, just before it lends its core
+  // Start preparing the page from the event loop, just before it yields its core.
+  timer_->Start(0);
 }
 
 void UvHugePages::StartPreparing() {
   page_ = static_cast<char*>(ChunkArena::MapForHugePage());
   if (page_ != nullptr) return loop_.LendCoreTo(&wanted_);
-  is_huge_ = false;  // no address space: treated as a refusal
+  is_huge_ = false;  // Treat a failed mmap like a refused huge page.
   Finish();
 }
 
-// The thread touches every small part, because the host of a virtual machine must find memory for
-// each of them too. If the thread shared a core with the loop on equal terms, the kernel would let
-// it run for milliseconds before the loop. So it runs while the loop sleeps. It reports its end by
-// a flag. With uv_async_send the loop would spin while the thread waits for the core half-way
-// through that call.
+// The helper thread touches every 4 KiB of the huge page, because a hypervisor must also back each
+// part. It runs at idle priority, or it could keep the event loop off a shared core for
+// milliseconds. It signals completion with a flag, because the loop would spin if the thread were
+// preempted inside uv_async_send.
 void UvHugePages::OnThread(void* self) {
   auto* const pages = static_cast<UvHugePages*>(self);
   constexpr sched_param kNoPriority{};
-  (void)sched_setscheduler(0, SCHED_IDLE, &kNoPriority);  // for this thread alone
+  (void)sched_setscheduler(0, SCHED_IDLE, &kNoPriority);  // Only this thread gets idle priority.
   for (;;) {
     uv_sem_wait(&pages->wanted_);
     if (pages->ends_) return;

@@ -9,13 +9,13 @@
 
 #include "store/base/check.h"
 
-// A function of jemalloc, if the program is linked with it. A build with a sanitizer is not.
+// mallctl is a weak symbol, because sanitizer builds do not link jemalloc.
 extern "C" __attribute__((weak)) decltype(mallctl) mallctl;
 
 namespace cloakroom {
 namespace {
 
-// A handle in its own memory, because libuv uses it until its close callback.
+// A separately allocated handle, which must stay valid until libuv calls its close callback.
 template <typename Handle>
 struct Owned {
   Handle handle{};
@@ -31,10 +31,10 @@ struct Owned {
   }
 };
 
-constexpr uint64_t kYieldMaxNs = 300'000;  // see Timer::StartAfterInput
+constexpr uint64_t kYieldMaxNs = 300'000;  // the longest delay of Timer::StartAfterInput
 
-/// A timer without a delay is an idle handle, which runs once in each iteration. So one that starts
-/// itself anew does not keep the loop from polling.
+/// A timer with zero delay uses an idle handle, which runs once per iteration. A timer that keeps
+/// restarting itself therefore cannot starve I/O polling.
 class UvTimer final : public Timer {
  public:
   UvTimer(uv_loop_t* loop, DeadlineQueue& deadlines, std::function<void()> fire)
@@ -71,7 +71,7 @@ class UvTimer final : public Timer {
   }
 
  private:
-  /// Lives until libuv has closed the handle, so `fire` may destroy the timer.
+  /// The callback state lives until libuv closes the handle, so `fire` may destroy the timer.
   struct Next {
     uv_idle_t handle{};
     UvTimer* timer;
@@ -99,18 +99,18 @@ class UvTimer final : public Timer {
 
 constexpr uint64_t kLendEachNs = 300'000;
 constexpr long kLendForNs = 150'000;
-constexpr long kFreshSliceNs = 20'000;  // a shorter sleep may end before the thread leaves its core
+constexpr long kFreshSliceNs = 20'000;  // A shorter sleep may not cause a context switch.
 
 void SleepNs(long ns) {
   const timespec pause{.tv_sec = 0, .tv_nsec = ns};
-  nanosleep(&pause, nullptr);  // a signal may cut it short
+  nanosleep(&pause, nullptr);  // A signal may end the sleep early.
 }
 
 void KeepAwake(uv_idle_t* /*handle*/) {}
 
 void CloseRest(uv_handle_t* handle, void* /*arg*/) {
   if (uv_is_closing(handle) != 0) return;
-  // Only signals are left. The owners of timers and streams have closed them.
+  // Only signal handles remain, because timers and streams were closed by their owners.
   CHECK(handle->type == UV_SIGNAL);
   uv_close(handle,
            [](uv_handle_t* closed) { delete static_cast<Owned<uv_signal_t>*>(closed->data); });
@@ -131,7 +131,7 @@ UvLoop::UvLoop() {
   deadlines_.Open(&loop_);
   check_.data = this;
   loop_.data = this;
-  // By default the kernel may prolong a pause of 20 us by 50 us.
+  // Minimize timer slack, which by default can add 50 us to a 20 us sleep.
   prctl(PR_SET_TIMERSLACK, 1);
 }
 
@@ -141,7 +141,8 @@ UvLoop::~UvLoop() {
   uv_close(reinterpret_cast<uv_handle_t*>(&check_), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&awake_), nullptr);
   uv_walk(&loop_, CloseRest, nullptr);
-  while (uv_run(&loop_, UV_RUN_DEFAULT) != 0) {  // a Stop between iterations ends the first call
+  // Repeat uv_run, because a pending Stop makes the first call return early.
+  while (uv_run(&loop_, UV_RUN_DEFAULT) != 0) {
   }
   CHECK(uv_loop_close(&loop_) == 0);
 }
@@ -175,7 +176,7 @@ void UvLoop::Offload(std::function<void()> work) {
 void UvLoop::Submit(const Job& job, Length length) {
   if (length == Length::kMicroseconds && takes_job_ && !own_job_ && iteration_ && HasStandby()) {
     own_job_ = job;
-    RequestIteration();  // a poll in this iteration must not wait
+    RequestIteration();  // Polling must not block while the job is pending.
   } else {
     CHECK(uv_queue_work(&loop_, job.request, job.work, job.done) == 0);
   }
@@ -239,14 +240,14 @@ void UvLoop::LendCoreTo(uv_sem_t* thread) {
   SleepNs(kFreshSliceNs);
   lends_core_.store(true, std::memory_order_relaxed);
   uv_sem_post(thread);
-  lent_at_ns_ = 0;  // lends the core again at once
+  lent_at_ns_ = 0;  // Yield the core to the helper thread immediately.
   LendCore();
 }
 
-/// Runs one iteration. Returns whether the loop goes on.
+/// Runs one event loop iteration. Returns whether the loop should continue.
 bool UvLoop::Iterate() {
   if (stopped_) return false;
-  // Timers follow the input that has woken the loop, so a stalled process sees no peer as silent.
+  // Timers fire after pending input is read, so that a stalled process does not time out its peers.
   deadlines_.FireDue();
   return uv_run(&loop_, own_job_ ? UV_RUN_NOWAIT : UV_RUN_ONCE) != 0 && !stopped_;
 }

@@ -20,7 +20,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kPauseMs = 100;  // after the system had no resources for another peer
+constexpr TimeMs kPauseMs = 100;  // the retry delay after accept() runs out of resources
 
 tl::unexpected<Error> SystemError(int error) {
   const bool absent = error == EADDRNOTAVAIL || error == EAFNOSUPPORT || error == EPROTONOSUPPORT ||
@@ -28,7 +28,7 @@ tl::unexpected<Error> SystemError(int error) {
   return Fail(absent ? Code::kUnavailable : Code::kInvalid, std::string_view(strerror(error)));
 }
 
-/// Whether accept() has failed because descriptors or memory are short. The peer keeps waiting.
+/// Whether accept() failed for lack of descriptors or memory. The connection then stays queued.
 bool IsShortage(int error) {
   return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
 }
@@ -51,10 +51,10 @@ class Socket {
   int fd_;
 };
 
-// libuv's own listeners try again at once, without end, if there is no descriptor for a peer.
+// Replaces libuv's listener, which retries in a busy loop when file descriptors run out.
 class UvListener final : public Listener {
  public:
-  /// Takes over the listening socket `fd`. `path` is that of a unix socket.
+  /// Takes ownership of the listening socket `fd`. `path` is set only for a Unix socket.
   UvListener(UvLoop& loop, int fd, std::string path, int batch,
              std::function<void(StreamPtr)> accepted)
       : loop_(loop),
@@ -66,7 +66,7 @@ class UvListener final : public Listener {
     poll_.data = this;
   }
 
-  /// Begins to accept. Returns 0 or errno. After an error only Discard may be called.
+  /// Starts accepting connections. Returns 0 or errno. After an error, only Discard may be called.
   [[nodiscard]] int Start() {
     const int failed = uv_poll_init(loop_.raw(), &poll_, fd_);
     if (failed != 0) return -failed;
@@ -109,7 +109,7 @@ class UvListener final : public Listener {
     });
   }
 
-  // Peers that are not accepted now make the next poll return at once.
+  // Accepts a batch of connections. Any that remain make the next poll return immediately.
   void Incoming() {
     for (int taken = 0; taken < batch_ && fd_ >= 0; ++taken) {
       SocketAddress address{};
@@ -122,7 +122,7 @@ class UvListener final : public Listener {
         return Pause(errno);
       } else if (errno == EAGAIN) {
         return;
-      }  // the peer has gone, or can no longer be reached
+      }  // Any other error means that the peer has disconnected or is unreachable.
     }
   }
 
@@ -140,10 +140,10 @@ class UvListener final : public Listener {
   std::function<void(StreamPtr)> accepted_;
   std::unique_ptr<Timer> resume_;
   uv_poll_t poll_{};
-  bool is_short_ = false;  // set until the next peer is accepted
+  bool is_short_ = false;  // whether accept() has lacked resources since its last success
 };
 
-/// The first address of `host`.
+/// Resolves `host` and returns its first address.
 Result<sockaddr_storage> ResolveHost(std::string host, uint16_t port) {
   if (host == "*") host = "0.0.0.0";
   if (host == "::*") host = "::";
@@ -159,7 +159,7 @@ bool Set(int fd, int level, int option) {
   return setsockopt(fd, level, option, &on, sizeof on) == 0;
 }
 
-/// A TCP socket that is bound to its address.
+/// Creates a TCP socket and binds it to `address`.
 Result<int> BindTcp(const ListenAddress& address) {
   TRY(const sockaddr_storage where, ResolveHost(address.host, address.port));
   const bool v6 = where.ss_family == AF_INET6;
@@ -173,7 +173,7 @@ Result<int> BindTcp(const ListenAddress& address) {
   return made.Release();
 }
 
-/// Gives a unix socket its group and its mode.
+/// Sets the group and permissions of a Unix socket.
 Result<void> SetAccess(const ListenAddress& address) {
   const char* const path = address.path.c_str();
   if (!address.path_group.empty()) {
@@ -187,7 +187,7 @@ Result<void> SetAccess(const ListenAddress& address) {
   return {};
 }
 
-/// A unix socket that is bound to its path. Replaces a socket that exists there.
+/// Creates a Unix socket and binds it to its path, replacing any existing socket file.
 Result<int> BindUnix(const ListenAddress& address) {
   const std::string& path = address.path;
   sockaddr_un where{};

@@ -15,19 +15,20 @@
 #include "store/base/chunk_arena.h"
 #include "store/uv/cgroup.h"
 
-// Functions of jemalloc, if the program is linked with it. A build with a sanitizer is not.
+// The jemalloc functions are weak symbols, because sanitizer builds do not link jemalloc.
 extern "C" __attribute__((weak)) decltype(mallctl) mallctl;
 extern "C" __attribute__((weak)) decltype(malloc_stats_print) malloc_stats_print;
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDirtyBytesIgnored = size_t{1} << 20;  // a busy server always has so many
-// What code and stacks take: resident, and as address space.
+// A busy server's allocator always holds about this much in dirty pages.
+constexpr size_t kDirtyBytesIgnored = size_t{1} << 20;
+// The resident memory and address space that code and stacks occupy.
 constexpr size_t kResidentOverhead = size_t{8} << 20;
 constexpr size_t kMappedOverhead = size_t{80} << 20;
 
-/// 0: there is none.
+/// Returns the soft limit for `resource`, or 0 if it is unlimited.
 size_t SoftRlimit(int resource) {
   rlimit limit{};
   return getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY ? 0 : limit.rlim_cur;
@@ -56,7 +57,7 @@ size_t UvProcess::ResidentBytes() const {
 
 size_t UvProcess::AllocatedBytes() const { return AllocatorFigures().allocated; }
 
-// The figures of malloc, and those of the chunks that tables use beside it.
+// Combines malloc's statistics with those of the chunk arena, which tables use directly.
 Process::Allocator UvProcess::AllocatorFigures() const {
   const size_t used = ChunkArena::Get().used_bytes_beside_malloc();
   const size_t free = ChunkArena::Get().free_bytes();
@@ -96,7 +97,7 @@ size_t UvProcess::ReadHeapLimit() {
 }
 
 std::optional<size_t> UvProcess::FreeBytes() const {
-  // For small unchecked allocations, and stacks that are mapped on first use.
+  // Keep a reserve for small unchecked allocations, and for stacks that are mapped on first use.
   constexpr size_t kReserveMin = size_t{8} << 20;
   std::optional<size_t> least;
   const auto heed = [&least](size_t limit, size_t used) {
@@ -107,13 +108,14 @@ std::optional<size_t> UvProcess::FreeBytes() const {
   const size_t heap = AllocatorFigures().resident;
   heed(cgroup_limit_, heap);
   if (address_limit_ == 0 && data_limit_ == 0) return least;
-  std::array<size_t, 6> pages{};  // the first figure counts all mappings, the last writable ones
+  std::array<size_t, 6> pages{};  // statm's first field counts all pages, its sixth writable ones.
   std::ifstream statm("/proc/self/statm");
   for (size_t& each : pages) statm >> each;
   const auto mapped = [&](size_t count) {
     if (!statm) return heap + kMappedOverhead;
     const size_t bytes = count * static_cast<size_t>(getpagesize());
-    return bytes - std::min(bytes, JemallocFigure("stats.retained"));  // malloc reuses these
+    // Subtract retained memory, which jemalloc will reuse.
+    return bytes - std::min(bytes, JemallocFigure("stats.retained"));
   };
   heed(address_limit_, mapped(pages.front()));
   heed(data_limit_, mapped(pages.back()));
@@ -131,7 +133,7 @@ std::string UvProcess::AllocatorName() const {
 
 bool UvProcess::ReturnMemory() {
   if (mallctl == nullptr) return false;
-  // The process has one arena (main.cc).
+  // main.cc configures jemalloc with a single arena.
   mallctl("arena.0.decay", nullptr, nullptr, nullptr, 0);
   RefreshFigures();
   return JemallocFigure("stats.arenas.0.pdirty") * JemallocFigure("arenas.page") >

@@ -16,7 +16,7 @@ void FillFromKernel(unsigned char* out, size_t size_bytes) {
   while (size_bytes > 0) {
     const ssize_t got = getrandom(out, size_bytes, 0);
     if (got < 0) {
-      // Any other error means that the system has no randomness. Then no token may be made.
+      // Abort on any error except EINTR, because tokens must never be issued without randomness.
       CHECK(errno == EINTR);
       continue;
     }
@@ -29,7 +29,7 @@ void FillFromKernel(unsigned char* out, size_t size_bytes) {
 
 UvRandom::UvRandom() {
   FillFromKernel(reinterpret_cast<unsigned char*>(state_.data()), sizeof state_);
-  state_[0] |= 1;  // the state must not be all zero
+  state_[0] |= 1;  // The generator's state must not be all zeros.
 }
 
 UvRandom::~UvRandom() { explicit_bzero(block_.data(), block_.size()); }

@@ -27,12 +27,12 @@ bool HasAddress(const HostAddresses& addresses, const sockaddr_storage& address)
   return std::ranges::count(addresses, AddressBytes(address), AddressBytes) > 0;
 }
 
-/// What a lookup shares with its thread, which may outlive the loop.
+/// The state that a DNS lookup shares with its thread, which may outlive the event loop.
 struct Question {
   std::string host;
   UvResolver::LookUp look_up = nullptr;
   std::mutex mutex;
-  uv_async_t* wake = nullptr;  // nullptr: the loop does not listen any more
+  uv_async_t* wake = nullptr;  // Wakes the event loop, or is nullptr once the lookup is closed.
   Result<HostAddresses> answer;
 };
 
@@ -47,7 +47,7 @@ void* AnswerQuestion(void* given) {
   return nullptr;
 }
 
-/// Returns 0 or errno.
+/// Starts a detached thread for a DNS lookup. Returns 0 or an error number.
 int StartAnswering(const std::shared_ptr<Question>& question) {
   pthread_attr_t options;
   CHECK(pthread_attr_init(&options) == 0);
@@ -66,7 +66,7 @@ int StartAnswering(const std::shared_ptr<Question>& question) {
 std::optional<sockaddr_storage> NumericAddress(const std::string& host) {
   sockaddr_storage out{};
   if (uv_ip4_addr(host.c_str(), 0, reinterpret_cast<sockaddr_in*>(&out)) == 0) return out;
-  // libuv would drop a scope that is given as a number.
+  // libuv would drop a numeric IPv6 scope id.
   if (host.find('%') == std::string::npos &&
       uv_ip6_addr(host.c_str(), 0, reinterpret_cast<sockaddr_in6*>(&out)) == 0)
     return out;
@@ -84,8 +84,8 @@ sockaddr_storage WithPort(sockaddr_storage address, uint16_t port) {
 Result<HostAddresses> LookUpNow(const std::string& host) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
-  // Unlike getaddrinfo, libuv takes names that are not ASCII. Without a callback it works on this
-  // thread, and uses the loop for nothing but a count of requests.
+  // Unlike getaddrinfo, libuv accepts non-ASCII host names. Without a callback it runs
+  // synchronously, and uses the loop only to count requests.
   uv_loop_t unused{};
   uv_getaddrinfo_t request{};
   if (const int failed = uv_getaddrinfo(&unused, &request, nullptr, host.c_str(), nullptr, &hints);
@@ -105,7 +105,7 @@ struct UvResolver::Lookup {
   const std::shared_ptr<Question> question = std::make_shared<Question>();
   uv_async_t wake{};
 
-  /// Returns the answer, if the thread has given one. The object deletes itself later.
+  /// Returns the lookup's result, if the thread has finished. The object deletes itself later.
   Result<HostAddresses> Close() {
     const std::lock_guard lock(question->mutex);
     question->wake = nullptr;
@@ -174,7 +174,7 @@ Result<void> UvResolver::Begin(const std::string& host) {
 void UvResolver::Ended(Lookup& lookup) {
   std::erase_if(running_, [&lookup](const auto& each) { return each.second == &lookup; });
   const Result<HostAddresses> found = lookup.Close();
-  // A `done` may cancel other tickets, and ask again.
+  // Collect the tickets first, because a callback may cancel other lookups or start new ones.
   std::vector<uint64_t> tickets;
   for (const auto& [ticket, waiting] : waiting_)
     if (waiting.host == lookup.question->host) tickets.push_back(ticket);

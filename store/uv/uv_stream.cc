@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kWriteBytesMax = size_t{1} << 30;  // for one system call
+constexpr size_t kWriteBytesMax = size_t{1} << 30;  // the size limit for one write system call
 constexpr int kInheritedKeepAliveS = 300;           // the default of tcp-keepalive
 
 bool IsLoopback(const SocketAddress& address) {
@@ -52,8 +52,8 @@ void SetSocketOption(int fd, int level, int option, int value) {
 void SetSocketKeepAlive(int fd, int seconds) {
   SetSocketOption(fd, SOL_SOCKET, SO_KEEPALIVE, seconds > 0 ? 1 : 0);
   if (seconds <= 0) return;
-  // The first probe is sent after `seconds`, then two more. A dead peer is found in twice that
-  // time.
+  // The first of three keepalive probes is sent after `seconds`, so a dead peer is detected in
+  // twice that time.
   SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
   SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, std::max(seconds / 3, 1));
   SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
@@ -62,12 +62,12 @@ void SetSocketKeepAlive(int fd, int seconds) {
 }  // namespace
 
 void UvStream::SetInheritedOptions(int fd) {
-  // A reply must not wait for the acknowledgement of the reply before it.
+  // Disable Nagle's algorithm, so that a reply never waits for the previous reply's ACK.
   SetSocketOption(fd, IPPROTO_TCP, TCP_NODELAY, 1);
   SetSocketKeepAlive(fd, kInheritedKeepAliveS);
 }
 
-// None of these calls can fail with a new socket: they only set flags and store its number.
+// Adopting a new socket cannot fail, because libuv only sets flags and stores the descriptor.
 StreamPtr UvStream::Adopt(uv_loop_t* loop, int fd, const SocketAddress& peer) {
   auto* stream = new UvStream;
   if (peer.any.sa_family == AF_UNIX) {
@@ -102,7 +102,7 @@ Stream::Info UvStream::info() const {
     info.unix_socket = true;
     info.loopback = true;
     info.local = PipePath(&handle_.pipe, uv_pipe_getsockname) + ":0";
-    info.peer = info.local;  // the client's end has no name
+    info.peer = info.local;  // The client end of a Unix socket has no name.
     return info;
   }
   socklen_t size = sizeof peer_;
@@ -136,7 +136,7 @@ void UvStream::Read(uv_stream_t* handle, ssize_t size, const uv_buf_t* buffer) {
     self->ended_ = true;
     uv_read_stop(handle);
     self->events_->Ended();
-  } else if (size < 0 && buffer->len > 0) {  // otherwise there was no space to read into
+  } else if (size < 0 && buffer->len > 0) {  // An empty read buffer is not a connection error.
     self->Break();
   }
 }
@@ -149,7 +149,7 @@ void UvStream::Break() {
   events_->Broken();
 }
 
-/// libuv would call write, which passes the kernel's checks for files before it reaches the socket.
+/// Bypasses libuv, whose write() call goes through the kernel's file checks, unlike send().
 size_t UvStream::TryWrite(std::string_view bytes) {
   int fd = -1;
   if (write_ != nullptr || broken_ || bytes.empty() ||
@@ -162,32 +162,31 @@ size_t UvStream::TryWrite(std::string_view bytes) {
 
 void UvStream::Write(std::string bytes, size_t from) {
   CHECK(write_ == nullptr && from < bytes.size());
-  // After a read error libuv accepts no more writes. The caller has got the event Broken, or is
-  // about to get it.
+  // libuv accepts no writes after a read error. The Broken event notifies the caller.
   if (broken_) return;
   write_ = std::make_unique<WriteRequest>();
   write_->bytes = std::move(bytes);
   write_->request.data = this;
-  // One buffer, however long. If the kernel takes only a part of it, libuv writes the rest.
+  // Submit all data as one buffer. libuv handles partial writes.
   uv_buf_t buffer{};
   buffer.base = write_->bytes.data() + from;
   buffer.len = write_->bytes.size() - from;
-  // Problems with the peer are reported to Wrote. This call itself fails only if the stream is
-  // closed or broken, or if there is no memory for more than four buffers.
+  // Connection errors are reported to the Wrote callback. uv_write itself fails only if the stream
+  // is closed or broken, or on an allocation that only more than four buffers need.
   CHECK(uv_write(&write_->request, handle(), &buffer, 1, Wrote) == 0);
 }
 
 void UvStream::Wrote(uv_write_t* request, int status) {
   auto* self = static_cast<UvStream*>(request->data);
   self->write_.reset();
-  if (self->events_ == nullptr) return;  // closed meanwhile
+  if (self->events_ == nullptr) return;  // The stream was closed during the write.
   if (status == 0)
     self->events_->Written();
   else
     self->Break();
 }
 
-/// The kernel may take a Write at once. Even so, Written is called only from the loop.
+/// A write counts as pending until the loop calls Written, even if the kernel accepted it at once.
 size_t UvStream::Unwritten() const {
   return write_ == nullptr ? 0 : std::max<size_t>(uv_stream_get_write_queue_size(handle()), 1);
 }
