@@ -12,12 +12,13 @@ namespace {
 
 constexpr int64_t kSecondUs = 1'000'000;
 constexpr TimeMs kRetryMs = 1000;
-// A record needs more than its ops: its own frame, and that of a marker which may come before it.
+// The log space that a record needs besides its ops: its frame header and a possible sync marker.
 constexpr uint64_t kFramesBytes = 2 * kWalFrameBytes;
-// A huge batch's memory is freed at once. That of a busy time is freed soon after it.
+// The buffer of a huge batch is freed immediately. A buffer that grew under load is freed soon
+// after the load drops.
 constexpr size_t kKeptCapacityMax = size_t{4} << 20;
 constexpr size_t kKeepBytesMin = size_t{256} << 10;
-constexpr size_t kUsedPartMin = 16;  // a buffer is kept if at least one in so many bytes was used
+constexpr size_t kUsedPartMin = 16;  // A buffer is kept if at least 1/N of it was used.
 
 DiskFile::Fill FillFor(SyncPolicy policy) {
   return policy == SyncPolicy::kAlways ? DiskFile::Fill::kZeros : DiskFile::Fill::kNothing;
@@ -48,14 +49,14 @@ Result<void> GroupCommit::StartNow(const WalEnd& end, uint64_t last) {
   appended_time_ = end.newest.time_ms;
   appended_epoch_ = end.newest.epoch;
   sync_began_us_ = clock_.MonotonicUs();
-  asked_ = kFramesBytes;  // makes the first EndIteration reserve space
+  asked_ = kFramesBytes;  // Make the first call to EndIteration reserve disk space.
   return {};
 }
 
 void GroupCommit::Append(const RecordHeader& header, std::string_view ops) {
-  // Invariant: records follow each other with no gap and no repeat, and their time never goes back.
+  // Invariant: sequence numbers have no gaps or repeats, and timestamps never decrease.
   // Why: recovery relies on having read every record.
-  // Pair: WalReader checks the same on the way back in.
+  // Pair: WalReader checks the same conditions when it reads the log.
   CHECK(header.sequence == appended_ + 1 && header.time_ms >= appended_time_ &&
         header.epoch >= appended_epoch_ && !stopped_);
   appended_ = header.sequence;
@@ -113,7 +114,7 @@ void GroupCommit::EndSync() {
   last_sync_us_ = clock_.MonotonicUs() - sync_began_us_;
 }
 
-// The state machine. It is called whenever an operation ends, and begins what can begin next.
+// The log's state machine runs whenever a disk operation completes, and starts the next ones.
 
 void GroupCommit::Advance() {
   if (dead_) {
@@ -128,8 +129,8 @@ void GroupCommit::Advance() {
 
 void GroupCommit::WriteIfPossible() {
   if ((pending_.empty() && !writer_.ends_early()) || writer_.busy() || write_failing_) return;
-  // The present sync must end before the next one can begin. The write waits too, so that the next
-  // sync takes as many records as possible.
+  // Only one fsync runs at a time. Delay the write until it finishes, so that the next fsync covers
+  // as many records as possible.
   const bool joins = JoinsWriteAndSync();
   if (joins && syncing_) return;
   if (writer_.WantsNextSegment() && clock_.MonotonicUs() >= segment_retry_us_) {
@@ -137,7 +138,8 @@ void GroupCommit::WriteIfPossible() {
     return;
   }
   if (pending_.empty()) return;
-  if (pending_.size() + kWalFrameBytes > writer_.FreeBytes()) return;  // Reserve is getting more
+  // Wait until Reserve has allocated more disk space.
+  if (pending_.size() + kWalFrameBytes > writer_.FreeBytes()) return;
   WritePending(joins && writer_.OnlyNewestUnsynced());
 }
 
@@ -166,8 +168,8 @@ void GroupCommit::Written(Result<void> result, std::string bytes, bool and_sync)
   if (and_sync) EndSync();
   if (!result) {
     if (result.error().code == Code::kSyncFailed) return Fail(std::move(result).error());
-    // These records have reached no level yet. They are written again to the same place when the
-    // disk works. Until then, no other records are accepted.
+    // The records of a failed write are not acknowledged yet. They are rewritten at the same offset
+    // once the disk recovers, and no new records are accepted until then.
     failed_ = std::move(bytes);
     write_failing_ = true;
     Refuse(std::move(result).error().message);
@@ -193,7 +195,7 @@ void GroupCommit::NextSegment() {
   write_began_us_ = clock_.MonotonicUs();
   writer_.NextSegment(written_ + 1, synced_, appended_time_, pending_.size(),
                       [this](const Result<void>& result) {
-                        // After an error the old segment continues for as long as it has space.
+                        // If creating a segment fails, keep using the old one while it has space.
                         if (!result) {
                           segment_retry_us_ = clock_.MonotonicUs() + kSecondUs;
                           Log(LogLevel::kWarning, "The log cannot start its next segment: {}",
@@ -247,7 +249,7 @@ void GroupCommit::Fail(Error error) {
   events_.failed(error);
 }
 
-// When the disk refuses
+// Handling a full or failing disk
 
 void GroupCommit::OnSpaceChanged() {
   if (writer_.full())
@@ -259,14 +261,14 @@ void GroupCommit::OnSpaceChanged() {
   events_.changed();
 }
 
-/// Decides for the record that waits for space: it can be written now, or there is no space for it.
+/// Resolves a pending request for log space, once the space has been reserved or denied.
 void GroupCommit::RecordAsked() {
   if (asked_ == 0) return;
   if (const uint64_t denied = writer_.denied(); denied != 0) {
     denied_ = denied;
     denied_until_us_ = clock_.MonotonicUs() + kSecondUs;
   } else if (refusal_.empty() && !HasSpace(asked_ - kFramesBytes)) {
-    return;  // asked for while a smaller reservation was running
+    return;  // The request arrived during a smaller reservation, so it must wait for the next one.
   }
   asked_ = 0;
 }
@@ -309,7 +311,7 @@ bool GroupCommit::HasSpace(uint64_t bytes, bool kept) const {
 }
 
 LogSpace GroupCommit::ReserveSpace(uint64_t bytes) {
-  if (dead_) return LogSpace::kYes;  // no reply leaves any more
+  if (dead_) return LogSpace::kYes;  // After a fatal log error, no reply is sent anyway.
   if (write_failing_) return LogSpace::kNo;
   if (HasSpace(bytes)) return LogSpace::kYes;
   if (!refusal_.empty()) return LogSpace::kNo;
@@ -324,19 +326,19 @@ const std::string& GroupCommit::denied_reason() const {
 }
 
 bool GroupCommit::Congested() const {
-  // While writes are refused, no more records gather, and reads continue.
+  // While writes are refused, no records accumulate, so reads need not be throttled.
   if (!refusal_.empty()) return false;
   const uint64_t waiting = PendingBytes();
   return waiting > options_.pending_bytes_max || waiting > writer_.FreeBytes();
 }
 
-// The end
+// Stopping the log
 
 void GroupCommit::Stop(std::function<void(Result<void> result)> done) {
   CHECK(!stopped_);
   stopped_ = std::move(done);
   writer_.set_ends_early(false);
-  // The callback must not come from within this call.
+  // Use a timer, so that the callback is never invoked from within Stop.
   sync_timer_->Start(0);
 }
 
@@ -360,8 +362,8 @@ void GroupCommit::Stopped(Result<void> result) {
 }
 
 void GroupCommit::set_policy(SyncPolicy policy) {
-  // Replies wait for these records to reach kDisk. Under the new policy perhaps nothing else would
-  // sync them.
+  // Sync the records that replies are already waiting for, because the new policy might never do
+  // so.
   if (options_.policy == SyncPolicy::kAlways) NeedDisk(appended_);
   options_.policy = policy;
   writer_.set_fill(FillFor(policy));

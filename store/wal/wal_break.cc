@@ -7,35 +7,35 @@
 namespace cloakroom {
 namespace {
 
-// No file system loses a smaller part of one write than this.
+// A torn write loses whole sectors of at least this size.
 constexpr uint64_t kSectorBytes = 512;
-// A search gives up after it has computed checksums over so many times the bytes of the file.
+// The search for frames gives up after checksumming this multiple of the file's size.
 constexpr uint64_t kSumsPerByte = 4;
 constexpr uint64_t kSumsMin = uint64_t{1} << 20;
 
-/// What a search through a segment has found.
+/// The result of searching a log segment for intact frames.
 struct FoundFrames {
   uint64_t synced = 0;  // the highest record that a marker says was durable
-  uint64_t record = 0;  // the first whole record from the missing one on; 0: none
+  uint64_t record = 0;  // the first intact record at or after the missing one, or 0
   uint64_t record_at = 0;
-  std::optional<uint64_t> frame_at;  // the first whole frame, a record or a marker
+  std::optional<uint64_t> frame_at;  // the offset of the first intact record or marker
   bool gave_up = false;
 };
 
-/// Searches for frames at every byte from `offset` on.
+/// Searches for frames at every byte position, starting at `offset`.
 Result<FoundFrames> Search(WalSegmentReader& reader, uint64_t offset, uint32_t salt,
                            uint64_t sequence) {
   FoundFrames frames;
   uint64_t sums_left = kSumsMin + kSumsPerByte * reader.size_bytes();
-  // A log of so many bytes cannot have more records than this.
+  // The file's size bounds the sequence numbers that it can contain.
   const uint64_t sequence_max = sequence + 2 * (reader.size_bytes() / kWalFrameBytes) + 2;
   while (offset + kWalFrameBytes <= reader.size_bytes()) {
     TRY(const std::string_view head, reader.Bytes(offset, kWalFrameBytes));
     const WalFrame frame = DecodeWalFrame(head);
     const uint64_t claims = frame.marker ? frame.synced : frame.header.sequence;
     const uint64_t available = reader.size_bytes() - offset - kWalFrameBytes;
-    // Read a few bytes too late, the header of a torn record looks like that of a huge one. Its
-    // time gives it away before its checksum uses up the budget.
+    // A misaligned read of a torn record's header can look like a huge record. Checking the
+    // timestamp first avoids wasting the checksum budget on it.
     const bool has_time = frame.header.time_ms > 0 && frame.header.time_ms <= kDeadlineMax;
     const bool likely =
         frame.marker ? claims > 0 && frame.size_bytes == 0 : claims >= sequence && has_time;
@@ -65,9 +65,9 @@ Result<FoundFrames> Search(WalSegmentReader& reader, uint64_t offset, uint32_t s
   return frames;
 }
 
-/// Whether [offset, end) lacks a sector: it has zeros from the sector's beginning, or from
-/// `offset`, to the sector's end. A whole frame may begin in a lost sector, if its first bytes are
-/// zeros by chance.
+/// Whether [offset, end) contains a lost sector, which is all zeros from its start (or from
+/// `offset`) to its end. An intact frame can start in a lost sector if it happens to begin with
+/// zeros.
 Result<bool> HasLostSector(WalSegmentReader& reader, uint64_t offset, uint64_t end) {
   while (offset < end) {
     const uint64_t sector_end =
@@ -79,7 +79,7 @@ Result<bool> HasLostSector(WalSegmentReader& reader, uint64_t offset, uint64_t e
   return false;
 }
 
-/// The salt of a segment. If its header is lost, the segment before it has the same one.
+/// Returns a segment's checksum salt. If its header is lost, uses the salt of an earlier segment.
 uint32_t SaltOf(const std::vector<WalSegment>& segments, size_t index) {
   for (size_t i = index + 1; i-- > 0;)
     if (segments[i].has_header) return WalSalt(segments[i].header.history);
@@ -121,8 +121,8 @@ Result<void> ExamineWalBreak(Disk& disk, const std::vector<WalSegment>& segments
   if (found.damaged) return {};
   uint64_t end = here.frame_at.value_or(reader.size_bytes());
   if (found.offset == 0 && !segments[index].has_header) {
-    // A header is whole, or its sector is missing, or it was the last thing written. Without it,
-    // nothing shows whether the bytes after it are frames.
+    // After a crash, a segment header is intact, in a lost sector, or the last thing written.
+    // Without the header, the bytes after it cannot be verified as frames.
     TRY(const bool last,
         reader.ZerosFrom(std::min<uint64_t>(kWalHeaderBytes, reader.size_bytes())));
     behind = behind || !last;
@@ -130,7 +130,7 @@ Result<void> ExamineWalBreak(Disk& disk, const std::vector<WalSegment>& segments
   }
   if (!behind) return {};
   TRY(const bool lost, HasLostSector(reader, found.offset, end));
-  // A record that the next segment shows to be missing may have been after the end of this file.
+  // A record missing between two segments may have been lost by truncation of the earlier file.
   const bool behind_end = found.cut_off || found.offset == reader.size_bytes();
   found.damaged = !lost && !(behind_end && !here.frame_at);
   return {};

@@ -17,7 +17,7 @@ constexpr size_t kFirstAt = 32;
 constexpr size_t kSyncedAt = 40;
 constexpr size_t kTimeAt = 48;
 constexpr size_t kHeaderSumAt = kWalHeaderBytes - 4;
-// A later version may have a longer header, but not a longer one than this.
+// The limit on the header size, which future format versions must also respect.
 constexpr uint32_t kHeaderBytesMax = 4096;
 
 constexpr size_t kSizeAt = 4;
@@ -59,7 +59,7 @@ Result<WalHeader> DecodeWalHeader(std::string_view bytes) {
     return Fail(Code::kDamaged, "its header is damaged");
   if (Crc32c(bytes.substr(0, size - 4)) != LoadInt<uint32_t>(bytes.data() + size - 4))
     return Fail(Code::kDamaged, "its header does not match its checksum");
-  // The version is checked after the checksum, because a flipped bit is not a newer build.
+  // Check the version after the checksum, so that corruption is not mistaken for a newer format.
   if (version > kWalVersion)
     return Fail(Code::kUnavailable,
                 "a newer build wrote it, in format {}; this build reads formats up to {}", version,

@@ -37,7 +37,7 @@ Result<WalReader> WalReader::Open(Disk& disk, const std::string& directory, uint
     (blank ? reader.leftovers_ : reader.segments_).push_back(std::move(segment));
   }
   reader.from_ = reader.next_ = reader.expected_ = from;
-  // Prefers a segment with contents. An empty one may have been begun in vain.
+  // Prefer a nonempty segment, because an empty one may be left from a failed attempt to create it.
   std::optional<size_t> start;
   bool later = reader.known_durable_ >= from;
   for (size_t i = 0; i < reader.segments_.size(); ++i) {
@@ -66,8 +66,8 @@ Result<bool> WalReader::Next(RecordHeader& header, std::string_view& ops) {
   return false;
 }
 
-/// Reads one frame, or moves to the next segment. Returns whether it was a record from `from` on.
-/// `more` says whether the log continues.
+/// Reads one frame, or advances to the next segment. Returns whether it read a record at or after
+/// `from`. Sets `more` to whether the log continues.
 Result<bool> WalReader::Step(RecordHeader& header, std::string_view& ops, bool& more) {
   const WalSegment& segment = segments_[index_];
   if (!reader_) {
@@ -117,10 +117,10 @@ Result<bool> WalReader::Step(RecordHeader& header, std::string_view& ops, bool& 
   return true;
 }
 
-/// Moves to the next segment. False: there is none.
+/// Advances to the next segment. Returns false if there is none.
 Result<bool> WalReader::NextSegment() {
   size_t next = index_ + 1;
-  // Skips segments that are empty and begin too early. They were begun in vain on a full disk.
+  // Skip empty segments with outdated sequence numbers, which a full disk can leave behind.
   while (next < segments_.size() && segments_[next].empty && segments_[next].first < expected_)
     ++next;
   const bool last = next == segments_.size();
@@ -136,7 +136,7 @@ Result<bool> WalReader::NextSegment() {
   return true;
 }
 
-/// Reports a break. False: the log ends there, because its tail is torn.
+/// Handles an unreadable point in the log. Returns false if it is only a torn tail.
 Result<bool> WalReader::ReportBreak(std::string reason, bool cut_off) {
   WalBreak found;
   found.segment = index_;

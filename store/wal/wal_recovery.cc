@@ -10,7 +10,7 @@
 namespace cloakroom {
 namespace {
 
-/// Drops everything from `location` on. After a power cut meanwhile, the log ends there or later.
+/// Truncates the log at `location`. If power fails midway, the log ends at or after that point.
 Result<void> Cut(Disk& disk, const std::string& directory, const std::vector<WalSegment>& segments,
                  WalReader::Location location) {
   for (size_t i = segments.size(); i-- > location.segment + 1;)
@@ -36,8 +36,8 @@ Result<void> RemoveEmpty(Disk& disk, const std::vector<WalSegment>& leftovers,
   return {};
 }
 
-/// Frees the space that the last process had reserved after its last record. On a full disk, this
-/// process needs it to begin.
+/// Frees the log space that the previous process preallocated. Startup needs it if the disk is
+/// full.
 Result<void> FreeReservedSpace(Disk& disk, WalReader::Location end,
                                std::vector<WalSegment>& segments) {
   if (end.segment >= segments.size()) return {};
@@ -49,9 +49,8 @@ Result<void> FreeReservedSpace(Disk& disk, WalReader::Location end,
   return {};
 }
 
-/// Writes the contents of a file over itself. If the kernel has failed to sync a page, it may still
-/// show the page and take it for synced. Only a new write surely reaches the disk with the next
-/// sync.
+/// Rewrites a file in place. After a failed fsync, the kernel may keep a page cached and treat it
+/// as clean. Only rewriting the page ensures that the next fsync writes it to disk.
 Result<void> WriteAgain(DiskFile& file) {
   constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
   TRY(const uint64_t size, file.SizeNow());
@@ -60,14 +59,14 @@ Result<void> WriteAgain(DiskFile& file) {
     piece.resize(std::min(kPieceBytes, size - at));
     TRY(const size_t got, file.ReadNow(at, piece));
     if (got < piece.size()) return Fail(Code::kIo, "the log became shorter while it was read");
-    // After the records there are zeros that were never written.
+    // Skip the preallocated zeros after the last record.
     if (piece.find_first_not_of('\0') != piece.npos) TRY_VOID(file.WriteNow(at, piece));
   }
   return {};
 }
 
-/// Syncs the last segments. The last process may have ended before it synced them, or because a
-/// sync failed.
+/// Syncs the newest segments, because the previous process may have exited before syncing them, or
+/// after a failed sync.
 Result<void> SyncLast(Disk& disk, const std::string& directory,
                       const std::vector<WalSegment>& segments, bool known_durable) {
   const size_t doubtful = known_durable ? 0 : std::min<size_t>(segments.size(), 2);
@@ -203,7 +202,7 @@ Result<std::string> TruncateWalAt(Disk& disk, const std::string& directory, uint
   TRY(const WalReader whole, WalReader::Open(disk, directory, sequence));
   std::vector<WalSegment> segments = whole.segments();
   if (segments.empty()) return Fail(Code::kOutOfRange, "{} has no log", directory);
-  // Begins with the segment before, because the log may break off there with the same record.
+  // Start at the previous segment, because the log may already break off there at the same record.
   const size_t start = std::max<size_t>(whole.location().segment, 1) - 1;
   TRY(WalReader reader, WalReader::Open(disk, directory, segments[start].first));
   RecordHeader header;

@@ -53,7 +53,7 @@ Result<std::vector<WalSegment>> ListWalSegments(Disk& disk, const std::string& d
     TRY(WalSegment segment, InspectSegment(disk, fmt::format("{}/{}", directory, name), *first));
     segments.push_back(std::move(segment));
   }
-  return segments;  // sorted by name is sorted by number
+  return segments;  // Sorting segments by name also sorts them by sequence number.
 }
 
 Result<WalSegmentReader> WalSegmentReader::Open(Disk& disk, const std::string& path) {

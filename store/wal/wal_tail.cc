@@ -45,7 +45,7 @@ void WalTail::Open() {
   offset_ = kWalHeaderBytes;
   const std::optional<SegmentFile> place = find_(next_);
   place_ = place.value_or(SegmentFile());
-  // Without a place there is no such file. The failed Open reports that, from the loop.
+  // If no segment holds the record, the path is empty and Open reports the error asynchronously.
   disk_.Open(
       place_.path, Disk::Mode::kRead, WhileAlive([this](Result<DiskFilePtr> file) {
         if (!file)
@@ -56,7 +56,7 @@ void WalTail::Open() {
 }
 
 void WalTail::ReadPiece() {
-  // The record may not be in this file: the segment may have been followed by another meanwhile.
+  // Look up the record's segment again, because the writer may have started a new one.
   if (const std::optional<SegmentFile> place = find_(next_)) {
     if (place->path != place_.path) return Open();
     place_.next_first = place->next_first;
@@ -77,7 +77,7 @@ void WalTail::HandleRead(Result<std::string> bytes) {
   ReadPiece();
 }
 
-/// Visits the whole records in the buffer. False: there was none.
+/// Visits the complete records in the buffer. Returns false if there are none.
 Result<bool> WalTail::Parse() {
   bool some = false;
   size_t at = 0;
@@ -103,7 +103,7 @@ Result<bool> WalTail::Parse() {
     some = true;
     visit_(frame.header, whole.substr(kWalFrameBytes));
   }
-  // After `last_`, the buffer may have zeros where records have been written since.
+  // Discard bytes read beyond `last_`, because they may be zeros that have since been overwritten.
   buffer_.erase(0, next_ > last_ ? buffer_.npos : at);
   offset_ += at;
   return some;

@@ -10,31 +10,31 @@
 namespace cloakroom {
 namespace {
 
-// Synced pages of the file are given back to the kernel in steps of this size. The next writes then
-// reuse the same memory. Fresh pages cost three times as much.
+// Synced pages are dropped from the page cache in steps of this size, so that later writes reuse
+// the memory. Fresh pages cost three times as much.
 constexpr uint64_t kForgetBytes = uint64_t{4} << 20;
 
 }  // namespace
 
-/// A segment that is being made.
+/// A log segment that is being created.
 struct WalWriter::NewSegment {
   WalHeader header;
   std::string path;
-  uint64_t end;  // of the space that it begins with
+  uint64_t end;  // the end offset of the segment's initial preallocation
   DiskFilePtr file;
   Done done;
 };
 
-/// How much space a Reserve wants.
+/// The disk space that a call to Reserve requests.
 struct WalWriter::SpaceRequest {
-  uint64_t wanted;  // the log is full if it cannot have this
-  uint64_t asked;   // more than `wanted`, if the disk has it
+  uint64_t wanted;  // the required space, without which the log counts as full
+  uint64_t asked;   // additional space to reserve if it is available
 };
 
-/// A sync of several files.
+/// The state of a sync that covers several segment files.
 struct WalWriter::SyncRun {
   uint64_t segment = 0;  // the newest segment when the sync began
-  uint64_t end = 0;      // the size of that segment then
+  uint64_t end = 0;      // the size of the newest segment when the sync began
   int left = 0;
   Result<void> result;
   bool older = false;
@@ -59,7 +59,8 @@ std::string WalWriter::PathOf(uint64_t first) const {
 
 Result<void> WalWriter::StartNow(const WalEnd& end, uint64_t first) {
   for (const WalSegment& segment : end.segments) {
-    if (segment.first >= first) continue;  // it has no record, and the new segment takes its name
+    // Skip a segment without records, because the new segment reuses its name.
+    if (segment.first >= first) continue;
     segments_.push_back(
         {segment.path, segment.first, segment.size_bytes, segment.header.newest_time});
     older_bytes_ += segment.size_bytes;
@@ -94,7 +95,7 @@ void WalWriter::Write(std::string batch, DiskFile::Then then, WriteDone done) {
 }
 
 bool WalWriter::WantsNextSegment() const {
-  // Space that is being reserved would be lost with the next segment.
+  // Do not switch segments during a preallocation, whose space would be lost.
   return (ends_early_ || offset_ >= options_.segment_bytes) && OnlyNewestUnsynced() && !reserving_;
 }
 
@@ -133,7 +134,7 @@ void WalWriter::WriteHead() {
 
 void WalWriter::Adopt() {
   older_ = std::exchange(newest_, std::move(making_->file));
-  // Frees the reserved space that was not used. If this fails, some zeros stay.
+  // Free the unused preallocated space. A failure only leaves trailing zeros.
   older_->Truncate(offset_, [](const Result<void>& /*result*/) {});
   segments_.back().bytes = offset_;
   older_bytes_ += offset_;
@@ -148,7 +149,7 @@ void WalWriter::Adopt() {
 
 void WalWriter::Abandon(Error error) {
   making_->file.reset();
-  // If the file stays, it is empty, and the next recovery removes it.
+  // If removing the empty segment fails, the next recovery removes it.
   disk_.Remove(
       making_->path,
       WhileAlive([this, error = std::move(error)](const Result<void>& /*removed*/) mutable {
@@ -195,7 +196,7 @@ void WalWriter::RecordSynced(uint64_t end) {
   forgotten_ = end;
 }
 
-// Space
+// Preallocating disk space
 
 void WalWriter::Reserve(uint64_t ahead, uint64_t asked) {
   ahead_ = ahead;
@@ -214,8 +215,7 @@ void WalWriter::ReserveTo(uint64_t end, const SpaceRequest& request) {
   newest_->Allocate(end, fill_, [this, end, request](Result<void> result) {
     if (!result && RetryWithLess(end, request, result.error())) return;
     reserving_ = false;
-    // The space that is reserved already is enough, although the disk does not have what was asked
-    // for beyond it.
+    // The log is not full if the required space is reserved and only the extra space was denied.
     const bool stands = denied_ != 0 && allocated_ >= request.wanted;
     full_ = !result && !stands && result.error().code != Code::kUnavailable;
     if (result) allocated_ = std::max(allocated_, end);
@@ -231,8 +231,8 @@ void WalWriter::ReserveTo(uint64_t end, const SpaceRequest& request) {
   });
 }
 
-/// Reserves `bytes` of a full disk, or most of what is left. The next start frees that space first,
-/// because it needs some to begin. Other programs may take whatever is not reserved.
+/// On a full disk, reserves `bytes` or most of the remaining space, so that other programs cannot
+/// take it. The next startup frees the reservation to get the space that it needs.
 void WalWriter::ReserveMinimum(uint64_t bytes) {
   const uint64_t end = offset_ + bytes;
   reserving_ = allocated_ < end && bytes >= options_.reserve_bytes / 256;
@@ -245,7 +245,7 @@ void WalWriter::ReserveMinimum(uint64_t bytes) {
   });
 }
 
-/// The disk does not have so much space. True: a smaller reservation was begun instead.
+/// Handles a failed preallocation. Returns true if a smaller one was started instead.
 bool WalWriter::RetryWithLess(uint64_t end, const SpaceRequest& request, const Error& error) {
   if (error.code == Code::kUnavailable) return false;
   const uint64_t all = request.wanted + request.asked;
@@ -268,7 +268,7 @@ uint64_t WalWriter::FreeBytes() const {
   return making_ ? std::min(available, making_->end - kWalHeaderBytes) : available;
 }
 
-// Old segments
+// Removing old segments
 
 void WalWriter::set_keep(uint64_t keep_bytes, TimeMs keep_ms) {
   options_.keep_bytes = keep_bytes;
@@ -316,7 +316,7 @@ std::optional<WalTail::SegmentFile> WalWriter::Find(uint64_t sequence) const {
   return std::nullopt;
 }
 
-/// Removes one file after the other, so that a power cut leaves no gap in the log.
+/// Removes segments one at a time, so that a power failure cannot leave a gap in the log.
 void WalWriter::Remove() {
   disk_.Remove(removing_.front(), WhileAlive([this](const Result<void>& result) {
                  if (!result) Log(LogLevel::kWarning, "{}", result.error().message);
