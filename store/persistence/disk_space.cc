@@ -94,7 +94,7 @@ void DiskSpace::OnVerified(const Result<void>& result) {
       damaged_sequence_ = newest.sequence;
       return snapshots_.Remove(newest);
     }
-    Log(LogLevel::kWarning, "Cannot verify {}, so older snapshots stay: {}", newest.path,
+    Log(LogLevel::kWarning, "Cannot verify {}, so older snapshots are kept: {}", newest.path,
         error.message);
     verify_not_before_us_ = clock_.MonotonicUs() + kVerifyRetryUs;
     return snapshots_.Release();
@@ -119,7 +119,8 @@ void DiskSpace::Cancel() {
 
 void DiskSpace::RecordRemoval(const SnapshotFile& snapshot) {
   Log(LogLevel::kWarning,
-      "The disk is short of space: removing the older snapshot {} to make room. {} is verified",
+      "The disk is short of space: removing the older snapshot {} to make room. The newer snapshot "
+      "{} has been verified",
       snapshot.path, snapshots_.newest().path);
   warns_until_us_ = clock_.MonotonicUs() + kRemovalWarnsUs;
   used_at_removal_bytes_ = UsedBytes();

@@ -147,7 +147,8 @@ Result<void> StateLoading::EndKept() {
         recovered.entries, recovered.records, seconds,
         static_cast<double>(all) / std::max(seconds, 1e-6));
   if (recovered.went_back)
-    Log(LogLevel::kNotice, "Rolled back to record {} of {} ms", recovered.newest.sequence,
+    Log(LogLevel::kNotice, "Rolled back to record {}, written at Unix time {} ms",
+        recovered.newest.sequence,
         recovered.newest.time_ms + kept_clock_.offsets.At(recovered.newest.time_ms));
   // A restored backup starts a new history, because its source server may have kept writing.
   loaded_.needs_snapshot = loaded_.new_history || is_backup;
@@ -239,7 +240,7 @@ void StateLoading::SkipLostIds() {
   WriteBatch batch;
   for (const auto& [name, last] : skipped) SkipIds(shard_.keys(), name, last, batch);
   shard_.Commit(batch);
-  Log(LogLevel::kNotice, "{} sequences have skipped {} ids beyond those in use (id-margin)",
+  Log(LogLevel::kNotice, "Advanced {} id sequences by {} past the highest ids in use (id-margin)",
       skipped.size(), options_.id_margin);
 }
 
@@ -262,8 +263,7 @@ void StateLoading::HandleOldSessions() {
   for (const auto& [ns, counts] : sessions.CountByName(shard_.now(), SIZE_MAX))
     if (counts.live > 0) RevokeNamespace(sessions, ns->name, shard_.now(), batch);
   shard_.Commit(batch);
-  Log(LogLevel::kNotice, "{} sessions of the backup were ended, because of --restore-revoked",
-      live);
+  Log(LogLevel::kNotice, "Revoked {} restored sessions because --restore-revoked is set", live);
 }
 
 }  // namespace cloakroom

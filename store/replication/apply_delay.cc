@@ -94,8 +94,8 @@ void ApplyDelay::Take(const RecordHeader& header, std::string_view ops) {
   records_->Append(header, ops);
   if (ops.empty() || !IsFlush(static_cast<OpKind>(ops.front()))) return;
   Log(LogLevel::kWarning,
-      "Record {} empties a database or a namespace; it is applied here in {} s. PROMOTE UNTIL "
-      "FLUSH makes this a primary without it",
+      "Record {} flushes a database or namespace, and will be applied in {} s. Run PROMOTE UNTIL "
+      "FLUSH to promote this replica without applying it",
       header.sequence, delay_ms_ / 1000);
 }
 
@@ -158,8 +158,8 @@ Result<void> ApplyDelay::SetAside() {
     return moved;
   }
   diverged_.set_kept(to);
-  Log(LogLevel::kWarning, "Records {} to {} were delayed and are not applied: they are kept in {}",
-      first, last, to);
+  Log(LogLevel::kWarning, "Delayed records {} to {} were not applied, and are kept in {}", first,
+      last, to);
   return {};
 }
 
@@ -169,7 +169,7 @@ void ApplyDelay::Drop(std::string_view reason) {
   const uint64_t last = records_->newest().sequence;
   records_.reset();
   if (first <= last)
-    Log(LogLevel::kWarning, "Delayed records {} to {} are discarded: {}", first, last, reason);
+    Log(LogLevel::kWarning, "Discarding delayed records {} to {}: {}", first, last, reason);
   if (const auto removed = DelayedRecords::Remove(*env_.disk, Directory()); !removed)
     Log(LogLevel::kWarning, "{}", removed.error().message);
 }

@@ -55,7 +55,7 @@ void ClusterReplica::LeaveRole() {
   replication_.Unfollow();
   // A partial snapshot is not a usable state.
   if (const Result<void> given_up = replication_.GiveUpSync(); !given_up)
-    Log(LogLevel::kWarning, "An unfinished full sync cannot be removed: {}",
+    Log(LogLevel::kWarning, "Cannot discard the data of an unfinished full sync: {}",
         given_up.error().message);
   shard_.BeginFollowing();
   role_ = Role::kReplica;
@@ -71,7 +71,7 @@ void ClusterReplica::EndRollback() {
   rollback_ = Rollback::kNone;
   const std::string& directory = replication_.persistence()->options().directory;
   if (const Result<void> removed = RemoveRollbackMark(disk_, directory); !removed)
-    Log(LogLevel::kWarning, "The rollback mark cannot be removed: {}", removed.error().message);
+    Log(LogLevel::kWarning, "Cannot remove the rollback marker file: {}", removed.error().message);
 }
 
 // Acting as the primary
@@ -92,7 +92,7 @@ Result<void> ClusterReplica::BeginHistory(uint64_t epoch) {
   TRY_VOID(replication_.GiveUpSync());
   if (IsOfAnotherShard(epoch)) {
     Log(LogLevel::kNotice,
-        "The data of shard {} is discarded: this node is the primary of shard {}",
+        "Discarding the local data of shard {}, because this node is now the primary of shard {}",
         ShardOfEpoch(shard_.newest().epoch), ShardOfEpoch(epoch));
     TRY_VOID(replication_.GiveUpState(FirstEpochOf(ShardOfEpoch(epoch)) - 1));
   }
@@ -113,8 +113,8 @@ void ClusterReplica::SetServing(bool serves) {
     first_own_ = shard_.newest().sequence;
     shard_.durability().NeedDisk(*first_own_, SyncFor::kReply);
   }
-  Log(LogLevel::kNotice, "Serving in epoch {} from record {} on", EpochNumber(epoch),
-      shard_.newest().sequence);
+  Log(LogLevel::kNotice, "Serving as the primary in epoch {}, starting at record {}",
+      EpochNumber(epoch), shard_.newest().sequence);
 }
 
 /// Only the elected primary process is guaranteed to have every record that the shard committed.

@@ -24,7 +24,7 @@ void Failover::Begin(const FailoverRequest& request) {
   role_ = Role::kHandingOver;
   attempt_ = Attempt{.request = request, .until_us = INT64_MAX};
   if (request.timeout_ms > 0) attempt_->until_us = clock_.MonotonicUs() + request.timeout_ms * 1000;
-  Log(LogLevel::kNotice, "Failover: writes wait until a replica has caught up");
+  Log(LogLevel::kNotice, "Failover: pausing writes until a replica has caught up");
   node_.HoldWrites(true);
 }
 
@@ -102,7 +102,7 @@ void Failover::AwaitSync() {
 void Failover::AskToTakeOver(const PeerAddress& replica) {
   if (const Result<void> recorded = node_.RecordAsked(replica, attempt_->request.forced); !recorded)
     return End(recorded.error().message);
-  Log(LogLevel::kNotice, "Failover: {}:{} is asked to take over", replica.host, replica.port);
+  Log(LogLevel::kNotice, "Failover: asking {}:{} to take over", replica.host, replica.port);
   link_ = node_.Ask(replica);
   attempt_->state = FailoverState::kInProgress;
 }
@@ -134,8 +134,8 @@ bool Failover::AwaitAnswer() {
 /// because the target may already have newer records and would lose them.
 void Failover::EnterDoubt() {
   Log(LogLevel::kWarning,
-      "Failover: {}:{} was asked to take over and has not answered. Writes are refused until it is "
-      "known who the primary is, or FAILOVER ABORT or REPLICAOF decides it",
+      "Failover: {}:{} was asked to take over and has not answered. Writes are refused until it "
+      "answers, or until you run FAILOVER ABORT or REPLICAOF",
       link_->primary().host, link_->primary().port);
   role_ = Role::kInDoubt;
   node_.StopServing();

@@ -239,7 +239,7 @@ Hello Replication::Greeting() const {
 
 Result<void> Replication::Continue(const Welcome& welcome) {
   TRY_VOID(director_->CheckPrimary(welcome));
-  Log(LogLevel::kNotice, "The primary continues after record {}", welcome.last);
+  Log(LogLevel::kNotice, "Partial resync accepted, resuming after record {}", welcome.last);
   diverged_.Stop();
   delay_.ResetSyncTimer();
   if (welcome.lineage == lineage()) return {};
@@ -255,7 +255,8 @@ Result<Keyspace*> Replication::BeginFullSync(const Welcome& welcome) {
   diverged_.Stop();
   if (persistence_ != nullptr) TRY_VOID(persistence_->BeginReplacing());
   delay_.Drop("the primary sends a snapshot");
-  Log(LogLevel::kNotice, "Full sync: the primary sends a snapshot of record {}", welcome.last);
+  Log(LogLevel::kNotice, "Full sync: receiving the primary's snapshot as of record {}",
+      welcome.last);
   if (!InjectBug(Bug::kKeepsStreamsOverSync)) streams_.DropAll("a full sync is starting");
   syncing_ = true;
   shard_.clock().ForgetOffsets();
@@ -276,7 +277,7 @@ Result<void> Replication::EndFullSync(const Welcome& welcome, const SnapshotHead
   syncing_ = false;
   TRY_VOID(delay_.EndFullSync());
   shard_.BeginIteration();
-  Log(LogLevel::kNotice, "Full sync: {} entries, as of record {}", entries, header.sequence);
+  Log(LogLevel::kNotice, "Full sync: loaded {} entries, as of record {}", entries, header.sequence);
   return {};
 }
 
@@ -332,7 +333,7 @@ Result<bool> Replication::KeepState(std::string_view reason) {
     if (*kept)
       Log(LogLevel::kWarning,
           "This node has diverged from the new primary ({}), so its data is replaced. A snapshot "
-          "is kept in {}, and --restore opens it",
+          "is kept in {}, and can be loaded with --restore",
           reason, diverged_.kept());
     return kept;
   }

@@ -220,8 +220,8 @@ bool ReplicationStreams::StepStream(ReplicaStream& stream, int64_t until_us) {
       if (full && !hello.empty && hello.last > 0) ++counters_.partial_refused;
       Log(LogLevel::kNotice, "Replica {} (serving at port {}) {}", stream.address,
           stream.protocol.hello().port,
-          full ? "gets a snapshot"
-               : fmt::format("continues after record {}", stream.protocol.hello().last));
+          full ? "is starting a full sync"
+               : fmt::format("is resuming after record {}", stream.protocol.hello().last));
     }
     // A snapshot step that ends in the middle of a block has no output yet.
     const bool in_snapshot = stream.protocol.state() == PrimaryStream::State::kSnapshot;
@@ -253,7 +253,7 @@ void ReplicationStreams::DropOlderConnections(const ReplicaStream& stream) {
   }
 }
 
-/// Allows other captures of the keyspace once no replica needs a snapshot any more.
+/// Allows other snapshots and dumps to start once no replica is receiving a snapshot.
 void ReplicationStreams::RecordCapture() {
   const bool captures = std::any_of(streams_.begin(), streams_.end(), [](const auto& stream) {
     return stream->protocol.state() == PrimaryStream::State::kSnapshot;

@@ -71,16 +71,16 @@ Result<void> StandaloneRole::ResumeRole(FailoverRole kept) {
   if (successor && !kept.taken) return AskAgain(*successor, std::move(kept));
   if (successor) {
     Log(LogLevel::kWarning,
-        "A failover has made this node a replica of {}:{}, which overrides the configuration. "
-        "REPLICAOF changes it",
+        "A failover has made this node a replica of {}:{}, which overrides the configuration. Use "
+        "REPLICAOF to change the role",
         successor->host, successor->port);
     BeginAsReplica(*successor);
     events_.role_changed(&*successor);
     return {};
   }
   Log(LogLevel::kWarning,
-      "A failover has made this node a primary, which overrides the configuration. REPLICAOF "
-      "changes it");
+      "A failover has made this node a primary, which overrides the configuration. Use REPLICAOF "
+      "to change the role");
   events_.role_changed(nullptr);
   return BeginAsPrimary();
 }
@@ -90,8 +90,8 @@ Result<void> StandaloneRole::AskAgain(const PeerAddress& successor, FailoverRole
   TRY_VOID(lineage_.SetRole(kept));
   replication_.set_node(kept.node);
   Log(LogLevel::kWarning,
-      "Failover: before the restart, {}:{} was asked to take over. Writes are refused until it is "
-      "known who the primary is, or FAILOVER ABORT or REPLICAOF decides it",
+      "Failover: before the restart, {}:{} was asked to take over. Writes are refused until it "
+      "answers, or until you run FAILOVER ABORT or REPLICAOF",
       successor.host, successor.port);
   replication_.KeepBacklog();
   shard_.BeginFollowing();
@@ -156,8 +156,9 @@ Result<void> StandaloneRole::PromoteAs(const std::optional<FailoverRole>& role) 
   shard_.BeginEpoch(epoch);
   replication_.streams().DropGreeted("this node was promoted");
   delay.StopPromoting();
-  Log(LogLevel::kNotice, "Promoted: a primary in epoch {} from record {} on, history {}", epoch,
-      first, HistoryText(lineage_.get().newest().history));
+  Log(LogLevel::kNotice,
+      "Promoted to primary in epoch {}, starting at record {} with history id {}", epoch, first,
+      HistoryText(lineage_.get().newest().history));
   return {};
 }
 

@@ -284,7 +284,7 @@ bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
   });
   if (!sessions.work().End() && !oldest) return true;  // the next call continues the search
   if (!oldest) return false;
-  // Keep preferring this namespace, since it is below its quota only because of these evictions.
+  // Keep evicting from this namespace first, because only evictions hold it below its quota.
   sessions.quotas().RecordCrowded(*ns, now);
   EndSession(*oldest, sessions.Find(*oldest, now).view, now, commit);
   return true;

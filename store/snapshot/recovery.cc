@@ -213,7 +213,9 @@ Result<void> Recovery::CheckEnd() {
                 "{} holds no snapshot and no log to recover from. Nothing was changed",
                 options_.directory);
   if (until.time_ms && newest.time_ms < last_ms_ && later_.empty())
-    Log(LogLevel::kWarning, "There is no record as late as {} ms, the newest is {}, of {} ms",
+    Log(LogLevel::kWarning,
+        "The log has no record as late as the recovery target (Unix time {} ms). It ends with "
+        "record {}, written at {} ms",
         *until.time_ms, newest.sequence, WallOf(newest));
   return {};
 }
@@ -254,7 +256,8 @@ Result<void> Recovery::SetSnapshotsAside() {
     const uint64_t last = ParseSnapshotName(path.substr(path.rfind('/') + 1)).value_or(0);
     if (last > result_.newest.sequence && !result_.went_back)
       Log(LogLevel::kWarning,
-          "Only that snapshot had records {} to {}: they are LOST, because no log contains them",
+          "Only a damaged snapshot had records {} to {}: they are LOST, because no log contains "
+          "them",
           result_.newest.sequence + 1, last);
     TRY_VOID(disk_->RenameNow(path, path + ".damaged"));
   }

@@ -156,7 +156,8 @@ size_t TlsStream::Decrypt(std::span<char> space) {
   if (wire_.output_bytes() > 0) wire_.Flush();  // Send any TLS protocol output, such as an alert.
   if (!taken) {
     if (between_nodes_)
-      Log(LogLevel::kWarning, "TLS with {}: {}", info().peer, taken.error().message);
+      Log(LogLevel::kWarning, "TLS error on the connection with {}: {}", info().peer,
+          taken.error().message);
     Break(taken.error().message);
     return 0;
   }
@@ -281,7 +282,7 @@ void TlsStream::Break(const std::string& reason) {
   if (const TlsLayer::Done done = std::exchange(done_, nullptr))
     done(Fail(Code::kUnavailable, reason));
   else
-    Log(LogLevel::kVerbose, "TLS with {}: {}", info().peer, reason);
+    Log(LogLevel::kVerbose, "TLS error on the connection with {}: {}", info().peer, reason);
   if (state_ == State::kBroken && events_ != nullptr) events_->Broken();
 }
 

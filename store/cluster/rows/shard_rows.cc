@@ -17,7 +17,7 @@ void ShardRows::EndCommand(uint64_t client) {
   outgoing_.EndCommand(client);
   skipper_.EndCommand(client);
   scans_.erase(client);
-  static_cast<void>(outbox_.TakeDelivery());  // Discard any delivery left by a failed command.
+  static_cast<void>(outbox_.TakeDelivery());  // A failed command awaits no other shard.
 }
 
 void ShardRows::OnTopologyChanged(const Topology& newest) {

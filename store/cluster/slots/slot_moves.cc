@@ -98,7 +98,7 @@ void SlotMoves::SetHeld(const SlotSet& held) {
   if (held_.any()) {
     held_us_ = now_us;
   } else if (before > 0) {
-    Log(LogLevel::kVerbose, "Clients waited for the migration of {} slots, at most {} ms", before,
+    Log(LogLevel::kVerbose, "The migration of {} slots blocked clients for at most {} ms", before,
         (now_us - held_us_) / 1000);
     released_();
   }

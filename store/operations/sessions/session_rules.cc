@@ -19,7 +19,8 @@ TimeMs SlidDeadline(const SessionView& session, TimeMs now) {
 
 TimeMs UntilSlide(const SessionView& session, TimeMs deadline, const SessionPolicy& policy,
                   TimeMs now) {
-  constexpr TimeMs kQuantumPartOfIdle = 20;  // The quantum is at most 5% of the idle timeout.
+  // A session extension is deferred by at most 5% of the idle timeout.
+  constexpr TimeMs kQuantumPartOfIdle = 20;
   const TimeMs quantum = std::min(policy.quantum_ms, session.idle_ms / kQuantumPartOfIdle);
   return std::max(quantum, TimeMs{1}) - (SlidDeadline(session, now) - deadline);
 }
