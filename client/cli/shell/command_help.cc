@@ -38,7 +38,8 @@ std::string ArgumentSyntax(const ReplyTree& arguments, const char* separator) {
     std::string part = type == "pure-token" ? token
                        : token.empty()      ? value
                                             : fmt::format("{} {}", token, value);
-    // Repeating a repetition would double the text at each level.
+    // If the value already contains a repetition, add only "...". Spelling it out would double the
+    // text at each nesting level.
     if (is("multiple"))
       part += value.find("...") != value.npos
                   ? " ..."

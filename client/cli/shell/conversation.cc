@@ -68,7 +68,7 @@ Result<bool> Conversation::Exchange(const ArgList& args, FunctionRef<bool(ReplyT
   if (open_->owes_hello) TRY_VOID(Greet());
   TRY_VOID(open_->link.Send(args));
   const bool is_endless = !in_transaction() && IsEndless(args);
-  // UNSUBSCRIBE is answered once for each channel, and in RESP3 by pushes.
+  // UNSUBSCRIBE gets one reply per channel. In RESP3, these replies are push messages.
   const bool unsubscribes =
       !in_transaction() && absl::AsciiStrToLower(args[0]).ends_with("unsubscribe");
   for (size_t left = unsubscribes ? std::max<size_t>(args.size() - 1, 1) : 1; left > 0;) {
@@ -86,7 +86,8 @@ Result<bool> Conversation::Exchange(const ArgList& args, FunctionRef<bool(ReplyT
 Result<void> Conversation::Greet() {
   TRY_VOID(open_->link.Send(ArgList{"HELLO", "3"}));
   TRY(const ReplyTree reply, Receive());
-  // A server that takes no client says why in place of its first reply, and closes.
+  // A server that refuses the connection sends the reason instead of its first reply, and then
+  // disconnects.
   if (reply.text.starts_with("DENIED") || reply.text.starts_with("ERR max number"))
     return Fail(Code::kUnavailable, "{}", reply.text);
   open_->owes_hello = reply.text.starts_with("NOAUTH");

@@ -16,7 +16,8 @@
 namespace cloakroom {
 namespace {
 
-/// Whether a part of `arg` is as long as a token, and no name such as "notify-keyspace-events".
+/// Whether any part of `arg` is long enough to be a token. Names such as "notify-keyspace-events"
+/// do not count.
 bool HasToken(const std::string& arg) {
   const std::vector<std::string> parts = absl::StrSplit(arg, absl::ByAnyChar(" :@\"'(){}[]"));
   return std::ranges::any_of(parts, [](const std::string& part) {
@@ -44,7 +45,7 @@ bool LooksSecret(const std::string& arg) {
 void RedactByRow(const Command& command, size_t names, std::vector<std::string>& args) {
   const CommandSpec& row = *command.spec;
   size_t shown = args.size();
-  if ((row.flags & kRunsScripts) != 0) shown = 3;  // only the script knows what its arguments are
+  if ((row.flags & kRunsScripts) != 0) shown = 3;  // any argument of a script could be a secret
   if (row.redact != nullptr && !ArityFits(row.arity, args.size()))
     shown = names;
   else if (row.redact != nullptr)
@@ -64,7 +65,8 @@ std::string HistoryLine(const Registry& registry, std::vector<std::string> args,
     RedactByRow(*command, names, args);
   else if (!EqualsIgnoreCase(args[0], "help") && args[0] != "sessions" && args[0] != "users")
     return "";
-  bool follows_mark = false;  // as in HSET user:1 password hunter2
+  // Whether the previous argument names a secret, as in "HSET user:1 password hunter2".
+  bool follows_mark = false;
   for (size_t i = names; i < args.size(); ++i) {
     if (follows_mark || LooksSecret(typed[i]) || (!password.empty() && typed[i] == password))
       args[i] = kRedacted;

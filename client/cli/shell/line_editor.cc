@@ -14,7 +14,7 @@
 namespace cloakroom {
 
 LineEditor::LineEditor(std::function<const CommandHelp&()> help) : help_(std::move(help)) {
-  // In the locale C, libedit drops all that is not ASCII.
+  // In the C locale, libedit drops all non-ASCII characters.
   const char* const locale = std::setlocale(LC_CTYPE, "");
   if (locale == nullptr || std::string_view(locale) == "C") std::setlocale(LC_CTYPE, "C.UTF-8");
   lines_ = history_init();
@@ -32,12 +32,14 @@ LineEditor::LineEditor(std::function<const CommandHelp&()> help) : help_(std::mo
       {"\\e[4~", "ed-move-to-end"}, {"\\e[3~", "ed-delete-next-char"}, {"\\e[1;5C", "em-next-word"},
       {"\\e[1;5D", "ed-prev-word"}};
   for (const auto& [key, action] : kKeys) el_set(editor_, EL_BIND, key, action, nullptr);
-  el_source(editor_, nullptr);  // to choose the keys of vi resets all, so two are bound afterwards
+  // Read .editrc before binding Tab and Ctrl-C, because selecting vi mode resets all key bindings.
+  el_source(editor_, nullptr);
   el_wset(editor_, EL_ADDFN, L"complete", L"Complete the word", Complete);
   el_wset(editor_, EL_ADDFN, L"cancel", L"Drop the line", Cancel);
   el_set(editor_, EL_BIND, "^I", "complete", nullptr);
   el_set(editor_, EL_BIND, "^C", "cancel", nullptr);
-  // While a line is edited, Ctrl-C is a key. libedit would miss a signal between two reads.
+  // Treat Ctrl-C as an ordinary key while editing, because libedit would miss a signal between two
+  // reads.
   el_set(editor_, EL_SETTY, "-d", "-intr", "intr=", nullptr);
 }
 
@@ -49,7 +51,8 @@ LineEditor::~LineEditor() {
 std::optional<std::string> LineEditor::Read(const std::string& prompt) {
   prompt_ = prompt;
   is_cancelled_ = false;
-  el_set(editor_, EL_PREP_TERM, 1);  // else the prompt shows before the terminal passes keys on
+  // Put the terminal in raw mode first, so that keys typed right after the prompt reach libedit.
+  el_set(editor_, EL_PREP_TERM, 1);
   int count = 0;
   const char* const line = el_gets(editor_, &count);
   if (line != nullptr) return is_cancelled_ ? "" : line;
@@ -98,7 +101,8 @@ unsigned char LineEditor::Complete(EditLine* editor, wint_t /*key*/) {
   const std::string hint =
       completions.empty() ? help.SyntaxOf(line) : WrappedText(absl::StrJoin(completions, " "), 0);
   if (hint.empty()) return CC_ERROR;
-  // Redisplaying erases as many rows above the cursor as the line has wrapped.
+  // A redisplay erases one row above the cursor for each time the line has wrapped, so pad the hint
+  // with blank rows.
   int columns = 0;
   el_get(editor, EL_GETTC, "co", &columns, nullptr);
   const size_t wraps =

@@ -54,7 +54,9 @@ void AppendJson(std::string& out, const ReplyTree& reply) {
   if (!reply.is_aggregate()) return AppendJsonScalar(out, reply);
   const std::vector<ReplyTree>& all = reply.elements;
   const bool is_map = reply.kind == kMap;
-  bool is_object = is_map;  // else a map is an array of pairs
+  // A map is written as a JSON object if all its keys are valid text, otherwise as an array of
+  // pairs.
+  bool is_object = is_map;
   for (size_t i = 0; is_object && i < all.size(); i += 2)
     is_object = !all[i].is_aggregate() && (IsPrintableAscii(all[i].text) || IsUtf8(all[i].text));
   out += is_object ? '{' : '[';
@@ -73,8 +75,8 @@ void AppendJson(std::string& out, const ReplyTree& reply) {
   out += is_object ? '}' : ']';
 }
 
-/// Whether a pair of a map is a time of a session, a row or a recent address. In a policy, `abs` is
-/// a small number.
+/// Whether a map entry is a timestamp of a session, a row or a recent address. Small values are
+/// excluded, because `abs` in a policy is a duration.
 bool IsUnixTime(const ReplyTree& name, const ReplyTree& value) {
   constexpr std::string_view kNames[] = {"created", "seen", "auth_at", "deadline", "abs",
                                          "ended",   "at",   "since",   "until"};
@@ -88,7 +90,7 @@ bool TakesLines(const ReplyTree& reply) {
          std::ranges::any_of(reply.elements, TakesLines);
 }
 
-/// Writes the forms kQuoted and kTerminal.
+/// Formats replies in the kQuoted and kTerminal output formats.
 struct QuotedWriter {
   std::string& out;
   bool is_terminal;

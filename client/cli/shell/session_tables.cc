@@ -15,7 +15,7 @@
 namespace cloakroom {
 namespace {
 
-/// All pages of SESSION.LIST as one array, the last used first.
+/// Fetches all pages of SESSION.LIST as one array, most recently used first.
 Result<ReplyTree> AllSessions(Conversation& server, const SessionsRequest& request) {
   ReplyTree all{.kind = ReplyKind::kArray};
   std::set<std::string> handles;
@@ -34,7 +34,8 @@ Result<ReplyTree> AllSessions(Conversation& server, const SessionsRequest& reque
   return all;
 }
 
-/// The sessions as a line of JSON. In RESP2, they and their meta have come as flat arrays.
+/// Formats sessions as one line of JSON. RESP2 sends sessions and their metadata as flat arrays, so
+/// they are converted to maps.
 std::string SessionsAsJson(ReplyTree sessions) {
   for (ReplyTree& session : sessions.elements) session = SessionAsMap(std::move(session));
   return ReplyText(sessions, ReplyForm::kJson);
@@ -44,7 +45,8 @@ std::string Distance(const ReplyTree& time) {
   return DescribeDistance(time.Number(), UvClock().WallMs());
 }
 
-/// A table with the columns that all sessions have, and those of `more`. Empty without sessions.
+/// Formats sessions as a table with the common columns, plus the extra columns from `more`. Returns
+/// "" if there are no sessions.
 std::string DeviceTable(const ReplyTree& sessions, const TextRow& more_heads,
                         FunctionRef<TextRow(const ReplyTree&)> more) {
   if (sessions.elements.empty()) return "";
@@ -64,7 +66,8 @@ std::string Whose(const SessionsRequest& request) {
   return PrintableText(fmt::format("of {} in {}", request.user, request.ns));
 }
 
-/// The reply of SESSION.ENDED with WITHCUT. An older node does not tell whether the list is cut.
+/// Calls SESSION.ENDED with WITHCUT. Falls back to the plain command on older nodes, which cannot
+/// report whether the history is truncated.
 Result<ReplyTree> HistoryOfUser(Conversation& server, const SessionsRequest& request) {
   Result<ReplyTree> history = server.Ask({"SESSION.ENDED", request.ns, request.user, "WITHCUT"});
   if (history || !history.error().message.starts_with("ERR")) return history;
@@ -74,11 +77,12 @@ Result<ReplyTree> HistoryOfUser(Conversation& server, const SessionsRequest& req
 
 struct RevokedSessions {
   int64_t count = 0;
-  ReplyTree sessions;  // as they were listed just before
+  ReplyTree sessions;  // the sessions as listed just before the revocation
 };
 
 Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest& request) {
-  // A logout must not depend on the right to list, nor on shards that are away.
+  // Revoke the sessions even if listing them fails for lack of permission or because a shard is
+  // unreachable.
   Result<ReplyTree> listed = AllSessions(server, request);
   if (!listed && listed.error().code != Code::kVerbatim) return tl::unexpected(listed.error());
   ReplyTree sessions = std::move(listed).value_or(ReplyTree());

@@ -29,7 +29,8 @@ constexpr std::chrono::seconds kDocsTimeout(5);
 volatile std::sig_atomic_t awaited_socket = -1;
 volatile std::sig_atomic_t was_interrupted = 0;
 
-/// Ends the wait for a reply. Only the end of the connection also takes a BLPOP off the server.
+/// Interrupts the wait for a reply by closing the connection, which is also the only way to cancel
+/// a BLPOP on the server.
 void OnInterrupt(int /*signal*/) {
   was_interrupted = 1;
   if (awaited_socket >= 0) shutdown(awaited_socket, SHUT_RDWR);
@@ -94,8 +95,8 @@ class Shell {
     return accepted ? 0 : kFailed;
   }
 
-  /// Runs the lines of standard input. It stops at one that cannot be sent, because the EXEC
-  /// behind it would commit a part of a transaction.
+  /// Runs each line of standard input as a command. Stops at the first line that cannot be sent,
+  /// because a later EXEC would commit an incomplete transaction.
   Result<int> RunInput() {
     constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
     std::optional<int> worst;
@@ -143,7 +144,7 @@ class Shell {
   }
 
  private:
-  /// Run for the prompt, which outlives connections and Ctrl-C.
+  /// Runs a command typed at the prompt. Neither a lost connection nor Ctrl-C ends the shell.
   void RunTyped(const ArgList& args) {
     server_.ForgetIfClosed();
     const bool was_in_transaction = server_.in_transaction();
@@ -153,7 +154,7 @@ class Shell {
     awaited_socket = server_.socket();
     const Result<int> code = connected ? Run(args) : tl::unexpected(connected.error());
     awaited_socket = -1;
-    // What the terminal has not taken when Ctrl-C comes is no lasting failure.
+    // Ctrl-C can interrupt a write to the terminal. Clear the error so that later output works.
     std::clearerr(stdout);
     if (was_interrupted != 0)
       Print("\n");
@@ -169,7 +170,8 @@ class Shell {
                                      server_.in_transaction() ? "(TX)" : ""));
   }
 
-  /// Asks once for each login, on a connection of its own: this one may be in a transaction.
+  /// Fetches the command help once per login. It uses a separate connection, because the main one
+  /// may be in a transaction.
   const CommandHelp& Help() {
     Endpoint endpoint = server_.endpoint();
     const ArgList login = {endpoint.user, endpoint.password};

@@ -5,7 +5,7 @@
 namespace cloakroom {
 
 Result<std::string> UserNames::IdWith(const std::string& field, const std::string& value) {
-  // An account may have either command.
+  // Fall back to USER.GET or USER.FIND, because the account may lack permission for USER.ID.
   if (const auto id = server_.Ask({"USER.ID", ns_, field, value})) return id->text;
   TRY(const ReplyTree user, field == "id" ? server_.Ask({"USER.GET", ns_, value})
                                           : server_.Ask({"USER.FIND", ns_, field, value}));
@@ -40,7 +40,8 @@ bool UserNames::HasSessions(const std::string& id) {
 Result<void> UserNames::CheckIsLoggedOut(const NamedUser& user) {
   if (user.is_found() || !LooksLikeEmail(user.name)) return {};
   auto doubt = Fail(Code::kNotFound, "nobody was logged out: give the user's id");
-  // The email is an id if others are logged in under theirs, and harmless if nobody is logged in.
+  // Accept the email as a user id if other sessions also use emails as ids. It is also harmless if
+  // nobody is logged in.
   std::string cursor = "0";
   do {
     const auto page = server_.Ask({"SESSION.SCAN", ns_, "CURSOR", cursor, "COUNT", "1000"});

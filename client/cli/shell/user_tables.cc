@@ -51,11 +51,12 @@ bool IsSecretField(const std::string& name, std::string_view value) {
                                          "hash",     "salt",   "digest",    "otp",   "mfa",
                                          "recovery", "backup", "credential"};
   const std::string lower = absl::AsciiStrToLower(name);
-  return std::ranges::count(value, '$') >= 3 ||  // the usual format of password hashes
+  // Password hashes usually contain at least three dollar signs.
+  return std::ranges::count(value, '$') >= 3 ||
          std::ranges::any_of(kMarks, [&](auto mark) { return lower.find(mark) != lower.npos; });
 }
 
-/// Nil if the user is not blocked, or the server does not tell this account.
+/// Returns the user's block, or nil if there is none or this account may not see it.
 ReplyTree BlockOfUser(Conversation& server, const std::string& ns, const std::string& id) {
   return server.Ask({"SESSION.BLOCKED", ns, "USER", id}).value_or(ReplyTree());
 }
@@ -71,7 +72,8 @@ std::string DescribeBlock(const ReplyTree& block) {
 }
 
 Result<std::string> ListUserRows(Conversation& server, const UsersRequest& request) {
-  // A scan may repeat a user. Shorter ids come first, so that numbers ascend.
+  // The map removes duplicates from the scan. It sorts shorter ids first, so that numeric ids are
+  // in ascending order.
   std::map<std::pair<size_t, std::string>, TextRow> users;
   Conversation::ArgList args = FirstUserScan(request);
   do {
@@ -112,7 +114,7 @@ Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& reques
                 block.is_aggregate() ? ", but that id is blocked " + DescribeBlock(block) : "");
   std::vector<TextRow> rows;
   for (ReplyTree& part : user.elements) {
-    std::vector<ReplyTree>& fields = part.elements;  // the other parts have no elements
+    std::vector<ReplyTree>& fields = part.elements;  // only the reply's `fields` entry has elements
     for (size_t i = 0; i + 1 < fields.size(); i += 2) {
       std::string& value = fields[i + 1].text;
       if (!request.reveals && IsSecretField(fields[i].text, value)) value = kRedacted;
@@ -146,7 +148,7 @@ Result<std::string> EraseUserData(Conversation& server, const UsersRequest& requ
   }
   const bool had_row = deleted.Number() > 0;
   if (!had_row) {
-    // An email given by mistake must not look like an erased user.
+    // If an email was given instead of an id, fail rather than suggest that the user was erased.
     const Result<ReplyTree> holder = server.Ask({"USER.ID", request.ns, "email", request.id});
     if (holder && !holder->text.empty())
       return Fail(Code::kNotFound, "{} is the email of user {}, who was not erased: give the id",
