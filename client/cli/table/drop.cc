@@ -10,9 +10,11 @@ Result<Outcome> Drop(const Target& target, Kind kind, Meter& meter) {
   Pipeline deletions(target, target.connections,
                      [&](Job& job, const redisReply& reply) -> Result<Pipeline::Then> {
                        if (reply.type != REDIS_REPLY_INTEGER) return ServerRefuses(reply);
-                       // FRIEND.CLEAR answers how many rows are left.
+                       // FRIEND.CLEAR returns the number of remaining rows, so repeat it until that
+                       // is 0.
                        if (!of_users && reply.integer > 0) return Pipeline::Then::kSendAgain;
-                       // The scan has seen the user, so an attempt without a reply has deleted it.
+                       // On a retry, count the user even if it is gone: the attempt whose reply was
+                       // lost has deleted it.
                        if (reply.integer > 0 || job.is_retry) ++count;
                        meter.Count();
                        return Pipeline::Then::kDone;

@@ -16,19 +16,20 @@
 namespace cloakroom::tables {
 namespace {
 
-constexpr size_t kCsvColumnsMax = 16'384;  // as in Excel
-// Without the byte order mark, Excel does not take the file for UTF-8.
+constexpr size_t kCsvColumnsMax = 16'384;  // Excel's column limit
+// Excel needs the byte order mark to recognize a CSV file as UTF-8.
 constexpr std::string_view kCsvStart = "\xEF\xBB\xBF";
 
-/// Whether an import reads `text` back without knowing that the file is an export.
+/// Whether an import would read `text` back correctly without knowing that the file is a Cloakroom
+/// export.
 bool IsOrdinary(std::string_view text, bool is_id = false) {
   return text != "NULL" && text.find_first_of("\r\n\x1A") == text.npos &&
          EscapeCell(text, is_id) == text;
 }
 
-/// The columns of a CSV export. Only a table that needs it gets kExportColumn.
+/// The columns of a CSV export. The kExportColumn marker is added only if the data needs it.
 struct Sheet {
-  std::vector<std::string> fields;  // of users, sorted
+  std::vector<std::string> fields;  // the sorted field names of the user records
   bool is_marked = false;
 
   [[nodiscard]] std::string Header(std::span<const std::string_view> first) const {
@@ -39,7 +40,7 @@ struct Sheet {
     return line + '\n';
   }
 
-  /// The first `ids` cells are ids.
+  /// Writes one CSV line. The first `ids` cells contain user ids.
   Result<void> WriteLine(OutputFile& file, std::span<const std::optional<std::string_view>> cells,
                          size_t ids) const {
     std::string out;

@@ -16,7 +16,7 @@ std::string NameOfSource(const ImportOptions& options) {
   return options.path == "-" ? "stdin" : options.path;
 }
 
-/// Empty: refused rows are not written.
+/// Returns the path of the file for refused rows, or "" if they are not written.
 std::string PathOfRefused(const ImportOptions& options) {
   if (options.only_checks) return "";
   return options.refused_path.empty() ? NameOfSource(options) + ".refused" : options.refused_path;
@@ -26,7 +26,7 @@ tl::unexpected<Error> InSource(const ImportOptions& options, const Error& error)
   return Fail(error.code, "{}: {}", NameOfSource(options), error.message);
 }
 
-/// The two passes over a file.
+/// Imports a file in two passes: the first checks the rows, and the second sends them.
 class Importer {
  public:
   Importer(const Target& target, const ImportOptions& options, TableFile& file, Meter& meter)
@@ -75,7 +75,7 @@ class Importer {
       ++rows_;
       if (!row.fault.empty()) return {};
       largest_id_ = std::max({largest_id_, SequenceValueOf(row.id), SequenceValueOf(row.other)});
-      // In a plain import, the server refuses the duplicates.
+      // A plain import needs no duplicate check here, because the server rejects duplicates.
       return options_.updates || options_.only_checks ? duplicates_.Add(row) : Result<void>();
     });
   }
@@ -137,7 +137,7 @@ class Importer {
   Duplicates duplicates_;
   uint64_t rows_ = 0;
   int64_t largest_id_ = 0;
-  std::array<uint64_t, 5> counts_{};  // by Verdict::What
+  std::array<uint64_t, 5> counts_{};  // row counts, indexed by Verdict::What
 };
 
 Result<TableFile> OpenSource(const ImportOptions& options, Meter& meter) {

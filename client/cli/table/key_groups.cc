@@ -10,7 +10,7 @@
 namespace cloakroom::tables {
 namespace {
 
-using ItemHead = std::array<uint64_t, 4>;  // size of the key, line, hash, row
+using ItemHead = std::array<uint64_t, 4>;  // an item's key size, line number, hash and row
 
 tl::unexpected<Error> TemporaryFileFails() {
   return Fail(Code::kIo, "cannot use a file in TMPDIR: {}", std::strerror(errno));
@@ -31,7 +31,8 @@ Result<std::vector<KeyGroups::Item>> ReadItems(std::FILE* file) {
 }  // namespace
 
 Result<void> KeyGroups::Add(std::string_view key, uint64_t line, uint64_t hash, uint64_t row) {
-  // With the seed of Pipeline, all keys of one file would use the same connection.
+  // Use a different seed from Pipeline, or all keys of one temporary file would go to the same
+  // connection.
   constexpr uint64_t kSeed = 1;
   FilePtr& file = files_[HashBytes(key, kSeed) % files_.size()];
   if (file == nullptr) {

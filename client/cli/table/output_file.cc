@@ -11,7 +11,8 @@
 
 namespace cloakroom::tables {
 
-// A network share may refuse to remove or rename an open file.
+// Closes the file before removing it, because a network share may refuse to remove or rename an
+// open file.
 OutputFile::~OutputFile() {
   file_.reset();
   if (!partial_path_.empty()) unlink(partial_path_.c_str());
@@ -31,7 +32,7 @@ Result<void> OutputFile::Open() {
     fd = open(path_.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600);
   } else {
     partial_path_ = path_ + ".partial";
-    unlink(partial_path_.c_str());  // of a run that was killed
+    unlink(partial_path_.c_str());  // a killed run may have left a partial file
     fd = open(partial_path_.c_str(), O_WRONLY | O_CREAT | O_EXCL, 0600);
   }
   if (fd >= 0) file_.reset(fdopen(fd, "w"));

@@ -9,11 +9,11 @@
 namespace cloakroom::tables {
 namespace {
 
-// Of all connections together.
+// The size limits of a batch, summed over all connections.
 constexpr size_t kBatchJobs = 2048;
 constexpr size_t kBatchBytes = size_t{1} << 20;
 
-constexpr size_t kBatchesInFlight = 4;  // on each connection
+constexpr size_t kBatchesInFlight = 4;  // the limit on unanswered batches per connection
 constexpr TimeMs kPauseMs = 100;
 
 size_t BytesOf(const Job& job) { return job.request.size() + job.text.size() + job.memo.size(); }
@@ -135,12 +135,12 @@ tl::unexpected<Error> ServerRefuses(const redisReply& reply) {
 Result<void> RaiseSequence(const Target& target, int64_t id) {
   if (id == 0) return {};
   Pipeline pipeline(target, 1, [](Job&, const redisReply& reply) -> Result<Pipeline::Then> {
-    // A sequence that has ended is as high as it can be.
+    // An exhausted id sequence counts as success, because it cannot be raised any further.
     if (reply.type == REDIS_REPLY_INTEGER || TextIn(reply).starts_with("ERR the sequence ends"))
       return Pipeline::Then::kDone;
     return ServerRefuses(reply);
   });
-  // The command uses up one value, which is to be `id` itself.
+  // ID.NEXT consumes one value, so ask for one above `id` - 1 to consume only `id` itself.
   TRY_VOID(pipeline.Add("", {Request({"ID.NEXT", target.ns, "ABOVE", std::to_string(id - 1)})}));
   return pipeline.Finish();
 }

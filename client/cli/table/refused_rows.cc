@@ -14,7 +14,7 @@ namespace {
 
 constexpr uint64_t kToldRowsMax = 20;
 
-/// Whether an import has written the file.
+/// Whether `path` is a file of refused rows from an earlier import.
 bool HasRefusedRows(const std::string& path) {
   struct stat info {};
   if (lstat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return false;
@@ -48,7 +48,7 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
     return file_.Write(fmt::format("{}\n", text));
   }
 
-  // The new reason replaces that of an earlier import.
+  // If the input has a reason column from an earlier import, replace it with the new reason.
   const std::vector<std::string>& names = layout_.columns.names;
   const size_t first = names.front() == kReasonColumn ? 1 : 0;
   const bool is_export = layout_.apostrophes == Apostrophes::kOurs;
@@ -58,7 +58,8 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
     const Columns& columns = layout_.columns;
     for (size_t i = first; i < names.size(); ++i) {
       std::string name = columns.sources[i].empty() ? "" : columns.FieldOf(i);
-      // The names a and b would claim a direction that the file does not show.
+      // Keep the original column names, because "a" and "b" would imply a direction that the input
+      // does not specify.
       if (!columns.shows_sender && (i == columns.id || i == columns.other)) name = names[i];
       if (is_export && std::ranges::binary_search(columns.fields, i))
         name = EscapeCell(ColumnOfField(name));

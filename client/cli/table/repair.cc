@@ -13,12 +13,14 @@ Result<Outcome> RepairUsers(const Target& target, int64_t& largest_id, Meter& me
   const auto take_reply = [&](Job& job, const redisReply& reply) -> Result<Pipeline::Then> {
     meter.Count();
     const std::string_view text = TextIn(reply);
-    if (text.starts_with("NOUSER")) return Pipeline::Then::kDone;  // deleted meanwhile
+    // the user was deleted after the scan
+    if (text.starts_with("NOUSER")) return Pipeline::Then::kDone;
     ++users;
     if (reply.type != REDIS_REPLY_ERROR) return Pipeline::Then::kDone;
     if (!text.starts_with("TAKEN ")) return ServerRefuses(reply);
     ++sharing;
-    const std::string_view rest = text.substr(text.find(' ') + 1);  // field, id
+    // The rest of the TAKEN error is the field name and the other user's id.
+    const std::string_view rest = text.substr(text.find(' ') + 1);
     const size_t space = std::min(rest.find(' '), rest.size() - 1);
     std::string line;
     AppendPrintable(line, fmt::format("user {} has the same {} as user {}", job.text,
@@ -38,7 +40,7 @@ Result<Outcome> RepairUsers(const Target& target, int64_t& largest_id, Meter& me
   return Outcome{summary, sharing == 0};
 }
 
-// Both rows of a pair are repaired, because either may be the only one that is left.
+// Repairs each friendship from both users' rows, because either row may be the only one left.
 Result<Outcome> RepairFriends(const Target& target, int64_t& largest_id, Meter& meter) {
   uint64_t pairs = 0;
   Pipeline repairs(target, target.connections,
@@ -56,8 +58,8 @@ Result<Outcome> RepairFriends(const Target& target, int64_t& largest_id, Meter& 
   return Outcome{"checked " + Counted(pairs, "friendship")};
 }
 
-/// Tells a cluster that asks for this check that it has run. Any other server answers with an
-/// error.
+/// Tells a cluster that the table check it requested has run. Any other server replies with an
+/// error, which is ignored.
 Result<void> ReportChecked(const Target& target, Kind kind, Meter& meter) {
   Pipeline pipeline(target, 1, [&](Job&, const redisReply& reply) -> Result<Pipeline::Then> {
     if (TextIn(reply).starts_with("NOPERM"))

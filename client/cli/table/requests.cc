@@ -27,7 +27,8 @@ std::span<const redisReply* const> PartsOf(const redisReply& reply) {
 Result<Link> OpenForPipelining(Endpoint endpoint) {
   if (endpoint.timeout.count() == 0) endpoint.timeout = std::chrono::minutes(1);
   TRY(Link link, Link::Connect(endpoint));
-  // A first reply also takes in what TLS sends after its handshake, which Pipeline would wait on.
+  // Always exchange one command first. This consumes the TLS post-handshake messages, which
+  // Pipeline would mistake for a pending reply.
   std::vector<std::string> greeting = {"PING"};
   if (!endpoint.password.empty()) greeting = {"AUTH", endpoint.password};
   if (!endpoint.user.empty()) greeting = {"AUTH", endpoint.user, endpoint.password};

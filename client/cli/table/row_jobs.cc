@@ -9,17 +9,17 @@ namespace {
 
 using What = Verdict::What;
 
-// The request that a job last sent. Before kReading, the memo lists the fields that the row
-// leaves empty. From then on it has two arguments: that list, and the kCreating request.
+// The request that an import job sent last. Before kReading, the job's memo lists the fields that
+// the row leaves empty. From then on, it holds both that list and the original create request.
 enum ImportStep : int { kCreating, kReading, kUpdating, kAdding, kChecking };
 
-// USER.CREATE ns id FIELDS n name value ...
+// Argument positions in "USER.CREATE ns id FIELDS n name value ...".
 constexpr size_t kIdArg = 2;
 constexpr size_t kFirstNameArg = 5;
-// FRIEND.ADD ns a b NX [ASK] [SINCE ms]
+// The position of ASK in "FRIEND.ADD ns a b NX [ASK] [SINCE ms]".
 constexpr size_t kAskArg = 5;
 
-/// Begins anew, because somebody has deleted the user meanwhile.
+/// Restarts the job with USER.CREATE, because the user was deleted in the meantime.
 Verdict CreateAgain(Job& job) {
   const std::string memo = std::move(job.memo);
   const ArgList kept = ArgsOf(memo);
@@ -43,7 +43,7 @@ Job RowJobs::Begin(const Row& row) {
     }
     if (updates_) job.memo = Request(row.absent);
   } else {
-    // Without NX, the two rows of one request would accept each other.
+    // NX keeps the two rows of one friend request from accepting each other.
     args_ = {"FRIEND.ADD", ns_, row.id, row.other, "NX"};
     if (row.state == State::kReceived) std::swap(args_[kIdArg], args_[kIdArg + 1]);
     if (row.state != State::kFriends) args_.emplace_back("ASK");
@@ -141,7 +141,7 @@ Verdict RowJobs::CompareUser(Job& job, const redisReply& reply) const {
 Verdict RowJobs::Refuse(const Job& job, std::string_view name, std::string_view why) const {
   const std::vector<std::string>& names = layout_.columns.names;
   const auto column = static_cast<size_t>(std::ranges::find(names, name) - names.begin());
-  // The columns of JSON lines are those of the line that was read last.
+  // JSON input gets no column in the message, because the layout describes only the line read last.
   if (layout_.is_json || name.empty() || column == names.size())
     return {What::kRefused, fmt::format("line {}: {}", job.line, why)};
   return {What::kRefused,

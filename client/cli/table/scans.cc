@@ -15,7 +15,7 @@ Job FirstPage(ArgList args, int step = 0) {
   return {Request(args), step};
 }
 
-/// A pipeline whose jobs ask for page after page. It borrows `take`.
+/// Returns a pipeline whose jobs fetch all pages of a scan. `take` must outlive it.
 Pipeline PageReader(const Target& target, const TakeItem& take) {
   return {target, 1, [&take](Job& job, const redisReply& reply) -> Result<Pipeline::Then> {
             if (reply.elements != 2) return ServerRefuses(reply);

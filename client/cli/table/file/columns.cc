@@ -18,7 +18,8 @@ namespace {
 
 constexpr std::string_view kFieldPrefix = "field:";
 
-/// The name of a column, as the server is to have it. What makes a field unique is in lower case.
+/// Converts a column header to a field name. Names and prefixes that make a field unique are always
+/// lowercased.
 std::string NameOfColumn(std::string_view written, bool keeps_case) {
   constexpr std::string_view kUnique = "unique:";
   std::string folded = Folded(written);
@@ -33,7 +34,7 @@ size_t IndexOfName(const std::vector<std::string>& names, std::string_view name)
   return found == names.end() ? Columns::kNone : static_cast<size_t>(found - names.begin());
 }
 
-/// Renames columns as --map says, and returns which ones.
+/// Renames columns according to --map, and returns which columns were renamed.
 std::vector<bool> ApplyMappings(const FileOptions& options, Writer writer, Columns& columns) {
   std::vector<bool> is_mapped(columns.names.size());
   const bool was_refused = IndexOfName(columns.sources, kReasonColumn) == 0;
@@ -46,7 +47,7 @@ std::vector<bool> ApplyMappings(const FileOptions& options, Writer writer, Colum
     for (size_t i = 0;
          column == Columns::kNone && writer != Writer::kExport && i < is_mapped.size(); ++i)
       if (!is_mapped[i] && Folded(columns.sources[i]) == Folded(source)) column = i;
-    // The header of refused rows is already mapped.
+    // In a file of refused rows, the header already has the mapped names.
     const bool is_done = was_refused && IndexOfName(columns.sources, field) != Columns::kNone;
     if (is_done || column != Columns::kNone) columns.used_mappings.push_back(m);
     const bool is_replaced = std::ranges::count(options.map, source, &Mapping::field) > 0;
@@ -171,7 +172,9 @@ Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& o
     const std::string& name = columns.names[i];
     if (!name.empty() && name != "-" && name != kReasonColumn) named.push_back(i);
   }
-  Result<void> assigned;  // reported after duplicate names, which may be its cause
+  // An error from assigning the columns is reported after the check for duplicate names, which may
+  // have caused it.
+  Result<void> assigned;
   if (!of_users) {
     assigned = AssignFriendColumns(named, columns);
     if (!assigned && assigned.error().code == Code::kNotFound) TRY_VOID(assigned);

@@ -25,7 +25,7 @@ tl::unexpected<Error> NotATime() {
   return Fail(Code::kInvalid, "is not a time, such as 2024-12-31 13:05:00+01 or 1735646700");
 }
 
-/// Takes pieces from the front of a text.
+/// Consumes tokens from the front of a string.
 struct Scanner {
   std::string_view rest;
 
@@ -45,7 +45,7 @@ struct Scanner {
   std::string_view Digits(size_t most = SIZE_MAX) { return While(absl::ascii_isdigit, most); }
 };
 
-/// The value of up to 9 digits, or -1.
+/// Parses a number of 1 to 9 digits. Returns -1 for any other length.
 int ValueOf(std::string_view digits) {
   if (digits.empty() || digits.size() > 9) return -1;
   int value = 0;
@@ -59,7 +59,7 @@ struct TimeOfDay {
   TimeMs offset_ms = 0;
 };
 
-/// Reads what may follow a time: z, utc, +01, -0530, gmt+05:30.
+/// Parses an optional UTC offset, such as z, utc, +01, -0530 or gmt+05:30.
 bool ReadOffset(Scanner& in, TimeOfDay& time) {
   time.has_offset = in.Skip("z") || in.Skip("utc") || in.Skip("gmt");
   const int sign = in.Skip("+") ? 1 : in.Skip("-") ? -1 : 0;
@@ -72,7 +72,7 @@ bool ReadOffset(Scanner& in, TimeOfDay& time) {
   return hours >= 0 && hours < 24 && minutes < 60;
 }
 
-/// Reads 13:05, 1:05:09.25 pm or 130509, and its offset.
+/// Parses a time of day, such as 13:05, 1:05:09.25 pm or 130509, with an optional UTC offset.
 std::optional<TimeOfDay> ReadTimeOfDay(Scanner& in) {
   int hour = ValueOf(in.Digits(2));
   const bool has_colons = in.Skip(":");
@@ -95,7 +95,8 @@ std::optional<TimeOfDay> ReadTimeOfDay(Scanner& in) {
   return time;
 }
 
-/// The month that an English or German word or its beginning names, or 0.
+/// Returns the number of an English or German month name, which may be abbreviated, or 0 if it is
+/// unknown.
 int MonthNamed(std::string_view word) {
   constexpr std::array<std::string_view, 24> kNames = {
       "january", "february", "march",     "april",   "may",      "june",
@@ -116,7 +117,7 @@ bool IsFiller(std::string_view word) {
              kDays, [word](auto day) { return word.size() >= 3 && day.starts_with(word); });
 }
 
-/// The parts of a date, in the order of the text.
+/// The parts of a date, in the order in which they were written.
 struct DateParts {
   std::vector<std::string_view> numbers;
   int named_month = 0;
@@ -146,7 +147,7 @@ struct Date {
   OrderShown shown = OrderShown::kNothing;
 };
 
-/// A year of two digits is one from 1970 to 2069.
+/// Parses a year. Two-digit years are mapped to the range 1970 to 2069.
 int YearOf(std::string_view digits) {
   const int year = ValueOf(digits);
   return digits.size() != 2 ? year : year + (year < 70 ? 2000 : 1900);
@@ -176,7 +177,7 @@ Result<Date> DateOf(const DateParts& parts, DateOrder order) {
   return date;
 }
 
-/// The unix time at which the clocks of the zone show `shown_ms`.
+/// Converts `shown_ms`, a wall-clock time in the selected time zone, to Unix time.
 TimeMs InZone(TimeMs shown_ms, const TimeOptions& options) {
   if (!options.is_local) return shown_ms;
   const std::time_t seconds = shown_ms / 1000;
@@ -187,10 +188,12 @@ TimeMs InZone(TimeMs shown_ms, const TimeOptions& options) {
 }
 
 Result<ReadTime> ReadWritten(std::string_view text, const TimeOptions& options) {
-  if (text.ends_with(')')) text = text.substr(0, text.rfind('('));  // JavaScript names the zone
+  // Drop the time zone name that JavaScript appends in parentheses.
+  if (text.ends_with(')')) text = text.substr(0, text.rfind('('));
   size_t start = std::min(text.find(':'), text.size());
   while (start < text.size() && start > 0 && absl::ascii_isdigit(text[start - 1])) --start;
-  if (Scanner basic{text}; start == text.size() && basic.Digits(8).size() == 8)  // 20241231t1305..
+  // Recognize the ISO 8601 basic format, such as 20241231t1305.
+  if (Scanner basic{text}; start == text.size() && basic.Digits(8).size() == 8)
     start = std::min<size_t>(text.size(), basic.Skip("t") ? 9 : 8);
   Scanner in{text.substr(start)};
   const std::optional<TimeOfDay> time = in.rest.empty() ? TimeOfDay() : ReadTimeOfDay(in);
@@ -218,13 +221,13 @@ Result<ReadTime> ReadCounted(long double count, const TimeOptions& options) {
   if (options.unit == TimeUnit::kBySize && count >= kSpreadsheetDayOf1970 && count < 80'000)
     return Fail(Code::kInvalid,
                 "may be a spreadsheet date or a unix time; specify it with --time-unit");
-  // No site has unix times from before 1973. 0 is a usual default.
+  // A Unix time before 1973 is implausible. 0 is allowed, because it is a common default.
   if (options.unit == TimeUnit::kBySize && count > 0 && count < 1e8L)
     return Fail(
         Code::kInvalid,
         "is not a complete date, and too small for a unix time; --time-unit s reads it as one");
   long double ms = options.unit == TimeUnit::kMilliseconds ? count : count * 1000;
-  // Seconds up to the year 5138; what is larger has a finer unit.
+  // Values up to the year 5138 are seconds. Larger values must be in a smaller unit.
   while (options.unit == TimeUnit::kBySize && ms >= 1e14L) ms /= 1000;
   return ReadTime{static_cast<TimeMs>(std::min(ms + 1e-4L, 1e18L))};
 }

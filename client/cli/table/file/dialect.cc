@@ -10,9 +10,9 @@
 namespace cloakroom::tables {
 namespace {
 
-/// The first cell that has something.
+/// The position of the first cell in which a pattern was found.
 struct Place {
-  uint64_t line = 0;  // 0: none has it
+  uint64_t line = 0;  // 0 if the pattern was not found
   size_t column = 0;
 
   explicit operator bool() const { return line != 0; }
@@ -21,35 +21,35 @@ struct Place {
   }
 };
 
-/// What a reading of the whole file in one dialect has met.
+/// The clues found by parsing the whole file in one CSV dialect.
 struct Evidence {
   uint64_t rows = 0;
-  uint64_t faults = 0;  // rows of the wrong width, and quotes that enclose nothing
-  Place null_mark;      // \N
-  Place null_word;      // NULL
+  uint64_t faults = 0;  // counts rows of the wrong width and unmatched quotes
+  Place null_mark;      // the null marker \N
+  Place null_word;      // the word NULL
 
-  Place mysql_escape;    // a backslash before another, or before a line break in quotes
-  Place common_escape;   // \n, \r or \t
-  Place rare_escape;     // \b, \f, \v or \0
-  Place path;            // C:\new, unless it is "C:" and a line break
-  Place last_backslash;  // at the end of a cell, where it would escape what ends the cell
-  Place no_escape;       // a backslash that no database writes
-  Place bare_backslash;  // outside of quotes
+  Place mysql_escape;    // a doubled backslash, or a backslash before a quoted line break
+  Place common_escape;   // the escapes \n, \r or \t
+  Place rare_escape;     // the escapes \b, \f, \v or \0
+  Place path;            // a Windows path such as C:\new, whose \n could also be an escape
+  Place last_backslash;  // a backslash at the end of a cell, which would escape the delimiter
+  Place no_escape;       // a backslash sequence that no database writes
+  Place bare_backslash;  // a backslash outside quotes
 
   Place quoted;
-  Place bare_value;     // without quotes, and not NULL
-  Place needed_quotes;  // around a separator, a quote, a line break or nothing
-  Place quoted_comma;   // as Excel writes it between tabs
-  Place stray_quote;    // which a writer of quotes would have doubled
+  Place bare_value;     // an unquoted value other than NULL
+  Place needed_quotes;  // quotes around a separator, a quote, a line break or an empty string
+  Place quoted_comma;   // a quoted comma, which Excel writes even in tab-separated files
+  Place stray_quote;    // a lone quote, which a CSV writer would have doubled
 };
 
-/// Whether a backslash at `at` follows the letter of a drive, as in C:\new.
+/// Whether the backslash at index `at` follows a drive letter, as in C:\new.
 bool FollowsDrive(std::string_view text, size_t at) {
   return at >= 2 && text[at - 1] == ':' && absl::ascii_isalpha(text[at - 2]) &&
          (at == 2 || text[at - 3] == ' ');
 }
 
-/// Where the evidence has the backslash at `at`.
+/// Classifies the backslash at index `at`, and returns the Evidence field for that kind.
 Place& KindOfBackslash(std::string_view text, size_t at, char separator, Evidence& found) {
   if (at + 1 == text.size() || text[at + 1] == '"' || text[at + 1] == separator)
     return found.last_backslash;
@@ -81,7 +81,7 @@ void WeighCell(const Cell& cell, char separator, const Place& here, Evidence& fo
   }
 }
 
-/// Makes the three decisions, one after the other.
+/// Detects a file's use of quotes, backslash escapes and the word NULL, in that order.
 class Judge {
  public:
   Judge(TextFile& file, const FileOptions& options, Layout& layout)
@@ -135,14 +135,16 @@ class Judge {
     TRY(const Evidence bare, Weigh(/*quotes=*/false, /*escapes=*/false));
     const bool may_escape =
         (bare.mysql_escape || bare.common_escape) && !bare.no_escape && !bare.path;
-    // If the lines within quotes are rows themselves, two stray quotes have joined them.
+    // If the lines inside a quoted cell are valid rows on their own, two stray quotes have probably
+    // merged them.
     const bool joins_rows = found_.rows < bare.rows && found_.faults == bare.faults;
     if (!bare.null_mark && !joins_rows && found_.faults <= bare.faults &&
         (!found_.stray_quote || layout_.has_crlf))
       dialect_.quotes =
           found_.needed_quotes || (found_.quoted_comma && (layout_.has_crlf || !may_escape));
     if (!dialect_.quotes && found_.faults < bare.faults) {
-      // More rows have the header's width with quotes, unless escapes give them that too.
+      // Quoting makes more rows match the header's width. Choose it unless backslash escapes do
+      // equally well.
       TRY(const Evidence dump, Weigh(/*quotes=*/false, options_.escapes.value_or(true)));
       dialect_.quotes = found_.faults < dump.faults;
     }
@@ -167,7 +169,7 @@ class Judge {
                       : found_.path          ? found_.path
                                              : found_.rare_escape;
     if (!any) return false;
-    // With quotes, MySQL writes line breaks and tabs as they are. It writes no header.
+    // When MySQL quotes values, it writes line breaks and tabs literally. Its output has no header.
     const bool is_like_mysql = found_.mysql_escape && !found_.common_escape && !found_.path;
     const bool is_outfile =
         found_.null_mark || (layout_.header_line == 0 && !found_.bare_backslash);
@@ -188,8 +190,9 @@ class Judge {
     return false;
   }
 
-  /// `mysql --batch` writes NULL, and so does phpMyAdmin, which quotes all else. Programs that
-  /// write \N do not, nor those that write lone backslashes between tabs.
+  /// Decides whether the word NULL means a missing value. It does in the output of `mysql --batch`,
+  /// and of phpMyAdmin, which quotes everything else. It does not in files that use \N, or in
+  /// tab-separated files with unescaped backslashes.
   void SettleNullWord() {
     if (!found_.null_word || found_.null_mark) return;
     if (HasBareTabs() ? dialect_.escapes || (MayBeDump() && !found_.bare_backslash)
@@ -211,8 +214,9 @@ class Judge {
   TextFile& file_;
   const FileOptions& options_;
   Layout& layout_;
-  Dialect& dialect_;  // of `layout_`
-  Evidence found_;    // without escapes, and with quotes until the file turns out to have none
+  Dialect& dialect_;  // refers to layout_.dialect
+  // The evidence from parsing without escapes. Quoting is assumed until it has been ruled out.
+  Evidence found_;
 };
 
 /// A Django dump may hold all tables of a site, whose primary keys overlap. Picks the one to

@@ -27,7 +27,8 @@ constexpr std::string_view kRemarkWords =
     " note notes comment comments remark remarks memo message greeting description name nickname"
     " alias email color colour score weight rank count closeness strength close favorite favourite"
     " starred v version ";
-// Words and beginnings of words that suggest a direction, state or date, in a name or a value.
+// Words and word stems which suggest that a column holds a friendship's direction, state or date.
+// They are matched against both names and values.
 constexpr std::string_view kMeaningWords =
     " is by in out dir way ab ba on off ok yes no true false ja nein oui non si new old open offen"
     " end ended ex ban banned both sent kind type typ tipo art role phase stage etat when year ";
@@ -45,8 +46,8 @@ bool IsUserWord(std::string_view word) {
          IsAmong(word, kAnyUserWords);
 }
 
-/// Splits at punctuation, digits and camel case. SQL folds `toUserId` to `touserid`, so "user" and
-/// "id" are also cut from known words.
+/// Splits a column name into words at punctuation, digits and case changes. SQL lowercases
+/// `toUserId` to `touserid`, so "user" and "id" are also split off known words.
 std::vector<std::string> WordsOfName(std::string_view name) {
   std::vector<std::string> words;
   char before = ' ';
@@ -69,13 +70,15 @@ std::vector<std::string> WordsOfName(std::string_view name) {
   return words;
 }
 
-/// Below 0 for a name of the user who asks, above 0 for one of the user who is asked.
+/// Scores a column name: negative if it suggests the sender of a friend request, positive if it
+/// suggests the recipient.
 int SideOf(std::string_view name) {
   constexpr int kStated = 100;
   if (name == "a" || name == "b") return name == "a" ? -kStated : kStated;
   int side = 0;
   for (const std::string& word : WordsOfName(name)) {
-    if (word == "by") return side > 0 ? -side : 0;  // requested_by, but not accepted_by
+    // "requested_by" names the sender, while "accepted_by" counts for neither side.
+    if (word == "by") return side > 0 ? -side : 0;
     side += (IsAmong(word, kSecondUserWords) ? 1 : 0) - (IsAmong(word, kFirstUserWords) ? 1 : 0);
   }
   return side;
@@ -124,7 +127,7 @@ Result<void> AssignUsers(const std::vector<size_t>& left, Columns& columns) {
     std::erase_if(ids, [&](size_t i) { return !is_stated(i); });
   if (left.size() == 2) ids = left;
   if (ids.size() == 2 && side(ids[0]) > side(ids[1])) std::swap(ids[0], ids[1]);
-  // `id` is a user only in a table like `id,friend_id`, where no other column can be.
+  // Treat `id` as a user only in a table like `id,friend_id`, which has no other candidate column.
   if (ids.size() != 2 || is_key(ids[1]) ||
       (is_key(ids[0]) && (side(ids[1]) <= 0 || !IsUserWord(columns.names[ids[0]])))) {
     std::string names;

@@ -21,18 +21,18 @@ namespace {
 constexpr size_t kSampleRecords = 200;
 constexpr size_t kSampleBytes = size_t{1} << 20;
 
-/// The first records of a file, as one separator cuts them. They have no `text`.
+/// The first records of a file, split with one candidate separator. Their `text` is not kept.
 struct Sample {
   Dialect dialect;
   std::vector<Record> records;
 };
 
-/// One way to read a file.
+/// One candidate interpretation of a file's dialect and header.
 struct Reading {
   const Sample* sample = nullptr;
   const Record* header = nullptr;
   Result<Columns> columns = Columns();
-  std::tuple<bool, bool, size_t, size_t> rank;  // the highest is taken
+  std::tuple<bool, bool, size_t, size_t> rank;  // the candidate with the highest rank wins
 };
 
 Result<Sample> TakeSample(TextFile& file, const Dialect& dialect, uint64_t first_line) {
@@ -50,7 +50,7 @@ std::vector<std::string> NamesIn(const Record& record) {
   std::vector<std::string> names;
   names.reserve(record.cells.size());
   for (const Cell& cell : record.cells) {
-    // A space before the quote has kept it from being read as one.
+    // Strip quotes that the CSV parser has missed because a space precedes them.
     const std::string_view name = Trimmed(cell.text);
     const bool is_quoted = name.size() > 1 && name.starts_with('"') && name.ends_with('"');
     names.emplace_back(is_quoted ? name.substr(1, name.size() - 2) : name);
@@ -72,8 +72,8 @@ Result<Columns> ReadExportHeader(Record header, const FileOptions& options) {
   return ReadColumns(std::move(names), options, Writer::kExport);
 }
 
-/// A table of several columns whose rows fit is better than any other, and known names are better
-/// than unknown ones.
+/// Ranks a candidate. Several columns with rows of matching width count most, followed by
+/// recognized column names.
 void Rank(Reading& reading, size_t width, std::span<const Record> rows) {
   const auto fitting = static_cast<size_t>(std::ranges::count_if(rows, [width](const Record& row) {
     return row.cells.size() >= width && row.width <= width;
@@ -90,14 +90,16 @@ tl::unexpected<Error> HeaderOrRow(uint64_t line) {
       line);
 }
 
-/// Whether two records begin alike but for a number, as `user1,user2` and `user7,user9` do.
+/// Whether two records start with the same text before a number, as `user1,user2` and `user7,user9`
+/// do.
 bool AreNumberedAlike(const Record& a, const Record& b) {
   const std::string& text = a.cells[0].text;
   const size_t digit = text.find_first_of("0123456789");
   return digit != text.npos && b.cells[0].text.starts_with(text.substr(0, digit));
 }
 
-/// The reading in which the record `at` is the header, if it can be one.
+/// Returns the candidate that uses record `at` as the header, or nullopt if that record cannot be a
+/// header.
 std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOptions& options) {
   const Record& header = sample.records[at];
   const std::span<const Record> rows = std::span(sample.records).subspan(at + 1);
@@ -115,7 +117,7 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
     if (LooksLikeId(header.cells[0].text) || std::ranges::any_of(header.cells, is_value))
       return std::nullopt;
     if (reading.columns && !reading.columns->is_sure) {
-      // Unknown names are a header if ids of another look stand right below them.
+      // Accept unrecognized names as a header if the ids directly below them look different.
       const auto has_ids = [&](const Record& record) {
         const auto has = [&](size_t i) {
           return i < record.width && LooksLikeId(record.cells[i].text);
@@ -135,13 +137,14 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
   return reading;
 }
 
-/// Names for the columns of friendships without a header: two ids, then a state or a time.
+/// Infers the column names of a friendship file that has no header: two ids, then a state or a
+/// time.
 std::vector<std::string> NamesByValues(const Record& row) {
   if (row.width < 2 || !LooksLikeId(row.cells[0].text) || !LooksLikeId(row.cells[1].text))
     return {};
   std::vector<std::string> names = {"a", "b"};
   for (const Cell& cell : std::span(row.cells).first(row.width).subspan(2)) {
-    // A number might be an id, behind the number of the row.
+    // A number here could be a user id rather than a time, if the first column is a row number.
     constexpr size_t kDigitsOfTime = 9;
     const bool may_be_id = LooksLikeId(cell.text) && (cell.text.size() < kDigitsOfTime ||
                                                       row.cells[1].text.size() >= kDigitsOfTime);
@@ -190,12 +193,12 @@ bool IsPadded(const Record& header) {
              });
 }
 
-/// Sets what the first piece of the text shows: line ends, JSON, and Excel's line `sep=;`.
+/// Detects the line endings, the JSON format and Excel's `sep=;` line from the start of the file.
 void ReadHead(std::string_view head, bool is_all, Layout& layout, std::string& separators) {
   const size_t end = std::min(head.find_first_of("\r\n"), head.size());
   layout.has_crlf = head.substr(end, 2) == "\r\n";
-  // MySQL does not escape CR, so it writes CR LF within a value as CR, backslash, LF. Where CR ends
-  // lines, LF occurs only in quotes.
+  // MySQL does not escape CR, so it writes CR LF inside a value as CR, backslash, LF. In a file
+  // with CR line endings, LF appears only inside quotes.
   layout.has_only_cr = head.substr(end, 1) == "\r" && !layout.has_crlf &&
                        head.substr(end, 3) != "\r\\\n" &&
                        (head.find('\n') == head.npos || head.find('"') != head.npos);
@@ -203,7 +206,7 @@ void ReadHead(std::string_view head, bool is_all, Layout& layout, std::string& s
   layout.is_json = text.starts_with('{') ||
                    (text.starts_with('[') && Trimmed(text.substr(1)).find_first_of("{]") == 0) ||
                    text.starts_with(fmt::format("{} line ", kReasonColumn));
-  if (text.empty() && is_all) {  // as the export of an empty table is
+  if (text.empty() && is_all) {  // exporting an empty table produces an empty file
     layout.is_json = true;
     layout.remarks.emplace_back("it is empty");
   }
@@ -228,7 +231,7 @@ tl::unexpected<Error> NoHeader(const std::vector<Sample>& samples, const FileOpt
               of_users ? "id,email,name" : "a,b,since");
 }
 
-/// Whether the first record looks more like names than like the rows below it.
+/// Whether the first record looks like column names rather than data.
 bool MayBeHeader(const std::vector<Record>& records, const Columns& columns) {
   const auto is_value = [](const Cell& cell) {
     return LooksLikeId(cell.text) || cell.text.find('@') != cell.text.npos;
@@ -267,7 +270,8 @@ bool HasAuth0Ids(const Reading& reading, const Columns& columns) {
   return false;
 }
 
-/// The fewest cells of a complete row. Some programs end every row with a separator.
+/// Returns the smallest cell count of any complete row. It can exceed the column count, because
+/// some programs end every row with a separator.
 size_t UsualCells(std::span<const Record> rows, const Columns& columns) {
   size_t cells = SIZE_MAX;
   for (const Record& row : rows)
@@ -359,7 +363,8 @@ Result<Layout> FindHeader(TextFile& file, const FileOptions& options) {
                     .quotes = options.quotes.value_or(true),
                     .escapes = options.escapes.value_or(false)};
     TRY(samples.emplace_back(), TakeSample(file, dialect, first_line));
-    // In a dump, two stray quotes would hide all rows between them.
+    // Also try parsing without quotes, because in a database dump two stray quotes would hide all
+    // rows between them.
     if (options.quotes || (separator != '\t' && separator != '|')) continue;
     dialect.quotes = false;
     TRY(samples.emplace_back(), TakeSample(file, dialect, first_line));

@@ -13,7 +13,8 @@
 namespace cloakroom::tables {
 namespace {
 
-// With nlohmann::json, the linker would take the lexer from the unoptimized rest of the tool.
+// Use ordered_json so that the linker does not substitute the nlohmann::json lexer from the rest of
+// the tool, which is compiled without optimization.
 using Json = nlohmann::ordered_json;
 
 /// A JSON value, with its name if it is a member of an object.
@@ -21,7 +22,7 @@ struct JsonValue {
   enum class Type : uint8_t { kNull, kString, kLiteral, kArray, kObject };
   std::string name{};
   Type type = Type::kNull;
-  std::string text{};  // of a string, its content; otherwise JSON without whitespace
+  std::string text{};  // a string's content, or compact JSON for other types
 
   [[nodiscard]] bool is_string() const { return type == Type::kString; }
   [[nodiscard]] bool is_array() const { return type == Type::kArray; }
@@ -39,8 +40,9 @@ void AppendJsonString(std::string& out, std::string_view text) {
     out += fmt::format(R"({{"base64":"{}"}})", absl::Base64Escape({text.data(), text.size()}));
 }
 
-/// A SAX handler that collects the direct children of an object or array. The library's trees would
-/// sort the members or take quadratic time, drop repeated names, and round numbers.
+/// A SAX handler that collects the direct children of an object or array. The library's DOM would
+/// either sort the members or take quadratic time, and would drop duplicate names and round
+/// numbers.
 class JsonChildren {
  public:
   JsonValues values;
@@ -49,7 +51,7 @@ class JsonChildren {
   bool null() { return Add(Type::kNull, "null"); }
   bool boolean(bool value) { return Add(Type::kLiteral, value ? "true" : "false"); }
   bool number_unsigned(uint64_t value) { return Add(Type::kLiteral, std::to_string(value)); }
-  bool number_integer(int64_t value) {  // only for numbers with a minus sign
+  bool number_integer(int64_t value) {  // called only for numbers with a minus sign
     return Add(Type::kLiteral, value == 0 ? "-0" : std::to_string(value));
   }
   bool number_float(double /*value*/, const std::string& text) { return Add(Type::kLiteral, text); }
@@ -102,7 +104,7 @@ JsonValues ChildrenOf(const JsonValue& value) {
   return std::move(children.values);
 }
 
-/// The first member of this name, or a null.
+/// Returns the first member called `name`, or a JSON null.
 const JsonValue& MemberOf(const JsonValues& members, std::string_view name) {
   static const JsonValue kNull;
   const auto found = std::ranges::find(members, name, &JsonValue::name);
@@ -134,7 +136,8 @@ Cell CellOf(const JsonValue& value) {
   return {value.text, Cell::Form::kPlain};
 }
 
-/// The fields of a user whom AppendJsonUser has written. Nothing: the object has another shape.
+/// Returns the fields of a user object in the format of AppendJsonUser(), or nullopt if the object
+/// has a different shape.
 std::optional<JsonValues> ExportedFields(const JsonValues& object) {
   if (object.size() != 2 || !HasMember(object, "id")) return std::nullopt;
   const JsonValue& list = MemberOf(object, "fields");
@@ -165,7 +168,8 @@ bool HasLoginName(const JsonValues& object) {
   });
 }
 
-/// As a row, a realm or a tenant would become one user that holds all others, and its secrets.
+/// Rejects the export of a whole realm or tenant. Imported as a row, it would become a single user
+/// that contains all other users and the realm's secrets.
 Result<void> CheckIsRow(const JsonValues& object, std::span<const Mapping> map, bool is_in_array) {
   const auto advice = [is_in_array](std::string_view list) {
     return "Extract its users with: jq " +
@@ -191,7 +195,8 @@ Result<void> CheckIsRow(const JsonValues& object, std::span<const Mapping> map, 
   return {};
 }
 
-/// Adds columns for the ids and emails that Clerk's API and Auth0's export of password hashes nest.
+/// Adds columns for the nested ids and emails in Clerk's API responses and Auth0's password hash
+/// exports.
 void AddNestedColumns(const JsonValues& user, JsonRow& row) {
   const auto add = [&](const char* name, const JsonValue& value, const char* prefix) {
     if (!value.is_string() || std::ranges::count(row.names, name) > 0) return;
@@ -218,8 +223,8 @@ void AddNestedColumns(const JsonValues& user, JsonRow& row) {
   add("email", pick("identifiers", "type", "email", "value"), "");
 }
 
-/// The member that holds the rows, if `head` begins like {"total": 2, "users": [...]}. An object
-/// with unknown members is a row itself.
+/// Returns the name of the member that holds the rows in a wrapper such as {"total": 2, "users":
+/// [...]}. An object with unknown members is treated as a row, not a wrapper.
 std::string MemberWithRows(std::string_view head) {
   constexpr std::string_view kPaging =
       " start limit length total totalcount count page next previous nextpagetoken kind meta ";
@@ -233,7 +238,7 @@ std::string MemberWithRows(std::string_view head) {
   return lists.size() == 1 ? lists.front() : "";
 }
 
-/// Appends an object, or an array of pairs.
+/// Appends the fields as a JSON object, or as an array of pairs if `as_pairs` is set.
 void AppendJsonFields(std::string& out, std::span<const Field> fields, bool as_pairs) {
   out += as_pairs ? '[' : '{';
   for (const Field& field : fields) {
@@ -287,7 +292,7 @@ void FindJsonRows(std::string_view head, Dialect& dialect) {
 
 Result<JsonRow> ParseJsonLine(std::string_view line, std::span<const Mapping> map,
                               bool is_in_array) {
-  // The line may have been copied from an array.
+  // Strip the brackets and comma from a line that was copied out of a JSON array.
   line = Trimmed(line);
   if (line.starts_with("[{")) line.remove_prefix(1);
   if (line.ends_with("},") || line.ends_with("}]")) line.remove_suffix(1);

@@ -23,13 +23,13 @@ uint64_t LineEndsIn(std::string_view text, bool cr_ends_line) {
   return count;
 }
 
-/// Whether a record is blank, or one of the marks with which psql and DOS end their data.
+/// Whether a record is blank, or is the end-of-data marker of psql or DOS.
 bool SaysNothing(const Record& record) {
   return record.width == 0 || record.text == "\\." || record.text == "\x1A";
 }
 
-/// Whether `rest`, the text after `record`, begins with a line that is no row, and so may belong to
-/// the last cell. Nothing: more text is needed.
+/// Whether the line after `record` is not a valid row, and so may be a continuation of the record's
+/// last cell. Returns nullopt if more input is needed.
 std::optional<bool> BeginsWithFragment(std::string_view rest, bool is_all, const Record& record,
                                        const Dialect& dialect) {
   if (dialect.quotes || dialect.escapes || record.cells.size() < 2 || record.width == 0)
@@ -46,8 +46,8 @@ std::optional<bool> BeginsWithFragment(std::string_view rest, bool is_all, const
   return cells == 1 || (cells != record.cells.size() && is_number(record.text) && !is_number(line));
 }
 
-/// Cuts a JSON document into rows by its brackets, and holds one row at a time. A row's line breaks
-/// become spaces, so that it can be parsed and refused like a JSON line.
+/// Splits a JSON document into rows by matching brackets, buffering one row at a time. Line breaks
+/// become spaces, so that each row can be parsed or rejected like a line of JSON Lines.
 class JsonCutter {
  public:
   JsonCutter(size_t depth, std::string_view member) : depth_(depth), member_(member) {}
@@ -110,8 +110,8 @@ class JsonCutter {
     return ends_value && !row_.empty() ? Step::kEndsRow : Step::kGoesOn;
   }
 
-  /// Whether `c`, directly in the outer object, opens a second list or closes an object without
-  /// one.
+  /// Whether the top-level character `c` shows that rows would be missed: it opens a second list of
+  /// rows, or closes an object that had none.
   bool SkipsRows(char c) {
     if (c == '}') return !std::exchange(has_member_, false);
     if (c != '[') return false;
@@ -131,13 +131,13 @@ class JsonCutter {
 
   const size_t depth_;
   const std::string_view member_;
-  std::string closers_;  // of the open brackets
+  std::string closers_;  // the stack of expected closing brackets
   std::string key_;      // the last string of the outer object
   std::string row_;
   Record record_;
   uint64_t line_ = 1;
-  bool has_member_ = false;  // the outer object has had `member_`
-  bool is_key_new_ = false;  // no list has followed `key_` yet
+  bool has_member_ = false;  // whether `member_` was seen in the outer object
+  bool is_key_new_ = false;  // true until an array follows `key_`
   bool is_in_string_ = false;
   bool is_escaped_ = false;
 };
@@ -156,7 +156,7 @@ Result<void> ForEachRecord(TextFile& file, const Dialect& dialect, uint64_t firs
   size_t at = 0;
   for (bool has_more = true; has_more || at < buffer.size();) {
     const std::string_view text = std::string_view(buffer).substr(at);
-    // A quote that stays open for this long is a stray one.
+    // A quote that is still open after kRecordBytesMax is treated as a stray quote.
     const bool is_long = text.size() > kRecordBytesMax;
     const std::optional<size_t> size = splitter.Split(text, !has_more || is_long, record);
     const std::optional<bool> precedes_fragment =
@@ -164,7 +164,8 @@ Result<void> ForEachRecord(TextFile& file, const Dialect& dialect, uint64_t firs
              : std::nullopt;
     if (!size || !precedes_fragment) {
       buffer.erase(0, std::exchange(at, 0));
-      // The record is split anew each time, so it gets twice the text.
+      // Each attempt parses the record from its start, so double the buffer to avoid quadratic
+      // time.
       for (const size_t wanted = 2 * buffer.size(); has_more && buffer.size() <= wanted;) {
         TRY(has_more, file.Read(buffer));
       }

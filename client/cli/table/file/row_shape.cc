@@ -11,10 +11,10 @@
 namespace cloakroom::tables {
 namespace {
 
-// firebase-tools writes no header, and ends each line with a comma. It never quotes ids, emails or
-// URLs, and leaves a quote after a backslash undoubled in claims. Before it had 52 columns, it
-// quoted a name only for a comma, without doubling its quotes. So the columns whose form is known
-// have to show that a row is intact.
+// The CSV columns of firebase-tools. It writes no header, and ends each line with a comma. It never
+// quotes ids, emails or URLs, and does not double a quote that follows a backslash in claims.
+// Versions with fewer than 52 columns quoted a name only if it contained a comma, and did not
+// double its quotes. Rows are therefore validated using the columns with a known format.
 constexpr size_t kFirebaseEmail = 1;
 constexpr size_t kFirebaseVerified = 2;
 constexpr size_t kFirebaseName = 5;
@@ -41,12 +41,12 @@ bool BeginsLikeFirebase(const Record& row) {
          IsBoolean(TextOfCell(row, kFirebaseVerified));
 }
 
-/// The first column whose text Firebase cannot have written there.
+/// Returns the first column whose value is impossible in a Firebase export.
 std::optional<size_t> WrongFirebaseColumn(const Record& row) {
   const auto text = [&row](size_t column) { return TextOfCell(row, column); };
   if (!BeginsLikeFirebase(row))
     return IsBoolean(text(kFirebaseVerified)) ? kFirebaseEmail : kFirebaseVerified;
-  // Two stray quotes enclose the end of one row and the beginning of a later one.
+  // Detect two stray quotes that have merged the end of one row with the start of a later one.
   for (size_t i = 0; i < row.cells.size(); ++i)
     if (text(i).find('\n') != std::string_view::npos &&
         static_cast<size_t>(std::ranges::count(text(i), ',')) >= kFirebaseCreated)
@@ -64,8 +64,8 @@ std::optional<size_t> WrongFirebaseColumn(const Record& row) {
   return std::nullopt;
 }
 
-/// The cell in which two stray quotes seem to have joined rows: the record has several lines, and
-/// the first and the last would each be a row.
+/// Returns the cell in which two stray quotes appear to have merged rows. That is assumed if the
+/// first and last lines of a multi-line record are each a valid row.
 std::optional<size_t> CellWithRows(const Record& record, const Layout& layout) {
   const size_t first_end = record.text.find('\n');
   if (first_end == record.text.npos) return std::nullopt;
@@ -128,7 +128,7 @@ std::optional<Misfit> FindMisfit(const Record& record, const Layout& layout) {
 }
 
 size_t CellsOfFirebase(std::span<const Record> records) {
-  // A line break may end the first row at its name.
+  // The first row may be cut short by a line break in the user's name.
   if (records.empty() || records[0].cells.size() <= kFirebaseName ||
       !BeginsLikeFirebase(records[0]))
     return 0;
@@ -161,7 +161,7 @@ std::vector<std::string> NamesOfFirebase(size_t cells) {
 }
 
 void RestoreFirebaseQuotes(Record& record) {
-  // A quoted id shows that another program has saved the file.
+  // Firebase never quotes ids, so a quoted id means that another program has rewritten the file.
   if (record.cells.size() > kFirebaseOldCells || record.cells[0].form == Cell::Form::kQuoted)
     return;
   for (size_t i = kFirebaseName; i < std::min(record.cells.size(), kFirebaseCreated);

@@ -34,7 +34,8 @@ std::string UnescapeCell(const std::string& cell) {
 }  // namespace
 
 std::string EscapeCell(std::string_view text, bool is_id) {
-  // An id begins its line, which is a single cell where the separator is a semicolon.
+  // Integers need no escaping, except for ids. An id starts its line, and a spreadsheet that
+  // expects semicolons reads the whole line as one cell.
   if (int64_t number = 0; !is_id && ParseInteger(text, number)) return std::string(text);
   std::string cell;
   if (text.empty() || text.starts_with('\r') || NeedsApostrophe(text) ||

@@ -6,7 +6,7 @@
 namespace cloakroom::tables {
 namespace {
 
-/// What a backslash and `letter` stand for, in PostgreSQL and MySQL.
+/// Decodes a backslash escape of PostgreSQL or MySQL.
 char Unescaped(char letter) {
   constexpr std::string_view kLetters = "0bfnrtvZ";
   constexpr std::string_view kMeanings("\0\b\f\n\r\t\v\x1A", kLetters.size());
@@ -46,7 +46,7 @@ void AppendCsvCell(std::string& out, std::string_view text) {
 Splitter::Splitter(Dialect dialect) : dialect_(std::move(dialect)) {
   csv_init(&parser_, CSV_STRICT);
   csv_set_delim(&parser_, static_cast<unsigned char>(dialect_.separator));
-  csv_set_space_func(&parser_, [](unsigned char) { return 0; });  // it would trim cells
+  csv_set_space_func(&parser_, [](unsigned char) { return 0; });  // keep libcsv from trimming cells
   csv_set_blk_size(&parser_, size_t{64} << 10);
 }
 
@@ -105,7 +105,7 @@ size_t Splitter::ReadPlain(std::string_view text, Cell& cell) const {
   return at;
 }
 
-// libcsv gets one cell at a time. With a whole file, one stray quote would cost all later rows.
+// Feeds libcsv one cell at a time, so that a stray quote cannot corrupt all later rows.
 std::optional<size_t> Splitter::ReadQuoted(std::string_view text, Cell& cell) {
   std::optional<size_t> size = text.size();
   for (size_t fed = 0, quote = 0;

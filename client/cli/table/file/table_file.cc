@@ -12,7 +12,8 @@
 namespace cloakroom::tables {
 namespace {
 
-/// The text of a state or a time. No such value is spelled like these words for "unknown".
+/// Returns the text of a state or time cell, or "" for placeholders such as NULL and 0000-00-00,
+/// which are never valid values.
 std::string_view KnownValue(const Record& record, size_t column) {
   if (column == Columns::kNone) return "";
   const std::string_view text = Trimmed(record.cells[column].text);
@@ -113,7 +114,8 @@ void TableFile::AddRemarks() {
       "no row has a time, so --dates, --time-unit and --zone have no effect");
 }
 
-/// A request that is read as a friendship shows private data to somebody who was never accepted.
+/// Decides how to import rows that have no state. Mistaking a pending request for a friendship
+/// would expose private data to someone who was never accepted.
 Result<void> TableFile::SettleMissingStates() {
   if (options_.default_state && first_stateless_line_ == 0 && has_rows_)
     layout_.remarks.emplace_back("no row lacks a state, so --default-state has no effect");
@@ -146,7 +148,8 @@ Result<void> TableFile::SettleDateOrder() {
   const std::string& ambiguous = first(OrderShown::kAmbiguous);
   if (day.empty() != month.empty()) {
     options_.times.order = day.empty() ? DateOrder::kMonthFirst : DateOrder::kDayFirst;
-    // Dates with dots among those with the month first come from another program.
+    // Warn about dotted dates in a month-first file, because they probably come from a different
+    // program.
     if (day.empty() && !dotted.empty())
       layout_.remarks.push_back(dotted + " is read with the month first, as other dates have it");
     return {};
@@ -185,7 +188,7 @@ Result<void> TableFile::Read(Take take) {
       });
 }
 
-/// Files that were joined have their header more than once.
+/// Whether a record repeats the header, as happens in concatenated files.
 bool TableFile::RepeatsHeader(const Record& record) const {
   const std::vector<std::string>& names = layout_.columns.sources;
   if (layout_.header_line == 0 || record.cells.size() < names.size()) return false;
@@ -226,7 +229,7 @@ Result<bool> TableFile::ReadJsonCells(Record& record) {
       is_ambiguous_ = read.error().code == Code::kInvalid;
       return Fail(Code::kInvalid, ": {}", read.error().message);
     }
-    // A row that lacks its id must not take another column for it.
+    // A row with a missing id must not fall back to a different column than earlier rows used.
     if (!json_names_.empty() && read->is_id_inferred != layout_.columns.is_id_inferred) {
       is_ambiguous_ = !read->is_id_inferred;
       return Fail(Code::kInvalid, ": its id would be {}, but earlier rows have {}; --map decides",
@@ -248,14 +251,15 @@ Result<void> TableFile::ReadRow(const Record& record, Row& row) {
   row.fields.clear();
   row.absent.clear();
   for (const size_t column : columns.fields) {
-    // Most programs write an empty text as they write no value.
+    // Treat an empty cell as missing, because most programs write both the same way.
     const Cell& cell = record.cells[column];
     if (cell.text.empty() && cell.form != Cell::Form::kExact)
       row.absent.emplace_back(columns.names[column]);
     else
       row.fields.emplace_back(columns.names[column], cell.text);
   }
-  // No stored field has a longer name, and a header may be far larger than its rows.
+  // Drop names that are too long to belong to a stored field, because a header can be far larger
+  // than its rows.
   std::erase_if(row.absent, [](std::string_view name) { return name.size() > kUserRowBytesMax; });
   size_t bytes = 0;
   for (const auto& [name, value] : row.fields) bytes += name.size() + value.size();

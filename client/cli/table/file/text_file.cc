@@ -30,13 +30,14 @@ bool IsContainer(std::string_view head) {
   return std::ranges::any_of(kMagic, [head](auto magic) { return head.starts_with(magic); });
 }
 
-/// The encoding that the beginning of a file shows. Empty: it has one byte for an ASCII character.
+/// Detects UTF-16 or UTF-32 from the start of a file. Returns "" for ASCII-compatible encodings.
 std::string EncodingOfHead(std::string_view head) {
   if (head.starts_with("\xFF\xFE\0\0"sv)) return "UTF-32LE";
   if (head.starts_with("\0\0\xFE\xFF"sv)) return "UTF-32BE";
   if (head.starts_with("\xFF\xFE")) return "UTF-16LE";
   if (head.starts_with("\xFE\xFF")) return "UTF-16BE";
-  // In any script, a table has separators and digits, whose upper byte in UTF-16 is zero.
+  // Whatever its language, a table contains separators and digits, whose high byte in UTF-16 is
+  // zero.
   std::array<size_t, 2> zeros{};
   for (size_t i = 0; i < head.size(); ++i) zeros[i % 2] += head[i] == 0 ? 1 : 0;
   const auto [fewer, more] = std::minmax(zeros[0], zeros[1]);
@@ -51,7 +52,8 @@ Result<FilePtr> TemporaryFile() {
   const char* const folder = variable == nullptr ? "/tmp" : variable;
   if (const int fd = open(folder, O_TMPFILE | O_RDWR, 0600); fd >= 0)
     return FilePtr(fdopen(fd, "w+"));
-  std::string path = fmt::format("{}/cloakroom-XXXXXX", folder);  // for other file systems
+  // Fall back to mkstemp() on file systems without O_TMPFILE.
+  std::string path = fmt::format("{}/cloakroom-XXXXXX", folder);
   const int fd = mkstemp(path.data());
   if (fd < 0) return Fail(Code::kIo, "cannot create {}: {}", path, std::strerror(errno));
   unlink(path.c_str());
@@ -105,7 +107,7 @@ Result<TextFile> TextFile::Open(FilePtr file, const std::string& encoding) {
 Result<std::string> TextFile::Scan() {
   Rewind();
   marks_ = {false, false, false, false};
-  uint64_t valid = 0;  // characters beyond ASCII
+  uint64_t valid = 0;  // counts valid non-ASCII UTF-8 characters
   uint64_t invalid = 0;
   std::string piece;
   for (bool has_more = true; has_more;) {
@@ -114,7 +116,8 @@ Result<std::string> TextFile::Scan() {
     marks_.backslash |= text.find('\\') != text.npos;
     marks_.quote |= text.find('"') != text.npos;
     marks_.null_word |= text.find("NULL") != text.npos;
-    // The last bytes may begin a character or a word, and stay for the next round.
+    // Keep the last bytes for the next chunk, because they may start a multibyte character or the
+    // word NULL.
     const size_t end = text.size() - (has_more ? std::min<size_t>(text.size(), 4) : 0);
     size_t at = 0;
     while (at < end) {
@@ -131,7 +134,8 @@ Result<std::string> TextFile::Scan() {
     piece.erase(0, at);
   }
   marks_.invalid = invalid > 0;
-  // Windows-1252 is hardly ever valid UTF-8 by chance. A file with much of both is damaged UTF-8.
+  // Windows-1252 text is rarely valid UTF-8 by chance, so a file with many valid and many invalid
+  // sequences is damaged UTF-8.
   return invalid > valid * 20 ? "WINDOWS-1252" : "UTF-8";
 }
 
@@ -179,7 +183,7 @@ void TextFile::Convert(bool is_last, std::string& out) {
     const bool has_failed = iconv(converter_.get(), &from, &left, &to, &available) == SIZE_MAX;
     const int reason = has_failed ? errno : 0;
     out.append(part.data(), to);
-    if (reason == EINVAL && !is_last) break;  // the next piece has the rest of the character
+    if (reason == EINVAL && !is_last) break;  // the character continues in the next chunk
     if (reason == 0 || reason == E2BIG) continue;
     out += '\xFF';
     from += std::min(unit, left);

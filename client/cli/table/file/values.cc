@@ -21,7 +21,8 @@ bool IsDigits(std::string_view text) {
   return !text.empty() && std::ranges::all_of(text, absl::ascii_isdigit);
 }
 
-/// 1.2E+15, 1,2E+15, 1e+15 or 1.2e15. But 12e34 may be hexadecimal.
+/// Whether `text` is in scientific notation, such as 1.2E+15, 1,2E+15, 1e+15 or 1.2e15. 12e34 does
+/// not count, because it may be hexadecimal.
 bool IsScientific(std::string_view text) {
   const size_t e = text.find_first_of("eE");
   if (e == text.npos) return false;
@@ -31,14 +32,15 @@ bool IsScientific(std::string_view text) {
          (point == e ? has_sign : IsDigits(text.substr(point + 1, e - point - 1)));
 }
 
-/// 12.0 or 12,00.
+/// Whether `text` is a whole number with a zero fraction, such as 12.0 or 12,00.
 bool HasZeroFraction(std::string_view text) {
   const size_t point = text.find_first_of(".,");
   return point != text.npos && point + 1 < text.size() && IsDigits(text.substr(0, point)) &&
          text.find_first_not_of('0', point + 1) == text.npos;
 }
 
-/// 1,234 or 1.234.567, also with spaces or apostrophes.
+/// Whether `text` has thousands separators, as in 1,234 or 1.234.567. Spaces and apostrophes also
+/// count.
 bool HasThousands(std::string_view text) {
   const size_t first = text.find_first_not_of("0123456789");
   if (first == 0 || first > 3) return false;
