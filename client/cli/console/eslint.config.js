@@ -1,3 +1,3 @@
 'use strict';
-// The rules of the Node.js package. tsc knows the names of a browser, and finds undefined ones.
+// Uses the Node.js package's rules, except no-undef: tsc knows the browser globals and checks that.
 module.exports = [...require('../../node/eslint.config.js'), { rules: { 'no-undef': 'off' } }];

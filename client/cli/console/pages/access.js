@@ -1,4 +1,4 @@
-// Everything that has access to the server or cluster: ACCESS.LIST, merged over the nodes.
+// The Access page, which merges the ACCESS.LIST replies of all nodes.
 
 import { address } from './cluster.js';
 import { askEach, isDenied, isUnsupported, named } from './store.js';
@@ -9,14 +9,17 @@ import { card, failure, h, live, number, table } from './view.js';
 
 const REFRESH_MS = 2000;
 
-/** Asks all nodes, because one that is too old cannot tell whether the account has the right. */
+/**
+ * Whether the account is denied ACCESS.LIST. Asks all nodes, because an old one may not know the
+ * command.
+ */
 export async function lacksAccessList() {
   const replies = (await askEach([['ACCESS.LIST']]).catch(() => [])).map(([reply]) => reply);
   return replies.some(isDenied) && !replies.some(Array.isArray);
 }
 
 /**
- * Lists each node once, even if it has answered at two addresses or at none.
+ * Lists each node exactly once, even if it answered at two addresses or did not answer.
  * @param {any[][]} answers the replies to ACCESS.LIST and CLUSTER STATUS @returns {NodeReply[]}
  */
 function byNode(answers) {

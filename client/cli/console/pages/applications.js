@@ -1,4 +1,4 @@
-// The namespaces: plots of the last minutes, quota and policy.
+// The Applications page: recent activity, quota and policy for each namespace.
 
 import { pageAddress } from './names.js';
 import { allowed, ask, askEach, isDenied, named, namespaces } from './store.js';
@@ -14,13 +14,16 @@ const SPAN_MS = 300_000;
 
 /** @type {Map<string, Application>} */
 let applications = new Map(JSON.parse(sessionStorage.applications ?? '[]'));
-/** @type {Promise<void>} the last round that has ended, or the first */
+/** @type {Promise<void>} the latest completed sampling round, or the first while it runs */
 let sampled;
 let mayReadPolicies = true;
 let mayReadStatus = true;
 let primaries = '';
 
-/** Whether the same nodes count as at the last call. Each counts from its own start. */
+/**
+ * Whether the primaries are unchanged since the last call. The counters of different nodes cannot
+ * be compared, because each counts from its own startup.
+ */
 async function hasSamePrimaries() {
   if (!mayReadStatus) return true;
   const texts = (await askEach([['CLUSTER', 'STATUS']])).flat()
@@ -53,7 +56,8 @@ async function sample() {
 }
 
 /**
- * Takes samples from now on, whichever page is shown. A reload keeps those of 100 namespaces.
+ * Starts sampling statistics, whichever page is shown. The samples of up to 100 namespaces survive
+ * a reload.
  * @param {() => boolean} isAllowed
  */
 export async function startSampling(isAllowed) {

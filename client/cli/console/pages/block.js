@@ -10,13 +10,18 @@ import {
 /** @typedef {import('./store.js').Fields} Fields */
 
 /**
- * The reply of SESSION.BLOCKED, which may be an Error. Undefined: the account cannot tell.
+ * Returns the reply of SESSION.BLOCKED, which may be an Error, or undefined if the account cannot
+ * see blocks.
  * @param {User} user
  */
 export const blockOf = async ({ ns, id }) =>
   await mayIn(ns, 'seeBlocks') ? attempt('SESSION.BLOCKED', ns, 'USER', id) : undefined;
 
-/** Rounds up, and uses the server's clock if the account may read it. @param {number} until */
+/**
+ * Returns the seconds left until a time, rounded up. Uses the server's clock if the account may
+ * read it.
+ * @param {number} until
+ */
 async function secondsUntil(until) {
   const time = await read('TIME');
   const seconds = Math.ceil((until - (time ? time[0] * 1000 + time[1] / 1000 : Date.now())) / 1000);
@@ -25,8 +30,8 @@ async function secondsUntil(until) {
 }
 
 /**
- * The options of SESSION.BLOCK, or it throws.
- * @param {Record<string, string>} values @param {number} [until] an empty duration keeps this end
+ * Converts the form's values to SESSION.BLOCK options. Throws if they are invalid.
+ * @param {Record<string, string>} values @param {number} [until] the end time if no duration is set
  */
 async function blockOptions({ duration, reason }, until) {
   const options = reason ? ['REASON', reason] : [];
@@ -42,7 +47,7 @@ async function blockOptions({ duration, reason }, until) {
 
 /**
  * @param {Fields | undefined} old the block to change @param {() => void} cancel
- * @param {(values: Record<string, string>) => Promise<void>} block may throw
+ * @param {(values: Record<string, string>) => Promise<void>} block saves the block, or throws
  */
 function blockForm(old, cancel, block) {
   const { reason = '', until = 0 } = old ?? {};
@@ -75,7 +80,8 @@ const details = ({ reason, by, since, until }) => h('div',
     ['Until', until ? moment(until) : 'No end']]));
 
 /**
- * Stays empty if the account can neither change a block nor sees one.
+ * The card that shows and edits a user's block. It stays empty if there is no visible block and the
+ * account may not set one.
  * @param {User} user @param {(isBlocked: boolean) => void} loaded
  * @param {() => void} sessionsEnded
  */

@@ -1,4 +1,5 @@
-// The ring of slots, the nodes by machine, moves and warnings; or a server without a cluster.
+// The Cluster page: the slot ring, the nodes of each machine, slot migrations and warnings. Also
+// shows a standalone server.
 
 import { askEach, infoOf, isDenied, named } from './store.js';
 import { card, count, duration, facts, gauge, h, live, make, number, size, table }
@@ -68,7 +69,7 @@ function shardRow(shard, primary) {
     String(shard.epoch), h(`span.badge.${tone}`, state)];
 }
 
-/** @param {Fields} node @param {Fields[]} primarySees the nodes, as its primary tells them */
+/** @param {Fields} node @param {Fields[]} primarySees the node list reported by its primary */
 function nodeRow(node, primarySees) {
   const own = primarySees.find(each => each.id === node.id);
   const primary = primarySees.find(each => each.shard === node.shard && each.role === 'primary');
@@ -93,7 +94,7 @@ function moves(status) {
     && h('p.notice', `${count(status.slots_to_move, 'slot')} to move`, pace, '.');
 }
 
-/** @param {Fields[]} views what each node tells, the one that knows most first */
+/** @param {Fields[]} views each node's view of the cluster, with the best informed first */
 function cluster(views) {
   const [status] = views;
   /** @type {{shards: Fields[], nodes: Fields[]}} */
@@ -149,7 +150,7 @@ export function clusterPage() {
     const names = [...questions.keys()];
     const answers = (await askEach([...questions.values()]))
       .map(replies => Object.fromEntries(names.map((name, i) => [name, replies[i]])));
-    // To repeat what is refused would fill the nodes' ACL LOG and their counts of errors.
+    // Stop sending refused commands, which would inflate the nodes' ACL LOG and error counts.
     for (const name of names) {
       const isRefused = answers.every(each =>
         isDenied(each[name]) || each[name].message?.startsWith('ERR'));

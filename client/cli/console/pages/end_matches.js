@@ -1,4 +1,5 @@
-// "End all matches": counts the sessions, asks, ends them, and checks that none is left.
+// The "End all matches" dialog: counts the sessions, asks for confirmation, ends them, and checks
+// that none is left.
 
 import { attempt, named, shareBefore } from './store.js';
 import { count, facts, failure, go, h, make, number, pause, percentBar, update } from './view.js';
@@ -8,14 +9,14 @@ import { count, facts, failure, go, h, make, number, pause, percentBar, update }
 const PAGE_SESSIONS = '2000';
 const ROUNDS_MAX = 3;
 const RETRY_MS = 10_000;
-// Errors that a failover or a migration causes. A page can be repeated after them.
+// Transient errors from a failover or slot migration, after which a page can be retried.
 const TRANSIENT = /^(TRYAGAIN|PARTIAL|UNCERTAIN|CLUSTERDOWN|LOADING|The \w+ is unreachable)/;
 
 /** Runs commands over the sessions that match. */
 class Matches {
   isStopped = false;
   ended = 0;
-  /** A page that failed may have ended sessions that are not counted. */
+  /** False after a failed page, which may have ended sessions without counting them. */
   isEndedExact = true;
 
   /**
@@ -49,7 +50,10 @@ class Matches {
     }
   }
 
-  /** Counts the matches. `old` ones were created by `time`. @param {string} label */
+  /**
+   * Counts the matching sessions. `old` counts those created at or before `time`.
+   * @param {string} label
+   */
   async count(label, time = Infinity) {
     const sums = { all: 0, anonymous: 0, old: 0 };
     await this.pass(label, ['SESSION.SCAN', 'ALL'], page => {
@@ -64,10 +68,10 @@ class Matches {
 
   /** Ends every match that exists now, or throws. Returns how many newer sessions match. */
   async end() {
-    // An account without TIME cannot tell newer sessions apart, so no match at all may be left.
+    // Without permission for TIME, newer sessions cannot be identified, so every match must end.
     const now = await attempt('TIME');
     const began = now instanceof Error ? Infinity : now[0] * 1000 + now[1] / 1000;
-    // A pass can miss a session that moves behind its cursor by a rotation or a login.
+    // Repeat, because a pass misses a session that a rotation or login moves behind its cursor.
     for (let round = 1; ; ++round) {
       await this.pass('Ending…', ['SESSION.REVOKEMATCH'], ended => {
         if (ended instanceof Error) this.isEndedExact = false;
@@ -107,7 +111,8 @@ export async function endMatches(ns, conditions) {
   }
 
   async function end() {
-    // Until the result is read, the dialog outlasts the page, and closing it only stops the work.
+    // Keep the dialog open across navigation until the result has been read. Closing it early only
+    // stops the work.
     dialog.classList.add('lasting');
     isEnding = true;
     addEventListener('beforeunload', warnOfLeaving);

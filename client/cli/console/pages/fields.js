@@ -9,7 +9,7 @@ const SECRET_PART = new RegExp('pass|pwd|secret|token|hash|salt|digest|crypt|cre
 const SECRET_WORD =
   /(^|[^a-z])(pw|key|pin|otp|seed|jwt|nonce|ssn|iban|card|cvv|answer)s?($|[^a-z])/i;
 const SECRET_CODE = /(reset|verif|confirm|auth|activat|login|access).*code/i;
-// Password hashes as crypt, Django, Werkzeug and LDAP write them; JWTs, PEM keys, long random text.
+// Matches password hashes (crypt, Django, Werkzeug, LDAP), JWTs, PEM keys and long random strings.
 const SECRET_VALUE = new RegExp('^[\\w:-]*\\$[\\w=,-]+\\$|^(bcrypt|md5|sha1)\\w*\\$'
   + '|^\\{[\\w-]+\\}\\S|eyJ[\\w-]{8}|PRIVATE KEY|^otpauth:|^[\\w+/=]{32,}$');
 
@@ -17,11 +17,17 @@ const SECRET_VALUE = new RegExp('^[\\w:-]*\\$[\\w=,-]+\\$|^(bcrypt|md5|sha1)\\w*
 const isSecretName = name => [SECRET_PART, SECRET_WORD, SECRET_CODE]
   .some(pattern => pattern.test(name.replace(/([a-z])([A-Z])/g, '$1 $2')));
 
-/** A value in JSON is also judged by its keys. @param {string} name @param {string} value */
+/**
+ * Whether a field looks like a secret. The keys inside a JSON value are checked too.
+ * @param {string} name @param {string} value
+ */
 const isSecret = (name, value) => value !== '' && !NAME_FIELDS.includes(name)
   && (SECRET_VALUE.test(value) || [name, ...value.match(/"[^"]*"\s*:/g) ?? []].some(isSecretName));
 
-/** The value is in the page only while it is shown. @param {string} value */
+/**
+ * Masks a secret value. The value is in the DOM only while it is revealed.
+ * @param {string} value
+ */
 function masked(value) {
   const [dots, text] = [h('span', '••••••••'), h('bdi', value)];
   const button = action('Show', () => {
@@ -32,7 +38,7 @@ function masked(value) {
   return h('span', dots, button);
 }
 
-/** One line of the form. Without a name, it adds a field. @param {string} [name] */
+/** One row of the edit form. A row without a name adds a new field. @param {string} [name] */
 function editLine(name, value = '') {
   const isMasked = isSecret(name ?? '', value);
   const [nameInput, input] = /** @type {HTMLInputElement[]} */ ([
@@ -84,7 +90,7 @@ function editForm(fields, cancel, save) {
     notice, h('div.buttons', action('Add field', add), action('Cancel', cancel), saveButton));
 }
 
-/** @param {Error} error of USER.SET */
+/** @param {Error} error an error reply from USER.SET */
 function explained({ message }) {
   const taken = message.match(/^TAKEN (\S+) (.*)/s);
   if (taken) return `Not saved: user ${taken[2]} has this ${taken[1]}.`;

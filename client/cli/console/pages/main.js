@@ -1,4 +1,4 @@
-// The login, and the frame around the pages that the account may see.
+// The login form, and the navigation between the pages that the account may see.
 
 import { accessPage, lacksAccessList } from './access.js';
 import { applicationsPage, startSampling } from './applications.js';
@@ -29,7 +29,7 @@ function showLogin() {
   document.querySelector('input')?.focus();
 }
 
-/** Undefined if a word is not in base64. @param {string[]} words */
+/** Decodes base64 arguments. Returns undefined if any is invalid. @param {string[]} words */
 function decoded(words) {
   try {
     return words.map(decode);
@@ -76,7 +76,8 @@ async function showConsole() {
   const tried = Promise.all([hideIf('Access', lacksAccessList()),
     ...Object.entries(TRIALS).map(([name, commands]) => hideIf(name, lacks(commands))),
   ]).then(() => main.removeAttribute('aria-busy'));
-  await Promise.race([tried, pause(1000)]);  // a command that is allowed may wait for a dead shard
+  // Limit the wait for the permission probes, because an allowed command may hang on a dead shard.
+  await Promise.race([tried, pause(1000)]);
   startSampling(() => !denied.has('Applications'));
   window.onhashchange = route;
   route();

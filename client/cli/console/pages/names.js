@@ -1,10 +1,13 @@
-// What the pages call users and devices, and how they link to them.
+// Display names for users and devices, and links to their pages.
 
 import { encode, named } from './store.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 
-/** Such as first_name, firstName and firstname. @param {...string} kinds */
+/**
+ * Returns the spellings of a name field, such as first_name, firstName and firstname.
+ * @param {...string} kinds
+ */
 const spellings = (...kinds) =>
   ['_name', 'Name', 'name', ' name'].flatMap(ending => kinds.map(kind => kind + ending));
 const WHOLE = ['name', 'Name', ...spellings('display', 'full')];
@@ -19,7 +22,10 @@ export const ONLY_NAMES = ['FIELDS', String(NAME_FIELDS.length), ...NAME_FIELDS]
 /** @param {unknown} row a user, as the store returns it, or any other reply */
 export const fieldsOf = row => named(Array.isArray(row) ? named(row).fields : []);
 
-/** Joins one value of each kind. @param {Fields} fields @param {...string[]} kinds */
+/**
+ * Joins the first non-empty value from each group of field names.
+ * @param {Fields} fields @param {...string[]} kinds
+ */
 const joined = (fields, ...kinds) =>
   kinds.flatMap(names => names.map(name => fields[name]).find(Boolean) ?? []).join(' ');
 
@@ -30,7 +36,10 @@ export const fullName = fields =>
 /** @param {string} text */
 const folded = text => text.normalize('NFKC').toLowerCase().toUpperCase();
 
-/** Whether a field, or first and last name, have it. @param {Fields} fields @param {string} text */
+/**
+ * Whether any field, or the combined first and last name, contains `text`.
+ * @param {Fields} fields @param {string} text
+ */
 export const hasText = (fields, text) => [...Object.values(fields), joined(fields, FIRST, LAST)]
   .some(value => folded(value).includes(folded(text)));
 
@@ -44,7 +53,7 @@ export const deviceName = session => named(session.meta)['agent in words'] || 'U
 export const pageAddress = (page, ...words) => `#${[page, ...words.map(encode)].join('.')}`;
 
 /**
- * @param {...string} words the namespace, a text, and "id" or "part" if the text is known to be
- *   one. "blocked" in that place lists the blocked users
+ * @param {...string} words the namespace, the search text, and an optional mode: "id" for an exact
+ *   id, "part" for a substring search, or "blocked" to list the blocked users
  */
 export const addressOf = (...words) => pageAddress('support', ...words);

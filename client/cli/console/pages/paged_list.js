@@ -1,19 +1,20 @@
-// Shows a scan in full pages. A step returns any number of rows, so a page may take many steps.
+// Shows the results of a scan in full pages. A scan step returns any number of rows, so filling a
+// page may take many steps.
 
 import { shareBefore } from './store.js';
 import { action, card, count, failure, h, later, make, number, percentBar, update }
   from './view.js';
 
-/** @typedef {any[]} Row its first element identifies it */
+/** @typedef {any[]} Row a table row, whose first element is its unique key */
 /**
  * @typedef {object} Source
  * @property {string} title
- * @property {string} noun what a row is
+ * @property {string} noun the word for one row, such as "user"
  * @property {Row[]} known rows that come first
  * @property {string} unit what the scan examines
- * @property {number} total how many of these there are, or NaN
+ * @property {number} total the number of items to examine, or NaN
  * @property {(...options: string[]) => Promise<[string, Row[], number] | undefined>} step
- *   the next cursor, rows, and the number examined or NaN. Undefined: the account may not scan
+ *   returns the next cursor, the rows and the number examined (or NaN), or undefined if denied
  * @property {(rows: Row[], redraw: () => void) => Node} table sorts and draws a page
  */
 
@@ -29,9 +30,9 @@ const progress = ({ total, unit }, cursor, examined, lead) => isNaN(examined)
   total > 0 && make('progress', { value: examined, max: total, 'aria-label': 'Searched' }));
 
 /**
- * Scans only while the list is shown and its page is not full.
+ * A paged list that scans only while it is visible and its current page is not full.
  * @param {Source} source
- * @param {(size?: number) => Promise<Node> | undefined} replacement is asked when the scan has
+ * @param {(size?: number) => Promise<Node> | undefined} replacement is called when the scan has
  *   ended with `size` rows, or was denied. It may return what to show in place of the list
  */
 export function pagedList(source, replacement) {
@@ -91,7 +92,7 @@ export function pagedList(source, replacement) {
     draw();
   }
 
-  /** @param {number} by rows */
+  /** @param {number} by the number of rows to move forward or back */
   function turn(by) {
     first += by;
     history.replaceState({ first }, '');

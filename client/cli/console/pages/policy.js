@@ -1,4 +1,4 @@
-// Shows all settings of a namespace's policy, and changes them. Only the server checks values.
+// The editor for a namespace's policy. Validation is left to the server.
 
 import { allowed, attempt, named } from './store.js';
 import { TIME_UNITS, card, failure, field, form, h, later, make } from './view.js';
@@ -34,7 +34,10 @@ const CHOICES = {
 };
 const IN_SECONDS = ['idle', 'abs', 'anon-idle', 'anon-abs', 'tombstone', 'history'];
 
-/** A value as the form shows it: a time has its largest exact unit. @param {[string, any]} item */
+/**
+ * Formats a setting for the form. A duration uses the largest unit that divides it exactly.
+ * @param {[string, any]} item
+ */
 function typed([name, value]) {
   const unit = IN_SECONDS.includes(name) && value > 0
     && Object.keys(TIME_UNITS).find(each => value % TIME_UNITS[each] === 0);
@@ -60,7 +63,10 @@ function policyForm(ns, policy) {
     saved = Object.entries(named(reply)).map(typed);
     inputs.replaceChildren(...saved.map(input));
   }
-  /** Sends only what was edited, which keeps the changes of others. @param {Fields} values */
+  /**
+   * Sends only the edited settings, to preserve other people's concurrent changes.
+   * @param {Fields} values
+   */
   async function submit(values) {
     const changes = saved.flatMap(([name, value]) =>
       values[name].trim() === value ? [] : [name, values[name].trim()]);

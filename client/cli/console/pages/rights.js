@@ -1,8 +1,8 @@
-// Finds out what the account may do and the server can do, with commands that change nothing.
+// Detects the account's permissions and the server's features, using commands that change nothing.
 
 import { ask, attempt, isDenied, isUnsupported } from './store.js';
 
-// Commands that tell a right, and do nothing: no namespace has the empty name.
+// Permission probes. They have no effect, because an empty namespace name is never valid.
 export const TRIALS = {
   revoke: [['SESSION.REVOKE', '', '', 'ALL']],
   scan: [['USER.SCAN', '']],
@@ -17,7 +17,7 @@ export const TRIALS = {
   Cluster: [['INFO', 'cluster'], ['CLUSTER', 'SHARDS']],
 };
 
-/** Whether the account is known to have none of these commands. @param {string[][]} commands */
+/** Whether the account is known to be denied all of `commands`. @param {string[][]} commands */
 export async function lacks(commands) {
   for (const command of commands) {
     const [reply] = await ask([command]).catch(() => []);
@@ -27,8 +27,9 @@ export async function lacks(commands) {
   return true;
 }
 
-// Likewise for one namespace, which becomes the first argument. No user or option has the empty
-// name. The server audits a scan at its first page, so a trial of one must not have the cursor 0.
+// Permission probes for one namespace, which is inserted as the first argument. An empty user or
+// option name is never valid. The server audits the first page of a scan, so a probe must not use
+// cursor 0.
 const NAMESPACE_TRIALS = {
   list: ['SESSION.LIST', ''],
   end: ['SESSION.REVOKE', '', 'ALL'],
@@ -41,7 +42,10 @@ const NAMESPACE_TRIALS = {
 };
 
 /** @typedef {'allowed' | 'denied' | 'unsupported'} Verdict */
-/** A trial runs once, since ACL LOG records each denial. @type {Map<string, Promise<Verdict>>} */
+/**
+ * Caches the results of permission probes, because ACL LOG records each denial.
+ * @type {Map<string, Promise<Verdict>>}
+ */
 const verdicts = new Map();
 
 /** @param {string} ns @param {keyof typeof NAMESPACE_TRIALS} right */

@@ -8,7 +8,11 @@ import { addressList, boundBadge } from './whereabouts.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 
-/** A "remember me" login counts from its password check. @param {Fields} session */
+/**
+ * Returns the login time. For a "remember me" login, that is the time of the original password
+ * check.
+ * @param {Fields} session
+ */
 const loginTime = ({ user, created, auth_at }) => user ? Math.min(created, auth_at) : created;
 
 /** @param {string} ns @param {string} id @param {Fields} record */
@@ -34,9 +38,12 @@ function deviceCell(session) {
  */
 export async function sessionTable(ns, notice) {
   const [mayEnd, maySeeUsers] = await Promise.all([mayIn(ns, 'end'), mayIn(ns, 'seeUsers')]);
-  /** By user id. @type {Map<string, Fields>} */
+  /** The loaded user records, keyed by user id. @type {Map<string, Fields>} */
   const records = new Map();
-  /** What replaces the End button, by handle. @type {Map<string, string>} */
+  /**
+   * The status text that replaces an End button, keyed by session handle.
+   * @type {Map<string, string>}
+   */
   const outcomes = new Map();
   /** @type {Fields[]} */
   let shown = [];
@@ -68,7 +75,8 @@ export async function sessionTable(ns, notice) {
 
   /** @param {Event} event @param {() => void} redraw */
   function confirmEnd(event, redraw) {
-    // A redraw reuses a button and its listener for another row, so only its value is current.
+    // Read the handle from the button, because a redraw may reuse the button and its listener for
+    // another row.
     const { value } = /** @type {HTMLButtonElement} */ (event.currentTarget);
     const session = shown.find(each => each.handle === value);
     if (!session) return;

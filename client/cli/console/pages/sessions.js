@@ -1,4 +1,4 @@
-// The sessions of a namespace, filtered by address, login time, agent and meta.
+// The Sessions page: a namespace's sessions, filtered by address, login time, agent and metadata.
 
 import { endMatches } from './end_matches.js';
 import { pageAddress } from './names.js';
@@ -12,7 +12,8 @@ import { failure, field, form, go, h, later, make, namespaceField } from './view
 /** @typedef {{label: string, shown: string, options: string[]}} Condition */
 
 /**
- * Matches as `--agent` does. Only * and ? are wildcards, since the agents of apps contain brackets.
+ * Converts a user agent pattern to a glob, like `--agent`. Only * and ? are wildcards, because the
+ * user agents of apps contain brackets.
  * @param {string} pattern
  */
 function agentGlob(pattern) {
@@ -20,7 +21,10 @@ function agentGlob(pattern) {
   return /[*?]/.test(pattern) ? glob : `*${glob}*`;
 }
 
-/** Throws if the filter is invalid. @param {string[]} filter @returns {Condition[]} */
+/**
+ * Converts the filter to search conditions. Throws if it is invalid.
+ * @param {string[]} filter @returns {Condition[]}
+ */
 function conditionsOf([ip, before, agent, meta]) {
   const pair = meta?.match(/^([^=]+)=(.*)$/s)?.slice(1) ?? [];
   if (meta && pair.length === 0) throw new Error('Meta must be NAME=VALUE, such as tenant=acme.');
@@ -34,7 +38,7 @@ function conditionsOf([ip, before, agent, meta]) {
   ].flat();
 }
 
-/** A unix time as the value of an input, in the browser's time zone. @param {string} ms */
+/** Formats a Unix time for a date input, in the browser's time zone. @param {string} ms */
 function localTime(ms) {
   const offsetMs = new Date(Number(ms)).getTimezoneOffset() * 60_000;
   return ms && !isNaN(offsetMs) ? new Date(Number(ms) - offsetMs).toISOString().slice(0, 16) : '';
@@ -57,7 +61,10 @@ async function filterForm(ns, filter, names) {
   ] : [h('p.empty', 'Filters need version 0.4.0 on all nodes.')], h('button.solid', 'Find'));
 }
 
-/** If it is disabled, it says why. @param {string} ns @param {Condition[]} conditions */
+/**
+ * The "End all matches" button. When disabled, it shows the reason.
+ * @param {string} ns @param {Condition[]} conditions
+ */
 async function endButton(ns, conditions) {
   if (!await mayIn(ns, 'filter')) return null;
   const cause = !await mayIn(ns, 'endMatches') ? 'This needs permission to run SESSION.REVOKEMATCH.'

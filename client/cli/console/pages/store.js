@@ -1,4 +1,4 @@
-// Commands to the store, by way of the console. README.md describes the requests.
+// Sends commands to the server through the console's gateway. README.md describes the requests.
 
 /** @typedef {Record<string, any>} Fields */
 
@@ -6,7 +6,11 @@ const BATCH_COMMANDS = 100;
 const CURSOR_END = 2 ** 53;  // the 14 highest bits of a cursor are its slot
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Of a text that is no UTF-8, bytes above 127 become lone surrogates. @param {string} base64 */
+/**
+ * Decodes base64 to a string. If the data is not valid UTF-8, bytes above 127 become lone
+ * surrogates.
+ * @param {string} base64
+ */
 export function decode(base64) {
   const raw = atob(base64);
   if (!/[\x80-\xff]/.test(raw)) return raw;
@@ -36,7 +40,7 @@ async function post(path, body = '', authorization = sessionStorage.ticket) {
   return text;
 }
 
-/** Forgets all that the account has seen. @param {string} farewell */
+/** Leaves the console and clears all data cached for the account. @param {string} farewell */
 function leave(farewell) {
   sessionStorage.clear();
   sessionStorage.farewell = farewell;
@@ -58,7 +62,10 @@ export async function logOut() {
 /** @param {string[]} words */
 const packed = words => words.map(encode).join('.');
 
-/** Faster than a reviver of JSON.parse. @param {any} value @returns {any} */
+/**
+ * Decodes the base64 strings in a reply. This is faster than a JSON.parse reviver.
+ * @param {any} value @returns {any}
+ */
 function unpacked(value) {
   if (typeof value === 'string') return decode(value);
   if (Array.isArray(value)) return value.map(unpacked);
@@ -69,10 +76,17 @@ function unpacked(value) {
 const replies = async (path, commands) =>
   unpacked(JSON.parse(await post(path, commands.map(packed).join())));
 
-/** The replies of each node that answers. An error reply is an Error. @param {string[][]} all */
+/**
+ * Sends commands to every node, and returns each responding node's replies. Error replies become
+ * Error objects.
+ * @param {string[][]} all
+ */
 export const askEach = all => replies('each', all);
 
-/** The replies of any node. An error reply is an Error. @param {string[][]} commands */
+/**
+ * Sends commands to one node, and returns its replies. Error replies become Error objects.
+ * @param {string[][]} commands
+ */
 export async function ask(commands) {
   const all = [];
   for (let i = 0; i < commands.length; i += BATCH_COMMANDS) {
@@ -88,10 +102,13 @@ export const isDenied = reply => reply instanceof Error && reply.message.startsW
 export const isUnsupported = reply => reply instanceof Error
   && /^ERR (unknown (command|option) '\w|wrong number of arg|.* on all nodes)/.test(reply.message);
 
-/** How much of a scan lies before `cursor`, from 0 to 1. @param {string} cursor */
+/** The progress of a scan at `cursor`, from 0 to 1. @param {string} cursor */
 export const shareBefore = cursor => Number(cursor) / CURSOR_END;
 
-/** Undefined if the account may not read it. Throws other errors. @param {any} reply */
+/**
+ * Returns the reply, or undefined if permission was denied. Throws any other error.
+ * @param {any} reply
+ */
 export function allowed(reply) {
   if (isDenied(reply)) return undefined;
   if (reply instanceof Error) throw reply;
@@ -101,14 +118,14 @@ export function allowed(reply) {
 /** @param {...string} words */
 export const read = async (...words) => allowed((await ask([words]))[0]);
 
-/** The reply, or an Error for any kind of failure. @param {...string} words */
+/** Runs a command, and returns its reply or an Error. Never throws. @param {...string} words */
 export const attempt = (...words) => ask([words]).then(([reply]) => reply, error => error);
 
-/** @param {any[]} flat names and values in turn @returns {Fields} */
+/** @param {any[]} flat alternating names and values @returns {Fields} */
 export const named = flat =>
   Object.fromEntries(flat.flatMap((name, i) => i % 2 ? [] : [[name, flat[i + 1]]]));
 
-/** @param {unknown} reply of INFO @returns {Record<string, string>} */
+/** @param {unknown} reply the reply to INFO @returns {Record<string, string>} */
 export function infoOf(reply) {
   const lines = typeof reply === 'string' ? reply.matchAll(/^(\w+):(.*)$/gm) : [];
   return Object.fromEntries(Array.from(lines, line => line.slice(1)));
@@ -116,7 +133,7 @@ export function infoOf(reply) {
 
 let mayListNamespaces = true;
 
-/** The namespaces that the account can learn of. @returns {Promise<string[]>} */
+/** Lists the namespaces that the account can see. @returns {Promise<string[]>} */
 export async function namespaces() {
   let names = mayListNamespaces ? await read('SESSION.NAMESPACES') : undefined;
   if (!names) {

@@ -1,4 +1,4 @@
-// The first page: the search form, and the list or the user that a search leads to.
+// The Support page: the user search form and its results.
 
 import { blockOf } from './block.js';
 import { addressOf } from './names.js';
@@ -12,7 +12,7 @@ import { card, count, field, form, go, h, later, make, namespaceField } from './
 /** @typedef {import('./user.js').Rights} Rights */
 
 /**
- * The ids that the whole `text` leads to, each with how.
+ * Returns the ids of the users that match `text` exactly, each with the kind of match.
  * @param {string} ns @param {string} text @param {Rights} may
  */
 async function find(ns, text, may) {
@@ -33,7 +33,8 @@ async function find(ns, text, may) {
   const found = new Map(ids.flatMap((id, i) => typeof id === 'string' ? [[id, kinds[i]]] : []));
   if (found.size > 0) return found;
   const replies = [...ids, ...traces];
-  [...ids, ...traces.slice(0, 2)].forEach(allowed);  // a search outlives the shard of friendships
+  // Ignore errors from FRIEND.LIST, so that a search works while the friendships' shard is down.
+  [...ids, ...traces.slice(0, 2)].forEach(allowed);
   if (!replies.every(isDenied)) return found;
   if (replies.every(each => each.message.includes(' to run '))) {
     return may('scan') ? found : found.set(text, 'id');
@@ -55,13 +56,19 @@ async function exactResult(ns, text, found, may) {
   return userPage({ ns, id }, kind === 'id' ? '' : text, may);
 }
 
-/** A user who has left no trace can still be blocked. @param {string} ns @param {string} text */
+/**
+ * The "no user found" message. It offers a block, because unknown users can be blocked too.
+ * @param {string} ns @param {string} text
+ */
 const nobody = async (ns, text) => h('p.card.empty', 'No user ',
   text && h('span', '“', h('bdi', text), '” '), 'was found in ', h('bdi', ns), '. ',
   text && await mayIn(ns, 'block')
     && make('a', { href: addressOf(ns, text, 'id') }, 'Open this id to block it'));
 
-/** Who is logged in, for want of a table to list. @param {string} ns @param {string} text */
+/**
+ * Lists the logged-in users when there is no user table to list.
+ * @param {string} ns @param {string} text
+ */
 const withoutTable = async (ns, text) => pagedList(await loggedIn(ns, text), size => {
   if (size === 0 || (text && !size)) return nobody(ns, text);
   return size ? undefined : Promise.resolve(h('p.empty',
@@ -77,7 +84,7 @@ async function result([ns, text = '', kind], may) {
       size === 0 ? 'Nobody is blocked.' : 'This account may not list blocked users.')));
   }
   const found = text && !kind ? await find(ns, text, may) : new Map();
-  // A whole id or email needs no scan. A username is often a part of other names.
+  // An exact id or email needs no scan. A username does, because it is often part of other names.
   if (found.size > 0 && !(may('scan') && [...found.values()].includes('username'))) {
     return h('div.stack', may('scan') && make('a', { href: addressOf(ns, text, 'part') },
       'List all users whose email or name contains “', h('bdi', text), '”'),
@@ -113,7 +120,7 @@ function searchForm(words, names) {
     h('button.solid', 'Find'), chips);
 }
 
-/** @param {string[]} words of `addressOf` @param {Rights} may */
+/** @param {string[]} words the arguments of `addressOf` @param {Rights} may */
 export function supportPage(words, may) {
   const names = namespaces().catch(() => []);
   return h('div.stack', later(names.then(all => searchForm(words, all))),

@@ -17,7 +17,11 @@ const REASONS = {
   reuse: 'An old token was reused', absolute: 'Reached its lifetime', blocked: 'Blocked',
 };
 
-/** "Blocked by default" would read as a setting. @param {string} name */
+/**
+ * Names the account that ended a session. "default" is spelled out as an account, because "Blocked
+ * by default" would be misread.
+ * @param {string} name
+ */
 const byAccount = name => make('span', { title: `The account ${name}` },
   name === 'default' ? ' by the account “default”' : ` by ${name}`);
 
@@ -30,7 +34,7 @@ function deviceCells(session) {
 }
 
 /**
- * A list that a command gives in pages. Undefined: the account may not read it.
+ * Shows the results of a paginated command. Returns undefined if the account may not run it.
  * @param {string[]} command @param {(items: any[]) => Promise<Node>} draw
  */
 async function paged(command, draw) {
@@ -102,7 +106,10 @@ async function friends({ ns, id }, withNames) {
     card('Requests received', null, received), card('Requests sent', null, sent));
 }
 
-/** Where the user is stored. Empty: the account cannot tell. @param {User} user */
+/**
+ * Describes the user's shard and slot, or returns '' if the account cannot see them.
+ * @param {User} user
+ */
 async function placeOf({ id }) {
   const status = await attempt('CLUSTER', 'STATUS');
   if (status instanceof Error) return status.message.startsWith('ERR') ? 'Single server' : '';
@@ -116,7 +123,10 @@ async function placeOf({ id }) {
   return node ? `Shard ${node.shard}, slot ${slot}` : '';
 }
 
-/** Returns a notice of the result. Each step can be repeated. @param {User} user */
+/**
+ * Erases a user, and returns a notice with the result. Every step is safe to retry.
+ * @param {User} user
+ */
 async function erase({ ns, id }) {
   const deleted = await attempt('USER.DELETE', ns, id);
   if (deleted instanceof Error) throw deleted;

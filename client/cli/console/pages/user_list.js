@@ -1,4 +1,4 @@
-// The lists of users: those of the table, those who are logged in, and those who are blocked.
+// The three user lists: all user records, logged-in users and blocked users.
 
 import {
   LAST, NAME_FIELDS, ONLY_NAMES, addressOf, deviceName, fieldsOf, fullName, hasText,
@@ -8,7 +8,7 @@ import { allowed, ask, attempt, named, read } from './store.js';
 import { h, make, moment, table } from './view.js';
 
 /** @typedef {import('./paged_list.js').Source} Source */
-/** @typedef {import('./paged_list.js').Row} Row an id and further cells */
+/** @typedef {import('./paged_list.js').Row} Row a user id followed by the other cells */
 
 const MATCHES_MAX = 8;
 const SAMPLE_USERS = 1000;
@@ -19,7 +19,7 @@ const TONES = { Blocked: 'bad', 'Logged in': 'good', 'Logged out': '', Unknown: 
 const badge = status => status && h(`span.badge.${TONES[status]}`, status);
 
 /**
- * Reads a step without `options` if a node is too old for them.
+ * Runs one step of a scan, and retries without `options` if a node is too old for them.
  * @param {string[]} command @param {string[]} options
  */
 export async function scan(command, options) {
@@ -28,8 +28,9 @@ export async function scan(command, options) {
 }
 
 /**
- * USER.SCAN cannot match all spellings of names, so those in a sample of the users go first.
- * If even these are too many, there are no options, and the page matches by itself.
+ * Builds the MATCH options of a search. USER.SCAN cannot match every spelling of the name fields,
+ * so the spellings found in a sample of users get priority. If even those are too many, returns no
+ * options, and the browser does the filtering.
  * @param {string} ns @param {string} text
  */
 async function matchOptions(ns, text) {
@@ -45,14 +46,14 @@ async function matchOptions(ns, text) {
   if (new Set(used).size > MATCHES_MAX) return [];
   const names = [...new Set([...used, ...NAME_FIELDS])].slice(0, MATCHES_MAX);
   const whole = text.normalize('NFKC').replace(/[*?[\\]/g, '\\$&');
-  // Of "Ana Silva", a last name has only the last word. `hasText` checks the rest.
+  // For "Ana Silva", match last names against "Silva" only. `hasText` checks the full name.
   const last = whole.split(' ').pop() || whole;
   return [...names.flatMap(name => ['MATCH', name, `*${LAST.includes(name) ? last : whole}*`]),
     'NOCASE', 'WITHSCANNED'];
 }
 
 /**
- * Sorts the rows by id, after those of `firstIds`. Leaves out columns that are empty.
+ * Draws a table of users sorted by id, with `firstIds` at the top. Empty columns are omitted.
  * @param {string} ns @param {string[]} heads @param {Row[]} rows @param {string[]} firstIds
  */
 function usersTable(ns, heads, rows, firstIds = []) {
@@ -83,7 +84,7 @@ async function statuses(ns, ids) {
 }
 
 /**
- * The users of the table that have `text` in an email or name, after those of `ids`.
+ * Lists the users in `ids`, followed by the user records whose email or name contains `text`.
  * @param {string} ns @param {string} text @param {unknown} total @param {string[]} ids
  * @returns {Promise<Source>}
  */
@@ -121,14 +122,17 @@ export async function tableUsers(ns, text, total, ids) {
   };
 }
 
-/** NaN if it is unknown. @param {string} ns @returns {Promise<number>} */
+/**
+ * Returns the number of live sessions, or NaN if it is unknown.
+ * @param {string} ns @returns {Promise<number>}
+ */
 export async function sessionCount(ns) {
   const stats = await attempt('SESSION.STATS', ns);
   return Array.isArray(stats) ? named(stats).live : NaN;
 }
 
 /**
- * The users who have a session, and `text` in their id. Each is shown with one device.
+ * Lists the logged-in users whose id contains `text`. Each is shown with one device.
  * @param {string} ns @param {string} text @returns {Promise<Source>}
  */
 export async function loggedIn(ns, text) {

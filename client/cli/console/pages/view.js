@@ -1,11 +1,11 @@
-// The parts of pages. Strings become text nodes, and never markup.
+// Shared UI components. Strings always become text nodes, never markup.
 
 /** @typedef {Node | string | false | null | undefined} Child */
 
 const SVG_TAGS = ['svg', 'circle', 'path', 'text', 'title'];
 
 /**
- * Shows bytes that are no UTF-8 as \xHH, and characters that can reorder other text as \uHHHH.
+ * Escapes invalid UTF-8 bytes as \xHH, and characters that can reorder other text as \uHHHH.
  * @param {string} text
  */
 const legible = text => text
@@ -14,7 +14,7 @@ const legible = text => text
     each => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
 /**
- * @param {string} kind a tag, and classes behind dots
+ * @param {string} kind a tag name with optional classes, such as "p.notice.bad"
  * @param {Record<string, string | number | ((event: Event) => unknown)>} attributes or listeners
  * @param {...Child} children
  */
@@ -37,7 +37,7 @@ export function make(kind, attributes, ...children) {
 export const h = (kind, ...children) => make(kind, {}, ...children);
 
 /**
- * Makes `old` like `next`. What is the same stays, with its focus and selection.
+ * Patches the element `old` to match `next`. Unchanged nodes keep their focus and selection.
  * @param {Element} old @param {Element} next
  */
 export function update(old, next) {
@@ -64,7 +64,7 @@ export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 export const failure = (error, lead = '') =>
   make('p.notice.bad', { role: 'alert' }, lead, error instanceof Error && error.message);
 
-/** A place that is filled when its content has come. @param {Promise<Child>} content */
+/** A placeholder that is filled when `content` resolves. @param {Promise<Child>} content */
 export function later(content) {
   const place = h('div', h('p.empty', 'Loading…'));
   content.catch(failure).then(node => place.replaceChildren(...node ? [node] : []));
@@ -75,7 +75,8 @@ export function later(content) {
 export const action = (label, click) => make('button', { type: 'button', click }, label);
 
 /**
- * An element that is drawn anew while it is on the page. After an error, the last picture fades.
+ * An element that is redrawn periodically while it is on the page. After an error, its last content
+ * is dimmed.
  * @param {number} pauseMs @param {() => Promise<Child[]>} draw
  */
 export function live(pauseMs, draw) {
@@ -119,7 +120,7 @@ export const namespaceField = (value, names) => h('div',
   field('Namespace', { name: 'ns', value, list: 'names', required: '', maxlength: '255' }),
   make('datalist', { id: 'names' }, ...names.map(name => make('option', { value: name }))));
 
-/** Shows the page at `address`, and anew if it is the current one. @param {string} address */
+/** Navigates to `address`, or redraws the page if it is already shown. @param {string} address */
 export function go(address) {
   if (address === location.hash) dispatchEvent(new Event('hashchange'));
   else location.hash = address;
@@ -171,7 +172,10 @@ export function duration(seconds, round = value => value) {
   return count(round(seconds / length), unit);
 }
 
-/** The suffixes of times that the server knows, in seconds. @type {Record<string, number>} */
+/**
+ * The duration suffixes that the server accepts, with their lengths in seconds.
+ * @type {Record<string, number>}
+ */
 export const TIME_UNITS = { w: 604800, d: 86400, h: 3600, min: 60, s: 1 };
 
 /** @param {number} ms a unix time */
@@ -188,7 +192,10 @@ export const date = ms =>
 /** @param {number} ms a unix time */
 export const moment = ms => h('span', distance(ms), h('small', date(ms)));
 
-/** @param {number} used @param {number} max 0: none @param {(value: number) => string} words */
+/**
+ * Shows usage against a limit. A `max` of 0 means no limit.
+ * @param {number} used @param {number} max @param {(value: number) => string} words
+ */
 export const gauge = (used, max, words) => h('span', words(used), max > 0 && ` of ${words(max)}`,
   max > 0 && make(`progress.${used >= 0.9 * max ? 'bad' : ''}`,
     { value: used, max, 'aria-label': 'Usage' }));

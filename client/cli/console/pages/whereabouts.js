@@ -1,4 +1,4 @@
-// Where a session is used: whether it is bound to its device, and its addresses.
+// Shows a session's IP addresses, and whether it is bound to its device.
 
 import { named } from './store.js';
 import { date, distance, h, make } from './view.js';
@@ -9,7 +9,10 @@ import { date, distance, h, make } from './view.js';
 export const boundBadge = session => session.bound === 1
   && make('span.badge.good.bound', { title: 'Bound to a key in its device' }, 'Bound');
 
-/** The recent addresses, newest first, and the login's. @param {Fields} session */
+/**
+ * Lists a session's recent addresses, newest first, and its login address.
+ * @param {Fields} session
+ */
 export function addressList(session) {
   const { ip = '' } = named(session.meta);
   const recent = named(session.addresses ?? []);
