@@ -240,7 +240,7 @@ Result<void> ListenForAdmin(const Settings& settings, HttpServer& admin) {
     if (const Result<void> done = admin.Listen(host, settings.admin_port); !done)
       return Fail(done.error().code, "Could not listen on admin-port {}:{}: {}", host,
                   settings.admin_port, done.error().message);
-  Log(LogLevel::kNotice, "Metrics and health are at admin-port {}", settings.admin_port);
+  Log(LogLevel::kNotice, "Serving metrics and health checks on admin-port {}", settings.admin_port);
   return {};
 }
 
@@ -322,7 +322,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   loop.OnSignal(SIGTERM, on_signal("SIGTERM"));
   loop.OnSignal(SIGINT, on_signal("SIGINT"));
   const ParentWatch parent(loop, server->settings().parent_pid, [server] {
-    Log(LogLevel::kWarning, "The process of parent-pid has ended");
+    Log(LogLevel::kWarning, "The parent process (parent-pid) has exited");
     server->Stop();
   });
   server->OnStopped([&loop] { loop.Stop(); });
@@ -366,7 +366,7 @@ int Main(std::vector<std::string> arguments) {
           "TEST MODE: nothing is saved, and clients can erase all data and advance time. Never use "
           "test-mode in production");
     if (settings.syslog)
-      Log(LogLevel::kNotice, "syslog-enabled: these lines also go to syslog, as {}",
+      Log(LogLevel::kNotice, "syslog-enabled: log lines also go to syslog, with the identifier {}",
           settings.syslog_ident);
     for (const ConfigReader::Remark& remark : invocation.remarks)
       LogLine(remark.level, remark.text);

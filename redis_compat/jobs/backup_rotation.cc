@@ -71,7 +71,7 @@ Result<void> BackupRotation::FindOld() {
   for (size_t i = plan_.keep - 1; i < others.size(); ++i) {
     std::string& path = others[i].second;
     if (const auto old = Summarize(disk_, path); old && ShowsDataLoss(*old, saved))
-      Log(LogLevel::kWarning, "Keeping {}: it has {} entries, and the new backup only {}", path,
+      Log(LogLevel::kWarning, "Keeping {}: it has {} entries, but the new backup has only {}", path,
           old->entries, saved.entries);
     else
       old_.push_back(std::move(path));

@@ -56,7 +56,7 @@ void CopyOutJobs::ResumeIfKnown() {
   if (url.empty()) return;
   const Result<uint64_t> begun = BeginJob(url, {.replace = false, .resumes = true});
   if (begun) return;
-  Log(LogLevel::kWarning, "Cannot copy out: {}", begun.error().message);
+  Log(LogLevel::kWarning, "Cannot start copy-out: {}", begun.error().message);
   config_.RecordCopyOut("");
 }
 
@@ -104,7 +104,7 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
                                          });
   config_.RecordCopyOut(url);
   has_all_ = source_() != Source::kOneShard;
-  if (!has_all_) Log(LogLevel::kWarning, "Only the slots of this node's shard are copied out");
+  if (!has_all_) Log(LogLevel::kWarning, "Copy-out includes only the slots of this node's shard");
   return jobs_;
 }
 

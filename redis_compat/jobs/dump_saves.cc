@@ -158,7 +158,7 @@ void DumpSaves::End(const Result<void>& result) {
     dump_failures_ = result ? 0 : dump_failures_ + 1;
     retry_us_ = env_.clock.MonotonicUs() + SaveBackoffUs(dump_failures_);
     if (result)
-      Log(LogLevel::kNotice, "RDB file {}: {} bytes", Path(), saver_->size_bytes());
+      Log(LogLevel::kNotice, "Saved RDB file {}: {} bytes", Path(), saver_->size_bytes());
     else
       Log(LogLevel::kWarning, "The RDB file {} could not be saved: {}", Path(),
           result.error().message);

@@ -64,7 +64,7 @@ Result<bool> AofLoader::Step(uint64_t bytes) {
   static_cast<void>(shard_.keys().Sweep(shard_.newest().time_ms, kSweepUnits));
   if (at_ < parts_.size()) return true;
   if (const uint64_t commands = target_->skipped().commands; commands > 0)
-    Log(LogLevel::kWarning, "Left out: {} commands in all", commands);
+    Log(LogLevel::kWarning, "Skipped {} unsupported commands in total", commands);
   target_.reset();  // destroying the import target lets the shard's clock advance again
   return true;
 }
@@ -155,7 +155,7 @@ Result<void> AofLoader::JudgeTail() {
     return Fail(Code::kInvalid, "offset {}: the command that begins here is damaged: others follow",
                 command);
   Log(LogLevel::kWarning,
-      "{} ends in the middle of a {}: the last {} of its {} bytes are left out, from offset {} on",
+      "{} ends in the middle of a {}: ignoring the last {} of its {} bytes, starting at offset {}",
       part.path, what, part.size_bytes - from, part.size_bytes, from);
   return {};
 }

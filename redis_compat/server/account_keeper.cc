@@ -268,8 +268,9 @@ void AccountKeeper::Offer(const Topology& topology) {
   if (fit)
     static_cast<void>(cluster_->requests().Exchange(std::move(settings)));
   else if (!std::exchange(has_warned_, true))
-    Log(LogLevel::kWarning, "{} accounts in this node's files remain local to it: {}",
-        settings.size(), fit.error().message);
+    Log(LogLevel::kWarning,
+        "{} accounts in this node's files cannot be shared with the cluster: {}", settings.size(),
+        fit.error().message);
 }
 
 Result<void> AccountKeeper::LoadShared() {

@@ -550,7 +550,7 @@ void ServerImpl::LimitScriptOfReplica() {
   const bool is_needed = RoutesAreOutdated() && !InjectBug(Bug::kScriptBlocksFailover);
   if (!(is_needed || stops_after_script_) || !scripts.Kill()) return;
   Log(LogLevel::kWarning, "A slow script was killed, and its connection closed, because {}",
-      is_needed ? "the cluster has changed" : "the server stops");
+      is_needed ? "the cluster has changed" : "the server is shutting down");
   iteration_.queues().Close(*scripts.caller().connection);
 }
 
@@ -630,7 +630,8 @@ void ServerImpl::SaveAndStop() {
   }
   if (cluster_ != nullptr && cluster_->LeaveBeforeStop([this] { SaveAndStop(); })) return;
   if (const auto begun = process_.Shutdown(ShutdownSave::kAsConfigured, false); !begun)
-    Log(LogLevel::kWarning, "{}: continuing", begun.error().message);
+    Log(LogLevel::kWarning, "Shutdown failed, so the server keeps running: {}",
+        begun.error().message);
 }
 
 // Integration with the cluster.

@@ -78,7 +78,8 @@ void ServerProcess::ApplyMemoryOptions() {
   memory_meter_.Measure();
   if (changed && shard_.budget().IsOver())
     Log(LogLevel::kWarning,
-        "maxmemory is {} bytes, and {} are in use already: as maxmemory-policy says, entries will "
+        "maxmemory is {} bytes, but {} are already in use: depending on maxmemory-policy, entries "
+        "will "
         "be evicted or writes refused.",
         now.memory_bytes_max, shard_.budget().Counted());
 }

@@ -178,8 +178,8 @@ TimeMs ServerReplication::LagMs() const {
 /// Switches to the Redis replication protocol after the primary has turned out to be a Redis.
 void ServerReplication::FollowRedis() {
   const PeerAddress& primary = replication_->link()->primary();
-  Log(LogLevel::kNotice, "{}:{} is a Redis: using the Redis replication protocol", primary.host,
-      primary.port);
+  Log(LogLevel::kNotice, "{}:{} is a Redis server: using the Redis replication protocol",
+      primary.host, primary.port);
   if (const Result<void> begun = replication_->MakeOwnRecords(); !begun)
     return failed_(begun.error());
   redis_ = std::make_unique<RedisPrimary>(env_, shard_, dispatcher_, *replication_, settings());

@@ -46,9 +46,9 @@ void WarnWithoutPassword(const Settings& settings) {
   }
   if (open.empty()) return;
   Log(LogLevel::kWarning,
-      "LISTENING BEYOND THIS MACHINE WITHOUT A PASSWORD, at {} port {}: {}. Set requirepass", open,
+      "LISTENING FOR REMOTE CLIENTS WITHOUT A PASSWORD, at {} port {}: {}. Set requirepass", open,
       MainPortOf(settings),
-      settings.protected_mode ? "protected-mode refuses other machines until there is one"
+      settings.protected_mode ? "protected-mode refuses other machines until a password is set"
                               : "whoever can connect may read, change and end every session");
 }
 

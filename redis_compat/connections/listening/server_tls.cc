@@ -106,7 +106,7 @@ Result<void> ServerTls::Start(const Settings& settings) {
   Loaded loaded = WithoutCertificates(settings);
   TRY_VOID(AddCertificates(loaded));
   if (const Result<void> valid = CheckDates(loaded); !valid)
-    Log(LogLevel::kWarning, "{}: peers will refuse it", valid.error().message);
+    Log(LogLevel::kWarning, "{}: peers will refuse this certificate", valid.error().message);
   Use(std::move(loaded));
   return {};
 }

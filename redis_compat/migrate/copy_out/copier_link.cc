@@ -66,7 +66,7 @@ bool CopierLink::Iterate(TimeMs time, TimeMs wall_offset_ms) {
   const TimeMs now = NowMs();
   Result<bool> more = Work(now, time, wall_offset_ms);
   if (more && copier_->done()) {
-    Log(LogLevel::kNotice, "Copying out to {} has ended: the target has all data", status().target);
+    Log(LogLevel::kNotice, "Copy-out to {} is complete: the target has all data", status().target);
     End(State::kStopped, "");
     return false;
   }
@@ -100,11 +100,11 @@ void CopierLink::Lose(const Error& error) {
   Close();
   const std::string target = status().target;
   if (copier_->finishing() || (!copier_->begun() && !options_.resumes)) {
-    Log(LogLevel::kWarning, "Copying out to {} has ended: {}", target, error.message);
+    Log(LogLevel::kWarning, "Copy-out to {} stopped: {}", target, error.message);
     return End(copier_->begun() ? State::kStopped : State::kFailed, error.message);
   }
   if (error.message != error_)
-    Log(LogLevel::kWarning, "Copying out to {} is waiting: {}", target, error.message);
+    Log(LogLevel::kWarning, "Copy-out to {} will be retried: {}", target, error.message);
   error_ = error.message;
   timer_->Start(kCopyRetryMs);
 }
@@ -128,7 +128,7 @@ void CopierLink::Finish() {
 
 void CopierLink::Abort(const std::string& reason) {
   if (copier_ == nullptr) return;
-  Log(LogLevel::kWarning, "Copying out to {} has ended: {}", status().target, reason);
+  Log(LogLevel::kWarning, "Copy-out to {} stopped: {}", status().target, reason);
   End(copier_->begun() ? State::kStopped : State::kFailed, reason);
 }
 

@@ -221,7 +221,7 @@ void RedisCopier::Continue(uint64_t arrived) {
   }
   sent_.clear();
   arrived_ = arrived;
-  Log(LogLevel::kNotice, "Copying out continues after transaction {}", arrived);
+  Log(LogLevel::kNotice, "Copy-out resumed after transaction {}", arrived);
 }
 
 void RedisCopier::SendAgain(Transaction& transaction) {
@@ -236,7 +236,7 @@ void RedisCopier::StartFullCopy() {
   ++copies_;
   arrived_ = next_number_ - 1;
   for (const auto& [db, count] : remote_keys_) copier_.changes().flushed.insert(db);
-  Log(LogLevel::kNotice, "Copying out {} keys and sessions", total());
+  Log(LogLevel::kNotice, "Starting a full copy-out of {} keys and sessions", total());
 }
 
 TimeMs RedisCopier::LagMs(TimeMs now) const {
