@@ -101,7 +101,8 @@ void WriteLine(LogLevel level, std::string_view line) {
   if (!line_writer->Write(lines)) dropped_lines += dropped + 1;
 }
 
-/// Each entry is a digit for its LogLevel, then a text that ends with a null byte.
+/// Sends queued log entries to syslog. Each is a LogLevel digit followed by a NUL-terminated
+/// message.
 void SendToSyslog(std::string_view entries) {
   constexpr int kPriorities[] = {LOG_DEBUG, LOG_INFO, LOG_NOTICE, LOG_WARNING};
   for (; !entries.empty(); entries.remove_prefix(entries.find('\0') + 1))
@@ -118,7 +119,8 @@ void WriteLineAndSyslog(LogLevel level, std::string_view line) {
 void OpenSyslog(const Settings& settings) {
   constexpr int kFacilities[] = {LOG_USER,   LOG_LOCAL0, LOG_LOCAL1, LOG_LOCAL2, LOG_LOCAL3,
                                  LOG_LOCAL4, LOG_LOCAL5, LOG_LOCAL6, LOG_LOCAL7};
-  static auto* const ident = new std::string;  // openlog keeps the pointer
+  // The identifier is never freed, because openlog() keeps a pointer to it.
+  static auto* const ident = new std::string;
   *ident = settings.syslog_ident;
   openlog(ident->c_str(), LOG_PID | LOG_NDELAY, kFacilities[settings.syslog_facility]);
   syslog_writer = new LineWriter(SendToSyslog);

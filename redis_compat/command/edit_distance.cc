@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kTypedBytesMax = 64;  // longer than any known name
+constexpr size_t kTypedBytesMax = 64;  // no known name is longer than this limit
 constexpr size_t kStemBytesMin = 7;
 
 bool Same(char a, char b) { return EqualsIgnoreCase({&a, 1}, {&b, 1}); }

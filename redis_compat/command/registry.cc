@@ -101,7 +101,7 @@ struct Registry::Impl {
 
   struct Renamed {
     std::string original;
-    std::string name;        // empty if the command is disabled
+    std::string name;        // the new name, or empty if the command is disabled
     const Command* command;  // nullptr if the command exists only in Redis
   };
   std::vector<Renamed> renamed;

@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kHeaderBytesMax = 24;  // a type byte, 20 digits, CRLF
+constexpr size_t kHeaderBytesMax = 24;  // the longest RESP header: a type byte, 20 digits and CRLF
 
 // Short strings are assembled in a buffer first, because an extra copy is cheaper than an extra
 // append.

@@ -10,7 +10,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kSweepUnits = 4096;  // entries to free after each slice
+constexpr size_t kSweepUnits = 4096;  // how many dead entries to free after each import step
 constexpr size_t kTouchUnits = 4096;  // entries to visit per call of TouchKeys()
 constexpr uint64_t kFirstBytes = 6;   // enough bytes to tell an RDB file from commands
 // After an incomplete command, at most this many bytes are searched for further commands.

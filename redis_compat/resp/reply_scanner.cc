@@ -54,23 +54,27 @@ ReplyScanner::Step ReplyScanner::Next(std::string_view bytes) {
 bool ReplyScanner::TakeType(char type) {
   type_ = type;
   switch (type) {
-    case '+':  // simple string
-    case '-':  // error
-    case ':':  // integer
-    case ',':  // double
-    case '#':  // boolean
-    case '(':  // big number
-    case '_':  // null
+    // The single-line RESP types: simple string, error, integer, double, boolean, big number and
+    // null.
+    case '+':
+    case '-':
+    case ':':
+    case ',':
+    case '#':
+    case '(':
+    case '_':
       part_ = Part::kLine;
       return true;
-    case '$':  // bulk string
-    case '=':  // verbatim string
-    case '!':  // bulk error
-    case '*':  // array
-    case '~':  // set
-    case '>':  // push
-    case '%':  // map
-    case '|':  // attributes, which precede an element
+    // The RESP types with a length: bulk string, verbatim string, bulk error, array, set, push,
+    // map, and attributes, which precede an element.
+    case '$':
+    case '=':
+    case '!':
+    case '*':
+    case '~':
+    case '>':
+    case '%':
+    case '|':
       part_ = Part::kLength;
       length_ = 0;
       digits_ = 0;

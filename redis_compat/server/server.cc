@@ -110,7 +110,7 @@ class ServerImpl final : public Server {
   Shard& shard_;
   Persistence* const persistence_;  // nullptr if the server has no persistence
   Replication* const replication_;  // nullptr if the server has no replication
-  ClusterNode* const cluster_;      // nullptr on a standalone server
+  ClusterNode* const cluster_;      // the cluster node, or nullptr on a standalone server
 
   // A member may store a reference to one declared after it, but must not use it in its
   // constructor.
@@ -121,7 +121,8 @@ class ServerImpl final : public Server {
   LoopMeter meter_;
   Iteration iteration_;
   AccountKeeper users_;
-  std::unique_ptr<Forwarding> forwarding_;  // nullptr on a standalone server
+  // Forwards requests to other cluster nodes. It is nullptr on a standalone server.
+  std::unique_ptr<Forwarding> forwarding_;
   Clients clients_;
   Listeners listeners_;
   std::unique_ptr<Timer> housekeeping_timer_;
@@ -131,7 +132,9 @@ class ServerImpl final : public Server {
   Saves saves_;
   LoginKeyKeeper login_key_;
   ServerReplication role_;
-  std::unique_ptr<AbsentReplicas> absent_replicas_;  // nullptr without persistence or replication
+  // Tracks replicas that are expected to reconnect. It is nullptr without persistence or
+  // replication.
+  std::unique_ptr<AbsentReplicas> absent_replicas_;
   GracefulShutdown stop_;
   ServerProcess process_;
   ServerWarnings warnings_;
@@ -541,7 +544,7 @@ bool ServerImpl::RunBusyIteration() {
 /// continues. So once the script is slow, close the connections that expect messages, and kill
 /// the script if the cluster changes or the server must stop.
 void ServerImpl::LimitScriptOfReplica() {
-  // this limit applies regardless of busy-reply-threshold
+  // A replica's script counts as slow after this time, regardless of busy-reply-threshold.
   constexpr int64_t kPatienceUs = 2'000'000;
   ScriptRunner& scripts = dispatcher_.executor().scripts();
   if (!scripts.slow() && env_.clock.MonotonicUs() - scripts.began_us() < kPatienceUs) return;

@@ -79,8 +79,7 @@ void ServerProcess::ApplyMemoryOptions() {
   if (changed && shard_.budget().IsOver())
     Log(LogLevel::kWarning,
         "maxmemory is {} bytes, but {} are already in use: depending on maxmemory-policy, entries "
-        "will "
-        "be evicted or writes refused.",
+        "will be evicted or writes refused.",
         now.memory_bytes_max, shard_.budget().Counted());
 }
 

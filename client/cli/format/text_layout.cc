@@ -71,7 +71,7 @@ std::string WrappedText(std::string_view text, size_t indent) {
 }
 
 std::string CellOf(std::string_view text) {
-  constexpr size_t kColumnsMax = 45;  // wide enough for the longest IPv6 address
+  constexpr size_t kColumnsMax = 45;  // a table cell must fit the longest IPv6 address
   return text.empty() ? "-" : ShortenedText(text, kColumnsMax);
 }
 

@@ -9,7 +9,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kCutTimeoutUs = 15'000'000;
-constexpr int64_t kCutBackoffUs = 250'000;  // random jitter may double this delay
+constexpr int64_t kCutBackoffUs = 250'000;  // the retry delay, which random jitter may double
 constexpr TimeMs kStoppedShardMs = 2000;
 constexpr int64_t kAskAgainUs = 50'000;
 constexpr int64_t kReadAgainUs = 1'000'000;

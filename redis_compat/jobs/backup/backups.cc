@@ -5,7 +5,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBackupPathMax = 4096;  // limited because every request carries the path
+// The length of a backup path is limited because every request carries the path.
+constexpr size_t kBackupPathMax = 4096;
 
 }  // namespace
 

@@ -155,7 +155,8 @@ void CommandSink::TrimList(uint32_t db, std::string_view key, size_t first, size
 // Sends a session as a hash. As in an RDB export, a plain key with the same name in database 0
 // takes precedence.
 void CommandSink::PutSessionPart(const StatePart& part) {
-  CHECK(part.kind == StatePart::Kind::kSession);  // other kinds occur only in slot migration
+  // Parts other than sessions occur only when whole slots are copied between shards.
+  CHECK(part.kind == StatePart::Kind::kSession);
   const SessionKey session = SessionKey::FromBytes(part.key);
   const std::string key = RdbSessionKey(session);
   if (keys_.Find(0, keys_.Ref(key), now_) != nullptr) return;

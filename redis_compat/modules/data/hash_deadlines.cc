@@ -44,8 +44,8 @@ void ReplyValues(const CommandContext& ctx, const Entry* entry,
   }
 }
 
-/// HEXPIRE key time [NX | XX | GT | LT] FIELDS count field ... -> a FieldChange for each field.
-/// HPEXPIRE, HEXPIREAT and HPEXPIREAT differ in the unit.
+/// HEXPIRE key time [NX | XX | GT | LT] FIELDS count field ... -> a status code for each field (see
+/// FieldChange). Also handles HPEXPIRE, HEXPIREAT and HPEXPIREAT.
 template <ExpiryUnit kUnit>
 Result<void> HExpire(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
@@ -59,7 +59,8 @@ Result<void> HExpire(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// HPERSIST key FIELDS count field ... -> a FieldChange for each field.
+/// HPERSIST key FIELDS count field ... -> for each field, 1 if its expiry was removed, -1 if it had
+/// none, or -2 if it is missing.
 Result<void> HPersist(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));

@@ -30,7 +30,7 @@ struct SortOptions {
   bool alpha = false;
   bool keeps_order = false;  // true if the BY pattern contains no '*'
   int64_t offset = 0;
-  int64_t limit = -1;  // negative means no limit
+  int64_t limit = -1;  // the LIMIT count, or negative for no limit
   std::optional<std::string_view> by;
   std::vector<std::string_view> gets;
   std::optional<std::string_view> store;

@@ -20,7 +20,7 @@ struct Combination {
   std::vector<WeightedSet> sets;
   Aggregate aggregate = Aggregate::kSum;
   bool with_scores = false;
-  size_t limit = 0;  // 0 means no limit
+  size_t limit = 0;  // the LIMIT option, or 0 for no limit
 };
 
 Result<std::vector<WeightedSet>> ReadInputs(CommandContext& ctx, Args args, size_t count_at) {

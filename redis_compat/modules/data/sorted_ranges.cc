@@ -64,7 +64,7 @@ struct RangeQuery {
   bool backwards = false;
   bool with_scores = false;
   int64_t offset = 0;
-  int64_t limit = -1;  // negative means no limit
+  int64_t limit = -1;  // the LIMIT count, or negative for no limit
 
   [[nodiscard]] ItemRange RanksIn(const ItemView& set) const {
     const ItemRange all = bounds.RanksIn(set);

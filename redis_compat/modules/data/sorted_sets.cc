@@ -27,7 +27,7 @@ Result<void> WriteScore(std::optional<double> score, Reply& reply) {
 
 struct AddOptions {
   ScoreRules rules;
-  bool counts_changes = false;  // set by the CH option
+  bool counts_changes = false;  // whether ZADD's CH option was given
   size_t first_score = 2;
 };
 

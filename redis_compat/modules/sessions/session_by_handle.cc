@@ -16,7 +16,7 @@ namespace cloakroom {
 struct UpdateProgress {
   uint64_t epoch = 0;                  // detects a failover, which may lose committed slices
   size_t count = 0;                    // the number of sessions in committed slices
-  std::optional<SessionHandle> from;   // where the current slice begins
+  std::optional<SessionHandle> from;   // the first session of the current slice
   std::optional<SessionHandle> next;   // where the next slice begins, if there is one
   std::vector<SessionHandle> handles;  // the sessions in the current slice
 };

@@ -211,7 +211,8 @@ bool AnyShardHasSession(const ShardReplies& replies) {
   return std::ranges::any_of(replies.all, HasSession);
 }
 
-// A shard that replied nil has changed nothing, so another shard's error is not PARTIAL.
+// Returns the reply of the shard that holds the session, or else the first error. The error is not
+// reported as PARTIAL, because shards that replied nil have changed nothing.
 std::optional<std::string> ReplyOfHolder(const ShardReplies& replies) {
   const auto found = std::ranges::find_if(replies.all, HasSession);
   const ShardReply* const reply = found != replies.all.end() ? &*found : replies.FirstFailed();

@@ -12,7 +12,7 @@ namespace {
 
 /// The position of the first cell in which a pattern was found.
 struct Place {
-  uint64_t line = 0;  // 0 if the pattern was not found
+  uint64_t line = 0;  // the line number, or 0 if the pattern was not found
   size_t column = 0;
 
   explicit operator bool() const { return line != 0; }
@@ -25,12 +25,12 @@ struct Place {
 struct Evidence {
   uint64_t rows = 0;
   uint64_t faults = 0;  // counts rows of the wrong width and unmatched quotes
-  Place null_mark;      // the null marker \N
-  Place null_word;      // the word NULL
+  Place null_mark;      // the first cell with the null marker \N
+  Place null_word;      // the first cell with the word NULL
 
   Place mysql_escape;    // a doubled backslash, or a backslash before a quoted line break
-  Place common_escape;   // the escapes \n, \r or \t
-  Place rare_escape;     // the escapes \b, \f, \v or \0
+  Place common_escape;   // the first \n, \r or \t escape sequence
+  Place rare_escape;     // the first \b, \f, \v or \0 escape sequence
   Place path;            // a Windows path such as C:\new, whose \n could also be an escape
   Place last_backslash;  // a backslash at the end of a cell, which would escape the delimiter
   Place no_escape;       // a backslash sequence that no database writes
@@ -214,7 +214,7 @@ class Judge {
   TextFile& file_;
   const FileOptions& options_;
   Layout& layout_;
-  Dialect& dialect_;  // refers to layout_.dialect
+  Dialect& dialect_;
   // The evidence from parsing without escapes. Quoting is assumed until it has been ruled out.
   Evidence found_;
 };

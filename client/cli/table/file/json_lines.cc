@@ -287,7 +287,7 @@ void FindJsonRows(std::string_view head, Dialect& dialect) {
     dialect.json_depth = 2;
   else if (line.ends_with('[') ||
            (!line.ends_with('}') && Trimmed(head.substr(end)).starts_with('"')))
-    dialect.json_depth = 0;  // indented objects, as jq prints them
+    dialect.json_depth = 0;  // the file has pretty-printed objects, such as jq's output
 }
 
 Result<JsonRow> ParseJsonLine(std::string_view line, std::span<const Mapping> map,

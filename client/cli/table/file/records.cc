@@ -137,7 +137,7 @@ class JsonCutter {
   Record record_;
   uint64_t line_ = 1;
   bool has_member_ = false;  // whether `member_` was seen in the outer object
-  bool is_key_new_ = false;  // true until an array follows `key_`
+  bool is_key_new_ = false;  // whether no array has followed the last object key yet
   bool is_in_string_ = false;
   bool is_escaped_ = false;
 };
