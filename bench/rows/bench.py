@@ -167,12 +167,12 @@ def first_line(*command):
     return done.stdout.strip().split("\n")[0]
 
 
-def processor():
-    with open("/proc/cpuinfo", encoding="utf-8") as file:
-        for line in file:
-            if line.startswith("model name"):
-                return f"{line.split(':', 1)[1].strip()}, {os.cpu_count()} cores"
-    return f"{platform.machine()}, {os.cpu_count()} cores"
+def processor(cpuinfo):
+    """Every session command hashes a token, so SHA instructions change the figures."""
+    model = re.search(r"(?m)^model name\s*: *(.*)", cpuinfo)
+    has_sha = re.search(r"\b(sha_ni|sha2)\b", cpuinfo)
+    return (f"{model[1] if model else platform.machine()}, {os.cpu_count()} cores, "
+            f"{'with' if has_sha else 'without'} SHA instructions")
 
 
 def compiler():
@@ -183,7 +183,8 @@ def compiler():
 
 def versions(options):
     return {**{peer.name: peer.version() for peer in options.peers if not peer.is_cloakroom},
-            "kernel": platform.release(), "processor": processor(),
+            "kernel": platform.release(),
+            "processor": processor(pathlib.Path("/proc/cpuinfo").read_text("utf-8")),
             "compiler": compiler(),
             "pinning": "one core: not pinned" if peers.SERVER_CORE is None
                        else "servers and load on a core each"}

@@ -33,6 +33,22 @@ def spread_text(values):
     return f"{number(median)} [{number(least)} .. {number(most)}]"
 
 
+def ratio_text(ours, theirs):
+    """The ratio of the two medians as they are printed, then the range of the runs' ratios. Empty
+    if there is nothing to divide by."""
+    def printed(values):
+        return [float(number(value).replace(",", "")) for value in values]
+
+    if not ours or not theirs:
+        return ""
+    our_median, their_median = printed(map(statistics.median, (ours, theirs)))
+    if not their_median:
+        return ""
+    runs = ratios(printed(ours), printed(theirs))
+    text = number(our_median / their_median)
+    return f"{text} [{number(min(runs))} .. {number(max(runs))}]" if len(runs) > 1 else text
+
+
 def thinned(curve, points_max=160):
     """At most `points_max` of the points of a curve, its ends included."""
     if len(curve) <= points_max:

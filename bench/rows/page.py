@@ -23,9 +23,8 @@ Stored = dict[str, typing.Any]  # the return value of results.save
 
 def ratio_cell(ours: list[float], theirs: list[float]) -> str:
     """The ratio is bold where Cloakroom loses."""
-    ratios = figures.ratios(ours, theirs)
-    bold = "**" if ratios and statistics.median(ratios) > 1 else ""
-    return f"{bold}{figures.spread_text(ratios)}{bold}" if ratios else ""
+    text = figures.ratio_text(ours, theirs)
+    return f"**{text}**" if text and float(text.split()[0].replace(",", "")) > 1 else text
 
 
 def figure_line(row: Row, metric: str, measured: dict) -> str:

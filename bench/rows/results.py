@@ -78,10 +78,11 @@ def best_peer(measured, metric):
 
 def details_table(row, measured):
     """Every figure of every server, also those that the page leaves out."""
-    if BASELINE in measured:
-        measured = {**measured, f"{OURS} / {BASELINE}": baseline_ratios(measured)}
-    lines = ["| | " + " | ".join(measured) + " |", "|---|" + "---|" * len(measured)]
-    for metric in measured[OURS]:
+    names = [*measured, *[f"{OURS} / {BASELINE}"] * (BASELINE in measured)]
+    lines = ["| | " + " | ".join(names) + " |", "|---|" + "---|" * len(names)]
+    for metric, ours in measured[OURS].items():
         cells = [figures.spread_text(its.get(metric, [])) for its in measured.values()]
+        if BASELINE in measured:
+            cells.append(figures.ratio_text(ours, measured[BASELINE].get(metric)) or "-")
         lines.append("| " + " | ".join([row.metrics.get(metric, metric), *cells]) + " |")
     return "\n".join(lines) + "\n"

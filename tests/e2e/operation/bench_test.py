@@ -68,6 +68,17 @@ class Figures(unittest.TestCase):
         self.assertEqual(figures.ratios([1, 4], [2, 2]), [0.5, 2])
         self.assertEqual(figures.ratios([1, 4], [0, 2]), [2], "nothing is no measure")
 
+    def test_ratio_divides_the_printed_medians(self):
+        self.assertEqual(page.ratio_cell([7.07, 7, 8], [7.13, 6.8, 7.8]), "0.992 [0.992 .. 1.03]")
+        self.assertEqual(page.ratio_cell([1.116], [1.104]), "**1.02**")
+        self.assertEqual(page.ratio_cell([1.104], [1.096]), "1.00")
+        self.assertEqual(page.ratio_cell([1, 1, 1], [0, 0, 2]), "")
+
+    def test_setup_says_whether_the_processor_has_sha_instructions(self):
+        self.assertRegex(bench.processor("model name\t: Xeon\nflags\t: aes"), "^Xeon.* without SHA")
+        for cpuinfo in ("flags\t: aes sha_ni", "Features\t: sha1 sha2"):
+            self.assertIn("with SHA", bench.processor(cpuinfo))
+
     def test_numbers_have_three_digits(self):
         self.assertEqual([figures.number(n) for n in (0, 0.4567, 4.567, 45.67, 456.7, 45678)],
                          ["0", "0.457", "4.57", "45.7", "457", "45,678"])
