@@ -11,6 +11,7 @@ from users import HERE
 
 
 class ClusterUsers(ShardsCase):
+    needs_failover = True
     programs: dict[str, list[str]]
 
     @classmethod

@@ -52,6 +52,7 @@ class Browser:
 
 class GrowingCase(ShardsCase, abc.ABC):
     """Starts a cluster of one shard. The application knows only `entry`, at first a replica."""
+    needs_failover = True
     SESSIONS: str  # a pattern for the keys of the application's sessions
     ask = UserCase.ask
     serve = UserCase.serve

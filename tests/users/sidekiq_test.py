@@ -92,6 +92,8 @@ class Sidekiq(SidekiqCase):
 
 @unittest.skipIf(os.environ.get("CLOAKROOM_USERS_PEER"), "a replica of Redis takes no writes")
 class SidekiqAtReplica(SidekiqCase, ClusterCase):
+    needs_failover = True
+
     def start_server(self) -> servers.Server:
         nodes = self.form()
         self.primary = primary_of(nodes)

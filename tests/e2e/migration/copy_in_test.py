@@ -93,6 +93,8 @@ def random_commands(draw, tag):
 
 
 class FromClusterTest(ShardsCase):
+    needs_failover = True
+
     def begin(self, program):
         self.source = self.enterContext(RedisCluster(program))
         self.draw = random.Random(1)

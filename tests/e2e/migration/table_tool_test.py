@@ -356,6 +356,8 @@ class OneServer(TableCase):
 
 
 class Shards(TableCase, ShardsCase):
+    needs_failover = True
+
     def setUp(self) -> None:
         super().setUp()
         self.nodes = self.grow(3, 0)
