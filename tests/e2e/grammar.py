@@ -171,7 +171,7 @@ SORT {lzt} <BY> {lookup} [DESC] [LIMIT {count} {count}] [GET {lookup}] [GET {loo
 SORT {lzt} <BY> w:* <ALPHA> <GET> w:* [DESC] [LIMIT {count} {count}] [STORE {l}]
 SORT_RO {lzt} [BY {lookup}] [DESC] [LIMIT {count} {count}] [GET {lookup}] [STORE {l}]
 EVAL {sorter} 0 SORT {lzt} [BY {lookup}] [GET {lookup}] [STORE {l}]
-EVAL return(redis.pcall(unpack(ARGV))) 0 <BLPOP|BZPOPMIN|LPOP|ZPOPMAX|ZSCORE> {lzt} 0
+EVAL return(redis.pcall(unpack(ARGV))) 0 <LPOP|ZPOPMAX|ZSCORE> {lzt} 0
 EVAL redis.setresp(3)return(redis.pcall(unpack(ARGV))) 0 ZRANGE {z} 0 {rank} [WITHSCORES]
 DEL {any+}
 UNLINK {any+}
