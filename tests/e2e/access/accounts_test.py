@@ -54,7 +54,7 @@ class FourAccountsTest(AccountsCase):
         self.admin.call("ACL", "SETUSER", "default", "off")
         self.token = self.admin.call("SESSION.CREATE", "bank", "ana", "FIELDS", 1, "pin", PIN)[1]
 
-    def test_the_shop_has_its_own_namespace_alone(self) -> None:
+    def test_application_account_can_access_only_its_own_namespace(self) -> None:
         shop = self.users["shop"]
         own = shop.call("SESSION.CREATE", "shop", "ana", "FIELDS", 1, "cart", "milk")[1]
         self.assertIn(b"milk", shop.raw("SESSION.GET", own))
@@ -69,7 +69,7 @@ class FourAccountsTest(AccountsCase):
         self.assert_refused(shop, "SESSION.POLICY", "shop", "SET", "max-sessions", 0)
         shop.call("SESSION.POLICY", "shop", "SET", "idle", 600)
 
-    def test_a_foreign_token_is_an_unknown_one(self) -> None:
+    def test_token_of_a_forbidden_namespace_is_treated_as_unknown(self) -> None:
         shop = self.users["shop"]
         self.admin.call("SESSION.PUT", "bank", FOREIGN_ID, "ben", "FIELDS", 1, "pin", PIN)
         before = [self.admin.call("SESSION.GET", each, "NOTOUCH")
@@ -86,7 +86,7 @@ class FourAccountsTest(AccountsCase):
         self.assertIn(b"namespace", log)
         self.assertNotIn(self.token, log)
 
-    def test_support_lists_and_revokes_and_reads_no_fields(self) -> None:
+    def test_support_account_can_list_and_revoke_sessions_but_not_read_fields(self) -> None:
         support = self.users["support"]
         listed = support.raw("SESSION.LIST", "bank", "ana")
         self.assertIn(b"handle", listed)
@@ -96,7 +96,7 @@ class FourAccountsTest(AccountsCase):
         self.assert_refused(support, "SESSION.CREATE", "bank", "ana")
         self.assertEqual(support.call("SESSION.REVOKE", "bank", "ana", "ALL"), 1)
 
-    def test_the_dashboard_reads_figures(self) -> None:
+    def test_dashboard_account_can_read_statistics_but_not_sessions(self) -> None:
         dashboard = self.users["dashboard"]
         self.assertIn(b"used_memory:", dashboard.call("INFO"))
         self.assertEqual(named(dashboard.call("SESSION.STATS"))[b"live"], 1)
@@ -104,7 +104,7 @@ class FourAccountsTest(AccountsCase):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.admin_port}/metrics") as page:
             self.assertIn(b'"bank"', page.read())
 
-    def test_only_the_administrator_has_anything_else(self) -> None:
+    def test_restricted_accounts_cannot_run_commands_outside_their_role(self) -> None:
         open_to_all = {"auth", "hello", "quit", "reset", "info"}
         names = [name.decode() for name in self.admin.call("COMMAND", "LIST")]
         of_shop = {name for category in ("id", "user", "friend", "connection", "transaction")
@@ -128,7 +128,7 @@ class FourAccountsTest(AccountsCase):
                 self.assert_refused(self.users[user], *words, *["1"] * (abs(arity) - len(words)))
         self.assertRegex(self.connect(self.server).raw("PING"), b"^-NOAUTH")
 
-    def test_a_replica_needs_its_right_and_leaves_with_its_user(self) -> None:
+    def test_replication_needs_psync_permission_and_stops_when_the_account_is_deleted(self) -> None:
         self.admin.call("ACL", "SETUSER", "copy", "on", ">pw", "+psync", "+replconf", "+ping")
         replica = self.enterContext(servers.cloakroom(
             "--replicaof", "127.0.0.1", self.server.port, "--masteruser", "shop", "--masterauth",
@@ -150,7 +150,7 @@ class FilesTest(AccountsCase):
     def start(self) -> servers.Server:
         return servers.cloakroom("--aclfile", self.file, folder=str(self.folder))
 
-    def test_saved_users_come_back(self) -> None:
+    def test_acl_save_keeps_accounts_across_a_restart(self) -> None:
         self.file.write_bytes(b"\xef\xbb\xbf# staff\r\n\r\nuser\tana on >plain ~a* +get\r\n")
         with self.start() as server:
             self.connect(server, "ana", "plain")
@@ -162,7 +162,7 @@ class FilesTest(AccountsCase):
         with self.start() as server:
             self.assertEqual(self.connect(server).call("ACL", "LIST"), saved)
 
-    def test_a_wrong_file_changes_nothing(self) -> None:
+    def test_acl_load_of_an_invalid_file_changes_nothing(self) -> None:
         self.file.write_text("user ana on >pw +ping\nuser ben on >pw +ping\n")
         with self.start() as server:
             admin, ana = self.connect(server), self.connect(server, "ana", "pw")
@@ -177,7 +177,7 @@ class FilesTest(AccountsCase):
             self.assert_refused(self.connect(server, "ana", "pw"), "PING")
 
     @slow
-    def test_a_wrong_file_prevents_the_start(self) -> None:
+    def test_invalid_acl_file_prevents_startup(self) -> None:
         for content, said in ((None, "users.acl"), (b"\nuser ana >hunter2 x\n", "users.acl:2"),
                               (b"user ana onn", "users.acl:1: Error in applying operation 'onn'"),
                               (b"user ana >my hunter2", "rule 2, the word after the password"),
@@ -199,7 +199,7 @@ class FilesTest(AccountsCase):
             self.assertIn(said, ended.stdout + ended.stderr)
             self.assertNotIn("hunter2", ended.stdout + ended.stderr)
 
-    def test_files_pass_between_both_servers(self) -> None:
+    def test_acl_files_are_interchangeable_with_redis(self) -> None:
         servers.need_model()
         self.file.write_text("user ana on >pw %R~a* &news +@read -keys +config|get (+set ~b*)\n")
         questions = [("GET", "a"), ("GET", "b"), ("SET", "b", 1), ("KEYS", "*"), ("LPOP", "a"),

@@ -42,7 +42,7 @@ class Bounds(unittest.TestCase):
         return client
 
     @slow
-    def test_a_script_that_builds_too_much_fails(self) -> None:
+    def test_script_fails_when_it_exceeds_the_memory_or_reply_limit(self) -> None:
         for script in TOO_LARGE:
             with self.subTest(script):
                 with self.assertRaisesRegex(ReplyError, "memory|reply is larger"):
@@ -52,7 +52,7 @@ class Bounds(unittest.TestCase):
                                  2 + (1 << 20))
 
     @slow
-    def test_the_scripts_of_a_transaction_share_the_limit(self) -> None:
+    def test_scripts_in_one_transaction_share_the_memory_limit(self) -> None:
         script = "return redis.call('set', 'k', string.rep('x', 4194304))"
         self.client.call("MULTI")
         for _ in range(20):
@@ -63,17 +63,17 @@ class Bounds(unittest.TestCase):
         self.assertEqual(self.client.raw("EVAL", script, 0), b"+OK\r\n")
 
     @slow
-    def test_cjson_keeps_nothing_outside_of_the_limit(self) -> None:
+    def test_cjson_keeps_no_buffers_outside_the_script_memory_limit(self) -> None:
         script = "for i = 1, 6000 do t[i] = cjson.new() t[i].encode(s:sub(1, 100000)) end return 1"
         self.assertEqual(self.client.call("EVAL", MANY + script, 0), 1)
 
-    def test_a_script_logs_one_printable_line(self) -> None:
+    def test_script_log_messages_escape_control_characters(self) -> None:
         self.client.call("EVAL", "server.log(server.LOG_WARNING, ARGV[1], 7)", 0,
                          "Zoë\n1:M \x1b[2J\0\u2028".encode() + b"\xff")
         self.assertIn(" Zoë\\x0a1:M \\x1b[2J\\x00\\xe2\\x80\\xa8\\xff 7\n", self.server.log())
         self.assertEqual(self.client.call("EVAL", "return server == redis", 0), 1)
 
-    def test_repeated_draws_are_refused_before_they_are_made(self) -> None:
+    def test_hrandfield_and_srandmember_reject_huge_counts_before_allocating(self) -> None:
         self.client.call("HSET", "h", "a", 1)
         self.client.call("SADD", "s", "a")
         for words in (("HRANDFIELD", "h", -999_999_999), ("SRANDMEMBER", "s", -80_000_000)):
@@ -84,7 +84,7 @@ class Bounds(unittest.TestCase):
         with open(f"/proc/{self.server.process.pid}/status") as status:
             return 1024 * next(int(line.split()[1]) for line in status if line.startswith("VmHWM"))
 
-    def test_a_reply_stops_at_the_limit_of_its_client(self) -> None:
+    def test_output_buffer_limit_disconnects_a_client_while_its_reply_is_built(self) -> None:
         self.client.call("SET", "k", "x" * (1 << 20))
         for option, value, none in (
                 ("client-output-buffer-limit", "normal 4mb 0 0", "normal 0 0 0"),

@@ -28,7 +28,7 @@ class Categories(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    def test_commands_of_redis_have_its_categories(self) -> None:
+    def test_acl_categories_match_redis(self) -> None:
         servers.need_model()
         ours, theirs = self.connect(servers.cloakroom()), self.connect(servers.redis())
         here, there = by_command(ours), by_command(theirs)
@@ -40,7 +40,7 @@ class Categories(unittest.TestCase):
         for category, commands in by_category(theirs).items():
             self.assertEqual(listed[category] & shared, commands & shared, category)
 
-    def test_each_command_has_categories_and_they_give_the_right_to_it(self) -> None:
+    def test_acl_categories_cover_every_command_and_control_access_to_it(self) -> None:
         client = self.connect(servers.cloakroom())
         commands, listed = by_command(client), by_category(client)
         self.assertEqual([name for name, categories in commands.items() if not categories], [])

@@ -96,7 +96,7 @@ class SameRightsTest(ShardsCase):
         """A key of the narrow user, with which a script runs where `name` is."""
         return "mine{%s}" % name.decode()
 
-    def test_each_command(self) -> None:
+    def test_acl_checks_of_every_command_are_the_same_on_every_execution_path(self) -> None:
         token = self.admin.call("SESSION.CREATE", "other", "secret user",
                                 "FIELDS", 1, "a", SECRET)[1]
         self.admin.call("SESSION.CREATE", "secret-namespace", "ana")
@@ -135,7 +135,7 @@ class SameRightsTest(ShardsCase):
         client.call("AUTH", "narrow", "pw")
         return client
 
-    def test_keys_are_listed_as_far_as_the_patterns_go(self) -> None:
+    def test_key_listings_show_only_keys_that_the_acl_allows(self) -> None:
         self.admin.call("MSET", *(word for i in range(2000) for word in (f"{{t}}{i}", 1)))
         self.admin.call("SET", "mine{t}", 1)
         slot = self.admin.call("CLUSTER", "KEYSLOT", "t")
@@ -154,7 +154,7 @@ class SameRightsTest(ShardsCase):
     def count_in(node: Node, slot: int) -> int:
         return int(node.call("CLUSTER", "COUNTKEYSINSLOT", slot))
 
-    def test_a_login_across_shards_is_repeated_only_in_its_namespace(self) -> None:
+    def test_cross_shard_login_cannot_be_retried_from_another_namespace(self) -> None:
         for number in range(12):
             visitor = self.admin.call("SESSION.ANON", "other")[1]
             login = ["SESSION.ROTATE", visitor, "USER", f"user {number}"]

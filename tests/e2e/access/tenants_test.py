@@ -33,7 +33,7 @@ class Tenants(unittest.TestCase):
         subscriber.send("PING")
         return [message[-2:] for message in iter(subscriber.read, [b"pong", b""])]
 
-    def test_invalidations_stay_within_an_account(self):
+    def test_tracking_invalidations_do_not_reach_other_accounts(self):
         redirect = ("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT")
         self.assert_refused("does not exist", self.blog, *redirect, self.shop.call("CLIENT", "ID"))
         target = self.connect("blog")
@@ -45,7 +45,7 @@ class Tenants(unittest.TestCase):
         self.assert_refused("NOPERM", self.blog, "PUBLISH", INVALIDATE, "shop:1")
         self.assertEqual(self.heard(target), [])
 
-    def test_subscriptions_are_counted_for_their_own_account(self):
+    def test_pubsub_counts_omit_the_channels_of_other_accounts(self):
         channels = ("__sessions__:shop", "shop:news", "__keyspace@0__:shop:1")
         send_all(self.connect("shop"), [*(("SUBSCRIBE", each) for each in channels),
                                         ("SSUBSCRIBE", "shop:news"), ("PSUBSCRIBE", "shop:*")])
@@ -55,7 +55,7 @@ class Tenants(unittest.TestCase):
             self.assertEqual(client.call("PUBSUB", "NUMPAT"), count)
             self.assertEqual(len(client.call("PUBSUB", "CHANNELS")), 3 * count)
 
-    def test_notifications_name_only_own_keys_and_sessions(self):
+    def test_keyspace_notifications_omit_the_keys_and_sessions_of_other_accounts(self):
         self.admin.call("CONFIG", "SET", "notify-keyspace-events", "KEA")
         self.admin.call("ACL", "SETUSER", "monitor", "on", ">pw", "+psubscribe", "+ping", "&*")
         listeners = [self.connect(name) for name in ("shop", "blog", "monitor")]
@@ -68,7 +68,7 @@ class Tenants(unittest.TestCase):
             self.assert_refused("NOPERM", self.blog, "PUBLISH", *forged)
         self.assertEqual([len(self.heard(each)) for each in listeners], [4, 0, 4])
 
-    def test_scripts_of_another_account_are_neither_flushed_nor_killed(self):
+    def test_script_flush_and_kill_cannot_affect_other_accounts(self):
         sha = self.shop.call("SCRIPT", "LOAD", "while true do end")
         self.assert_refused("NOPERM", self.blog, "SCRIPT", "FLUSH")
         killer = self.connect("shop")
@@ -79,7 +79,7 @@ class Tenants(unittest.TestCase):
         self.assertIn("killed", str(self.shop.read()))
         self.admin.call("SCRIPT", "FLUSH")
 
-    def test_each_account_has_its_own_state_of_the_lua_libraries(self):
+    def test_lua_library_state_is_separate_for_each_account(self):
         probe = ("EVAL", "return {cjson.encode(1234.5), math.random(1e9)}", 0)
         first = self.admin.call(*probe)
         self.blog.call("EVAL", "cjson.encode_number_precision(1) math.randomseed(7)", 0)
@@ -87,7 +87,7 @@ class Tenants(unittest.TestCase):
         self.assertEqual(self.blog.call(*probe)[0], b"1e+03")
         self.assertNotEqual(self.shop.call(*probe), first)
 
-    def test_few_own_keys_are_found_among_many(self):
+    def test_randomkey_finds_the_only_permitted_key_among_many(self):
         self.admin.call("EVAL", "for i = 1, 50000 do redis.call('SET', 'shop:' .. i, 1) end", 0)
         self.assertIsNone(self.blog.call("RANDOMKEY"))
         self.blog.call("SET", "blog:1", 1)

@@ -34,7 +34,7 @@ def wait_follows(replica: servers.Server, primary: servers.Server) -> None:
 
 
 class Replicas(TlsCase):
-    def test_failover_takes_tls_both_ways(self) -> None:
+    def test_replication_uses_tls_before_and_after_a_failover(self) -> None:
         """One has no other port, and so needs no tls-replication."""
         primary = self.start()
         value = os.urandom(1 << 20)
@@ -49,14 +49,14 @@ class Replicas(TlsCase):
         wait_for(lambda: call(primary, "GET", "after") == b"1")
         self.assertTrue(call(replica, "GET", "before") == value)
 
-    def test_ssl_cert_file_names_the_authorities_of_the_system(self) -> None:
+    def test_tls_replication_trusts_the_cas_in_ssl_cert_file(self) -> None:
         primary = self.start()
         with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=self.ca.cert):
             replica = self.start("--tls-ca-cert-file", "", "--tls-auth-clients", "no",
                                  "--replicaof", "localhost", primary.port)
         wait_follows(replica, primary)
 
-    def test_a_replica_tells_why_it_has_no_link(self) -> None:
+    def test_replica_info_explains_a_failed_tls_handshake(self) -> None:
         primary = self.start()
         plain = servers.free_port()
         replica = self.start("--tls-client-cert-file", self.stranger.client.cert,
@@ -73,7 +73,7 @@ class Replicas(TlsCase):
         self.assertEqual(call(primary, "INFO")["connected_slaves"], "0")
 
     @slow
-    def test_a_sentinel_with_tls_changes_the_roles(self) -> None:
+    def test_sentinel_promotes_a_replica_over_tls(self) -> None:
         primary = self.start()
         replica = self.start("--replicaof", "127.0.0.1", primary.port)
         wait_follows(replica, primary)
@@ -95,7 +95,7 @@ class Replicas(TlsCase):
 
 
 class WithRedis(TlsCase):
-    def test_a_redis_is_followed(self) -> None:
+    def test_replicaof_follows_redis_over_tls(self) -> None:
         redis = self.start("--repl-diskless-sync-delay", 0, program="redis-server")
         value = os.urandom(1 << 20)
         call(redis, "SET", "before", value)
@@ -105,7 +105,7 @@ class WithRedis(TlsCase):
         wait_for(lambda: call(follower, "GET", "after") == b"1")
         self.assertTrue(call(follower, "GET", "before") == value)
 
-    def test_a_copy_goes_out_by_rediss_alone(self) -> None:
+    def test_copyout_over_tls_requires_a_rediss_url_and_a_trusted_certificate(self) -> None:
         redis = self.start(program="redis-server")
         with self.assertRaisesRegex(ReplyError, "must begin with rediss://"):
             call(self.start(), "COPYOUT", "START", f"redis://127.0.0.1:{redis.port}")
@@ -121,7 +121,7 @@ class WithRedis(TlsCase):
 
 class Cluster(TlsCase):
     @slow
-    def test_the_addresses_that_nodes_name_are_reached_with_tls(self) -> None:
+    def test_cluster_announces_tls_ports_to_tls_clients(self) -> None:
         """The second node also has a port in the clear."""
         secret = self.folder / "secret"
         secret.touch(0o600)

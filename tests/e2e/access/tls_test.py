@@ -45,7 +45,7 @@ class ClientsCase(TlsCase):
 
 class Clients(ClientsCase):
     @slow
-    def test_tls_auth_clients_says_who_gets_in(self) -> None:
+    def test_tls_auth_clients_controls_which_certificates_are_accepted(self) -> None:
         server = self.start()
         admin = self.connect(server)
         shown = (self.ca.client, None, self.stranger.client, self.ca.sign("late", days=0))
@@ -60,7 +60,7 @@ class Clients(ClientsCase):
                          r"TLS failed with 127.0.0.1:\d+: the peer presented no certif")
         self.assertEqual(server.log().count("TLS failed with"), 1, "anybody could fill the log")
 
-    def test_a_certificate_names_its_user(self) -> None:
+    def test_client_certificate_authenticates_the_account_that_it_names(self) -> None:
         server = self.start("--requirepass", "secret")
         admin = self.connect(server)
         admin.call("AUTH", "secret")
@@ -86,7 +86,7 @@ class Clients(ClientsCase):
         self.assertRaisesRegex(ReplyError, "NOAUTH", unchecked.call, "PING")
 
     @slow
-    def test_long_requests_and_replies_arrive_whole(self) -> None:
+    def test_tls_delivers_large_requests_and_replies_intact(self) -> None:
         server = self.start()
         value = os.urandom(3 << 20)
         for version in VERSIONS:
@@ -96,7 +96,7 @@ class Clients(ClientsCase):
             self.assertTrue(all(client.read() == value for _ in range(3)))
             self.assertEqual([client.read() for _ in range(5000)], list(range(1, 5001)))
 
-    def test_a_client_that_ends_its_side_without_a_word_gets_its_replies(self) -> None:
+    def test_tls_client_gets_its_replies_after_a_half_close(self) -> None:
         server = self.start()
         for version in VERSIONS:
             client = self.connect(server, tls=self.ca.context(self.ca.client, version))
@@ -105,7 +105,7 @@ class Clients(ClientsCase):
             self.assertEqual([client.read(), len(client.read())], [(2 << 20) + 1] * 2)
             self.assertTrue(client.at_end())
 
-    def test_unfinished_handshakes_count_as_clients(self) -> None:
+    def test_unfinished_tls_handshakes_count_toward_maxclients(self) -> None:
         server = self.start("--maxclients", 2)
         first = self.connect(server)
         wait_for(lambda: info(first, "clients")["connected_clients"] == "1")
@@ -115,7 +115,7 @@ class Clients(ClientsCase):
                 self.connect(server).call("PING")
         wait_for(lambda: gets_in(server.port, server.tls))
 
-    def test_sessions_are_resumed_until_the_options_change(self) -> None:
+    def test_tls_sessions_can_be_resumed_until_the_configuration_changes(self) -> None:
         server = self.start()
         admin = self.connect(server)
 
@@ -147,7 +147,7 @@ class Clients(ClientsCase):
         self.assertEqual([resumes(context) for context in contexts], [False] * 3)
 
     @slow
-    def test_an_old_session_is_resumed_after_hundreds_of_newer_ones(self) -> None:
+    def test_tls_session_can_be_resumed_after_hundreds_of_newer_ones(self) -> None:
         server = self.start()
         context = self.ca.context(self.ca.client)
         context.set_ecdh_curve("prime256v1")  # the fastest of the groups that every system allows
@@ -160,7 +160,7 @@ class Clients(ClientsCase):
         late = self.connect(server, tls=context, session=sessions[2])
         self.assertTrue(late.socket.session_reused)
 
-    def test_protocols_and_ciphers_are_those_of_the_options(self) -> None:
+    def test_tls_uses_the_configured_protocols_and_ciphers(self) -> None:
         server = self.start("--tls-ciphersuites", "TLS_CHACHA20_POLY1305_SHA256", "--tls-ciphers",
                             "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384")
         admin = self.connect(server)
@@ -174,7 +174,7 @@ class Clients(ClientsCase):
         admin.call("CONFIG", "SET", "tls-protocols", "TLSv1.3")
         self.assertEqual([gets_in(server.port, each) for each in (old, new)], [False, True])
 
-    def test_the_system_can_demand_a_version(self) -> None:
+    def test_tls_respects_the_minimum_version_in_the_openssl_configuration(self) -> None:
         file = self.folder / "openssl.cnf"
         file.write_text("openssl_conf=a\n[a]\nssl_conf=b\n[b]\nsystem_default=c\n"
                         "[c]\nMinProtocol=TLSv1.3\n")
@@ -187,7 +187,7 @@ class Clients(ClientsCase):
         self.assertRaisesRegex(ReplyError, "MinProtocol", self.connect(server).call,
                                "CONFIG", "SET", "tls-protocols", "TLSv1.2")
 
-    def test_the_admin_socket_needs_no_certificate_and_tells_when_the_own_one_ends(self) -> None:
+    def test_admin_socket_needs_no_tls_and_reports_certificate_expiry(self) -> None:
         path = self.folder / "admin.sock"
         server = self.start("--admin-unixsocket", path)
         wait_for(lambda: run(CLI, "-s", path, "ready").returncode == 0)
@@ -195,7 +195,7 @@ class Clients(ClientsCase):
         self.assertIn(f'_expiry_timestamp_seconds{{certificate="server"}} {ends}\n',
                       run("curl", "-s", "--unix-socket", path, "http://localhost/metrics").stdout)
 
-    def test_both_command_lines_speak_tls(self) -> None:
+    def test_redis_cli_and_cloakroom_cli_connect_over_tls(self) -> None:
         admin_port = servers.free_port()
         server = self.start("--admin-port", admin_port, "--requirepass", "secret")
         login = ("-p", server.port, *self.ca.cli_options(), "--user", "default", "--pass", "secret")
@@ -221,7 +221,7 @@ class Certificates(ClientsCase):
     def serial_at(self, server: servers.Server) -> str:
         return str(self.connect(server).socket.getpeercert()["serialNumber"])
 
-    def test_wrong_options_are_named_and_change_nothing(self) -> None:
+    def test_config_set_rejects_invalid_tls_options_and_changes_nothing(self) -> None:
         server = self.start()
         admin = self.connect(server)
         serial, before = self.serial_at(server), admin.call("CONFIG", "GET", "*")
@@ -259,7 +259,7 @@ class Certificates(ClientsCase):
         admin.call("CONFIG", "SET", "tls-key-file", str(locked), "tls-key-file-pass", "pw")
         self.assertTrue(gets_in(server.port, server.tls))
 
-    def test_a_server_does_not_start_without_what_tls_needs(self) -> None:
+    def test_invalid_tls_configuration_prevents_startup(self) -> None:
         port = servers.free_port()
         whole = self.ca.server_options()
         for words, said in (((), "tls-cert-file and tls-key-file are missing"),
@@ -273,7 +273,7 @@ class Certificates(ClientsCase):
             self.assertEqual(done.returncode, 1)
             self.assertIn(said, done.stdout)
 
-    def test_changed_files_are_loaded_and_connections_stay(self) -> None:
+    def test_certificate_reload_keeps_existing_connections(self) -> None:
         own = self.ca.sign("server", THIS_MACHINE)
         server = self.start("--tls-cert-file", own.cert, "--tls-key-file", own.key)
         admin = self.connect(server)
@@ -295,7 +295,7 @@ class Certificates(ClientsCase):
             self.assertEqual(info(admin, "server")["tls_server_cert_serial"], serials[-1])
         self.assertEqual(len(set(serials)), 3)
 
-    def test_chains_and_folders_of_authorities(self) -> None:
+    def test_tls_supports_certificate_chains_and_ca_directories(self) -> None:
         middle = self.stranger.sign("middle", more=("basicConstraints=CA:TRUE",
                                                     "keyUsage=keyCertSign"))
         signer = self.stranger.below(middle)
@@ -317,7 +317,7 @@ class Certificates(ClientsCase):
         admin.call("CONFIG", "SET", "tls-ca-cert-file", "")
         self.assertTrue(gets_in(server.port, context))
 
-    def test_a_running_server_gets_a_tls_port_and_loses_it(self) -> None:
+    def test_tls_port_can_be_opened_and_closed_at_runtime(self) -> None:
         admin_port, port = servers.free_port(), servers.free_port()
         server = self.enterContext(servers.cloakroom("--admin-port", admin_port))
         admin = self.connect(server)

@@ -16,7 +16,7 @@ class ClusterAccountsTest(ShardsCase):
         return client
 
     @slow
-    def test_rights_hold_in_all_shards(self) -> None:
+    def test_acl_rules_are_enforced_on_all_shards(self) -> None:
         nodes = self.grow(4, 1)
         replica = nodes_of(nodes, shard_of(nodes[0]))[1]
         replica.call("ACL", "SETUSER", "shop", "on", ">pw", "+@session", "ns:shop", "+eval", "+set",
@@ -48,7 +48,7 @@ class ClusterAccountsTest(ShardsCase):
         self.assertTrue(all(client.at_end() for client in clients))
 
     @slow
-    def test_no_change_is_lost(self) -> None:
+    def test_concurrent_acl_changes_on_different_nodes_are_all_applied(self) -> None:
         nodes = self.form(3)
         clients = [self.connect(node) for node in nodes]
         for client, rule in zip(clients, ("+get", "+set", "+del")):
@@ -76,7 +76,7 @@ class ClusterAccountsTest(ShardsCase):
         self.assertEqual(clients[0].call("ACL", "DELUSER", *names), 200)
         wait_for(lambda: clients[1].call("ACL", "USERS") == [b"ana", b"default"])
 
-    def test_users_outlast_their_nodes(self) -> None:
+    def test_cluster_accounts_survive_node_restarts(self) -> None:
         nodes = self.form(3)
         nodes[1].kill()
         nodes[2].call("ACL", "SETUSER", "admin", "on", ">pw", "~*", "&*", "+@all")

@@ -31,7 +31,7 @@ class ClusterBackupTest(ShardsCase):
         self.assertEqual(code, 0, printed)
         return os.path.join(folder, "all.img")
 
-    def test_two_tools_fetch_all_shards_through_replicas(self) -> None:
+    def test_concurrent_backups_through_replicas_include_all_shards(self) -> None:
         nodes = self.grow(4, 1)
         client = self.connect(nodes[0])
         holdings = Holdings(client, "shop")
@@ -51,7 +51,7 @@ class ClusterBackupTest(ShardsCase):
             wait_for(lambda: info(client, "loading") == "0")
             holdings.check(client)
 
-    def test_no_file_is_saved_unless_all_primaries_can(self) -> None:
+    def test_cluster_backup_writes_no_file_if_one_primary_refuses(self) -> None:
         nodes = self.grow(2, 0)
         nodes[1].call("BACKUP", "taken.img")
         with self.assertRaisesRegex(ReplyError, f":{nodes[1].port}: .* already exists"):
@@ -59,7 +59,7 @@ class ClusterBackupTest(ShardsCase):
         self.assertEqual(list(pathlib.Path(nodes[0].folder).glob("backups/*")), [])
 
     @slow
-    def test_the_other_shards_are_saved_while_one_is_down(self) -> None:
+    def test_cluster_backup_saves_the_remaining_shards_if_one_is_down(self) -> None:
         nodes = self.grow(2, 0)
         wait_for(lambda: is_level(nodes[1], 2))
         nodes.pop(0).kill()  # the only voter, so moves cannot be stopped
@@ -71,7 +71,7 @@ class ClusterBackupTest(ShardsCase):
         self.assertFalse(nodes[0].status()["moves_stopped"])
 
     @slow
-    def test_a_backup_during_a_move_has_everything_once(self) -> None:
+    def test_backup_during_slot_migration_contains_each_key_exactly_once(self) -> None:
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
         holdings = Holdings(client, "shop")

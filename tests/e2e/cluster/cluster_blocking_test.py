@@ -19,7 +19,7 @@ def await_waiting(node: Node, count: int) -> None:
 
 class ForwardedTest(blocking_test.BlockingTest):
     """The cases of a single server, with the clients that wait at a replica."""
-    test_a_server_that_becomes_a_replica_ends_all_waits = None  # in a cluster they go on
+    test_replicaof_unblocks_clients_with_an_error = None  # cluster clients keep waiting
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -47,14 +47,14 @@ class WaitingTest(MovesCase):
                               [["k", str(number)] for number in range(len(waiters))])
         self.assertEqual(primary.call("LLEN", "k"), 1)
 
-    def test_clients_of_all_nodes_are_served_in_order(self) -> None:
+    def test_blocked_clients_on_all_nodes_are_served_in_order(self) -> None:
         waiters = self.waiters(self.nodes * 2, "BLMOVE k {k}to LEFT RIGHT 0")
         self.client.call("RPUSH", "k", *range(8))
         self.assertEqual([int(waiter.read()) for waiter in waiters], list(range(8)))
         self.give_target_slots()
         self.assertRegex(self.client.raw("BLPOP", "a", "b", 0), b"^-CROSSSLOT")
 
-    def test_commands_for_other_shards_do_not_overtake(self) -> None:
+    def test_blpop_delays_later_pipelined_commands_for_other_shards(self) -> None:
         self.give_target_slots()
         keys = [f"key:{number}" for number in range(20)]
         for node in self.nodes:
@@ -68,7 +68,7 @@ class WaitingTest(MovesCase):
             self.client.call("DEL", *keys)
 
     @slow
-    def test_they_go_on_waiting_after_a_planned_failover(self) -> None:
+    def test_blocked_clients_keep_waiting_after_a_planned_failover(self) -> None:
         """It comes later than the 5 s for which a request may look for a primary. A timeout does
         not begin anew."""
         waiters = self.waiters(self.nodes, "BLPOP k 0")
@@ -84,7 +84,7 @@ class WaitingTest(MovesCase):
             self.assertTrue(6.9 < time.monotonic() - began < 12)
         self.assert_each_is_served_once(waiters, successor)
 
-    def test_they_go_on_waiting_when_the_primary_is_killed(self) -> None:
+    def test_blocked_clients_keep_waiting_after_the_primary_is_killed(self) -> None:
         primary, successor = nodes_of(self.nodes, self.source)
         others = [node for node in self.nodes if node is not primary]
         waiters = self.waiters(others, "BLPOP k 0")
@@ -94,7 +94,7 @@ class WaitingTest(MovesCase):
         wait_for(lambda: successor.info("role") == "master")
         self.assert_each_is_served_once(waiters, successor)
 
-    def test_the_clients_of_a_killed_node_pop_nothing(self) -> None:
+    def test_blocked_clients_of_a_killed_node_consume_no_elements(self) -> None:
         primary, node = self.primary(self.source), nodes_of(self.nodes, self.target)[1]
         self.waiters([node], "BLPOP k 0")
         node.kill()
@@ -103,7 +103,7 @@ class WaitingTest(MovesCase):
         await_waiting(primary, 0)
         self.assert_each_is_served_once([], primary)
 
-    def test_they_follow_their_slot(self) -> None:
+    def test_blocked_clients_follow_their_key_to_another_shard(self) -> None:
         """A client of `cluster-client-port` is told where it is."""
         source, target = self.primary(self.source), self.primary(self.target)
         waiters = self.waiters(self.nodes, "BLPOP k 0")
@@ -116,7 +116,7 @@ class WaitingTest(MovesCase):
         self.assertRegex(aware.read_raw(), rb"^-MOVED \d+ 127.0.0.1:%d" % target.client_port)
         self.assert_each_is_served_once(waiters, target)
 
-    def test_client_unblock_ends_a_wait_while_slots_move(self) -> None:
+    def test_client_unblock_works_during_slot_migration(self) -> None:
         waiters = [(node, self.connect(node)) for node in self.nodes * 4]
         numbers = [waiter.call("CLIENT", "ID") for _, waiter in waiters]
 
@@ -130,7 +130,7 @@ class WaitingTest(MovesCase):
         self.weigh(self.target, self.source)
         wait_for(lambda: unblock_until_moved(self.target))
 
-    def test_each_job_is_done_once_while_slots_move(self) -> None:
+    def test_blpop_delivers_each_element_once_during_slot_migration(self) -> None:
         workers = self.waiters(self.nodes, "BLPOP k 0")
         jobs = itertools.count()
 

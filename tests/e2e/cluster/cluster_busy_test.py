@@ -29,7 +29,7 @@ class BusyTest(ClusterCase):
         return self.other.status()["shards"][0]["epoch"]
 
     @slow
-    def test_an_endless_read_costs_one_failover_after_five_seconds(self) -> None:
+    def test_endless_read_only_script_causes_one_failover_after_five_seconds(self) -> None:
         self.addCleanup(self.primary.kill)
         epoch, began = self.epoch(), time.monotonic()
         self.client.send("EVAL_RO", ENDLESS, 0)
@@ -40,7 +40,7 @@ class BusyTest(ClusterCase):
         self.assertEqual(self.epoch(), epoch + 1)
 
     @slow
-    def test_only_the_transaction_that_has_stalled_the_primary_is_uncertain(self) -> None:
+    def test_failover_fails_only_the_transaction_that_stalled_the_primary(self) -> None:
         self.addCleanup(self.primary.kill)
         small = self.other.connect()
         self.addCleanup(small.close)
@@ -52,7 +52,7 @@ class BusyTest(ClusterCase):
         self.assertEqual(small.read(), [[]])
 
     @slow
-    def test_a_script_of_slow_commands_can_be_killed(self) -> None:
+    def test_script_kill_stops_a_loop_of_slow_commands_without_a_failover(self) -> None:
         self.client.call("MSET", *(word for i in range(50_000) for word in (i, "v")))
         self.primary.call("CONFIG", "SET", "busy-reply-threshold", 10)
         epoch = self.epoch()
@@ -67,7 +67,7 @@ class BusyTest(ClusterCase):
         self.assertIn("killed", str(self.client.read()))
         self.assertEqual(self.epoch(), epoch)
 
-    def test_the_failover_timeout_is_checked_and_shown(self) -> None:
+    def test_failover_timeout_is_validated_and_shown_in_cluster_status(self) -> None:
         for wrong in (499, 60_001, "soon"):
             with self.assertRaisesRegex(ReplyError, "500 to 60000"):
                 self.client.call("CLUSTER", "SET", "FAILOVER-TIMEOUT", wrong)

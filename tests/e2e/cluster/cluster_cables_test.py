@@ -51,7 +51,7 @@ class CablesTest(ClusterCase):
         self.assertEqual(stays.call("GET", "k"), b"new")
         stays.close()
 
-    def test_a_replica_that_is_cut_off_holds_up_nobody(self) -> None:
+    def test_partitioned_replica_does_not_block_logins_or_logouts(self) -> None:
         client = self.first.connect()
         self.others[0].unplug()
         for number in range(100):
@@ -74,7 +74,7 @@ class CablesTest(ClusterCase):
         for node in self.nodes:
             node.kill()  # a graceful stop would wait for the other side
 
-    def test_a_primary_that_only_receives_is_replaced(self) -> None:
+    def test_primary_that_can_receive_but_not_send_is_replaced(self) -> None:
         for other in self.others:
             self.first.lose(other)
         self.assertEqual(self.others[0].insist("SET", "k", "new"), b"OK")
@@ -83,7 +83,7 @@ class CablesTest(ClusterCase):
             self.first.find(other)
         self.assert_heals()
 
-    def test_two_nodes_that_cannot_see_each_other(self) -> None:
+    def test_partial_partition_is_bypassed_through_a_third_node(self) -> None:
         """The third one sees both. So the primary stays, and clients reach it on that way."""
         around = self.others[0].connect()
         self.assertEqual(around.call("SET", "k", "v"), b"OK")

@@ -35,7 +35,7 @@ class ClusterClientsTest(ShardsCase):
         self.addCleanup(client.close)
         return client
 
-    def test_a_subscriber_at_a_witness_gets_each_message_once(self):
+    def test_subscriber_on_a_witness_gets_each_message_once(self):
         primary, witness = self.form(1)[0], Node()
         self.addCleanup(self.end, witness)
         witness.start("--cluster-join", f"{primary.host}:{primary.link_port}",
@@ -57,7 +57,7 @@ class ClusterClientsTest(ShardsCase):
             pass
         self.assertEqual([listener.read()[-1] for _ in range(2)], [b"second", b"third"])
 
-    def test_any_node_calls_itself_a_master_at_port_on_request(self):
+    def test_cluster_set_role_makes_every_node_report_itself_as_master(self):
         primary, replica, witness = self.form(1)[0], Node(), Node()
         admin_port = servers.free_port()
         for node, options in ((replica, ("--admin-port", admin_port)),
@@ -109,7 +109,7 @@ class ClusterClientsTest(ShardsCase):
 
     @slow
     @unittest.skipUnless(shutil.which("redis-cli"), "needs redis-cli")
-    def test_the_backup_of_redis_cli_has_each_key_once_while_slots_move(self):
+    def test_redis_cli_backup_contains_each_key_once_during_slot_migration(self):
         servers.need_model()
         nodes = self.grow(4, 0)
         self.assertLessEqual(len(self.aware(nodes[0]).call("CLUSTER", "SLOTS")), 10 * len(nodes))

@@ -56,7 +56,7 @@ class ImportTest(ShardsCase):
         self.addCleanup(client.close)
         return typing.cast(Connection, client)
 
-    def test_a_dump_file_comes_into_a_new_cluster_and_into_one_that_runs(self) -> None:
+    def test_rdb_file_can_be_imported_into_a_new_or_running_cluster(self) -> None:
         self.source.call("SAVE")
         folder = self.enterContext(tempfile.TemporaryDirectory())
         dump = shutil.copy(f"{self.redis.folder}/dump.rdb", folder)
@@ -86,7 +86,7 @@ class ImportTest(ShardsCase):
         self.assertEqual(cluster.call("EXISTS", MARK), 0)
 
     @slow
-    def test_a_redis_is_followed_while_the_cluster_grows_and_fails_over(self) -> None:
+    def test_live_import_from_redis_survives_resharding_and_failover(self) -> None:
         nodes = self.grow(4, 1)
         bridge = self.bridge("--replicaof", "127.0.0.1", self.redis.port,
                              "--copy-out", f"redis://127.0.0.1:{nodes[0].port}")
@@ -120,7 +120,7 @@ class ImportTest(ShardsCase):
         self.assertEqual(holdings(self.connect(nodes[0])), holdings(self.source))
 
     @slow
-    def test_a_copy_of_a_cluster_ends_before_slots_leave_it(self) -> None:
+    def test_copyout_stops_before_slots_move_to_a_second_shard(self) -> None:
         first = self.grow(1, 0)[0]
         client = self.connect(first)
         fill(client)
@@ -134,7 +134,7 @@ class ImportTest(ShardsCase):
         self.assertIn("second shard", status(client)["error"])
         self.assertEqual(holdings(self.source), holdings(client))
 
-    def test_a_bridge_that_waits_for_its_redis_can_be_stopped(self) -> None:
+    def test_copyout_can_be_stopped_while_the_source_redis_is_unreachable(self) -> None:
         bridge = self.bridge("--replicaof", "127.0.0.1", servers.free_port(),
                              "--copy-out", f"redis://127.0.0.1:{self.redis.port}")
         self.assertEqual(status(bridge)["state"], "paused")

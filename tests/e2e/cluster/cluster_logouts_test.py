@@ -40,7 +40,7 @@ class LogoutsTest(ShardsCase):
                 getattr(self, name)(f"{name}-{via}")
 
     @slow
-    def test_pages_omit_no_session_when_slots_move(self) -> None:
+    def test_session_list_pagination_misses_no_session_when_slots_move(self) -> None:
         nodes = self.grow(2, 0)
         client = self.connect(nodes[0])
         for number in range(12):
@@ -53,7 +53,7 @@ class LogoutsTest(ShardsCase):
         self.assertEqual(len({named(session)[b"handle"] for session in sessions}), 12)
 
     @slow
-    def test_waits_for_a_stalled_transit_end_with_partial(self) -> None:
+    def test_commands_that_wait_for_a_stalled_cross_shard_rotation_time_out(self) -> None:
         self.start()
         user, old, new = self.id_at(0), self.id_at(0), self.id_at(1)
         self.client.call("SESSION.PUT", "web", old, user)
@@ -68,7 +68,7 @@ class LogoutsTest(ShardsCase):
                                        f"SESSION.GET {new}"), [0, None, None])
 
     @slow
-    def test_restarts_keep_a_write_to_the_new_id_of_an_interrupted_rotation(self) -> None:
+    def test_write_after_an_interrupted_cross_shard_rotation_survives_a_restart(self) -> None:
         self.start()
         user, old, new = self.id_at(1), self.id_at(0), self.id_at(1)
         self.client.call("SESSION.PUT", "web", old, user)
@@ -88,7 +88,7 @@ class LogoutsTest(ShardsCase):
         self.assertEqual(client.call("SESSION.INCR", new, "cart", 1), 5)
 
     @slow
-    def test_login_needs_the_replicas_of_the_other_shard(self) -> None:
+    def test_cross_shard_login_waits_for_the_replicas_of_the_target_shard(self) -> None:
         self.start(replicas=1)
         self.client.call("SESSION.POLICY", "web", "SET", "ack", "replicas 1", "ack-timeout-ms", 0)
         logins = [("SESSION.ROTATE", self.id_at(0), how, self.id_at(1)) for how in ("USER", "TO")]
@@ -102,7 +102,7 @@ class LogoutsTest(ShardsCase):
         wait_for(lambda: all(self.client.raw(*login).startswith(b"*") for login in logins))
 
     @slow
-    def test_namespace_stops_being_scattered_during_a_revocation(self) -> None:
+    def test_session_revoke_completes_if_the_scattered_flag_is_cleared_meanwhile(self) -> None:
         self.start()
         user = self.id_at(0)
         self.client.call("SESSION.PUT", "web", self.id_at(0), user)
@@ -113,7 +113,7 @@ class LogoutsTest(ShardsCase):
         self.assertEqual(revoking.read(), 1)
 
     @slow
-    def test_a_move_during_a_grace_is_no_reuse_and_misses_no_logout(self) -> None:
+    def test_rotated_id_can_log_out_after_slot_migration_and_is_not_treated_as_stolen(self) -> None:
         self.start()
         self.pipeline("SESSION.POLICY web SET on-reuse revoke grace-ms 600000")
         pairs = [(self.id_at(0), self.id_at(0)) for _ in range(40)]
@@ -128,7 +128,7 @@ class LogoutsTest(ShardsCase):
         self.assertEqual(replies[-1][1], [])
 
     @slow
-    def test_except_keeps_a_session_that_a_move_has_separated_from_the_id(self) -> None:
+    def test_session_revoke_except_accepts_a_rotated_id_after_slot_migration(self) -> None:
         self.start()
         pairs = [(self.id_at(0), self.id_at(0)) for _ in range(40)]
         for old, new in pairs:
@@ -142,7 +142,7 @@ class LogoutsTest(ShardsCase):
             self.assertTrue(self.client.call("SESSION.GET", new))
 
     @slow
-    def test_reuse_is_detected_long_after_the_session_has_left(self) -> None:
+    def test_token_reuse_is_detected_long_after_the_session_moved_to_another_shard(self) -> None:
         self.start()
         old, new = self.id_at(0), self.id_at(1)
         self.pipeline("SESSION.POLICY web SET on-reuse revoke tombstone 1")
@@ -167,7 +167,7 @@ class LogoutsTest(ShardsCase):
         self.client.send_bytes(b"".join(encode(line.split()) for line in lines))
         return [decode(self.client.read_raw()) for _ in lines]
 
-    def check_logouts_outlive_their_connection(self, ns: str) -> None:
+    def check_pipelined_logouts_complete_after_the_client_disconnects(self, ns: str) -> None:
         ids = [self.id_at(number % 2) for number in range(20)]
         self.pipeline(*(f"SESSION.PUT {ns} {each} {each}" for each in ids))
         leaving = self.connect(self.nodes[0])
@@ -175,7 +175,7 @@ class LogoutsTest(ShardsCase):
         leaving.close()
         wait_for(lambda: not any(self.pipeline(*(f"SESSION.GET {each}" for each in ids))))
 
-    def check_except_spares_a_session_that_is_renewed_into_another_shard(self, ns: str) -> None:
+    def check_session_revoke_except_keeps_a_session_that_moves_to_another_shard(self, ns):
         old, new = self.id_at(0), self.id_at(1)
         for way in range(10):
             self.client.call("SESSION.PUT", ns, old, "ana")
@@ -188,7 +188,7 @@ class LogoutsTest(ShardsCase):
             self.assertEqual(self.client.call("SESSION.DESTROY", new), 1)
             old, new = self.id_at(0), self.id_at(1)
 
-    def check_scan_pages_through_a_crowded_slot(self, ns: str) -> None:
+    def check_session_scan_paginates_a_slot_with_thousands_of_sessions(self, ns: str) -> None:
         self.client.call("SESSION.PUT", ns, self.id_at(0), "{shop}0")
         self.client.call("SESSION.PUT", ns, self.id_at(1), "{shop}1")
         for first in range(2, 12_002, 1000):
@@ -210,7 +210,7 @@ class LogoutsTest(ShardsCase):
                              error)
             self.assertTrue(self.client.call("SESSION.GET", device))
 
-    def check_login_over_the_quota_evicts_nothing(self, ns: str) -> None:
+    def check_login_over_the_session_quota_evicts_nothing(self, ns: str) -> None:
         device, visitor, other = (self.id_at(node) for node in (0, 0, 1))
         for token, owner in ((device, "ana"), (visitor, ""), (other, "ben")):
             self.client.call("SESSION.PUT", ns, token, owner)
@@ -220,7 +220,7 @@ class LogoutsTest(ShardsCase):
         self.assertTrue(self.client.call("SESSION.GET", device))
         self.assertEqual(len(named(self.client.call(*login, "ben"))[b"evicted"]), 1)
 
-    def check_login_that_is_too_large_for_the_quota_evicts_nothing(self, ns: str) -> None:
+    def check_login_over_the_memory_quota_evicts_nothing(self, ns: str) -> None:
         device, visitor = self.id_at(0), self.id_at(0)
         self.client.call("SESSION.POLICY", ns, "SET", "max", 1, "max-memory", 20_000)
         for token, owner in ((device, "ana"), (visitor, "")):
@@ -229,7 +229,7 @@ class LogoutsTest(ShardsCase):
         self.assertRegex(self.client.raw(*login, "x" * 15_000), b"^-QUOTA max-memory")
         self.assertEqual(len(named(self.client.call(*login, "x"))[b"evicted"]), 1)
 
-    def check_put_of_a_live_stray_refuses_a_revoked_authat(self, ns: str) -> None:
+    def check_session_put_on_another_shard_rejects_a_login_time_before_a_revocation(self, ns):
         user, stray = self.id_at(0), self.id_at(1)
         token = self.client.call("SESSION.CREATE", ns, user, "AUTHAT", 1_600_000_000_000)[1]
         self.client.call("SESSION.REVOKE", ns, user, "ALL", "EXCEPT", token)
@@ -238,7 +238,7 @@ class LogoutsTest(ShardsCase):
         self.assertRegex(self.client.raw(*put, 1_700_000_000_000), b"^-REVOKED")
         self.client.call(*put, (int(self.client.call("TIME")[0]) + 2) * 1000)
 
-    def check_pipelined_put_sees_an_eviction(self, ns: str) -> None:
+    def check_pipelined_session_put_cannot_recreate_an_evicted_session(self, ns: str) -> None:
         user, stray = self.id_at(1), self.id_at(0)
         self.client.call("SESSION.PUT", ns, stray, user)
         self.client.send_bytes(encode(["SESSION.CREATE", ns, user, "MAX", "1", "EVICT"])
@@ -246,7 +246,7 @@ class LogoutsTest(ShardsCase):
         self.client.read()
         self.assertRegex(self.client.read_raw(), b"^-NOSESSION")
 
-    def check_destroy_of_an_id_from_before_a_later_login_is_a_reuse(self, ns: str) -> None:
+    def check_logout_with_an_id_from_before_reauthentication_counts_as_token_reuse(self, ns):
         self.client.call("SESSION.POLICY", ns, "SET", "on-reuse", "revoke")
         for last in (0, 1):
             old, between, new = self.id_at(0), self.id_at(1), self.id_at(last)
@@ -256,7 +256,7 @@ class LogoutsTest(ShardsCase):
             self.client.call("SESSION.DESTROY", old)
             wait_for(lambda: self.client.call("SESSION.GET", new) is None)
 
-    def check_spared_session_renews_after_a_revocation(self, ns: str) -> None:
+    def check_session_excluded_from_a_revocation_can_still_rotate_across_shards(self, ns):
         user, away, back = self.id_at(0), self.id_at(1), self.id_at(0)
         token = self.client.call("SESSION.CREATE", ns, user)[1]
         self.client.call("BLPOP", ns, "0.1")  # a transit shifts the login time by its duration
@@ -265,14 +265,14 @@ class LogoutsTest(ShardsCase):
         self.client.call("SESSION.ROTATE", away, "TO", back)
         self.assertTrue(self.client.call("SESSION.GET", back))
 
-    def check_pipeline_follows_a_session(self, ns: str) -> None:
+    def check_pipeline_keeps_its_order_when_a_session_changes_shards(self, ns: str) -> None:
         user, old, new = self.id_at(0), self.id_at(1), self.id_at(0)
         replies = self.pipeline(f"SESSION.PUT {ns} {old} {user}", f"SESSION.ROTATE {old} TO {new}",
                                 f"SESSION.INCR {new} cart 4", f"SESSION.DESTROY {old}",
                                 f"SESSION.GET {new}")
         self.assertEqual(replies[2:], [4, 1, None])
 
-    def check_pipeline_revokes_the_first_stray(self, ns: str) -> None:
+    def check_pipelined_revoke_ends_a_session_just_created_on_another_shard(self, ns: str) -> None:
         user, stray = self.id_at(0), self.id_at(1)
         replies = self.pipeline(f"SESSION.PUT {ns} {stray} {user}",
                                 f"SESSION.REVOKE {ns} {user} ALL", f"SESSION.GET {stray}")
@@ -285,21 +285,21 @@ class LogoutsTest(ShardsCase):
                                     "MULTI", f"SET {key} {ns}", "EXEC")
             self.assertEqual(replies[-1], outcome)
 
-    def check_pipeline_sees_an_eviction(self, ns: str) -> None:
+    def check_pipelined_session_get_sees_an_eviction_by_another_shard(self, ns: str) -> None:
         user, first, second = self.id_at(0), self.id_at(0), self.id_at(1)
         replies = self.pipeline(f"SESSION.POLICY {ns} SET max 1",
                                 f"SESSION.PUT {ns} {first} {user}",
                                 f"SESSION.PUT {ns} {second} {user}", f"SESSION.GET {first}")
         self.assertIsNone(replies[3])
 
-    def check_pipeline_sees_both_rows_of_a_pair(self, ns: str) -> None:
+    def check_pipelined_friend_check_sees_changes_made_through_the_other_user(self, ns):
         home, other = self.id_at(0), self.id_at(1)
         check = f"FRIEND.CHECK {ns} {other} {home}"
         self.assertEqual(self.pipeline(f"FRIEND.ADD {ns} {home} {other}", check,
                                        f"FRIEND.CLEAR {ns} {other}", check),
                          [b"friends", [b"friends"], 0, [b"none"]])
 
-    def check_script_is_refused_in_a_scattered_namespace(self, ns: str) -> None:
+    def check_scripts_cannot_list_or_revoke_sessions_that_span_shards(self, ns: str) -> None:
         user = self.id_at(0)
         self.client.call("SESSION.CREATE", ns, user)
         self.client.call("SESSION.PUT", ns, self.id_at(1), user)
@@ -308,7 +308,7 @@ class LogoutsTest(ShardsCase):
                 self.client.call("EVAL", RELAY, 1, user, f"SESSION.{verb}", ns, user, *rest)
         self.assertEqual(self.client.call("SESSION.REVOKE", ns, user, "ALL"), 2)
 
-    def check_split_transaction_cannot_revoke_its_own_stray(self, ns: str) -> None:
+    def check_split_transaction_cannot_create_and_revoke_a_session_on_different_shards(self, ns):
         user, stray = self.id_at(0), self.id_at(1)
         self.client.call("CLUSTER", "SET", "MULTI", "SPLIT")
         replies = self.pipeline("MULTI", f"SESSION.PUT {ns} {stray} {user}",
@@ -316,7 +316,7 @@ class LogoutsTest(ShardsCase):
         self.assertIn("CROSSSLOT", str(replies[3]))
         self.assertIsNone(replies[4])
 
-    def check_first_stray_of_a_transaction_or_script_is_revoked(self, ns: str) -> None:
+    def check_session_revoke_finds_a_session_that_exec_or_eval_created_on_another_shard(self, ns):
         user, first, second = self.id_at(0), self.id_at(1), self.id_at(1)
         self.assertEqual(self.pipeline("MULTI", f"SESSION.PUT {ns} {first} {user}", "EXEC",
                                        f"SESSION.REVOKE {ns} {user} ALL")[3], 1)
@@ -325,13 +325,13 @@ class LogoutsTest(ShardsCase):
             f"EVALSHA {sha} 1 {second} SESSION.PUT {ns}-lua {second} {user}",
             f"SESSION.REVOKE {ns}-lua {user} ALL")[1], 1)
 
-    def check_first_stray_of_a_transaction_cannot_skip_the_cap(self, ns: str) -> None:
+    def check_session_put_in_a_transaction_cannot_bypass_the_session_limit(self, ns: str) -> None:
         user, stray = self.id_at(0), self.id_at(1)
         replies = self.pipeline(f"SESSION.POLICY {ns} SET max 1", f"SESSION.CREATE {ns} {user}",
                                 "MULTI", f"SESSION.PUT {ns} {stray} {user}", "EXEC")
         self.assertIn("CROSSSLOT", str(replies[4]))
 
-    def check_old_id_in_a_transaction_or_script(self, ns: str) -> None:
+    def check_cross_shard_logout_by_old_id_works_in_transactions_but_not_in_scripts(self, ns):
         old, new = self.id_at(0), self.id_at(1)
         self.pipeline(f"SESSION.PUT {ns} {old} ana", f"SESSION.ROTATE {old} TO {new}")
         with self.assertRaisesRegex(ReplyError, "CROSSSLOT"):
@@ -340,7 +340,7 @@ class LogoutsTest(ShardsCase):
                                 f"SESSION.GET {new}")
         self.assertEqual(replies[3:], [[1, b"PONG"], None])
 
-    def check_reused_id_ends_a_session_that_has_moved_twice(self, ns: str) -> None:
+    def check_token_reuse_revokes_a_session_that_has_changed_shards_twice(self, ns: str) -> None:
         self.client.call("SESSION.POLICY", ns, "SET", "on-reuse", "revoke")
         for form in ("GET {}", "TOUCH {}", "ROTATE {}", "DESTROY {}", f"PUT {ns} {{}} ana"):
             old, between, new = self.id_at(0), self.id_at(1), self.id_at(0)
@@ -351,7 +351,7 @@ class LogoutsTest(ShardsCase):
             self.assertNotIn("UNCERTAIN", str(replies[0]))
             self.assertIsNone(replies[1], form)
 
-    def check_sizing_a_transaction_moves_no_session(self, ns: str) -> None:
+    def check_memory_estimate_of_a_transaction_does_not_move_a_session(self, ns: str) -> None:
         old, new = self.id_at(0), self.id_at(1)
         self.nodes[0].call("CONFIG", "SET", "maxmemory", "1000gb")
         replies = self.pipeline(f"SESSION.PUT {ns} {old} ana", "MULTI",
@@ -359,7 +359,7 @@ class LogoutsTest(ShardsCase):
         self.assertIn("CROSSSLOT", str(replies[3]))
         self.assertEqual(replies[4], 1)
 
-    def check_device_that_keeps_renewing_exists_once(self, ns: str) -> None:
+    def check_session_that_keeps_changing_shards_is_listed_once_and_can_be_revoked(self, ns):
         tags = [self.id_at(0), self.id_at(1)]
 
         def renew(old: str) -> None:

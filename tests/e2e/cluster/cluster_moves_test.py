@@ -26,7 +26,7 @@ PROGRESS = r"\[[#.]+\] +\d+ % .* MB/s: \d+ s"
 
 class MovesTest(MovesCase):
     @slow
-    def test_the_bandwidth_is_a_limit_and_progress_is_shown(self) -> None:
+    def test_slot_migration_respects_the_bandwidth_limit_and_reports_progress(self) -> None:
         """The limit allows a burst of one second."""
         self.limit(STANDSTILL)
         self.weigh(self.target, self.source)
@@ -45,7 +45,7 @@ class MovesTest(MovesCase):
         self.await_slots(self.target, 16384)
         self.assert_ballast()
 
-    def test_moves_are_stopped_and_resumed(self) -> None:
+    def test_slot_migration_can_be_stopped_and_resumed(self) -> None:
         node = self.nodes[0]
         self.limit(STANDSTILL)
         self.weigh(self.target, self.source)
@@ -62,7 +62,7 @@ class MovesTest(MovesCase):
         self.assert_ballast()
 
     @slow
-    def test_a_cancelled_move_brings_no_key_back(self) -> None:
+    def test_cancelled_slot_migration_does_not_bring_back_deleted_keys(self) -> None:
         self.begin_move()
         self.client.call("CLUSTER", "SET", "MOVES", "NO")
         wait_for(lambda: not self.is_moving())
@@ -85,7 +85,7 @@ class MovesTest(MovesCase):
         self.assertEqual(cli.returncode, 0, shown)
         return shown.decode()
 
-    def test_the_cli_reweighs_and_drains(self) -> None:
+    def test_cluster_reweigh_and_drain_move_slots_and_show_progress(self) -> None:
         self.assertEqual(self.nodes[0].manage("reweigh", self.target, 3),
                          f"shard {self.target} has 12288 slots\n")
         self.limit(BALLAST_BYTES // 80)
@@ -95,7 +95,7 @@ class MovesTest(MovesCase):
         self.assert_ballast()
 
     @slow
-    def test_shares_follow_maxmemory(self) -> None:
+    def test_slots_are_distributed_in_proportion_to_maxmemory(self) -> None:
         """The smallest node of a shard counts."""
         for shard, limits in ((self.source, ("1gb", "2gb")), (self.target, ("4gb", "3gb"))):
             for node, limit in zip(nodes_of(self.nodes, shard), limits):
@@ -105,7 +105,7 @@ class MovesTest(MovesCase):
         self.await_slots(self.target, 12288)
         self.assert_ballast()
 
-    def test_everything_of_keys_and_sessions_goes_along(self) -> None:
+    def test_slot_migration_preserves_all_key_and_session_state(self) -> None:
         before = Holdings(self.client, "before")
         self.begin_move()
         meanwhile = Holdings(self.client, "meanwhile")
@@ -114,7 +114,7 @@ class MovesTest(MovesCase):
         meanwhile.check(self.client)
 
     @slow
-    def test_large_values_change_while_they_move(self) -> None:
+    def test_slot_migration_keeps_concurrent_changes_to_large_values(self) -> None:
         client, draw = self.client, random.Random(1)
         client.call("DEL", *BALLAST)
         text = bytearray(draw.randbytes(2 * MB))
@@ -153,7 +153,7 @@ class MovesTest(MovesCase):
         self.assertEqual(client.call("DBSIZE"), 4)
 
     @slow
-    def test_a_large_queue_and_a_large_sorted_set_move_although_they_are_never_still(self) -> None:
+    def test_slot_migration_finishes_while_large_lists_and_sorted_sets_keep_changing(self) -> None:
         """A move that sent a whole value again after each change would not end at this pace."""
         client, draw = self.client, random.Random(1)
         client.call("DEL", *BALLAST)
@@ -190,7 +190,7 @@ class MovesTest(MovesCase):
         return client.call("EXEC") is not None
 
     @slow
-    def test_a_watch_sees_changes_on_either_side_of_the_move(self) -> None:
+    def test_watch_detects_changes_before_during_and_after_slot_migration(self) -> None:
         watchers = {(when, node.port): self.connect(node)
                     for when in ("before", "during", "after") for node in self.nodes}
 
@@ -234,7 +234,7 @@ class MovesTest(MovesCase):
                 thread.join()
 
     @slow
-    def test_transactions_lose_no_increment(self) -> None:
+    def test_transactions_lose_no_increment_during_slot_migration(self) -> None:
         counted: list[int | Exception] = []
         with self.counting(counted):
             for full, empty in [(self.target, self.source), (self.source, self.target)] * 2:
@@ -252,7 +252,7 @@ class MovesTest(MovesCase):
         return sum(map(bool, call_all(self.client, [("SESSION.GET", token) for token in tokens])))
 
     @slow
-    def test_flushall_reaches_both_sides(self) -> None:
+    def test_flushall_during_slot_migration_clears_source_and_target(self) -> None:
         self.give_target_slots()
         tokens = self.log_in("web")
         self.begin_move()
@@ -263,7 +263,7 @@ class MovesTest(MovesCase):
         self.assertEqual(self.count_live(tokens), 0)
 
     @slow
-    def test_revokeall_reaches_both_sides(self) -> None:
+    def test_session_revokeall_during_slot_migration_covers_source_and_target(self) -> None:
         self.give_target_slots()
         revoked, others = self.log_in("web"), self.log_in("blog")
         self.begin_move()
@@ -274,7 +274,7 @@ class MovesTest(MovesCase):
                          [0, len(others), len(later)])
 
     @slow
-    def test_a_move_ends_although_users_are_revoked_all_the_time(self) -> None:
+    def test_slot_migration_finishes_under_continuous_revocations(self) -> None:
         """With tokens from elsewhere, each revocation reaches the target too."""
         self.give_target_slots()
         for user in range(20):
@@ -291,7 +291,7 @@ class MovesTest(MovesCase):
         self.assert_ballast()
 
     @slow
-    def test_sessions_are_counted_once(self) -> None:
+    def test_sessions_are_counted_once_during_slot_migration(self) -> None:
         self.give_target_slots()
         revoked, others = self.log_in("web"), self.log_in("blog")
         self.begin_move()
@@ -300,7 +300,7 @@ class MovesTest(MovesCase):
         self.assertEqual(named(self.client.call("SESSION.STATS", "blog"))[b"live"], len(others))
 
     @slow
-    def test_counts_are_exact_while_more_sessions_move_than_a_turn_recounts(self) -> None:
+    def test_session_stats_stay_exact_while_thousands_of_sessions_migrate(self) -> None:
         self.give_target_slots()
         count = 30_000
         call_all(self.client, [("SESSION.CREATE", "web", user) for user in range(count)])
@@ -316,7 +316,7 @@ class MovesTest(MovesCase):
         self.end_move()
 
     @slow
-    def test_a_scan_misses_nothing(self) -> None:
+    def test_scan_and_session_scan_miss_nothing_during_slot_migration(self) -> None:
         """One scan begins before the move, and one during it. Both end after it."""
         handles = {reply[3] for reply in call_all(
             self.client, [("SESSION.CREATE", "web", f"user {i}") for i in range(1000)])}
@@ -340,7 +340,7 @@ class MovesTest(MovesCase):
             self.assertEqual(len(missing.difference(*steps)), 0)
 
     @slow
-    def test_images_and_full_syncs_go_on_beside_a_move(self) -> None:
+    def test_snapshots_and_full_syncs_work_during_slot_migration(self) -> None:
         """Both replicas lose their disks. In the end each node of the target serves the data: one
         has it from a full sync, and the other from an image."""
         self.begin_move()
@@ -365,7 +365,7 @@ class MovesTest(MovesCase):
             self.restart([primary])
 
     @slow
-    def test_a_full_target_evicts_nothing_and_is_named(self) -> None:
+    def test_slot_migration_to_a_full_shard_warns_and_evicts_nothing(self) -> None:
         self.give_target_slots()
         for node in nodes_of(self.nodes, self.target):
             self.addCleanup(node.call, "CONFIG", "SET", "maxmemory", 0, "maxmemory-policy",
@@ -381,7 +381,7 @@ class MovesTest(MovesCase):
         self.assert_ballast()
 
     @slow
-    def test_what_cannot_fit_is_refused_and_changes_nothing(self) -> None:
+    def test_shard_removal_is_rejected_if_the_data_would_not_fit(self) -> None:
         self.give_target_slots()
         primary, replica = nodes_of(self.nodes, self.source)
         leaving = replica.call("CLUSTER", "MYID")
@@ -403,7 +403,7 @@ class MovesTest(MovesCase):
         self.assertTrue(is_level(primary, 2))
 
     @slow
-    def test_a_session_may_be_larger_than_a_message(self) -> None:
+    def test_slot_migration_moves_a_session_larger_than_one_message(self) -> None:
         self.client.call("SESSION.POLICY", "large", "SET", "max-bytes", 8 * MB)
         value = random.Random(1).randbytes(5 * MB)
         token = self.client.call("SESSION.CREATE", "large", "ana", "FIELDS", 1, "f", value)[1]
@@ -424,6 +424,7 @@ class MovesTest(MovesCase):
     def survive_crash(self, shard: int, count: int) -> None:
         """Kills `count` nodes of the shard during a move, its primary first."""
         holdings = Holdings(self.client, f"crash {shard} {count}", 5)
+        held = self.client.call("DBSIZE") - len(BALLAST)
         self.begin_move()
         gone = [f"gone:{i}" for i in range(100)]
         self.client.call("MSET", *(word for key in gone for word in (key, key)))
@@ -431,7 +432,7 @@ class MovesTest(MovesCase):
         self.assertEqual(self.client.call("WAIT", 1, 0), 1)
         self.restart(nodes_of(self.nodes, shard)[:count])
         self.end_move()
-        self.assert_ballast(others=25)
+        self.assert_ballast(others=held)
         holdings.check(self.connect(self.nodes[0]))
 
     @slow
@@ -439,11 +440,11 @@ class MovesTest(MovesCase):
         self.survive_crash(self.source, 1)
 
     @slow
-    def test_the_target_s_primary_dies(self) -> None:
+    def test_slot_migration_survives_a_crash_of_the_target_primary(self) -> None:
         self.survive_crash(self.target, 1)
 
     @slow
-    def test_all_nodes_of_the_source_die(self) -> None:
+    def test_slot_migration_survives_a_crash_of_all_source_nodes(self) -> None:
         self.survive_crash(self.source, 2)
 
     @slow

@@ -52,7 +52,7 @@ class Writer(threading.Thread):
 
 
 class ClusterTest(ClusterCase):
-    def test_any_node_answers_any_client(self) -> None:
+    def test_cluster_serves_keys_transactions_and_sessions_through_any_node(self) -> None:
         nodes = self.form()
         for number, node in enumerate(nodes):
             self.assertEqual(node.call("SET", f"k{number}", number), b"OK")
@@ -72,7 +72,7 @@ class ClusterTest(ClusterCase):
         self.assertEqual(nodes[2].call("SESSION.DESTROY", token), 1)
         self.assertFalse(nodes[0].call("SESSION.GET", token))
 
-    def test_cluster_aware_clients_are_redirected(self) -> None:
+    def test_cluster_aware_clients_are_redirected_to_the_primary(self) -> None:
         nodes = self.form()
         nodes[0].keep_primaries()
         primary = primary_of(nodes)
@@ -86,7 +86,7 @@ class ClusterTest(ClusterCase):
         client.close()
 
     @slow
-    def test_writes_go_on_after_the_death_of_any_node(self) -> None:
+    def test_writes_continue_after_any_node_is_killed(self) -> None:
         nodes = self.form()
         writers = [Writer(node, f"w{number}") for number, node in enumerate(nodes)]
         for writer in writers:
@@ -148,7 +148,7 @@ class ClusterTest(ClusterCase):
             print(f"{writer.key}: longest wait {writer.longest_s * 1000:.0f} ms")
             self.assertEqual((writer.errors, writer.lost), ([], 0))
 
-    def test_a_primary_that_stood_still_answers_nothing_old(self) -> None:
+    def test_paused_primary_returns_no_stale_data_when_it_resumes(self) -> None:
         nodes = self.form()
         primary = primary_of(nodes)
         other = next(node for node in nodes if node is not primary)
@@ -162,7 +162,7 @@ class ClusterTest(ClusterCase):
         client.close()
 
     @slow
-    def test_a_long_script_costs_no_failover(self) -> None:
+    def test_long_script_does_not_trigger_a_failover(self) -> None:
         nodes = self.form()
         primary = primary_of(nodes)
         other = next(node for node in nodes if node is not primary)
@@ -183,7 +183,7 @@ class ClusterTest(ClusterCase):
         waits.close()
 
     @slow
-    def test_a_command_over_many_keys_is_answered(self) -> None:
+    def test_keys_command_succeeds_on_a_primary_with_many_keys(self) -> None:
         client = primary_of(self.form()).connect()
         self.addCleanup(client.close)
         for batch in range(200):
@@ -192,7 +192,7 @@ class ClusterTest(ClusterCase):
             self.assertEqual(client.call("KEYS", "7:999*"), [b"7:999"])
 
     @slow
-    def test_a_delayed_copy_never_becomes_the_primary(self) -> None:
+    def test_delayed_replica_is_never_promoted(self) -> None:
         nodes = self.form(2)
         delayed = Node()
         self.addCleanup(self.end, delayed)
@@ -217,7 +217,7 @@ class ClusterTest(ClusterCase):
         status = node.status()
         return status["shards"][0]["primary"] == status["self"]
 
-    def test_two_copies_and_a_witness(self) -> None:
+    def test_failover_works_with_two_data_nodes_and_a_witness(self) -> None:
         nodes = self.form(2)
         witness = Node()
         self.addCleanup(self.end, witness)
@@ -255,7 +255,7 @@ class ClusterTest(ClusterCase):
         self.assertEqual(fresh.call("GET", "k"), b"w")
 
     @slow
-    def test_a_new_node_takes_the_place_of_one_that_has_just_died(self) -> None:
+    def test_joining_node_replaces_a_node_that_just_died(self) -> None:
         """The two must not both count, as if there were nodes for a second shard."""
         stays, _, dead = self.form()
         fresh = Node()
@@ -270,7 +270,7 @@ class ClusterTest(ClusterCase):
         self.assertEqual(len(stays.status()["shards"]), 1)
 
     @slow
-    def test_a_node_leaves_while_another_one_is_dead(self) -> None:
+    def test_cluster_forget_works_while_another_node_is_down(self) -> None:
         nodes = self.form()
         leaves, dead, stays = nodes
         self.assertEqual(leaves.call("SET", "k", "v"), b"OK")
@@ -296,7 +296,7 @@ class ClusterTest(ClusterCase):
             return False
 
     @slow
-    def test_all_nodes_may_restart_at_once(self) -> None:
+    def test_cluster_keeps_its_data_when_all_nodes_restart_at_once(self) -> None:
         nodes = self.form()
         self.assertEqual(nodes[0].call("SET", "k", "v"), b"OK")
         wait_for(lambda: len({each["newest"] for each in nodes[0].status()["nodes"]}) == 1)
@@ -310,7 +310,7 @@ class ClusterTest(ClusterCase):
 
 class JoinTest(ShardsCase):
     @slow
-    def test_an_added_node_gets_slots_only_with_its_replica(self) -> None:
+    def test_new_shard_gets_slots_only_once_it_has_a_replica(self) -> None:
         """No shard has both its nodes on one host, although they join host by host."""
         nodes = [Node() for _ in range(4)]
         for node, host in zip(nodes, ("127.0.0.1", "127.0.0.1", "127.0.0.2", "127.0.0.2")):

@@ -40,7 +40,7 @@ class PipelinesTest(ShardsCase):
         self.client.call("SESSION.ROTATE", old, "TO", new)
         return self.pipeline(*(line.format(old=old, new=new) for line in lines))
 
-    def test_later_commands_see_a_logout_by_the_old_id(self) -> None:
+    def test_pipelined_commands_see_an_earlier_logout_by_a_rotated_id(self) -> None:
         sha = self.client.call("SCRIPT", "LOAD", RELAY).decode()
         for line, reply in (("SESSION.DESTROY {new}", 0), ("SESSION.GET {new}", None),
                             (f"EVAL {RELAY} 1 {{new}} get", None),
@@ -53,7 +53,7 @@ class PipelinesTest(ShardsCase):
                                   "SESSION.GET {new}", "EXEC")
         self.assertEqual(replies[-1], [None, 1, None], "a part is never cut in two")
 
-    def test_later_commands_see_a_revocation_by_reuse(self) -> None:
+    def test_pipelined_commands_see_a_revocation_caused_by_token_reuse(self) -> None:
         self.client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
         self.assertEqual(self.after_move("SESSION.GET {old}", "SESSION.GET {new}"), [None, None])
 
@@ -64,7 +64,7 @@ class PipelinesTest(ShardsCase):
             sessions += page
         return len(sessions)
 
-    def test_a_scan_returns_a_stalled_session_once(self) -> None:
+    def test_session_scan_returns_a_session_once_while_it_changes_shards(self) -> None:
         old, new = self.id_at(0), self.id_at(1)
         self.client.call("SESSION.PUT", "web", old, "")
         self.nodes[1].call("CLIENT", "PAUSE", 600_000, "WRITE")
@@ -76,13 +76,13 @@ class PipelinesTest(ShardsCase):
         wait_for(lambda: self.nodes[1].call("SESSION.GET", new))
         self.assertEqual(self.scanned(), 1)
 
-    def test_the_longest_namespace_can_be_scattered(self) -> None:
+    def test_namespace_with_the_longest_allowed_name_works_across_shards(self) -> None:
         ns, user = "n" * 255, self.id_at(0)
         replies = self.pipeline(f"SESSION.PUT {ns} {self.id_at(1)} {user}", f"SESSION.STATS {ns}",
                                 f"SESSION.REVOKE {ns} {user} ALL")
         self.assertEqual((named(replies[1])[b"scattered"], replies[2]), (1, 1))
 
-    def test_a_command_in_flight_learns_that_its_namespace_is_scattered(self) -> None:
+    def test_forwarded_commands_find_a_session_created_meanwhile_on_another_shard(self) -> None:
         user, stray = self.id_at(1), self.id_at(0)
         self.nodes[1].call("CLIENT", "PAUSE", 600_000, "WRITE")
         lines = (f"SET {user} 1", f"SESSION.LIST web {user}", f"USER.DELETE web {user}",
@@ -96,7 +96,7 @@ class PipelinesTest(ShardsCase):
 
 
 class ReplicaTest(ShardsCase):
-    def test_a_cluster_aware_client_gets_no_stale_sessions(self) -> None:
+    def test_replica_gives_cluster_aware_clients_no_stale_session_data(self) -> None:
         replica = next(node for node in self.grow(2, 1) if node.call("ROLE")[0] != b"master")
         client = Connection(replica.client_port, host=replica.host)
         self.addCleanup(client.close)

@@ -39,7 +39,7 @@ class ReplicaReads(ShardsCase):
         wait_for(lambda: client.call("SESSION.GET", token) and deadline() > first + 200)
 
     @slow
-    def test_reads_extend_the_session_also_at_a_former_primary(self) -> None:
+    def test_session_reads_extend_the_expiry_on_replicas_and_former_primaries(self) -> None:
         token = self.login()
         self.assert_reads_extend(self.connect(self.replicas[0]), token)
         aware = Connection(self.primary.client_port)
@@ -64,7 +64,7 @@ class ReplicaReads(ShardsCase):
                        ("SESSION.REVOKEALL", "web"), ("FLUSHALL",))[user % 4])
             self.assertIsNone(other.call(*read))
 
-    def test_a_pipeline_does_not_stop_at_each_read_between_writes(self) -> None:
+    def test_replica_forwards_pipelined_reads_that_alternate_with_writes(self) -> None:
         token, replica = self.login(), self.replicas[0]
         client, read = self.connect(replica), ("SESSION.GET", token, "BRIEF")
         replies = send_all(client, [("SESSION.INCR", token, "n", 1), read] * 200)
@@ -72,7 +72,7 @@ class ReplicaReads(ShardsCase):
         wait_for(lambda: send_all(client, [("INCR", "k"), read] * 50)
                  and replica.info("session_reads_forwarded_pipeline") != "0")
 
-    def test_a_lone_extension_is_replicated(self) -> None:
+    def test_session_extension_is_replicated_without_further_traffic(self) -> None:
         token, replica = self.login(), self.replicas[0]
         self.writer.call("SESSION.POLICY", "web", "SET", "quantum-ms", 1)
         for _ in range(5):
@@ -83,14 +83,14 @@ class ReplicaReads(ShardsCase):
                 pass
             wait_for(lambda old=before: replica.info("master_repl_offset") != old)
 
-    def test_a_shorter_lifetime_of_the_namespace_holds_at_once(self) -> None:
+    def test_replica_reads_apply_a_shorter_session_lifetime_immediately(self) -> None:
         token = self.login()
         self.writer.call("SESSION.POLICY", "web", "SET", "abs", 900, "idle", 600)
         for node in self.replicas:
             self.assertEqual(node.call("SESSION.GET", token, "NOTOUCH"),
                              self.writer.call("SESSION.GET", token, "NOTOUCH"))
 
-    def test_an_old_token_revokes_its_session(self) -> None:
+    def test_token_reuse_on_a_replica_revokes_the_session(self) -> None:
         self.writer.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
         old = self.login()
         new = self.writer.call("SESSION.ROTATE", old, "GRACE", 0)[1]
@@ -98,7 +98,7 @@ class ReplicaReads(ShardsCase):
         self.assertIsNone(self.replicas[1].call("SESSION.GET", new))
 
     @slow
-    def test_a_replica_that_wakes_up_admits_nobody_who_has_logged_out(self) -> None:
+    def test_paused_replica_does_not_return_a_destroyed_session_when_it_resumes(self) -> None:
         client, process = self.connect(self.replicas[0]), self.replicas[0].server.process
         token = self.login()
         process.send_signal(signal.SIGSTOP)
@@ -110,7 +110,7 @@ class ReplicaReads(ShardsCase):
         self.assertIsNone(client.read())
         self.login()
 
-    def test_a_slow_script_is_killed_at_either_port_and_leaves_nobody_waiting(self) -> None:
+    def test_slow_script_on_a_replica_can_be_killed_on_both_ports_and_hangs_no_client(self) -> None:
         replica, token = self.replicas[0], self.login()
         replica.call("CONFIG", "SET", "busy-reply-threshold", 1)
         reader, subscriber, cache, plain = (self.connect(replica) for _ in range(4))

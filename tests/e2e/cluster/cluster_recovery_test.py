@@ -49,7 +49,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.assertEqual(os.listdir(folder), ["cloakroom.lock"])
         return printed
 
-    def test_a_cluster_is_recovered_from_the_middle_of_a_move(self) -> None:
+    def test_cluster_lost_during_slot_migration_can_be_recovered(self) -> None:
         nodes = self.grow(2, 0)
         giver, taker = (nodes_of(nodes, shard)[0] for shard in (0, 1))
         client = self.connect(giver)
@@ -116,7 +116,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.assertNotIn("table check", str(node.status()["warnings"]))
 
     @slow
-    def test_ids_skip_and_settings_survive(self) -> None:
+    def test_cluster_recovery_advances_id_sequences_and_keeps_settings(self) -> None:
         nodes = self.grow(2, 0)
         nodes[0].manage("set", "--multi", "split")
         nodes[0].call("CONFIG", "SET", "notify-keyspace-events", "xE")
@@ -141,7 +141,7 @@ class ClusterRecoveryTest(ShardsCase):
                            [("MULTI",), ("INCR", "a"), ("INCR", "b"), ("EXEC",)])
         self.assertEqual(replies[-1], [1, 1])
 
-    def test_ids_skip_when_a_single_shard_is_recovered(self) -> None:
+    def test_single_shard_recovery_advances_id_sequences(self) -> None:
         first, second = self.form(2)
         self.sign_up(first, 3)
         first.kill()
@@ -151,7 +151,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.assertNotIn("table check", str(second.status()["warnings"]))
 
     @slow
-    def test_going_back_in_place_works_unless_slots_have_moved(self) -> None:
+    def test_recover_until_rolls_back_in_place_unless_slots_have_moved(self) -> None:
         nodes = self.grow(4, 1)
         self.sign_up(nodes[0], 10)
         before_move = moment()
@@ -175,7 +175,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.check_users(nodes[0])
 
     @slow
-    def test_ids_wait_for_a_shard_that_goes_back_later(self) -> None:
+    def test_id_sequence_recovery_waits_until_every_shard_has_rolled_back(self) -> None:
         nodes = self.grow(3, 0)
         self.sign_up(nodes[0], 10)
         before = moment()
@@ -192,7 +192,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.assertGreater(nodes[0].call("ID.NEXT", "web"), 1_000_010)
 
     @slow
-    def test_a_node_that_joined_later_does_not_undo_a_rollback(self) -> None:
+    def test_rollback_is_not_undone_by_a_node_that_joined_later(self) -> None:
         first, second = self.form(2)
         self.sign_up(first, 1)
         before = moment()

@@ -53,17 +53,23 @@ class RenamesTest(ShardsCase):
             if any(first <= slot <= last for first, last in ranges):
                 return key
 
-    def test_on_three_shards(self):
-        for check in (self.check_answers_as_redis, self.check_fields_and_databases,
-                      self.check_pipelines_keep_their_order,
-                      self.check_events, self.check_what_stays_refused, self.check_blocked_client,
-                      self.check_members_in_both_directions, self.check_full_target,
-                      self.check_readers_wait, self.check_blocked_client_outlasts_the_lock,
-                      self.check_crash_of_source, self.check_growth):
+    def test_rename_copy_and_smove_work_across_three_shards(self):
+        for check in (self.check_cross_shard_renames_match_redis,
+                      self.check_copy_and_rename_keep_field_expiry_across_databases,
+                      self.check_pipelined_renames_keep_their_order,
+                      self.check_renames_publish_keyspace_events,
+                      self.check_rename_rejects_large_values_transactions_and_scripts,
+                      self.check_rename_wakes_a_blocked_client,
+                      self.check_concurrent_smoves_lose_no_member,
+                      self.check_rename_to_a_full_shard_keeps_the_source,
+                      self.check_reads_wait_for_a_pending_rename,
+                      self.check_blmove_waits_for_a_pending_rename,
+                      self.check_rename_stays_atomic_if_the_source_crashes,
+                      self.check_renames_succeed_during_slot_migration):
             with self.subTest(check.__name__):
                 check()
 
-    def check_answers_as_redis(self):
+    def check_cross_shard_renames_match_redis(self):
         with servers.redis() as redis:
             peers = self.client, Connection(redis.port)
             self.addCleanup(peers[1].close)
@@ -83,7 +89,7 @@ class RenamesTest(ShardsCase):
                                  describe(peer, source), describe(peer, target)))
                 self.assertEqual(*ends, (command, words))
 
-    def check_fields_and_databases(self):
+    def check_copy_and_rename_keep_field_expiry_across_databases(self):
         client = self.connect(self.nodes[2])
         source, target = self.key_at(self.nodes[0]), self.key_at(self.nodes[1])
         client.call("HSET", source, "a", 1, "b", 2)
@@ -95,7 +101,7 @@ class RenamesTest(ShardsCase):
         self.assertEqual(client.call("HPEXPIRETIME", source, "FIELDS", 2, "a", "b"),
                          [4102444800123, -1])
 
-    def check_pipelines_keep_their_order(self):
+    def check_pipelined_renames_keep_their_order(self):
         for node in self.nodes:
             client = self.connect(node)
             for a, b, c in itertools.permutations(map(self.key_at, self.nodes)):
@@ -106,7 +112,7 @@ class RenamesTest(ShardsCase):
                 client.send_bytes(b"".join(encode(command) for command, _ in steps))
                 self.assertEqual([(command, client.read()) for command, _ in steps], steps)
 
-    def check_events(self):
+    def check_renames_publish_keyspace_events(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
         self.client.call("CONFIG", "SET", "notify-keyspace-events", "KA")
         heard = []
@@ -122,7 +128,7 @@ class RenamesTest(ShardsCase):
         self.assertEqual([heard[1].read()[2] for _ in range(2)], [b"sadd", b"rename_to"])
         self.client.call("CONFIG", "SET", "notify-keyspace-events", "")
 
-    def check_what_stays_refused(self):
+    def check_rename_rejects_large_values_transactions_and_scripts(self):
         source = self.key_at(self.nodes[0])
         for node in self.nodes[:2]:
             target = self.key_at(node)
@@ -139,7 +145,7 @@ class RenamesTest(ShardsCase):
             self.assertEqual(self.client.call("STRLEN", target), 2_000_000)
             self.client.call("DEL", target)
 
-    def check_blocked_client(self):
+    def check_rename_wakes_a_blocked_client(self):
         source, target = self.key_at(self.nodes[0]), self.key_at(self.nodes[1])
         blocked = self.connect(self.nodes[1])
         blocked.send("BLPOP", target, 0)
@@ -148,7 +154,7 @@ class RenamesTest(ShardsCase):
         self.client.call("RENAME", source, target)
         self.assertEqual(blocked.read()[1], b"job")
 
-    def check_members_in_both_directions(self):
+    def check_concurrent_smoves_lose_no_member(self):
         sets = [self.key_at(node) for node in self.nodes]
         self.client.call("SADD", sets[0], *range(6))
 
@@ -162,7 +168,7 @@ class RenamesTest(ShardsCase):
         members = [int(each) for key in sets for each in self.client.call("SMEMBERS", key)]
         self.assertEqual(sorted(members), list(range(6)))
 
-    def check_full_target(self):
+    def check_rename_to_a_full_shard_keeps_the_source(self):
         source, target = self.key_at(self.nodes[0]), self.key_at(self.nodes[1])
         self.client.call("SET", source, "x" * 1_900_000)
         self.nodes[0].call("CLUSTER", "SET", "MOVES", "NO")
@@ -186,7 +192,7 @@ class RenamesTest(ShardsCase):
         wait_for(lambda: self.nodes[1].info("rdb_changes_since_last_save") != changes)
         return renamer
 
-    def check_readers_wait(self):
+    def check_reads_wait_for_a_pending_rename(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
         renamer = self.begin_rename(source, target)
         readers = [self.connect(self.nodes[at]) for at in (0, 1, 1)]
@@ -199,7 +205,7 @@ class RenamesTest(ShardsCase):
         self.nodes[2].server.process.send_signal(signal.SIGCONT)
         self.assertEqual([each.read() for each in (renamer, *readers)], [b"OK", None, None, [None]])
 
-    def check_blocked_client_outlasts_the_lock(self):
+    def check_blmove_waits_for_a_pending_rename(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
         jobs, blocked = f"{{{source}}}:jobs", self.connect(self.nodes[0])
         blocked.send("BLMOVE", jobs, source, "LEFT", "LEFT", 0)
@@ -209,7 +215,7 @@ class RenamesTest(ShardsCase):
         self.nodes[2].server.process.send_signal(signal.SIGCONT)
         self.assertEqual([renamer.read(), blocked.read()], [b"OK", b"job"])
 
-    def check_crash_of_source(self):
+    def check_rename_stays_atomic_if_the_source_crashes(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
         self.begin_rename(source, target)
         self.nodes[1].kill()
@@ -219,7 +225,7 @@ class RenamesTest(ShardsCase):
         values = [self.nodes[0].insist("GET", key) for key in (source, target)]
         self.assertIn(values, [[None, None]] if deleted else [[b"cart", None], [None, b"cart"]])
 
-    def check_growth(self):
+    def check_renames_succeed_during_slot_migration(self):
         """Renames without a pause neither keep slots from moving nor get an error."""
         self.nodes[0].insist("CLUSTER", "SET", "MOVES", "YES")
         is_drained = False

@@ -65,7 +65,7 @@ class RestoreTest(ShardsCase):
             with self.assertRaisesRegex(ReplyError, "^LOADING", msg=words):
                 client.call(*words)
 
-    def test_everything_goes_from_a_server_through_a_cluster_and_back(self) -> None:
+    def test_backup_restore_keeps_all_data_from_a_server_to_a_cluster_and_back(self) -> None:
         source, client = self.serve()
         holdings, tables = Holdings(client, "shop", 5), Tables(client, "web")
         items = [b"%05d" % number * 200 for number in range(600)]
@@ -100,7 +100,7 @@ class RestoreTest(ShardsCase):
             target.call("AUTH", "shop", "secret")
 
     @slow
-    def test_settings_and_accounts_come_even_if_they_lock_the_tool_out(self) -> None:
+    def test_restore_applies_settings_and_accounts_even_if_they_lock_out_the_cli(self) -> None:
         [source], nodes = self.grow(1, 0), self.grow(2, 0)
         token = source.call("SESSION.CREATE", "web", "ana")[1]
         call_all(self.connect(source), [
@@ -117,7 +117,7 @@ class RestoreTest(ShardsCase):
         call_all(client, [("MULTI",), ("SET", "a", 1), ("SET", "b", 1), ("EXEC",)])
         self.assertEqual(len(client.call("CLUSTER", "SHARDS")), 2)
 
-    def test_accounts_keep_their_passwords_unless_the_option_is_given(self) -> None:
+    def test_restore_overwrites_existing_passwords_only_on_request(self) -> None:
         def logs_in(node: Node | servers.Server, name: str, password: str) -> bool:
             command = self.command(node, "--user", name, "-a", password, "ACL", "WHOAMI")
             done = subprocess.run(command, capture_output=True, text=True, check=False)
@@ -143,7 +143,7 @@ class RestoreTest(ShardsCase):
                               for name in names for password in ("leaked", "fresh")
                               if logs_in(target, name, password)}, working)
 
-    def test_restore_keeps_blocks_and_names_the_data_in_its_way(self) -> None:
+    def test_restore_keeps_user_blocks_and_reports_conflicting_data(self) -> None:
         server, client = self.serve()
         ana, eve = (client.call("SESSION.CREATE", "web", user)[1] for user in ("ana", "eve"))
         call_all(client, [("SET", "key", 1), ("ID.NEXT", "orders"), ("FRIEND.ADD", "web", 1, 2),
@@ -163,7 +163,7 @@ class RestoreTest(ShardsCase):
         self.assertIn(b"BLOCKED", client.raw("SESSION.CREATE", "web", "eve"))
         self.assertGreater(client.call("ID.NEXT", "orders"), 10 ** 9)
 
-    def test_a_refusal_changes_nothing(self) -> None:
+    def test_rejected_restore_changes_nothing(self) -> None:
         source, client = self.serve()
         call_all(client, [("SELECT", 3), ("SET", "key", 1), ("BACKUP", "one.img")])
         self.create(source)
@@ -183,7 +183,7 @@ class RestoreTest(ShardsCase):
         self.run_tool([*restore, f"{source.folder}/backups/one.img"])
 
     @slow
-    def test_the_mark_survives_a_failover_and_admits_only_the_same_restore(self) -> None:
+    def test_interrupted_restore_resumes_after_a_failover_only_with_the_same_options(self) -> None:
         source, client = self.serve()
         call_all(client, [("SET", number, number) for number in range(100)])
         self.create(source)
@@ -202,7 +202,7 @@ class RestoreTest(ShardsCase):
         self.restore(heir)
         self.assertEqual(heir.call("DBSIZE"), 100)
 
-    def test_steps_apply_once_and_the_mark_survives_a_restart_until_an_abort(self) -> None:
+    def test_restore_steps_are_idempotent_and_can_be_aborted_after_a_restart(self) -> None:
         server, client = self.serve("--appendonly", "yes", folder=self.backups)
         put = b"\x01\x00\x01k\x00\x01v"
         self.assertRaisesRegex(ReplyError, "has ended", step, client, LOAD, 1, put)
@@ -222,7 +222,7 @@ class RestoreTest(ShardsCase):
         self.assertIn("no unfinished restore", self.run_tool(abort, 1))
 
     @slow
-    def test_no_process_needs_memory_for_all_data(self) -> None:
+    def test_restore_never_holds_the_whole_backup_in_one_process(self) -> None:
         source, client = self.serve("--appendonly", "no", "--save", "")
         count, draw = 2400, random.Random(1).randbytes  # 60 MB for each of four shards
         for number in range(count):

@@ -23,7 +23,7 @@ class ClusterRingTest(ShardsCase):
         self.addCleanup(self.end, node)
         return node
 
-    def test_a_join_moves_what_was_planned(self) -> None:
+    def test_cluster_plan_predicts_which_slots_move_to_a_new_shard(self) -> None:
         first = self.grow(2, 0)[0]
         self.assertEqual(first.status()["placement"], "ring")
         self.assertEqual(len(first.status()["virtual_nodes"]), 16)
@@ -49,7 +49,7 @@ class ClusterRingTest(ShardsCase):
             with self.assertRaisesRegex(ReplyError, "Invalid"):
                 first.call("CLUSTER", *words)
 
-    def test_locate_finds_keys_tokens_users_and_friendships(self) -> None:
+    def test_cluster_locate_finds_keys_tokens_users_and_friendships(self) -> None:
         nodes = self.grow(3, 0)
         first = nodes[0]
         first.manage("dedicate", 2, "friends")
@@ -67,7 +67,7 @@ class ClusterRingTest(ShardsCase):
         for words in (["locate"], ["locate", "a", "b"], ["plan"], ["plan", "--add", "-1"]):
             self.assertEqual(subprocess.run(first.cli(*words), capture_output=True).returncode, 2)
 
-    def test_a_node_without_a_cluster_has_no_placement(self) -> None:
+    def test_cluster_plan_and_locate_fail_before_a_cluster_is_created(self) -> None:
         node = self.new_node()
         node.start()
         wait_for(lambda: node.info("loading") == "0")
@@ -77,7 +77,7 @@ class ClusterRingTest(ShardsCase):
                 node.call("CLUSTER", word, 1)
 
     @slow
-    def test_a_recovery_keeps_the_placement(self) -> None:
+    def test_cluster_recovery_keeps_the_slot_placement_mode(self) -> None:
         for shards, placement in ((2, "ring"), (1, "ring"), (1, "ranges")):
             nodes = self.grow(shards, 0)
             nodes[0].manage("set", "--placement", placement)

@@ -63,7 +63,7 @@ class TwoShardsTest(ScriptsCase):
     def setUp(self):
         self.nodes[0].call("FLUSHALL")
 
-    def test_a_script_is_known_at_once_however_it_was_sent(self):
+    def test_evalsha_works_on_every_node_right_after_a_script_is_loaded(self):
         for sender, caller in itertools.product(self.nodes[:2], self.nodes):
             for way in range(6):
                 text, sha, number = new_script()
@@ -75,7 +75,7 @@ class TwoShardsTest(ScriptsCase):
                 self.assertEqual(caller.call("SCRIPT", "EXISTS", sha.upper(), "0" * 40), [1, 0])
 
     @slow
-    def test_calls_may_follow_the_text_in_one_pipeline(self):
+    def test_evalsha_can_follow_eval_in_one_pipeline(self):
         """More scripts than are shared at once, so the later ones must be searched."""
         for node in self.primaries[0], self.replicas[0]:
             client = self.connect(node)
@@ -84,7 +84,7 @@ class TwoShardsTest(ScriptsCase):
                 calls = [("EVALSHA", sha, 1, key) for key in KEYS[:4]]
                 self.assertEqual(pipeline(client, [("EVAL", text, 1, "a"), *calls]), [number] * 5)
 
-    def test_a_transaction_waits_for_its_scripts(self):
+    def test_transaction_waits_until_its_script_reaches_the_shard(self):
         """The text is larger than a message, so it takes a while to reach the other shard."""
         client = self.connect(self.replicas[0])
         keys = [self.keys_of(node)[0] for node in self.primaries]
@@ -96,7 +96,7 @@ class TwoShardsTest(ScriptsCase):
             self.assertEqual(replies[-1][0], number)
             self.assertRegex(str(replies[-1][1]), "^NOSCRIPT")
 
-    def test_the_parts_of_a_split_transaction_know_its_script(self):
+    def test_split_transaction_shares_its_script_with_all_shards(self):
         self.nodes[0].call("CLUSTER", "SET", "MULTI", "SPLIT")
         for node in self.nodes * 10:
             text, sha, number = new_script()
@@ -105,7 +105,7 @@ class TwoShardsTest(ScriptsCase):
             self.assertEqual(replies[-1], [number] * len(calls))
 
     @slow
-    def test_a_flush_holds_for_all_and_spares_later_scripts(self):
+    def test_script_flush_reaches_all_nodes_and_keeps_scripts_loaded_afterwards(self):
         for node in self.nodes * 3:
             (old, old_sha, _), (new, new_sha, number) = new_script(), new_script()
             self.nodes[0].call("SCRIPT", "LOAD", old)
@@ -115,7 +115,7 @@ class TwoShardsTest(ScriptsCase):
                 self.assertEqual(found, [0, 1])
             self.assert_known(node, new_sha, number)
 
-    def test_a_script_at_each_primary_sees_and_deletes_its_own_keys(self):
+    def test_keyless_script_can_scan_and_delete_the_keys_of_its_shard(self):
         by_keys = """local found = redis.call('KEYS', ARGV[1])
                      for _, key in ipairs(found) do redis.call('DEL', key) end return #found"""
         by_scan = """local cursor, count = '0', 0
@@ -135,7 +135,7 @@ class TwoShardsTest(ScriptsCase):
             self.assertEqual(client.call("KEYS", "*"), [b"other"])
 
     @slow
-    def test_scripts_may_use_the_slots_that_redis_cluster_allows(self):
+    def test_scripts_can_access_the_same_slots_as_in_redis_cluster(self):
         servers.need_model()
         ours = self.aware(self.primaries[0])
         own, foreign = self.keys_of(self.primaries[0])[:2], self.keys_of(self.primaries[1])[0]
@@ -181,7 +181,7 @@ class TwoShardsTest(ScriptsCase):
             heard.append(sorted(filter(None, keys)))
         return heard
 
-    def test_events_come_from_all_shards_or_from_the_own(self):
+    def test_cluster_set_events_selects_keyspace_events_of_all_shards_or_the_local_one(self):
         plain, aware = [list(map(way, self.primaries)) for way in (self.connect, self.aware)]
         for listener in plain + aware:
             listener.call("SUBSCRIBE", "__keyevent@0__:set")
@@ -194,7 +194,7 @@ class TwoShardsTest(ScriptsCase):
         for keys, node in zip(heard[2:], self.primaries):
             self.assertEqual(keys, sorted(map(bytes.decode, self.aware(node).call("KEYS", "*"))))
 
-    def test_a_class_that_config_get_hides_reaches_all_nodes(self):
+    def test_new_key_notification_flag_reaches_all_nodes(self):
         self.replicas[0].call("CONFIG", "SET", EVENTS, "AE")
         self.replicas[0].call("CONFIG", "SET", EVENTS, "AEn")
         self.replicas[0].call("DEL", *KEYS)
@@ -203,14 +203,14 @@ class TwoShardsTest(ScriptsCase):
             listener.call("SUBSCRIBE", "__keyevent@0__:new")
         self.assertEqual(self.hear(listeners, "__keyevent@0__:new"), [sorted(KEYS)] * 2)
 
-    def test_many_instances_set_the_events_at_once(self):
+    def test_notify_keyspace_events_can_be_set_by_many_clients_at_once(self):
         clients = [self.connect(node) for node in [*self.nodes, *[self.nodes[1]] * 100]]
         for client in clients:
             client.send("CONFIG", "SET", EVENTS, "Egx")
         self.assertEqual({client.read() for client in clients}, {b"OK"})
         self.assertEqual([events_of(node) for node in self.nodes], [b"gxE"] * 4)
 
-    def test_the_events_are_set_with_other_options_and_in_a_transaction(self):
+    def test_notify_keyspace_events_can_be_set_with_other_options_or_in_a_transaction(self):
         first, second = self.nodes[:2]
         first.call("CONFIG", "SET", EVENTS, "Kh", "slowlog-max-len", 7)
         with self.assertRaisesRegex(ReplyError, "slowlog-max-len"):
@@ -225,7 +225,7 @@ class TwoShardsTest(ScriptsCase):
 
 class ChangesTest(ScriptsCase):
     @slow
-    def test_scripts_and_events_outlast_restarts_growth_and_a_failover(self):
+    def test_scripts_and_notification_settings_survive_restarts_resharding_and_failover(self):
         nodes = self.form(3)
         (sent, sent_sha, sent_number), (loaded, loaded_sha, number) = new_script(), new_script()
         nodes[1].call("EVAL", sent, 1, "a")
@@ -252,7 +252,7 @@ class ChangesTest(ScriptsCase):
         self.assert_known(replica, sha, number)
 
     @slow
-    def test_nodes_that_are_away_stop_nothing_and_bring_nothing_back(self):
+    def test_unreachable_node_neither_blocks_script_flush_nor_restores_old_scripts(self):
         nodes = self.grow(3, 0)
         first, _, last = nodes
         old, old_sha, _ = new_script()
@@ -283,7 +283,7 @@ class ChangesTest(ScriptsCase):
         self.assertEqual(events_of(first), b"xE")
         self.assertEqual(first.call("CONFIG", "GET", "slowlog-max-len")[1], b"128")
 
-    def test_events_that_were_set_before_the_cluster_was_founded_hold_for_it(self):
+    def test_cluster_create_adopts_the_notification_settings_of_the_first_node(self):
         first, second = Node(), Node()
         for node in first, second:
             self.addCleanup(self.end, node)

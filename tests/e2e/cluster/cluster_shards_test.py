@@ -66,7 +66,7 @@ class Site(threading.Thread):
 
 
 class ShardsTest(ShardsCase):
-    def test_any_node_answers_for_all_shards(self) -> None:
+    def test_multi_key_commands_cover_all_shards_from_any_node(self) -> None:
         nodes = self.grow(3, 0)
         first, second, third = (self.connect(node) for node in nodes)
         names = [f"key:{i}" for i in range(300)]
@@ -98,7 +98,7 @@ class ShardsTest(ShardsCase):
                 raise AssertionError(f"cursor {cursor} is no double")
 
     @slow
-    def test_replies_have_the_order_of_their_requests(self) -> None:
+    def test_cross_shard_pipeline_replies_arrive_in_request_order(self) -> None:
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
         names = [f"key:{i}" for i in range(30)]
@@ -117,7 +117,7 @@ class ShardsTest(ShardsCase):
             client.call("MSET", "key:1", "x", "key:2")
 
     @slow
-    def test_replicas_answer_for_their_own_shard_alone(self) -> None:
+    def test_replica_reads_forward_keys_of_other_shards(self) -> None:
         nodes = self.grow(4, 1)
         names = [f"key:{i}" for i in range(50)]
         nodes[0].call("MSET", *(word for name in names for word in (name, name)))
@@ -130,7 +130,7 @@ class ShardsTest(ShardsCase):
             self.assertEqual(client.call("DBSIZE"), 50)
 
     @slow
-    def test_a_dead_replica_keeps_nobody_from_logging_in(self) -> None:
+    def test_logins_succeed_while_a_replica_is_down(self) -> None:
         nodes = self.grow(4, 1)
         replica = next(node for node in nodes for each in node.status()["nodes"]
                        if each["port"] == node.port and each["role"] == "replica")
@@ -141,7 +141,7 @@ class ShardsTest(ShardsCase):
             token = client.call("SESSION.ROTATE", visitor, "USER", f"user {i}")[1]
             self.assertIsNotNone(client.call("SESSION.GET", token))
 
-    def test_a_transaction_has_one_slot(self) -> None:
+    def test_transaction_keys_must_be_in_one_slot(self) -> None:
         nodes = self.grow(2, 0)
         client = self.connect(nodes[0])
         client.call("MULTI")
@@ -175,7 +175,7 @@ class ShardsTest(ShardsCase):
         client.call("GET", "{a}1")
         self.assertEqual(client.call("EXEC"), [b"2"])
 
-    def test_messages_reach_subscribers_at_every_node(self) -> None:
+    def test_publish_reaches_subscribers_on_every_node(self) -> None:
         nodes = self.grow(4, 1)
         listeners = [self.connect(node) for node in nodes]
         for listener in listeners:
@@ -219,7 +219,7 @@ class ShardsTest(ShardsCase):
                 return heard
             heard.append(message)
 
-    def test_key_events_reach_subscribers_at_every_node(self) -> None:
+    def test_keyspace_events_reach_subscribers_on_every_node(self) -> None:
         nodes = self.grow(4, 1)
         listeners = [self.connect(node) for node in nodes]
         for node, listener in zip(nodes, listeners):
@@ -258,7 +258,7 @@ class ShardsTest(ShardsCase):
             elif message[2] == b"__keyevent@0__:set" and message[3].endswith(b"}" + end):
                 heard.append(message[3])
 
-    def test_a_user_has_sessions_in_all_shards(self) -> None:
+    def test_session_list_and_revoke_cover_sessions_on_all_shards(self) -> None:
         """SESSION.PUT leaves a session where its token puts it."""
         nodes = self.grow(3, 0)
         clients = [self.connect(node) for node in nodes]
@@ -281,7 +281,7 @@ class ShardsTest(ShardsCase):
         for token in tokens:
             self.assertIsNone(clients[2].call("SESSION.GET", token))
 
-    def test_scripts_use_one_slot(self) -> None:
+    def test_script_keys_must_be_in_one_slot(self) -> None:
         client = self.connect(self.grow(2, 0)[0])
         both = "redis.call('SET', KEYS[1], 1) return redis.call('GET', ARGV[1])"
         self.assertEqual(client.call("EVAL", both, 1, "{a}1", "{a}1"), b"1")
@@ -295,7 +295,7 @@ class ShardsTest(ShardsCase):
             client.call("SWAPDB", 0, 1)
 
     @slow
-    def test_shards_come_and_go_under_load(self) -> None:
+    def test_shards_can_be_added_and_removed_under_load(self) -> None:
         nodes = self.grow(4, 1)
         sites = [Site(node, f"site {i}") for i, node in enumerate(nodes)]
         for site in sites:
@@ -313,7 +313,7 @@ class ShardsTest(ShardsCase):
             self.assertGreater(site.done, 100)
 
     @slow
-    def test_a_shard_joins_while_all_keys_change_all_the_time(self) -> None:
+    def test_shard_can_be_added_while_all_keys_are_being_overwritten(self) -> None:
         first = self.grow(1, 0)[0]
         load = subprocess.Popen(["redis-benchmark", "-p", str(first.port), "-c", "10", "-P", "16",
                                  "-r", "50000", "-n", "2000000000", "-t", "set", "-q"],
@@ -366,7 +366,7 @@ class ShardsTest(ShardsCase):
         self.assertEqual(nodes[0].call("MGET", *names), [name.encode() for name in names])
 
     @slow
-    def test_a_drained_shard_may_stop_and_a_dead_one_is_given_up(self) -> None:
+    def test_drained_shard_can_be_stopped_and_a_dead_shard_can_be_abandoned(self) -> None:
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
         names = [f"key:{i}" for i in range(300)]

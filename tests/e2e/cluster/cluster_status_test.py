@@ -27,26 +27,26 @@ class StatusTest(ClusterCase):
         wait_for(lambda: words in node.manage("status"))
         return node.manage("status")
 
-    def test_a_joining_node_says_whom_it_cannot_reach(self) -> None:
+    def test_cluster_status_names_an_unreachable_join_address(self) -> None:
         address = f"127.0.0.1:{servers.free_port()}"
         status = self.status_with(self.node("--cluster-join", address), f"{address} cannot be")
         self.assertIn("waiting to join", status)
         self.assertNotIn("removed", status)
 
-    def test_a_wrong_secret_is_named(self) -> None:
+    def test_cluster_status_reports_a_wrong_cluster_secret(self) -> None:
         first, = self.form(1, "--cluster-secret-file", self.file("a" * 48))
         other = self.node("--cluster-join", f"127.0.0.1:{first.link_port}",
                           "--cluster-secret-file", self.file("b" * 48))
         self.assertNotIn("cluster create", self.status_with(other, "same cluster-secret-file"))
 
-    def test_an_acl_file_that_differs_is_named_with_the_users(self) -> None:
+    def test_cluster_status_lists_accounts_that_differ_from_the_acl_file(self) -> None:
         first, = self.form(1)
         first.call("ACL", "SETUSER", "ana", "on", ">x", "+get")
         users = self.file("user ben on >y +set\n")
         other = self.node("--cluster-join", f"127.0.0.1:{first.link_port}", "--aclfile", users)
         self.status_with(other, f"{users} differs from the cluster in the accounts ana")
 
-    def test_a_first_node_with_data_starts_with_cluster_join(self) -> None:
+    def test_cluster_create_keeps_the_data_of_a_node_started_with_cluster_join(self) -> None:
         node = Node()
         self.addCleanup(self.end, node)
         with servers.cloakroom(folder=node.folder) as alone:

@@ -129,14 +129,20 @@ class TablesCase(ShardsCase):
 
 class ThreeShardsTest(TablesCase):
     @slow
-    def test_three_shards(self) -> None:
+    def test_user_records_and_friendships_work_across_three_shards(self) -> None:
         self.nodes = self.grow(3, 0)
         self.clients = [self.connect(node) for node in self.nodes]
         self.tables = Tables(self.clients[0], "web", 60)
-        for check in (self.check_any_node_answers, self.check_races_for_a_value,
-                      self.check_races_for_a_pair, self.check_clear, self.check_port_with_moved,
-                      self.check_delete, self.check_full_shard, self.check_deletes_while_full,
-                      self.check_stopped_shard, self.check_dedication):
+        for check in (self.check_tables_are_readable_through_any_node,
+                      self.check_race_for_a_unique_value_has_one_winner,
+                      self.check_concurrent_friend_changes_stay_symmetric,
+                      self.check_friend_clear_covers_all_shards,
+                      self.check_tables_work_for_cluster_aware_clients,
+                      self.check_user_delete_ends_sessions_on_all_shards,
+                      self.check_friend_add_reports_a_full_shard,
+                      self.check_deletes_work_when_memory_is_full,
+                      self.check_table_writes_recover_after_a_shard_outage,
+                      self.check_shard_can_be_dedicated_to_friendships):
             with self.subTest(check.__name__):
                 check(self.clients[0])
 
@@ -157,7 +163,7 @@ class ThreeShardsTest(TablesCase):
             client.close()
         return replies
 
-    def check_any_node_answers(self, _: Connection) -> None:
+    def check_tables_are_readable_through_any_node(self, _: Connection) -> None:
         for client in self.clients:
             self.tables.check(client)
             self.assertTrue(0 < figures(client)["users"] < 60)
@@ -166,7 +172,7 @@ class ThreeShardsTest(TablesCase):
             self.assertEqual({int(user[1]) for user in found}, {17, 27, 37, 47, 57})
         self.assertEqual((self.total("users"), self.total("friend_lists")), (60, 180))
 
-    def check_races_for_a_value(self, client: Connection) -> None:
+    def check_race_for_a_unique_value_has_one_winner(self, client: Connection) -> None:
         before = self.total("unique_index_entries")
         for turn in range(10):
             users = [f"{turn}-{i}" for i in range(9)]
@@ -178,7 +184,7 @@ class ThreeShardsTest(TablesCase):
         # What the losers had claimed is free again.
         wait_for(lambda: self.total("unique_index_entries") == before + 20)
 
-    def check_races_for_a_pair(self, client: Connection) -> None:
+    def check_concurrent_friend_changes_stay_symmetric(self, client: Connection) -> None:
         for a, b in itertools.combinations(range(6), 2):
             asked = self.at_once([("FRIEND.ADD", "race", *pair, "ASK")
                                   for pair in ((a, b), (b, a))])
@@ -188,7 +194,7 @@ class ThreeShardsTest(TablesCase):
             self.assertEqual(client.call("FRIEND.CHECK", "race", a, b),
                              client.call("FRIEND.CHECK", "race", b, a))
 
-    def check_clear(self, client: Connection) -> None:
+    def check_friend_clear_covers_all_shards(self, client: Connection) -> None:
         """The user is the home of some pairs, and not of others."""
         call_all(client, [("FRIEND.ADD", "star", 550, i) for i in range(1101) if i != 550])
         self.assertEqual(len(pages(client, "FRIEND.LIST", "star", 550)), 1100)
@@ -197,7 +203,7 @@ class ThreeShardsTest(TablesCase):
         self.assertEqual(pages(client, "FRIEND.SCAN", "star"), [])
         wait_for(lambda: self.total("outbox_entries") == 0)
 
-    def check_port_with_moved(self, _: Connection) -> None:
+    def check_tables_work_for_cluster_aware_clients(self, _: Connection) -> None:
         client = Connection(self.nodes[0].client_port)
         self.addCleanup(client.close)
         self.tables.check(client, writes=False)
@@ -207,7 +213,7 @@ class ThreeShardsTest(TablesCase):
             self.assertIsNone(client.call("FRIEND.REMOVE", "port", a, b))
             self.assertRegex(client.raw("USER.GET", "web", a), b"^-MOVED")
 
-    def check_delete(self, client: Connection) -> None:
+    def check_user_delete_ends_sessions_on_all_shards(self, client: Connection) -> None:
         for at, asked in enumerate(self.clients):
             tokens = [f"token-of-another-framework-{at}-{i}" for i in range(12)]
             client.call("USER.CREATE", "put", at, "FIELDS", 1, "email", "a@b")
@@ -216,7 +222,7 @@ class ThreeShardsTest(TablesCase):
             self.assertEqual(call_all(client, [("SESSION.GET", token) for token in tokens]),
                              [None] * 12)
 
-    def check_full_shard(self, client: Connection) -> None:
+    def check_friend_add_reports_a_full_shard(self, client: Connection) -> None:
         here, there = self.ids_at(self.nodes[0])[0], self.ids_at(self.nodes[2])[-1]
         self.nodes[2].call("CONFIG", "SET", "maxmemory", 1)
         with self.assertRaisesRegex(ReplyError, "^PARTIAL Another shard is out of memory"):
@@ -225,7 +231,7 @@ class ThreeShardsTest(TablesCase):
         self.assertIsNone(client.call("FRIEND.ADD", "full", here, there))
         self.assertEqual(client.call("FRIEND.REMOVE", "full", there, here), b"friends")
 
-    def check_deletes_while_full(self, client: Connection) -> None:
+    def check_deletes_work_when_memory_is_full(self, client: Connection) -> None:
         tokens = {user: f"token-of-a-user-to-drop-{user}" for user in range(1, 41)}
         for user, token in tokens.items():
             client.call("USER.CREATE", "drop", user, "FIELDS", 2, "email", user, "username", user)
@@ -244,7 +250,7 @@ class ThreeShardsTest(TablesCase):
         for node in self.nodes:
             node.call("CONFIG", "SET", "maxmemory", 0)
 
-    def check_stopped_shard(self, client: Connection) -> None:
+    def check_table_writes_recover_after_a_shard_outage(self, client: Connection) -> None:
         here, there = self.ids_at(self.nodes[0])[:20], self.ids_at(self.nodes[2])[-1]
         self.nodes[2].kill()
         requests = [("FRIEND.ADD", "away", here[0], there),
@@ -268,7 +274,7 @@ class ThreeShardsTest(TablesCase):
             self.assertEqual(client.call("USER.GET", "away", user) is None, bool(each.exception()))
         call_all(client, requests)
 
-    def check_dedication(self, client: Connection) -> None:
+    def check_shard_can_be_dedicated_to_friendships(self, client: Connection) -> None:
         node = self.nodes[2]
         shard = shard_of(node)
         self.assertNotIn("holds", node.manage("status"))
@@ -284,7 +290,7 @@ class ThreeShardsTest(TablesCase):
         client.call("FRIEND.ADD", "only-friends", 1, 2)
         wait_for(lambda: all(b"only-friends" in each.call("SESSION.NAMESPACES")
                              for each in self.clients))
-        self.check_backup()
+        self.check_merged_backup_contains_all_tables()
         with self.load("back"):
             self.dedicate(shard, "none")
         for each in node.status()["shards"]:
@@ -295,7 +301,7 @@ class ThreeShardsTest(TablesCase):
         self.dedicate(shard, "friends")
         self.check_logins_without(shard, self.tables)
 
-    def check_backup(self) -> None:
+    def check_merged_backup_contains_all_tables(self) -> None:
         self.nodes[0].manage("backup", "a.img")
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="cloakroom-backup-"))
         parts = [word for node in self.nodes
@@ -313,7 +319,7 @@ class ThreeShardsTest(TablesCase):
 
 
 class ReplicasTest(TablesCase):
-    def test_two_shards_with_a_replica_each(self) -> None:
+    def test_tables_survive_failovers_and_the_move_to_a_dedicated_shard(self) -> None:
         self.nodes = self.grow(4, 1)
         tables = Tables(self.connect(self.nodes[0]), "web")
         own = shard_of(self.nodes[0])

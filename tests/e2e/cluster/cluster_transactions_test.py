@@ -43,19 +43,22 @@ class TransactionsTest(ShardsCase):
         for client in map(self.connect, nodes):
             wait_for(lambda: transact(client, [("EXISTS", *KEYS)]).startswith(b"*"))
 
-    def test_three_shards(self):
+    def test_split_transactions_work_across_three_shards(self):
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
         self.assertRegex(transact(client, COUNT_ALL), b"CROSSSLOT .* CLUSTER SET MULTI SPLIT")
         self.split(nodes)
-        for check in (self.check_refusals, self.check_messages_and_silence, self.check_long_queue,
-                      self.check_select_holds_for_all_shards,
-                      self.check_replies_are_those_of_redis, self.check_full_and_dead_shard):
+        for check in (self.check_unsplittable_transactions_are_rejected,
+                      self.check_split_transaction_honors_reply_off_and_publishes_once,
+                      self.check_large_split_transaction_succeeds,
+                      self.check_select_in_a_transaction_applies_to_all_shards,
+                      self.check_split_transaction_replies_match_redis,
+                      self.check_exec_reports_a_full_or_dead_shard):
             with self.subTest(check.__name__):
                 client.call("FLUSHALL")
                 check(nodes)
 
-    def check_refusals(self, nodes):
+    def check_unsplittable_transactions_are_rejected(self, nodes):
         for node in nodes:
             client = self.connect(node)
             client.call("WATCH", KEYS[0])
@@ -72,7 +75,7 @@ class TransactionsTest(ShardsCase):
         self.assertRegex(transact(aware, [("INCR", key) for key in own]), b"CROSSSLOT (?!.*SPLIT)")
         self.assertEqual(nodes[0].call("DBSIZE"), 0)
 
-    def check_messages_and_silence(self, nodes):
+    def check_split_transaction_honors_reply_off_and_publishes_once(self, nodes):
         client = self.connect(nodes[0])
         client.send("CLIENT", "REPLY", "OFF")
         client.send_bytes(b"".join(map(encode, [("MULTI",), *COUNT_ALL, ("EXEC",)])))
@@ -85,7 +88,7 @@ class TransactionsTest(ShardsCase):
                          ["", "", "calls=1,"])
         self.assertEqual([node.info("cmdstat_exec")[:8] for node in nodes], ["calls=1,"] * 3)
 
-    def check_select_holds_for_all_shards(self, nodes):
+    def check_select_in_a_transaction_applies_to_all_shards(self, nodes):
         """A transaction of one slot goes to one shard, and the next commands to all."""
         client = self.connect(nodes[0])
         for db, key in enumerate(KEYS):
@@ -93,11 +96,11 @@ class TransactionsTest(ShardsCase):
             client.send_bytes(b"".join(map(encode, commands)))
             self.assertEqual([client.read() for _ in commands][4:], [1] * len(KEYS))
 
-    def check_long_queue(self, nodes):
+    def check_large_split_transaction_succeeds(self, nodes):
         reply = transact(self.connect(nodes[0]), [("SET", i, i) for i in range(20000)])
         self.assertEqual(reply, b"*20000\r\n" + b"+OK\r\n" * 20000)
 
-    def check_replies_are_those_of_redis(self, nodes):
+    def check_split_transaction_replies_match_redis(self, nodes):
         servers.need_model()
         draw = random.Random(1)
         with servers.redis() as redis:
@@ -112,7 +115,7 @@ class TransactionsTest(ShardsCase):
                                     for each in pair)
                     self.assertEqual(ours, theirs, commands)
 
-    def check_full_and_dead_shard(self, nodes):
+    def check_exec_reports_a_full_or_dead_shard(self, nodes):
         client = self.connect(nodes[0])
         nodes[1].call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1)
         self.assertRegex(transact(client, COUNT_ALL), b"^-PARTIAL .* OOM")
@@ -124,7 +127,7 @@ class TransactionsTest(ShardsCase):
         self.assertEqual(nodes[0].info("cmdstat_incr"), before)
 
     @slow
-    def test_a_cluster_grows_under_transactions(self):
+    def test_split_transactions_keep_working_while_a_shard_is_added(self):
         nodes = self.form(3)
         primary, replica, _ = nodes_of(nodes, 0)
         client = self.connect(replica)

@@ -21,16 +21,22 @@ def handles(client: Connection, ns: str, user: str) -> set[bytes]:
 
 
 class UsersTest(ShardsCase):
-    def test_users_with_sessions_in_all_shards(self) -> None:
+    def test_session_limits_and_revocations_apply_across_shards(self) -> None:
         self.nodes = self.grow(3, 0)
         self.clients = [self.connect(node) for node in self.nodes]
-        for check in (self.check_eviction, self.check_refusal, self.check_all_ways_to_log_in,
-                      self.check_logins_at_once, self.check_lowered_cap, self.check_revocation,
-                      self.check_large_visitor, self.check_transaction, self.check_dead_shard):
+        for check in (self.check_session_limit_evicts_the_oldest_session,
+                      self.check_session_limit_rejects_further_logins,
+                      self.check_every_login_command_reports_its_evictions,
+                      self.check_concurrent_logins_respect_the_session_limit,
+                      self.check_lowered_session_limit_evicts_all_excess_sessions,
+                      self.check_revocation_rejects_earlier_logins_on_all_shards,
+                      self.check_login_of_an_oversized_session_evicts_nothing,
+                      self.check_transaction_cannot_bypass_the_session_limit,
+                      self.check_session_commands_report_a_dead_shard):
             with self.subTest(check.__name__):
                 check(self.clients[0])
 
-    def check_eviction(self, client: Connection) -> None:
+    def check_session_limit_evicts_the_oldest_session(self, client: Connection) -> None:
         client.call("SESSION.POLICY", "evict", "SET", "max", 3)
         for i in range(30):
             self.clients[i % 3].call("SESSION.PUT", "evict", token("ana", i), "ana")
@@ -44,7 +50,7 @@ class UsersTest(ShardsCase):
         client.call("SESSION.PUT", "evict", token("ana", 29), "ana", "FIELDS", 1, "cart", 3)
         self.assertEqual(len(handles(client, "evict", "ana")), 3, "a replacement evicts nothing")
 
-    def check_refusal(self, client: Connection) -> None:
+    def check_session_limit_rejects_further_logins(self, client: Connection) -> None:
         client.call("SESSION.POLICY", "reject", "SET", "max", 4, "on-limit", "reject")
         for i in range(4):
             client.call("SESSION.PUT", "reject", token("ben", i), "ben")
@@ -59,7 +65,7 @@ class UsersTest(ShardsCase):
             self.assertIsNotNone(client.call("SESSION.GET", visitor))
         self.assertEqual(handles(client, "reject", "ben"), before)
 
-    def check_all_ways_to_log_in(self, client: Connection) -> None:
+    def check_every_login_command_reports_its_evictions(self, client: Connection) -> None:
         """Each names the sessions that it has evicted, wherever they were."""
         for i in range(12):
             user = f"cy {i}"
@@ -78,7 +84,7 @@ class UsersTest(ShardsCase):
             self.assertIn(made[b"handle"], after)
             self.assertEqual(sorted(made[b"evicted"]), sorted(before - after))
 
-    def check_logins_at_once(self, client: Connection) -> None:
+    def check_concurrent_logins_respect_the_session_limit(self, client: Connection) -> None:
         def logs_in(ns: str, number: int) -> bool:
             try:
                 self.nodes[number % 3].call("SESSION.PUT", ns, token(ns, number), "dora")
@@ -94,7 +100,7 @@ class UsersTest(ShardsCase):
                 self.assertEqual(sum(pool.map(logs_in, [ns] * 24, range(24))), made)
             self.assertEqual(len(handles(client, ns, "dora")), 2)
 
-    def check_lowered_cap(self, client: Connection) -> None:
+    def check_lowered_session_limit_evicts_all_excess_sessions(self, client: Connection) -> None:
         """Each shard has more sessions than it lists at once."""
         for i in range(1200):
             client.call("SESSION.PUT", "many", token("bot", i), "bot")
@@ -102,7 +108,7 @@ class UsersTest(ShardsCase):
         self.assertEqual(len(made[b"evicted"]), 1000)
         self.assertEqual(len(handles(client, "many", "bot")), 5)
 
-    def check_revocation(self, client: Connection) -> None:
+    def check_revocation_rejects_earlier_logins_on_all_shards(self, client: Connection) -> None:
         """Only the user's shard has heard of it, because the namespace had no sessions."""
         checked_at = int(time.time() * 1000) - 5
         client.call("SESSION.REVOKE", "late", "eve", "ALL")
@@ -119,7 +125,7 @@ class UsersTest(ShardsCase):
             client.call("SESSION.PUT", "late", token("eve", i), "eve", "AUTHAT",
                         checked_at + 60_000)
 
-    def check_large_visitor(self, client: Connection) -> None:
+    def check_login_of_an_oversized_session_evicts_nothing(self, client: Connection) -> None:
         """A login that cannot reach the user's shard evicts nothing."""
         client.call("SESSION.POLICY", "large", "SET", "max", 1, "max-bytes", 4 << 20)
         client.call("SESSION.PUT", "large", token("fay", 0), "fay")
@@ -133,12 +139,12 @@ class UsersTest(ShardsCase):
                 self.assertIsNotNone(client.call("SESSION.GET", visitor, "NODATA"))
         self.assertEqual(refused, 2)
 
-    def check_transaction(self, client: Connection) -> None:
+    def check_transaction_cannot_bypass_the_session_limit(self, client: Connection) -> None:
         client.call("MULTI")
         client.call("SESSION.CREATE", "evict", "ana")
         self.assertRegex(str(client.call("EXEC")[0]), "^CROSSSLOT .* the session limit")
 
-    def check_dead_shard(self, client: Connection) -> None:
+    def check_session_commands_report_a_dead_shard(self, client: Connection) -> None:
         owners = {slot: primary[1] for first, last, primary in client.call("CLUSTER", "SLOTS")
                   for slot in range(first, last + 1)}
         user = next(name for name in map(str, range(1000))

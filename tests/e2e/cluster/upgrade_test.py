@@ -22,6 +22,8 @@ OLD_BUILD = os.environ.get("CLOAKROOM_OLD_BUILD", "")
 
 
 class UpgradeCase(ShardsCase):
+    needs_failover = True
+
     def form_old(self, count: int) -> list[Node]:
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
             return self.form(count)
@@ -34,7 +36,7 @@ class UpgradeCase(ShardsCase):
 
 
 class AnyRelease(UpgradeCase):
-    def test_nodes_are_replaced_one_by_one(self) -> None:
+    def test_rolling_upgrade_causes_no_client_errors(self) -> None:
         nodes = self.form_old(3)
         first = nodes[0]
         site = Site(first, "site")
@@ -60,7 +62,7 @@ class AnyRelease(UpgradeCase):
         self.assertEqual(site.end(), {})
         self.assertEqual(nodes[3].call("GET", "old"), b"value")
 
-    def test_a_cluster_with_an_old_node_grows(self) -> None:
+    def test_mixed_version_cluster_can_add_a_shard(self) -> None:
         nodes = self.form_old(3)
         for node in nodes[:2]:
             node.server.stop()
@@ -101,7 +103,7 @@ class SeveralShards(UpgradeCase):
 
 
 class From040(SeveralShards):
-    def test_the_session_limit_holds_between_old_and_new_primaries(self) -> None:
+    def test_session_limit_holds_across_primaries_of_different_versions(self) -> None:
         """An old primary could not read a login that names the sessions to evict."""
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
             nodes = self.grow(2, 0)
@@ -119,7 +121,7 @@ class From040(SeveralShards):
 
 
 class From030(SeveralShards):
-    def test_the_commands_of_drop_in_stores_wait_for_the_last_old_node(self) -> None:
+    def test_session_save_and_load_are_rejected_until_all_nodes_are_upgraded(self) -> None:
         """As a primary, it would not find the session of a short id to destroy it."""
         last, *others = self.form_old(3)
         for node in others:
@@ -137,7 +139,7 @@ class From030(SeveralShards):
 
 
 class From020(SeveralShards):
-    def test_an_upgraded_cluster_keeps_its_ranges(self) -> None:
+    def test_upgraded_cluster_keeps_its_slot_ranges(self) -> None:
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
             nodes = self.grow(3, 0)
         before = owners(nodes[0])
@@ -150,7 +152,7 @@ class From020(SeveralShards):
         self.assertEqual(nodes[0].status()["slots_to_move"], 0)
         wait_for(lambda: owners(nodes[0]) == before)
 
-    def test_an_old_node_suspends_the_ring_of_a_new_cluster(self) -> None:
+    def test_ring_placement_is_suspended_while_a_node_runs_an_old_version(self) -> None:
         first = self.grow(2, 0)[0]
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
             old = self.join_one(first)
@@ -163,7 +165,7 @@ class From020(SeveralShards):
         wait_for(lambda: first.status()["placement"] == "ring")
         self.assertEqual(first.status()["slots_to_move"], 0)
 
-    def test_a_backup_with_an_old_node_warns(self) -> None:
+    def test_backup_of_a_mixed_version_cluster_warns_that_it_is_not_consistent(self) -> None:
         nodes = self.form_old(3)
         nodes.append(self.join_one(nodes[0]))
         wait_for(lambda: is_level(nodes[0], 2) and is_level(nodes[3], 2))
@@ -189,7 +191,7 @@ class From010(UpgradeCase):
                  and primary_of(nodes) is not last)
         return last, others
 
-    def test_lists_and_sorted_sets_wait_for_the_last_old_node(self) -> None:
+    def test_lists_and_sorted_sets_are_rejected_until_all_nodes_are_upgraded(self) -> None:
         """It could not read them in the log."""
         last, others = self.upgrade_all_but_one()
         last.insist("SADD", "set", 1)
@@ -209,7 +211,7 @@ class From010(UpgradeCase):
             last.call(*words)
         self.assertEqual(last.call("DBSIZE"), 2 + len(writes))
 
-    def test_tables_wait_for_the_last_old_node(self) -> None:
+    def test_table_commands_are_rejected_until_all_nodes_are_upgraded(self) -> None:
         """It could read neither their rows, nor friend slots, nor rules that name them."""
         last, others = self.upgrade_all_but_one()
         nodes = [last, *others]
@@ -242,7 +244,7 @@ class From010(UpgradeCase):
         self.assertEqual(nodes[3].call("FRIEND.CHECK", "web", 2, 1), [b"friends"])
         self.assertEqual(nodes[3].call("USER.FIND", "web", "email", "a@b")[1], b"1")
 
-    def test_scripts_and_key_events_spread_when_the_last_old_node_is_upgraded(self) -> None:
+    def test_scripts_and_notification_settings_propagate_once_all_nodes_are_upgraded(self) -> None:
         last, others = self.upgrade_all_but_one()
         nodes, option = [last, *others], "notify-keyspace-events"
         sha = last.insist("SCRIPT", "LOAD", "return 7")

@@ -80,7 +80,7 @@ class BlockingTest(unittest.TestCase):
     def assert_replies(self, clients: list[Connection], *replies: typing.Any) -> None:
         self.assertEqual([texts(client.read()) for client in clients], list(replies))
 
-    def test_the_first_to_come_is_served_first_when_the_push_is_complete(self) -> None:
+    def test_blocked_clients_are_served_in_arrival_order_after_a_push(self) -> None:
         waiters = [self.waiter(line) for line in (
             "BLPOP other k k 0", "BLMPOP 0 2 k other RIGHT COUNT 2", "BRPOPLPUSH k to 0",
             "BRPOP k 0", "BLPOP k 0")]
@@ -91,7 +91,7 @@ class BlockingTest(unittest.TestCase):
         self.do("RPUSH k e|RPUSH k f|RPUSH k g")
         self.assert_replies([*waiters[3:], waiters[0]], ["k", "e"], ["k", "f"], ["k", "g"])
 
-    def test_each_gets_the_type_and_the_database_that_it_waits_for(self) -> None:
+    def test_blocked_clients_wake_only_for_their_key_type_and_database(self) -> None:
         elsewhere, modern = self.connect(self.front), self.connect(self.front)
         elsewhere.call("SELECT", 1)
         modern.call("HELLO", 3)
@@ -102,7 +102,7 @@ class BlockingTest(unittest.TestCase):
         self.do("RPUSH k d|SELECT 1|ZADD k 1 e")
         self.assert_replies(waiters[:2], ["k", "e", "1"], ["k", "d"])
 
-    def test_a_timeout_ends_the_wait_and_not_earlier(self) -> None:
+    def test_blocking_commands_return_nil_only_after_their_timeout(self) -> None:
         patient = self.waiter("BLPOP k 1000")
         for protocol, nothing in ((2, b"*-1\r\n"), (3, b"_\r\n")):
             client = self.connect(self.front)
@@ -114,7 +114,7 @@ class BlockingTest(unittest.TestCase):
         self.assertEqual(self.do("RPUSH k a b|LLEN k"), 1)
         self.assert_replies([patient], ["k", "a"])
 
-    def test_the_timeout_of_an_earlier_wait_ends_no_later_one(self) -> None:
+    def test_blpop_timeout_does_not_affect_the_next_blocking_command(self) -> None:
         waiter = self.connect(self.front)
         send(waiter, "BLPOP k 0.2|BLPOP later 0")
         wait_for(self.waiting)
@@ -123,7 +123,7 @@ class BlockingTest(unittest.TestCase):
         self.assert_replies([waiter], ["later", "b"])
 
     @slow
-    def test_who_waits_is_not_idle(self) -> None:
+    def test_idle_timeout_skips_blocked_clients(self) -> None:
         waiter, idle = self.waiter("BLPOP k 0"), self.connect(self.front)
         admin = self.connect(self.front)
         admin.call("HELLO", 3)
@@ -134,7 +134,7 @@ class BlockingTest(unittest.TestCase):
         self.connect(self.executor).call("RPUSH", "k", "a")
         self.assert_replies([waiter], ["k", "a"])
 
-    def test_a_wait_outlasts_a_time_in_which_writes_are_refused(self) -> None:
+    def test_blocked_client_keeps_waiting_while_writes_are_refused(self) -> None:
         waiter = self.waiter("BLMOVE k to LEFT LEFT 0")
         for option in ("maxmemory", "min-replicas-to-write"):
             self.do(f"CONFIG SET {option} 9|CLIENT PAUSE 10000 WRITE|CLIENT UNPAUSE")
@@ -143,14 +143,14 @@ class BlockingTest(unittest.TestCase):
         self.do("RPUSH k a")
         self.assert_replies([waiter], "a")
 
-    def test_transactions_and_scripts_do_not_wait(self) -> None:
+    def test_blocking_commands_return_immediately_in_transactions_and_scripts(self) -> None:
         self.client = self.connect(self.front)
         lines = "|".join(line.format(0) for line in WAITS)
         self.assertEqual(self.do(f"MULTI|{lines}|EXEC"), [None] * len(WAITS))
         for line in ("BLMPOP 0 1 k LEFT", "BZMPOP 0 1 k MIN"):
             self.assertIsNone(self.do(f"EVAL return(redis.call(unpack(ARGV))) 0 {line}"))
 
-    def test_nobody_is_served_amid_a_transaction_or_a_script(self) -> None:
+    def test_blocked_clients_are_not_served_in_the_middle_of_a_transaction_or_script(self) -> None:
         waiter = self.waiter("BLPOP k 0")
         self.assertEqual(self.do("MULTI|RPUSH k a|LPOP k|RPUSH k b|DEL k|EXEC"), [1, "a", 1, 1])
         self.assertEqual(self.do("EVAL redis.call('RPUSH','k','c')return(redis.call('LPOP','k'))"
@@ -158,7 +158,7 @@ class BlockingTest(unittest.TestCase):
         self.do("MULTI|RPUSH k d|PEXPIREAT k 1|EXEC|MULTI|RPUSH k e|LPUSH k f|EXEC")
         self.assert_replies([waiter], ["k", "f"])
 
-    def test_a_key_may_appear_in_any_way(self) -> None:
+    def test_blocked_client_wakes_whichever_command_creates_its_key(self) -> None:
         for lines in ("RENAME l k", "RENAMENX l k", "COPY l k", "SORT l STORE k", "RPOPLPUSH l k",
                       "SET k text|COPY l k REPLACE", "EVAL redis.call('LPUSH','k',1) 1 k",
                       "EVAL redis.call('RESTORE','k',0,redis.call('DUMP','l')) 2 k l",
@@ -173,7 +173,7 @@ class BlockingTest(unittest.TestCase):
                 self.assert_replies([waiter], ["k", "1"] if is_list else ["k", "1", "2"])
                 self.assertEqual(self.do("SELECT 0|EXISTS k"), 0)
 
-    def test_an_element_passes_a_chain_of_moves_before_the_next_command(self) -> None:
+    def test_chained_blmoves_complete_before_the_next_command(self) -> None:
         waiters = [self.waiter(f"BLMOVE {number} {(number + 1) % 20} LEFT RIGHT 0")
                    for number in reversed(range(20))]
         watcher = self.connect(self.front)
@@ -183,12 +183,12 @@ class BlockingTest(unittest.TestCase):
         send(watcher, "MULTI|EXEC")
         self.assert_replies([watcher] * 2, "OK", None)
 
-    def test_a_move_to_another_type_leaves_the_element_to_the_next(self) -> None:
+    def test_blmove_to_a_key_of_the_wrong_type_leaves_the_element_for_the_next_client(self) -> None:
         waiters = [self.waiter("BLMOVE k to LEFT LEFT 0"), self.waiter("BLPOP k 0")]
         self.do("SET to text|RPUSH k a")
         self.assert_replies(waiters, "WRONGTYPE", ["k", "a"])
 
-    def test_commands_behind_a_waiting_one_wait_too(self) -> None:
+    def test_blpop_delays_the_commands_pipelined_after_it(self) -> None:
         waiter = self.waiter("INCR n|BLPOP k 0|INCR n|BLPOP k 0|INCR n")
         self.assert_replies([waiter], 1)
         send(waiter, "PING")
@@ -200,7 +200,7 @@ class BlockingTest(unittest.TestCase):
         self.do("RPUSH k b")
         self.assert_replies([waiter] * 3, ["k", "b"], 3, "PONG")
 
-    def test_a_client_that_has_gone_pops_nothing(self) -> None:
+    def test_blocked_client_consumes_no_element_after_it_disconnects(self) -> None:
         for behind in ("", "|PING", "|ECHO " + "x" * 50_000):
             self.waiter("BLPOP k 0" + behind).close()
             self.await_waiting(0)
@@ -211,7 +211,7 @@ class BlockingTest(unittest.TestCase):
         self.await_waiting(0)
         self.assertEqual(self.do("RPUSH k a|LLEN k"), 1)
 
-    def test_client_unblock_ends_a_wait(self) -> None:
+    def test_client_unblock_wakes_a_blocked_client(self) -> None:
         waiter, admin = self.connect(self.front), self.connect(self.front)
         number = waiter.call("CLIENT", "ID")
         for how, reply in (((), None), (("TIMEOUT",), None), (("ERROR",), "UNBLOCKED")):
@@ -223,14 +223,14 @@ class BlockingTest(unittest.TestCase):
         self.assertEqual(self.do("RPUSH k a|LLEN k"), 1)
         self.assertNotRegex(self.do("CLIENT LIST"), " flags=[A-Za-z]*b")
 
-    def test_a_server_that_becomes_a_replica_ends_all_waits(self) -> None:
+    def test_replicaof_unblocks_clients_with_an_error(self) -> None:
         waiter = self.waiter("BLPOP k 0")
         self.addCleanup(self.do, "REPLICAOF NO ONE")
         self.do(f"REPLICAOF 127.0.0.1 {servers.free_port()}")
         self.assert_replies([waiter], "UNBLOCKED")
 
     @slow
-    def test_each_of_a_crowd_gets_one_element(self) -> None:
+    def test_blpop_gives_one_element_to_each_of_thousands_of_clients(self) -> None:
         if resource.getrlimit(resource.RLIMIT_NOFILE)[0] < CROWD + 200:
             self.skipTest("too few open files are allowed")
         waiters = []
@@ -246,7 +246,7 @@ class BlockingTest(unittest.TestCase):
 
 
 class RedisTest(BlockingTest):
-    test_each_of_a_crowd_gets_one_element = None  # it expects nothing new
+    test_blpop_gives_one_element_to_each_of_thousands_of_clients = None  # needs no comparison
 
     @classmethod
     def setUpClass(cls) -> None:

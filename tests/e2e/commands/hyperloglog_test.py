@@ -31,7 +31,7 @@ def dense_value(rng, least):
 
 
 class OneServer(ReplicaCase):
-    def test_bytes_and_counts_are_those_of_redis_also_at_a_follower(self):
+    def test_hyperloglog_bytes_and_counts_match_redis(self):
         servers.need_model()
         redis = self.enterContext(servers.redis("--repl-diskless-sync-delay", 0))
         theirs = redis.connect()
@@ -64,7 +64,7 @@ class OneServer(ReplicaCase):
         wait_for(lambda: follower.raw("GET", "damaged") == theirs.raw("GET", "damaged"))
         self.assertEqual(ours.call("PFSELFTEST"), b"OK")
 
-    def test_a_malformed_value_is_refused_and_left_alone(self):
+    def test_malformed_hyperloglog_is_rejected_and_left_unchanged(self):
         _, client = self.start()
         runs = (b"", b"\x7f", b"\x7f\xfe", b"\x7f\xff\x80", b"\x7f\xfe\x40", b"\x7f\xff" * 200_000)
         headers = (b"", b"HYLL", b"HYLL" + bytes(99), b"HYLL\2" + bytes(12299))
@@ -77,13 +77,13 @@ class OneServer(ReplicaCase):
                     self.assertIn(error, client.raw(*line.split()), line)
                 self.assertEqual(client.call("MGET", "k", "o"), [value, None])
 
-    def test_a_merge_without_sources_needs_the_right_to_its_key(self):
+    def test_pfmerge_without_sources_checks_the_acl_of_its_destination(self):
         _, client = self.start()
         client.call("ACL", "SETUSER", "default", "resetkeys", "~mine")
         self.assertEqual(client.call("PFMERGE", "mine"), b"OK")
         self.assertIn(b"-NOPERM", client.raw("PFMERGE", "other"))
 
-    def test_counts_where_nothing_may_be_written(self):
+    def test_pfcount_works_when_writes_are_not_allowed(self):
         (server, client), (_, replica) = self.start(), self.start()
         self.follow(replica, server.port)
         client.call("PFADD", "k", *"abc")
@@ -101,7 +101,7 @@ class OneServer(ReplicaCase):
 
     # Each addition shifts the rest of a sparse value, so together they log far more than it holds.
     @slow
-    def test_a_transaction_may_outgrow_the_reserve_of_the_log(self):
+    def test_pfadd_transaction_can_exceed_the_reserved_log_space(self):
         client = self.enterContext(servers.cloakroom("--appendonly", "yes")).connect()
         self.addCleanup(client.close)
         client.call("MULTI")
@@ -109,7 +109,7 @@ class OneServer(ReplicaCase):
             send_all(client, [("PFADD", key, element) for element in range(1600)])
         self.assertEqual({str(reply) for reply in client.call("EXEC")}, {"0", "1"})
 
-    def test_a_dense_value_is_not_logged_again(self):
+    def test_pfadd_does_not_log_the_whole_dense_value(self):
         (server, client), (_, replica) = self.start("--hll-sparse-max-bytes", 0), self.start()
         self.follow(replica, server.port)
         client.call("PFADD", "k", "a")
@@ -123,7 +123,7 @@ class OneServer(ReplicaCase):
 
 
 class Shards(ShardsCase):
-    def test_keys_of_any_slots_are_counted_together(self):
+    def test_pfcount_merges_keys_from_different_shards(self):
         nodes = self.grow(2, 0)
         client = self.connect(nodes[0])
         days = [f"logins:{day}" for day in range(8)]

@@ -35,7 +35,7 @@ class LongScripts(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    def test_others_can_connect_and_end_a_script_whose_client_has_gone(self) -> None:
+    def test_script_kill_works_from_a_new_connection_after_the_caller_disconnects(self) -> None:
         server = self.start()
         runs, asks = server.connect(), self.connect(server)
         runs.send("EVAL", FOREVER, 0)
@@ -51,7 +51,7 @@ class LongScripts(unittest.TestCase):
         while b"cmd=eval" in comes.call("CLIENT", "LIST"):
             pass
 
-    def test_commands_sent_behind_a_script_are_answered_in_order(self) -> None:
+    def test_commands_pipelined_after_a_killed_script_are_answered_in_order(self) -> None:
         server = self.start()
         runs, asks = self.connect(server), self.connect(server)
         runs.send("EVAL", FOREVER, 0)
@@ -62,7 +62,7 @@ class LongScripts(unittest.TestCase):
         self.assertTrue(runs.read_raw().startswith(b"-ERR Script killed by user"))
         self.assertEqual([runs.read() for _ in range(50)], [b"%d" % i for i in range(50)])
 
-    def test_a_script_is_killed_within_a_pattern_and_between_slow_calls(self) -> None:
+    def test_script_kill_interrupts_pattern_matching_and_slow_string_functions(self) -> None:
         server = self.start()
         runs, asks = self.connect(server), self.connect(server)
         slow_calls = ("s:find(p)", "s:match(p)", "s:gmatch(p)()", "s:gsub(p, '')",
@@ -74,7 +74,7 @@ class LongScripts(unittest.TestCase):
             self.assertEqual(asks.call("SCRIPT", "KILL"), b"OK")
             self.assertIn(b"killed", runs.read_raw(), call)
 
-    def test_a_killed_script_leaves_the_rest_of_its_transaction(self) -> None:
+    def test_script_kill_lets_the_rest_of_the_transaction_run(self) -> None:
         server = self.start()
         runs, asks = self.connect(server), self.connect(server)
         for words in (("MULTI",), ("SET", "a", 1), ("EVAL", FOREVER, 0), ("SET", "b", 2)):
@@ -101,7 +101,7 @@ class LongScripts(unittest.TestCase):
         self.assertEqual(self.connect(again).call("KEYS", "*"), [b"before"])
 
     @slow
-    def test_a_signal_waits_for_the_end_of_the_script(self) -> None:
+    def test_sigterm_waits_for_a_running_script_to_finish(self) -> None:
         folder = tempfile.mkdtemp(prefix="cloakroom-test-")
         server = self.start(folder=folder)
         runs, asks = self.connect(server), self.connect(server)
@@ -117,7 +117,7 @@ class LongScripts(unittest.TestCase):
         again = self.start(folder=folder)
         self.assertEqual(self.connect(again).call("MGET", "a", "b"), [b"1", b"2"])
 
-    def test_a_replica_gets_all_changes_of_a_script_or_none(self) -> None:
+    def test_script_writes_are_replicated_atomically(self) -> None:
         primary = self.start()
         replica = self.start("--replicaof", f"127.0.0.1 {primary.port}")
         writes, reads = self.connect(primary), self.connect(replica)
@@ -141,27 +141,27 @@ class Settings(unittest.TestCase):
         self.client = self.enterContext(servers.cloakroom()).connect()
         self.addCleanup(self.client.close)
 
-    def test_the_memory_of_scripts_can_be_set_while_they_are_in_use(self) -> None:
+    def test_script_memory_limit_can_be_changed_at_runtime(self) -> None:
         take = ("EVAL", "return #string.rep('x', 2e7)", 0)
         self.assertEqual(self.client.call(*take), 20_000_000)
         self.client.call("CONFIG", "SET", "script-memory-max", "1mb")
         self.assertRaisesRegex(ReplyError, "not enough memory", self.client.call, *take)
         self.assertEqual(self.client.call("EVAL", "return 1", 0), 1)
 
-    def test_an_error_of_a_command_is_counted_once(self) -> None:
+    def test_errorstats_counts_a_command_error_in_a_script_once(self) -> None:
         self.client.call("SET", "text", "x")
         self.client.call("CONFIG", "RESETSTAT")
         self.client.raw("EVAL", "return redis.call('INCR', 'text')", 0)
         self.assertIn(b"errorstat_ERR:count=1\r", self.client.call("INFO", "errorstats"))
 
-    def test_a_script_that_only_reads_runs_while_writes_are_paused(self) -> None:
+    def test_read_only_script_runs_while_writes_are_paused(self) -> None:
         self.client.call("CLIENT", "PAUSE", 100_000_000, "WRITE")
         self.assertEqual(self.client.call("EVAL", "#!lua flags=no-writes\nreturn 1", 0), 1)
         self.client.call("CLIENT", "UNPAUSE")
 
 
 class Secrets(unittest.TestCase):
-    def test_tokens_stay_out_of_traces(self) -> None:
+    def test_tokens_in_scripts_are_hidden_from_monitor_slowlog_and_the_log(self) -> None:
         with servers.cloakroom("--slowlog-log-slower-than", 0) as server:
             client, watcher = server.connect(), server.connect()
             watcher.call("MONITOR")

@@ -144,31 +144,31 @@ class Compared(unittest.TestCase):
 
 class Scripts(Compared):
     @slow
-    def test_values_convert_alike(self) -> None:
+    def test_lua_value_conversions_match_redis(self) -> None:
         self.same_scripts(script_cases.CONVERSIONS)
 
-    def test_errors_read_alike(self) -> None:
+    def test_script_error_messages_match_redis(self) -> None:
         self.same_scripts(script_cases.ERRORS)
 
-    def test_redis_api(self) -> None:
+    def test_lua_server_api_matches_redis(self) -> None:
         self.same_scripts(script_cases.REDIS_API)
 
     @slow
-    def test_lua_libraries(self) -> None:
+    def test_lua_standard_libraries_match_redis(self) -> None:
         self.same_scripts(script_library_cases.LUA)
 
-    def test_random_patterns(self) -> None:
+    def test_lua_random_patterns_give_the_same_results_as_in_redis(self) -> None:
         for seed in range(5):
             self.same("EVAL", RANDOM_PATTERNS, 0, seed)
 
     @slow
-    def test_added_libraries(self) -> None:
+    def test_lua_extension_libraries_match_redis(self) -> None:
         self.same_scripts(script_library_cases.ADDED)
 
-    def test_sandbox(self) -> None:
+    def test_lua_sandbox_restrictions_match_redis(self) -> None:
         self.same_scripts(script_sandbox_cases.SANDBOX)
 
-    def test_commands(self) -> None:
+    def test_eval_and_script_commands_match_redis(self) -> None:
         for name, row in script_command_cases.ROWS.items():
             for protocol in (2, 3):
                 self.fresh(protocol)
@@ -177,12 +177,12 @@ class Scripts(Compared):
             with self.subTest(name):
                 self.tell()
 
-    def test_numbers_of_a_new_server_are_random_alike(self) -> None:
+    def test_math_random_matches_redis(self) -> None:
         """Each goes on where the script before has stopped, also after SCRIPT FLUSH."""
         for words in (DRAW, DRAW, ("SCRIPT", "FLUSH"), DRAW):
             self.same(*words)
 
-    def test_random_scripts(self) -> None:
+    def test_random_scripts_give_the_same_results_as_in_redis(self) -> None:
         for seed in range(4 * int(os.environ.get("CLOAKROOM_TEST_SEEDS", "1"))):
             scripts = script_grammar.Scripts(seed)
             self.fresh(2 + seed % 2)
@@ -192,7 +192,7 @@ class Scripts(Compared):
             with self.subTest(seed=seed):
                 self.tell()
 
-    def test_deep_replies(self) -> None:
+    def test_deeply_nested_script_replies_match_redis(self) -> None:
         """Lua's stack sets the depth; the table within itself is cut off there."""
         for script in ("local t = {} t[1] = t return t",
                        "local t = {} t[1] = {map = {a = t}} return t",
@@ -200,7 +200,7 @@ class Scripts(Compared):
             self.assertEqual(*(all_of(connection, script) for connection in self.both))
 
     @slow
-    def test_a_script_that_goes_on_for_long(self) -> None:
+    def test_busy_script_errors_and_script_kill_match_redis(self) -> None:
         """Meanwhile other clients are refused. The script can be killed until it has written."""
         other = (self.ours.connect(), self.theirs.connect())
         for connection in (*self.both, *other):
@@ -249,7 +249,7 @@ class Unharmed(unittest.TestCase):
             with self.subTest(script):
                 self.assertNotIn(b"harmed", all_of(self.client, script))
 
-    def test_published_faults(self) -> None:
+    def test_known_lua_exploits_do_not_harm_the_server(self) -> None:
         for fault, table in script_sandbox_cases.PUBLISHED.items():
             with self.subTest(fault):
                 self.run_all(table)
@@ -258,7 +258,7 @@ class Unharmed(unittest.TestCase):
                     self.assertEqual(self.client.call("EVAL", "return ('x'):upper()", 0), b"X")
 
     @unittest.skipIf(os.environ.get("CLOAKROOM_SCRIPT_PEER") == "redis", "Redis 7.0.15 ends")
-    def test_errors_that_end_redis(self) -> None:
+    def test_scripts_that_crash_redis_do_not_crash_cloakroom(self) -> None:
         self.run_all(script_sandbox_cases.ENDS_REDIS)
 
 

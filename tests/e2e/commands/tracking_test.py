@@ -53,7 +53,7 @@ class ServerTest(unittest.TestCase):
         return Cache(self, self.server.connect(), *mode)
 
     @slow
-    def test_random_commands_get_the_replies_and_messages_of_redis(self) -> None:
+    def test_client_tracking_matches_redis_for_random_commands(self) -> None:
         servers.need_model()
         model = self.enterContext(servers.redis())
         modes = ["OFF", "OFF", "ON", "ON NOLOOP", "ON OPTIN", "ON OPTOUT", "ON OPTIN OPTOUT",
@@ -81,7 +81,7 @@ class ServerTest(unittest.TestCase):
                 seen.append(replies)
             self.assertEqual(seen[0], seen[1], (step, lines))
 
-    def test_expiry_and_eviction_pass_noloop(self) -> None:
+    def test_tracking_reports_expiry_and_eviction_despite_noloop(self) -> None:
         cache = self.cache("BCAST", "NOLOOP")
         cache.call("SET", "short", 1, "PX", 1)
         self.assertEqual(cache.take(1), [b"short"])
@@ -94,7 +94,7 @@ class ServerTest(unittest.TestCase):
         cache.call("CONFIG", "SET", "maxmemory", 0)  # or eviction may go on between the two reads
         self.assertEqual(len(cache.take()), 41 - cache.call("DBSIZE"))
 
-    def test_a_full_table_invalidates_its_oldest_keys(self) -> None:
+    def test_full_tracking_table_invalidates_its_oldest_keys(self) -> None:
         cache = self.cache()
         cache.call("CONFIG", "SET", "tracking-table-max-keys", 5)
         cache.call("MGET", *KEYS)
@@ -104,7 +104,7 @@ class ServerTest(unittest.TestCase):
             cache.call("GET", f"{number:0100000}")
         self.assertGreater(len(cache.take()), 25)
 
-    def test_sessions_are_not_tracked(self) -> None:
+    def test_client_tracking_ignores_sessions(self) -> None:
         cache, broadcast = self.cache(), self.cache("BCAST")
         token = self.other.call("SESSION.CREATE", "web", "ana")[1]
         cache.call("SESSION.GET", token)
@@ -113,7 +113,7 @@ class ServerTest(unittest.TestCase):
         self.other.call("SESSION.DESTROY", token)
         self.assertEqual(cache.take() + broadcast.take(), [])
 
-    def test_no_client_learns_a_key_that_it_may_not_read(self) -> None:
+    def test_tracking_never_reveals_a_key_that_the_client_may_not_read(self) -> None:
         self.other.call("ACL", "SETUSER", "app", "on", ">pw", "+@all", "~a*", "%W~w*")
         limited = self.server.connect()
         limited.call("AUTH", "app", "pw")
@@ -127,7 +127,7 @@ class ServerTest(unittest.TestCase):
         send_all(self.other, [["INCR", "a"]] * 2)
         self.assertEqual(cache.take(), [None])
 
-    def test_redirect_to_a_subscriber_that_leaves(self) -> None:
+    def test_tracking_reports_a_broken_redirect_when_the_subscriber_disconnects(self) -> None:
         target = self.other.call("CLIENT", "ID")
         self.other.call("SUBSCRIBE", "__redis__:invalidate")
         cache = self.cache("BCAST", "REDIRECT", target)
@@ -140,7 +140,7 @@ class ServerTest(unittest.TestCase):
         cache.call("RESET")
         self.assertEqual(cache.call("CLIENT", "GETREDIR"), -1)
 
-    def test_a_replica_reports_its_full_sync_and_later_records(self) -> None:
+    def test_tracking_on_a_replica_reports_a_full_sync_and_replicated_writes(self) -> None:
         replica = self.enterContext(servers.cloakroom())
         self.other.call("SET", "k", 1)
         cache = Cache(self, replica.connect())
@@ -158,7 +158,7 @@ class ClusterTest(ShardsCase):
         cache.call("DBSIZE")  # its reply follows the pushes of all shards
         self.assertCountEqual(cache.take(), keys)
 
-    def test_each_node_tells_of_each_change_once(self) -> None:
+    def test_tracking_reports_each_change_once_on_every_node(self) -> None:
         nodes = self.grow(4, 1)
         writer = self.connect(nodes[0])
         change = ["MSET", *(word for key in KEYS for word in (key, b"1"))]
@@ -183,13 +183,13 @@ class ClusterTest(ShardsCase):
                     cache.call("GET", key)
                 cache.call(*change)
                 self.assert_told(cache, [])
-            self.check_order(plain)
-            self.check_blocked(plain, writer)
+            self.check_invalidation_follows_the_read_reply(plain)
+            self.check_blocked_client_gets_invalidations(plain, writer)
         plain.call("MGET", *KEYS)
         writer.call("FLUSHALL")
         self.assert_told(plain, [None])
 
-    def check_order(self, cache: Cache) -> None:
+    def check_invalidation_follows_the_read_reply(self, cache: Cache) -> None:
         cache.connection.send_bytes(
             b"".join(encode([name, key]) for key in KEYS for name in ("GET", "INCR")))
         for key in KEYS:
@@ -198,7 +198,7 @@ class ClusterTest(ShardsCase):
             cache.read()
         self.assert_told(cache, KEYS)
 
-    def check_blocked(self, cache: Cache, writer: Connection) -> None:
+    def check_blocked_client_gets_invalidations(self, cache: Cache, writer: Connection) -> None:
         cache.call("MGET", *KEYS)
         cache.connection.send("BLPOP", "queue", 0)
         for key in KEYS:
@@ -208,7 +208,7 @@ class ClusterTest(ShardsCase):
         self.assertEqual(cache.read(), [b"queue", b"x"])
 
     @slow
-    def test_a_silent_primary_drops_caches_before_its_link_ends(self) -> None:
+    def test_tracking_flushes_client_caches_soon_after_the_primary_stops_responding(self) -> None:
         primary, replica = self.form(2)  # the replica cannot take over
         cache = Cache(self, replica.connect())
         cache.call("GET", "k")
@@ -218,7 +218,7 @@ class ClusterTest(ShardsCase):
         self.assertEqual(cache.take(1), [None])
         self.assertLess(max(each["silent_ms"] for each in replica.status()["nodes"]), 9000)
 
-    def test_a_transaction_is_tracked_on_all_its_shards(self) -> None:
+    def test_tracking_covers_all_shards_of_a_split_transaction(self) -> None:
         nodes = self.grow(2, 0)
         nodes[0].call("CLUSTER", "SET", "MULTI", "SPLIT")
         cache = Cache(self, nodes[0].connect(), "OPTIN")
@@ -229,7 +229,7 @@ class ClusterTest(ShardsCase):
         self.assert_told(cache, KEYS)
 
     @slow
-    def test_a_failover_drops_caches_and_tracking_goes_on(self) -> None:
+    def test_failover_flushes_client_caches_and_tracking_continues(self) -> None:
         nodes = self.form(3)
         caches = [Cache(self, node.connect(), mode)
                   for node in nodes for mode in ("OPTOUT", "BCAST")]

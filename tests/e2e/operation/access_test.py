@@ -22,7 +22,7 @@ class Access(ClusterCase):
         listed = json.loads(self.tool(port, "access", "--json", *options, code=code))["access"]
         return ["{kind} {account} {count}".format(**each) for each in listed]
 
-    def test_access_reset_ends_all_that_an_old_password_has_started(self) -> None:
+    def test_access_reset_ends_everything_that_was_started_with_an_old_password(self) -> None:
         log = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "audit.log")
         server = self.enterContext(servers.cloakroom("--audit-log", log))
         self.tool(server.port, "ACL", "SETUSER", "thief", "on", ">secret", "+@all", "~*", "&*")
@@ -47,7 +47,7 @@ class Access(ClusterCase):
         self.assertRegex(log.read_text(), f"(?s)REPLICATE.*COPYOUT START redis://{target}/0")
         self.assertNotIn("secret", log.read_text())
 
-    def test_access_covers_each_node_and_fails_if_one_is_silent(self) -> None:
+    def test_access_list_covers_all_nodes_and_fails_if_one_is_unreachable(self) -> None:
         nodes = self.form()
         for node in nodes:
             client = node.connect()

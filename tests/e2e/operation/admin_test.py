@@ -67,7 +67,7 @@ class Metrics(AdminCase):
         self.assertGreater(values["cloakroom_memory_used_bytes"], 0)
         self.assertGreater(values["cloakroom_loop_turn_duration_seconds_count"], 0)
 
-    def test_primary_and_replica_both_report_their_replication(self) -> None:
+    def test_metrics_report_replication_state_on_primary_and_replica(self) -> None:
         server, primary, port = self.serve()
         other, replica, replica_port = self.serve("--replicaof", f"127.0.0.1 {server.port}")
         primary.call("SET", "k", "v")
@@ -88,7 +88,7 @@ class Ready(AdminCase):
                               capture_output=True, text=True, timeout=60, check=False)
         return done.returncode, done.stdout
 
-    def test_a_replica_is_ready_while_it_may_serve_reads(self) -> None:
+    def test_readyz_succeeds_on_a_replica_only_while_it_can_serve_reads(self) -> None:
         server, primary, primary_port = self.serve()
         _, replica, port = self.serve("--replicaof", f"127.0.0.1 {server.port}",
                                       "--replica-serve-stale-data", "no")
@@ -107,7 +107,7 @@ class Ready(AdminCase):
         replica.call("CONFIG", "SET", "replica-serve-stale-data", "yes")
         wait_for(lambda: self.get(port, "/readyz")[0] == 200)
 
-    def test_a_server_is_not_ready_while_a_script_is_slow(self) -> None:
+    def test_readyz_fails_while_a_slow_script_runs(self) -> None:
         _, client, port = self.serve("--busy-reply-threshold", 20)
         client.send("EVAL", "while true do end", 0)
         wait_for(lambda: self.get(port, "/readyz")[0] == 503)
@@ -121,7 +121,7 @@ class Ready(AdminCase):
 
 
 class Http(AdminCase):
-    def test_a_connection_serves_many_requests(self) -> None:
+    def test_admin_port_serves_several_requests_on_one_connection(self) -> None:
         port = self.serve()[2]
         connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
         connection.connect()
@@ -138,13 +138,13 @@ class Http(AdminCase):
             self.assertLess(len(body) if status != 200 else 0, 100)
         self.assertIs(connection.sock, used)
 
-    def test_a_client_that_speaks_no_http_gets_an_error(self) -> None:
+    def test_admin_port_rejects_requests_that_are_not_http(self) -> None:
         port = self.serve()[2]
         with socket.create_connection(("127.0.0.1", port), 60) as peer:
             peer.sendall(b"*1\r\n$4\r\nPING\r\n")
             self.assertTrue(peer.recv(1000).startswith(b"HTTP/1.1 400 Bad Request\r\n"))
 
-    def test_the_server_does_not_start_without_its_port(self) -> None:
+    def test_startup_fails_if_the_admin_port_is_in_use(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as other:
             taken = other.getsockname()[1]
             with self.assertRaisesRegex(RuntimeError, f"listen on admin-port 127.0.0.1:{taken}: "):
@@ -153,7 +153,7 @@ class Http(AdminCase):
 
 class InACluster(AdminCase):
     @slow
-    def test_nodes_are_ready_from_its_founding_until_they_are_cut_off(self) -> None:
+    def test_readyz_succeeds_once_the_cluster_exists_and_fails_without_a_quorum(self) -> None:
         first, replica, witness = nodes = [Node() for _ in range(3)]
         ports = {node: servers.free_port() for node in nodes}
         with servers.cloakroom(folder=first.folder) as server:

@@ -22,7 +22,7 @@ def limit(server: servers.Server, size: str) -> None:
 
 
 class Alerts(AdminCase):
-    def test_diverged_data_counts_until_it_is_deleted(self) -> None:
+    def test_diverged_data_metric_clears_when_the_saved_copy_is_deleted(self) -> None:
         first, primary, _ = self.serve()
         second, replica, port = self.serve("--replicaof", f"127.0.0.1 {first.port}")
         primary.call("SET", "shared", 1)
@@ -36,7 +36,7 @@ class Alerts(AdminCase):
             shutil.rmtree(pathlib.Path(second.folder, info(replica)["diverged_kept_in"]))
             self.wait_metric(port, "cloakroom_diverged_data_kept", 0)
 
-    def test_a_failed_backup_counts_until_one_of_any_kind_succeeds(self) -> None:
+    def test_failed_backup_metric_clears_after_the_next_successful_backup(self) -> None:
         server, client, port = self.serve()
         client.call("SET", "large", os.urandom(100_000))
         limit(server, SMALL_FILES)
@@ -48,7 +48,7 @@ class Alerts(AdminCase):
         self.wait_metric(port, "cloakroom_last_backup_ok", 1)
 
     @slow
-    def test_an_idle_server_notices_that_its_disk_is_repaired(self) -> None:
+    def test_disk_error_metrics_clear_after_a_repair_even_on_an_idle_server(self) -> None:
         server, client, port = self.serve()
         client.call("SET", "large", os.urandom(100_000))
         limit(server, SMALL_FILES)
@@ -61,7 +61,7 @@ class Alerts(AdminCase):
         wait_for(lambda: healthy.items() <= self.metrics(port).items())
 
     @slow
-    def test_a_failed_rdb_file_is_retried(self) -> None:
+    def test_failed_rdb_save_is_retried(self) -> None:
         server, client, port = self.serve()
         obstacle = pathlib.Path(server.folder, "dump.rdb")
         obstacle.mkdir()
@@ -70,7 +70,7 @@ class Alerts(AdminCase):
         obstacle.rmdir()
         self.wait_metric(port, "cloakroom_last_image_ok", 1)
 
-    def test_a_delayed_replica_reports_how_much_lag_is_intended(self) -> None:
+    def test_metrics_report_the_configured_delay_of_a_delayed_replica(self) -> None:
         first, _, _ = self.serve()
         _, _, port = self.serve("--replicaof", f"127.0.0.1 {first.port}",
                                 "--replica-apply-delay", 3600)

@@ -81,7 +81,7 @@ class CliCase(unittest.TestCase):
 
 
 class PipeTest(CliCase):
-    def test_maps_are_flat_unless_asked_for(self):
+    def test_cli_prints_maps_as_flat_lists_by_default(self):
         self.call("HSET", "h", "f", "1")
         self.assertEqual(self.cli("hgetall", "h"), "f\n1\n")
         self.assertEqual(self.cli("--no-raw", "hgetall", "h"), '1) "f"\n2) "1"\n')
@@ -90,12 +90,12 @@ class PipeTest(CliCase):
         self.assertIn("WRONGTYPE", json.loads(self.cli("--json", "get", "h", code=1))["error"])
         self.assertIn("session.get", json.loads(self.cli("--json", "command", "docs")))
 
-    def test_shutdown_succeeds_without_a_reply(self):
+    def test_cli_shutdown_succeeds_without_a_reply(self):
         self.assertIn("syntax error", self.cli("shutdown", "later", code=1))
         self.assertEqual(self.cli("shutdown"), "")
         self.assertEqual(self.server.process.wait(WAIT_S), 0)
 
-    def test_lines_share_a_connection(self):
+    def test_cli_runs_all_piped_commands_on_one_connection(self):
         lines = "\ufeffselect 1\r\n\n # it's a note\nmulti\nset k 'a b'\nexec\nget k"
         self.assertEqual(self.cli(lines=lines), "OK\nOK\nQUEUED\nOK\na b\n")
         self.assertRegex(self.cli(lines="nope\nping\nquit\nping", code=1), r"\AERR.*\nPONG\n\Z")
@@ -103,12 +103,12 @@ class PipeTest(CliCase):
             self.assertEqual(self.cli(protocol, lines="unsubscribe a b\nping").split(),
                              "unsubscribe a 0 unsubscribe b 0 PONG".split())
 
-    def test_a_broken_line_commits_nothing(self):
+    def test_cli_does_not_commit_a_piped_transaction_with_a_syntax_error(self):
         self.assertIn("line 3: a quote", self.cli(lines="multi\nincr k\nset j 'a\nexec", code=1))
         self.assertIn("no EXEC", self.cli(lines="multi\nincr k", code=1))
         self.assertIsNone(self.call("GET", "k"))
 
-    def test_a_url_names_server_account_and_database(self):
+    def test_cli_url_selects_the_server_account_and_database(self):
         self.call("ACL", "SETUSER", "bob", "on", ">s3@me", "+@all")
         self.tool = [CLI, "-u", f"redis://bob:s3%40me@127.0.0.1:{self.server.port}/2"]
         self.assertRegex(self.cli("client", "info"), " db=2 .* user=bob ")
@@ -117,12 +117,12 @@ class PipeTest(CliCase):
         self.tool[-1] += "x"
         self.assertNotIn("s3", self.cli("ping", code=2))
 
-    def test_cluster_status_is_the_tools_also_among_lines(self):
+    def test_cli_cluster_status_works_the_same_when_piped(self):
         self.assertEqual(self.cli(lines="cluster status", code=1),
                          self.cli("cluster", "status", code=1))
         self.assertIn("--json is for", self.cli("--json", "cluster", "secret", code=2))
 
-    def test_subscribe_stays_until_the_server_ends(self):
+    def test_cli_subscribe_prints_messages_until_the_server_stops(self):
         tool = self.enterContext(subprocess.Popen([*self.tool, "--json", "subscribe", "a"],
                                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.addCleanup(tool.kill)
@@ -133,7 +133,7 @@ class PipeTest(CliCase):
         self.assertEqual(tool.wait(WAIT_S), 1)
 
     @slow
-    def test_no_help_has_the_notation_of_the_parser(self):
+    def test_cli_help_contains_no_argument_parser_jargon(self):
         pages = [[]]
         for page in pages:
             tool = [CLI] if "ring" in page else self.tool
@@ -145,7 +145,7 @@ class PipeTest(CliCase):
             pages += [[*page, name] for name in re.findall(r"(?m)^  (\S+)", commands)]
         self.assertIn(["table", "import"], pages)
 
-    def test_help_is_that_of_the_server_or_else_the_tools(self):
+    def test_cli_help_comes_from_the_server_and_falls_back_to_built_in_text(self):
         self.assertIn("user <ALL | HANDLE n handle [handle ...]> [EXCEPT token |\n",
                       self.cli("help", "session.revoke"))
         self.assertIn("HGETALL key\n", self.cli("help", "@hash"))
@@ -157,7 +157,7 @@ class PipeTest(CliCase):
 
 
 class SessionsTest(CliCase):
-    def test_list_revoke_and_ended(self):
+    def test_cli_lists_and_revokes_sessions_and_shows_their_history(self):
         self.assertIn("SET history", self.cli("sessions", "ended", "web", "ana"))
         self.call("SESSION.POLICY", "web", "SET", "history", "1d", "idle", "5d")
         (token, handle), (_, other) = self.log_in(), self.log_in("\x1b[2J\nx")
@@ -176,7 +176,7 @@ class SessionsTest(CliCase):
         self.assertIsNone(self.call("SESSION.GET", token))
         self.cli("sessions", "revoke", "web", code=2)
 
-    def test_lists_show_bindings_and_recent_addresses(self):
+    def test_cli_session_lists_show_device_bindings_and_recent_addresses(self):
         def listed(*words):
             return {each["handle"]: (each["bound"], list(each["addresses"].items()))
                     for each in json.loads(self.cli("--json", "sessions", *words))}
@@ -199,14 +199,14 @@ class SessionsTest(CliCase):
             self.assertEqual(listed(*words),
                              {handle: (1, [("192.0.2.9", moved), ("::1", began)]), plain: (0, [])})
 
-    def test_a_list_has_all_pages(self):
+    def test_cli_sessions_list_fetches_all_pages(self):
         self.cli(lines="SESSION.CREATE web ana META 1 ip ::1\n" * 1001)
         listed = json.loads(self.cli("sessions", "list", "web", "ana", "--json"))
         self.assertEqual([each["meta"] for each in listed], [{"ip": "::1"}] * 1001)
 
 
 class UsersTest(CliCase):
-    def test_list_and_show(self):
+    def test_cli_lists_searches_and_shows_users(self):
         self.call("USER.CREATE", "web", 10, "FIELDS", 2, "email", "Ana@x", "pw", "s3same")
         self.call("USER.CREATE", "web", 9, "FIELDS", 1, "name", "B*\u202eo\u2067")
         self.assertRegex(self.cli("users", "list", "web"),
@@ -219,7 +219,7 @@ class UsersTest(CliCase):
         self.assertIn("s3same", self.cli("users", "show", "web", "10", "--reveal"))
         self.cli("users", "show", "web", "11", code=1)
 
-    def test_an_interrupted_erase_can_be_repeated(self):
+    def test_cli_users_erase_can_be_rerun_after_a_partial_failure(self):
         self.call("SESSION.POLICY", "web", "SET", "history", "1d")
         self.call("USER.CREATE", "web", "ana", "FIELDS", 1, "email", "ana@x")
         self.call("SESSION.DESTROY", self.log_in()[0])
@@ -237,12 +237,12 @@ class UsersTest(CliCase):
 
 
 class TerminalTest(CliCase):
-    def test_a_session_is_a_map_with_dates(self):
+    def test_cli_prints_a_session_as_a_map_with_readable_dates(self):
         printed = self.terminal("session.get", self.log_in("José")[0]).type("", "fields")
         self.assertRegex(printed, rf'"abs" => {DATE}, in 30 days')
         self.assertIn('"agent" => "José"', printed)
 
-    def test_editing_and_completion(self):
+    def test_cli_prompt_supports_line_editing_and_tab_completion(self):
         prompt = self.prompt()
         prompt.type("set dropped 1" + CTRL_C)
         self.assertIn("\nOK\n", prompt.type("set k é keep\t\n"))
@@ -255,7 +255,7 @@ class TerminalTest(CliCase):
         prompt.type(CTRL_D, "")
         self.assertEqual(prompt.process.wait(WAIT_S), 0)
 
-    def test_the_history_lasts_and_has_no_secrets(self):
+    def test_cli_history_is_saved_without_secrets(self):
         history = self.home / ".cloakroom_history"
         prompt = self.prompt()
         for line in ("incr n", "auht s3same", "auth 's3same", " echo s3same", "auth s3same",
@@ -268,7 +268,7 @@ class TerminalTest(CliCase):
         self.assertIn("(integer) 2", self.prompt().type(UP + "\n"))
         self.assertEqual(history.read_text().count("\n"), 1000)
 
-    def test_the_history_has_no_secrets_of_a_binding(self):
+    def test_cli_history_redacts_device_binding_secrets(self):
         lines = ["session.get % DEVICE % FROM ::1", "session.bind %",
                  "session.prove web % PROOF % FOR 60"]
         prompt = self.prompt()
@@ -277,7 +277,7 @@ class TerminalTest(CliCase):
         self.assertEqual((self.home / ".cloakroom_history").read_text().splitlines(),
                          [line.replace("%", "(redacted)") for line in lines])
 
-    def test_account_database_and_maps_outlive_ctrl_c(self):
+    def test_cli_keeps_its_account_database_and_protocol_after_ctrl_c(self):
         self.call("CONFIG", "SET", "requirepass", "s3same")
         prompt = self.prompt()
         for line in ("auth s3same", "auth wrong", "multi", "select 2", "hset h f 1", "exec"):
@@ -289,7 +289,7 @@ class TerminalTest(CliCase):
         self.assertIn("[2]> ", prompt.type(CTRL_C))
         self.assertIn('1# "f" => "1"', prompt.type("hgetall h\n"))
 
-    def test_a_lost_connection_is_replaced_but_not_within_multi(self):
+    def test_cli_reconnects_but_discards_an_open_transaction(self):
         prompt = self.prompt()
         for first, expected in (("ping", "(integer) 1"), ("multi", "MULTI was discarded")):
             prompt.type(first + "\n")
@@ -300,7 +300,7 @@ class TerminalTest(CliCase):
 
 
 class LocalClusterTest(unittest.TestCase):
-    def test_a_killed_node_is_reported_by_its_signal_and_not_by_its_log(self):
+    def test_cluster_local_reports_the_signal_that_killed_a_node(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         server = folder / "cloakroom-server"  # the tool starts the one beside it
         server.write_text('#!/bin/sh\necho ready >"$4/cloakroom.log"\nkill -9 $$\n')
@@ -313,7 +313,7 @@ class LocalClusterTest(unittest.TestCase):
 
 
 class TlsTest(CliCase, certificates.TlsCase):
-    def test_a_prompt_over_tls(self):
+    def test_cli_prompt_works_over_tls(self):
         self.tool = [CLI, "-u", f"rediss://127.0.0.1:{self.start().port}"]
         prompt = self.prompt(*(word for word in self.ca.cli_options() if word != "--tls"))
         prompt.type("monitor\n", "OK")

@@ -46,7 +46,7 @@ class FileCase(unittest.TestCase):
 
 
 class Files(FileCase):
-    def test_a_file_that_redis_has_rewritten_works_for_both(self) -> None:
+    def test_config_rewrite_output_is_interchangeable_with_redis(self) -> None:
         self.file.write_text('io-threads 2\nrename-command FLUSHALL ""\nsave ""\nappendonly no\n')
         for program, old, new in (("redis-server", None, "a"), (SERVER, "a", "b"),
                                   ("redis-server", "b", "c")):
@@ -62,7 +62,7 @@ class Files(FileCase):
             if program == SERVER:
                 self.assertIn("redis.conf, line 1: io-threads '2' has no effect", server.log())
 
-    def test_percentiles_are_named_and_refused_as_in_redis(self) -> None:
+    def test_latency_percentiles_option_is_parsed_as_in_redis(self) -> None:
         def answers(program: str, *arguments: str) -> list[object]:
             self.file.write_text(f"{option} 50.0 099.90\n")
             client = self.connect(server := self.start(*arguments, program=program))
@@ -82,7 +82,7 @@ class Files(FileCase):
         for arguments in ([], [f"--{option}", "25.50", "75.0"], [f"--{option}", "25.50 75.0"]):
             self.assertEqual(answers(SERVER, *arguments), answers("redis-server", *arguments))
 
-    def test_an_error_names_the_included_file_or_the_command_line(self) -> None:
+    def test_config_error_names_the_included_file_or_the_command_line(self) -> None:
         self.file.write_text("\n\nsentinel monitor a 10.0.0.1 6379 2\n")
         for arguments, said in ((["--include", str(self.file)], f"line 3 of {self.file}"),
                                 (["--prot", "1"], "Reading the command line")):
@@ -91,7 +91,7 @@ class Files(FileCase):
             self.assertEqual(ended.returncode, 1)
             self.assertIn(said, ended.stderr)
 
-    def test_the_unix_socket_gets_its_group(self) -> None:
+    def test_unixsocketgroup_sets_the_group_of_the_socket(self) -> None:
         allowed = [group for group in grp.getgrall()
                    if os.geteuid() == 0 or group.gr_gid in (os.getegid(), *os.getgroups())]
         group = next((each for each in allowed if each.gr_gid != os.getegid()), None)
@@ -121,23 +121,23 @@ class Mounts(FileCase):
         self.assertEqual(os.listdir(etc), ["redis.conf"])
         return reply, pathlib.Path(f"/proc/{server.process.pid}/root{self.file}").read_text()
 
-    def test_a_file_that_is_a_mount_is_rewritten(self) -> None:
+    def test_config_rewrite_works_on_a_bind_mounted_file(self) -> None:
         reply, text = self.rewrite('mount --bind "$F" "$F"', "timeout", "7")
         self.assertEqual(reply, b"+OK\r\n")
         self.assertTrue(text.startswith("# ours\ntimeout 7\n"), text)
 
-    def test_a_file_in_a_read_only_folder_is_rewritten(self) -> None:
+    def test_config_rewrite_works_in_a_read_only_directory(self) -> None:
         reply, text = self.rewrite('mount --bind "$F" "$F" && mount --rbind "$D" "$D" && '
                                    'mount -o remount,bind,ro "$D"', "timeout", "7")
         self.assertEqual(reply, b"+OK\r\n")
         self.assertIn("timeout 7\n", text)
 
-    def test_a_read_only_mount_is_an_error(self) -> None:
+    def test_config_rewrite_fails_on_a_read_only_mount(self) -> None:
         reply, text = self.rewrite('mount --bind -o ro "$F" "$F"', "timeout", "7")
         self.assertIn(b"Read-only", reply)
         self.assertEqual(text, self.TEXT)
 
-    def test_a_full_disk_leaves_the_file_as_it_was(self) -> None:
+    def test_config_rewrite_on_a_full_disk_leaves_the_file_unchanged(self) -> None:
         reply, text = self.rewrite('mkdir small && mount -t tmpfs -o size=4k none small && '
                                    'cp "$F" small/f && mount --bind small/f "$F"',
                                    "masterauth", "x" * 100_000)
@@ -146,7 +146,7 @@ class Mounts(FileCase):
 
 
 class Renamed(FileCase):
-    def test_clients_scripts_and_transactions_know_only_the_new_name(self) -> None:
+    def test_rename_command_applies_to_clients_scripts_and_transactions(self) -> None:
         self.file.write_text('rename-command FLUSHALL ""\n')
         client = self.connect(self.start(*renaming("SET", "EXEC", "CONFIG", "SESSION.GET"),
                                          "--slowlog-log-slower-than", "0"))
@@ -171,7 +171,7 @@ class Renamed(FileCase):
 
 
 class RenamedInCluster(clusters.ClusterCase):
-    def test_nodes_forward_whatever_their_own_commands_are_called(self) -> None:
+    def test_forwarding_works_between_nodes_with_different_renamed_commands(self) -> None:
         nodes = [clusters.Node() for _ in range(2)]
         for node in nodes:
             self.addCleanup(self.end, node)

@@ -32,15 +32,15 @@ class DeadFirstAddressTest(ServersCase):
         _, replica = self.start("--replicaof", "two.test", self.port, *options, under=PRELOAD)
         wait_for(lambda: info(replica).get("master_link_status") == "up")
 
-    def test_it_refuses(self):
+    def test_connect_tries_the_next_address_if_the_first_refuses(self):
         self.check()
 
-    def test_it_drops_packets(self):
+    def test_connect_tries_the_next_address_if_the_first_drops_packets(self):
         with socket.create_server(self.first, backlog=0), socket.create_connection(self.first):
             self.check()
 
     @slow
-    def test_it_accepts_and_never_responds(self):
+    def test_connect_tries_the_next_address_if_the_first_never_responds(self):
         with socket.create_server(self.first):
             self.check("--repl-timeout", 2)
 
@@ -63,17 +63,17 @@ class ReconnectingClientTest(ServersCase):
         meanwhile()
         return self.tool.stdout.readline().strip()
 
-    def test_a_write_after_an_idle_loss_has_the_same_account_and_database(self):
+    def test_client_restores_its_account_and_database_after_reconnecting(self):
         kill(self.nodes[0])
         self.assertEqual(self.call("SET node new GET"), "1")
         kill(self.nodes[1])
         self.assertIn("cannot connect", self.call("GET node"))
 
-    def test_a_write_passes_a_replica(self):
+    def test_client_retries_a_write_on_the_next_server_if_it_reaches_a_replica(self):
         self.admins[0].call("REPLICAOF", "127.0.0.1", servers.free_port())
         self.assertEqual(self.call("SET node new GET"), "1")
 
-    def test_the_account_of_hello_is_restored(self):
+    def test_client_restores_hello_authentication_after_reconnecting(self):
         for admin in self.admins:
             admin.call("ACL", "SETUSER", "app", "on", ">word", "+@all")
         self.call("HELLO 2 SETNAME auth AUTH app word")
@@ -81,12 +81,12 @@ class ReconnectingClientTest(ServersCase):
         self.assertEqual(self.call("ACL WHOAMI"), "app")
 
     @slow
-    def test_a_read_is_repeated(self):
+    def test_client_retries_a_timed_out_read_on_the_next_server(self):
         self.admins[0].call("CLIENT", "PAUSE", 600_000)
         self.assertEqual(self.call("GET node"), "1")
         kill(self.nodes[0])
 
-    def test_a_write_without_a_reply_is_not_repeated(self):
+    def test_client_does_not_retry_a_write_whose_reply_was_lost(self):
         def kill_when_blocked():
             wait_for(lambda: info(self.admins[0], "clients")["blocked_clients"] == "1")
             kill(self.nodes[0])
@@ -94,7 +94,7 @@ class ReconnectingClientTest(ServersCase):
         self.assertIn("connection lost", self.call("BLPOP jobs 0", kill_when_blocked))
         self.assertEqual(self.call("LPOP jobs"), "kept")
 
-    def test_a_transaction_does_not_continue_on_another_connection(self):
+    def test_client_does_not_continue_a_transaction_on_a_new_connection(self):
         self.call("WATCH node")
         kill(self.nodes[0])
         for line in ("GET node", "MULTI", "SET node new", "EXEC"):
@@ -103,7 +103,7 @@ class ReconnectingClientTest(ServersCase):
 
 
 class ReconnectingOverTlsTest(TlsCase):
-    def test_the_next_node_gets_a_handshake_and_the_password(self):
+    def test_client_repeats_the_tls_handshake_and_auth_after_reconnecting(self):
         nodes = [self.start("--requirepass", "secret", "--tls-auth-clients", "no") for _ in "ab"]
         with subprocess.Popen(["env", f"LINK_CA_FILE={self.ca.cert}",
                                servers.BUILD / "link_tool", *(str(node.port) for node in nodes)],

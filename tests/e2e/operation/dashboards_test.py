@@ -24,7 +24,7 @@ def command_rows(client: Connection) -> dict[bytes, list[typing.Any]]:
 
 
 class Dashboards(ReplicaCase):
-    def test_commands_are_described_as_in_redis(self) -> None:
+    def test_command_info_and_getkeys_match_redis(self) -> None:
         servers.need_model()
         theirs = self.enterContext(servers.redis()).connect()
         self.addCleanup(theirs.close)
@@ -45,7 +45,7 @@ class Dashboards(ReplicaCase):
                         "COMMAND GETKEYSANDFLAGS BITFIELD a GET u8 0 SET u8 0 1"):
             self.assertEqual(ours.raw(*command.split()), theirs.raw(*command.split()), command)
 
-    def test_long_commands_are_events(self) -> None:
+    def test_latency_monitor_records_slow_commands(self) -> None:
         _, client = self.start()
         client.call("EVAL", BUSY, 0, 20_000)
         self.assertEqual(client.call("LATENCY", "LATEST"), [])
@@ -66,7 +66,7 @@ class Dashboards(ReplicaCase):
         self.assertEqual(client.call("LATENCY", "RESET", "command", "nosuch"), 1)
         self.assertEqual(client.call("LATENCY", "HISTORY", "command"), [])
 
-    def test_histograms_count_every_call(self) -> None:
+    def test_latency_histogram_counts_every_call(self) -> None:
         _, client = self.start()
         for busy_us in (0, 0, 0, 20_000):
             client.call("EVAL", BUSY, 0, busy_us)

@@ -30,13 +30,13 @@ class Doctor(TlsCase, ClusterCase):
         self.assertTrue(all(each["remedy"] for each in found))
         return "".join("{check}: {problem} {nodes}\n".format(**each) for each in found)
 
-    def test_a_new_server_lacks_every_step(self) -> None:
+    def test_doctor_reports_every_missing_production_step_on_a_new_server(self) -> None:
         found = self.findings(self.enterContext(servers.cloakroom()).port)
         self.assertCountEqual(
             [line.split(":")[0] for line in found.splitlines()],
             ["password", "tls", "memory", "monitoring", "cluster", "accounts", "backups", "audit"])
 
-    def test_each_unsafe_change_is_found(self) -> None:
+    def test_doctor_reports_each_unsafe_setting(self) -> None:
         server = self.enterContext(servers.cloakroom())
         client = server.connect()
         self.addCleanup(client.close)
@@ -58,7 +58,7 @@ class Doctor(TlsCase, ClusterCase):
             client.call(*shlex.split(command))
             self.assertIn(problem, self.findings(server.port))
 
-    def test_a_flood_is_a_finding_only_if_it_can_stop_logins(self) -> None:
+    def test_doctor_reports_a_flood_of_anonymous_sessions_only_if_it_can_block_logins(self) -> None:
         server = self.enterContext(servers.cloakroom("--maxmemory", "32mb"))
         client = server.connect()
         self.addCleanup(client.close)
@@ -73,7 +73,7 @@ class Doctor(TlsCase, ClusterCase):
         client.call("CONFIG", "SET", "maxmemory-policy", "noeviction")
         self.assertIn("Over 90 %", self.findings(server.port))
 
-    def test_history_and_a_slow_openssl_are_notes(self) -> None:
+    def test_doctor_adds_notes_on_history_size_and_a_slow_openssl_version(self) -> None:
         server = self.start()
         client = server.connect()
         self.addCleanup(client.close)
@@ -84,7 +84,7 @@ class Doctor(TlsCase, ClusterCase):
         version = info(client, "server")["tls_openssl_version"]
         self.assertEqual("OpenSSL" in notes, version.startswith("3.0."))
 
-    def test_a_backup_counts_for_26_hours(self) -> None:
+    def test_doctor_reports_a_backup_older_than_26_hours(self) -> None:
         clock = Clock()
         self.addCleanup(os.remove, clock.path)
         with clock:
@@ -97,17 +97,17 @@ class Doctor(TlsCase, ClusterCase):
         clock.step(27 * HOUR)
         wait_for(lambda: "over 26 hours old" in self.findings(server.port))
 
-    def test_a_certificate_for_two_days_is_found(self) -> None:
+    def test_doctor_reports_a_certificate_that_expires_within_a_week(self) -> None:
         self.assertIn("within a week", self.findings(self.start().port, *self.ca.cli_options()))
 
-    def test_a_node_outside_of_a_cluster_is_found(self) -> None:
+    def test_doctor_reports_a_node_that_belongs_to_no_cluster(self) -> None:
         node = Node()
         self.addCleanup(self.end, node)
         node.start()
         self.assertIn("cluster: This node belongs to no cluster", self.findings(node.port))
 
     @slow
-    def test_other_nodes_are_checked_or_reported_as_unchecked(self) -> None:
+    def test_doctor_checks_all_nodes_and_lists_those_it_could_not_check(self) -> None:
         first, _, last = self.form(3)
         last.call("CONFIG", "SET", "appendfsync", "no")
         self.assertIn(f"to disk ['127.0.0.1:{last.port}']", self.findings(first.port))
@@ -121,11 +121,11 @@ class Doctor(TlsCase, ClusterCase):
         last.kill()
         self.assertRegex(self.findings(first.port), f"unchecked: .*:{last.port}")
 
-    def test_a_single_server_is_recognized_without_config(self) -> None:
+    def test_doctor_recognizes_a_standalone_server_when_config_is_disabled(self) -> None:
         server = self.enterContext(servers.cloakroom("--rename-command", "CONFIG", ""))
         self.assertIn("has no replica", self.findings(server.port))
 
-    def test_a_redis_is_not_checked(self) -> None:
+    def test_doctor_refuses_to_check_a_redis_server(self) -> None:
         self.assertIn("not a Cloakroom", self.findings(self.enterContext(servers.redis()).port))
 
 

@@ -10,7 +10,7 @@ PAGE = servers.ROOT / "docs" / "guarantees.md"
 
 
 class Guarantees(unittest.TestCase):
-    def test_each_row_names_tests_that_exist(self) -> None:
+    def test_guarantees_page_cites_only_tests_that_exist(self) -> None:
         rows = re.findall(r"^\| (.*) \|$", PAGE.read_text("utf-8"), re.M)[1:]
         self.assertTrue(rows)
         for failure, *_, links in (row.split(" | ") for row in rows):

@@ -56,7 +56,7 @@ class Proxy(TlsCase, ClusterCase):
         wanted = {node.call("CLUSTER", "MYID") for node in nodes}
         wait_for(lambda: targets() == wanted)
 
-    def test_a_planned_failover_moves_new_connections_and_keeps_open_ones(self) -> None:
+    def test_haproxy_follows_a_planned_failover_and_keeps_open_connections(self) -> None:
         nodes = self.set_up()
         nodes[0].keep_primaries()
         self.await_targets(old := primary_of(nodes))
@@ -69,7 +69,7 @@ class Proxy(TlsCase, ClusterCase):
         self.assertIn(b"hello", subscriber.read_raw())
 
     @slow
-    def test_reads_and_backups_work_at_once_when_any_node_dies(self) -> None:
+    def test_haproxy_serves_reads_and_backups_right_after_any_node_dies(self) -> None:
         nodes = self.set_up()
         token = nodes[0].insist("SESSION.CREATE", "shop", "ana")[1]
         nodes[0].insist("SESSION.REVOKE", "shop", "bob", "ALL")  # waits for the replicas
@@ -84,7 +84,7 @@ class Proxy(TlsCase, ClusterCase):
             wait_for(lambda: are_whole(nodes))
 
     @slow
-    def test_the_clients_of_a_frozen_primary_are_disconnected(self) -> None:
+    def test_haproxy_disconnects_the_clients_of_a_frozen_primary(self) -> None:
         nodes = self.set_up()
         nodes[0].keep_primaries()
         self.await_targets(primary := primary_of(nodes))
@@ -94,7 +94,7 @@ class Proxy(TlsCase, ClusterCase):
         self.assertRaises((EOFError, ConnectionError), client.read_raw)
 
     @slow
-    def test_replicas_serve_while_the_proxy_finds_no_primary(self) -> None:
+    def test_haproxy_routes_to_replicas_when_it_finds_no_primary(self) -> None:
         nodes = self.set_up()
         hidden = nodes[2]
         hidden.server.stop()
@@ -108,7 +108,7 @@ class Proxy(TlsCase, ClusterCase):
         self.await_targets(*nodes[:2])
 
     @slow
-    def test_a_connection_reaches_a_node_only_with_its_first_bytes(self) -> None:
+    def test_haproxy_connects_to_a_node_only_after_the_client_sends_data(self) -> None:
         primary = primary_of(self.set_up())
         self.await_targets(primary)
         for _ in range(100):
@@ -117,7 +117,7 @@ class Proxy(TlsCase, ClusterCase):
         self.assertLess(int(primary.info("connected_clients")), 50)
 
     @slow
-    def test_all_primaries_get_connections(self) -> None:
+    def test_haproxy_spreads_connections_over_all_primaries(self) -> None:
         nodes = self.set_up("--cluster-replicas", "0")
         wait_for(lambda: is_level(nodes[0], 3))
         self.await_targets(*nodes)

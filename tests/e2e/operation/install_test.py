@@ -61,18 +61,18 @@ class Install(TlsCase):
         run("cmake", "--build", project / "build")
         return project / "build" / "login"
 
-    def test_find_package(self) -> None:
+    def test_client_library_builds_with_cmake_find_package(self) -> None:
         self.check(self.build_in_cmake("find_package(Cloakroom 0.1 REQUIRED)",
                                        "cloakroom::client cloakroom_client"))
 
-    def test_pkg_config(self) -> None:
+    def test_client_library_builds_with_pkg_config(self) -> None:
         path = f"PKG_CONFIG_PATH={self.prefix / 'lib' / 'pkgconfig'}"
         flags = run("env", path, "pkg-config", "--cflags", "--libs", "cloakroom-client").split()
         program = self.folder / "login"
         run("c++", "-std=c++20", "-Wall", "-Wextra", "-Werror", PROGRAM, *flags, "-o", program)
         self.check(program)
 
-    def test_fetch_content(self) -> None:
+    def test_client_library_builds_with_cmake_fetch_content(self) -> None:
         """By a git URL. The repository has the present state of the checkout, committed or not."""
         checkout = self.folder / "cloakroom.git"
         git = ("git", "-C", servers.ROOT, f"--git-dir={checkout}", "--work-tree=.",

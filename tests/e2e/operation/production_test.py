@@ -8,10 +8,10 @@ from guide import ON_A_NODE, PAGE, RECIPES, SETTLE, STEPS, follow
 
 
 class Production(unittest.TestCase):
-    def test_the_page_is_short(self) -> None:
+    def test_production_guide_stays_within_its_word_limit(self) -> None:
         self.assertLessEqual(len(PAGE.split()), 1200)
 
-    def test_the_steps_satisfy_doctor_and_the_backup_restores(self) -> None:
+    def test_production_guide_passes_doctor_and_produces_a_restorable_backup(self) -> None:
         targets = " ".join(f"https://{each}/metrics" for each in re.findall(r'"(\S+:9121)"', PAGE))
         done = follow(list(STEPS), f"""
             curl -sS --cacert node/ca.crt {targets} | grep ^cloakroom_last_backup_time
@@ -28,7 +28,7 @@ class Production(unittest.TestCase):
         self.assertIn(re.findall(r"^handle\n(.*)", before, re.M)[0], drill)
         self.assertEqual(len(re.findall("last_backup_time_seconds [1-9]", drill)), 3, drill)
 
-    def test_doctor_finds_each_step_that_is_left_out(self) -> None:
+    def test_doctor_detects_each_skipped_step_of_the_production_guide(self) -> None:
         cases = {step.lower(): [each for each in STEPS if each not in (step, "One address")]
                  for step in ("TLS", "Memory", "Monitoring", "Accounts", "Backups")}
         cases["unchecked"] = [*list(STEPS)[:list(STEPS).index("Cluster")], "Doctor"]
@@ -46,7 +46,7 @@ class Recipes(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout)
         return done.stdout
 
-    def test_each_recipe_has_its_effect_and_satisfies_doctor(self) -> None:
+    def test_maintenance_recipes_work_and_pass_doctor(self) -> None:
         recipes = dict(RECIPES)
         del recipes["# Recipes"]
         *before_start, after_start, proxy = recipes["Replace a node"]
@@ -80,7 +80,7 @@ class Recipes(unittest.TestCase):
         self.assertIn("\n2: 2 friends\n12:  none\n", printed)
 
     # The administrator's shell has no `set -e`.
-    def test_a_recipe_stops_when_a_node_is_missed(self) -> None:
+    def test_maintenance_recipes_abort_when_a_node_is_unreachable(self) -> None:
         script = """
             set +e
             scp() { echo "unreachable"; false; }

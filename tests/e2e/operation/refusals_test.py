@@ -98,7 +98,7 @@ class RefusalsTest(ReplicaCase):
             clients.append(client)
 
     @slow
-    def test_clients_leave_the_server_the_files_that_it_needs(self) -> None:
+    def test_maxclients_is_lowered_to_reserve_file_descriptors_for_the_server(self) -> None:
         redis = servers.redis()
         self.addCleanup(redis.__exit__)
         server, client = self.limited("--save", "1 1")
@@ -133,7 +133,7 @@ class RefusalsTest(ReplicaCase):
         self.assertLess(files, FILES)
 
     @slow
-    def test_a_replica_is_let_in_when_clients_have_every_place(self) -> None:
+    def test_replica_can_connect_when_maxclients_is_reached(self) -> None:
         server, client = self.limited("--requirepass", "secret", "--save", "")
         client.call("AUTH", "secret")
         client.call("SET", "a", "x" * 100_000)
@@ -154,7 +154,7 @@ class RefusalsTest(ReplicaCase):
         self.assertEqual(self.crowd(server, "secret"), [], "replicas count twice")
 
     @slow
-    def test_who_comes_above_maxclients_is_told_even_without_a_word(self) -> None:
+    def test_maxclients_error_is_sent_even_if_the_client_sends_nothing(self) -> None:
         server, client = self.limited("--maxclients", "3")
         self.crowd(server)
         client.call("CONFIG", "RESETSTAT")
@@ -166,11 +166,11 @@ class RefusalsTest(ReplicaCase):
         self.assertEqual(info(client, "stats")["rejected_connections"], "4")
         self.assertEqual(client.call("DBSIZE"), 0)
 
-    def test_without_files_for_clients_it_says_so_and_does_not_start(self) -> None:
+    def test_startup_fails_if_the_open_file_limit_is_too_low(self) -> None:
         with self.assertRaisesRegex(RuntimeError, "Your current 'ulimit -n' of 20 is not enough"):
             servers.cloakroom(under=(*FEW_FILES[:-1], "--nofile=20:20"))
 
-    def test_a_write_that_the_disk_has_lost_is_not_answered(self) -> None:
+    def test_write_is_not_acknowledged_after_a_failed_fsync(self) -> None:
         server = servers.cloakroom(
             "--save", "", "--appendfsync", "always", under=(
                 "env", f"LD_PRELOAD={servers.BUILD / 'lost_writes.so'}", "CLOAKROOM_LOSES=loses"))
@@ -186,7 +186,7 @@ class RefusalsTest(ReplicaCase):
         server.process.wait(30)
         self.assertIn("cannot sync", server.log())
 
-    def test_a_host_that_is_none_is_refused(self) -> None:
+    def test_invalid_host_names_are_rejected(self) -> None:
         server, client = self.start()
         for words in (("REPLICAOF", b"caf\xe9", 6379), ("REPLICAOF", b"127.0.0.1\0.example", 6379),
                       ("REPLICAOF", "", 6379), ("COPYOUT", "START", b"redis://caf\xe9:6379")):
@@ -204,7 +204,7 @@ class RefusalsTest(ReplicaCase):
             client.call("FAILOVER", "TO", b"caf\xe9", self.port_of(replica))
 
     @slow
-    def test_a_redis_that_resets_while_it_waits_for_an_answer(self) -> None:
+    def test_replica_survives_a_redis_primary_that_resets_the_connection(self) -> None:
         redis = FakeRedis()
         self.addCleanup(redis.listener.close)
         _, client = self.start()

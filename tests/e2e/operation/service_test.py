@@ -43,7 +43,7 @@ class Service(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def test_systemd_hears_when_the_server_is_ready_and_when_it_stops(self) -> None:
+    def test_systemd_is_notified_when_the_server_is_ready_and_when_it_stops(self) -> None:
         for how, address in (("systemd", str(self.folder / "notify")),
                              ("auto", f"@cloakroom-test-{self.folder.name}")):
             with self.subTest(how):
@@ -60,7 +60,7 @@ class Service(unittest.TestCase):
                     self.assertEqual(server.process.wait(60), 0)
                 systemd.socket.close()
 
-    def test_a_failed_start_prints_its_reason_once_wherever_the_log_goes(self) -> None:
+    def test_startup_error_is_printed_once_with_or_without_a_log_file(self) -> None:
         port = self.enterContext(servers.cloakroom()).port
         for log in ("", "log"):
             done = subprocess.run(
@@ -68,7 +68,7 @@ class Service(unittest.TestCase):
                 cwd=self.folder, capture_output=True, text=True, timeout=60, check=False)
             self.assertEqual((done.stdout + done.stderr).count("already in use"), 1, done)
 
-    def test_without_a_manager_it_serves_all_the_same(self) -> None:
+    def test_supervised_option_is_ignored_without_a_service_manager(self) -> None:
         for how in ("systemd", "upstart", "auto", "no"):
             with self.subTest(how):
                 unset = ("env", "-u", "NOTIFY_SOCKET", "-u", "UPSTART_JOB")
@@ -79,7 +79,7 @@ class Service(unittest.TestCase):
                     self.assertEqual("Option supervised has no effect" in server.log(),
                                      asked_in_vain)
 
-    def test_a_log_file_that_was_moved_removed_or_emptied_goes_on_at_its_path(self) -> None:
+    def test_logging_continues_after_the_log_file_is_moved_deleted_or_truncated(self) -> None:
         log, moved = self.folder / "cloakroom.log", self.folder / "cloakroom.log.1"
         with servers.cloakroom("--logfile", str(log), "--requirepass", "secret") as server:
             client = server.connect()

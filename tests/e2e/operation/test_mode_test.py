@@ -37,7 +37,7 @@ class Commands(unittest.TestCase):
     def log_in(self, options=""):
         return named(self.call(f"SESSION.CREATE web ana {options}"))[b"token"].decode()
 
-    def test_reset_leaves_the_state_of_a_new_server(self):
+    def test_reset_command_restores_the_state_of_a_new_server(self):
         questions = ["DEBUG DIGEST", "SESSION.POLICY web", "SESSION.NAMESPACES", "SESSION.STATS",
                      "SESSION.ENDED web ana", "SESSION.BLOCKED web", "USER.GET web ana",
                      "FRIEND.LIST web ana", "INFO keyspace", "ID.NEXT ids"]
@@ -55,7 +55,7 @@ class Commands(unittest.TestCase):
             self.call("TEST.RESET")
         self.call(f"SESSION.CREATE shop ana AUTHAT {int(time.time()) * 1000 - 10 * MINUTE_MS}")
 
-    def test_reset_aborts_a_watch_and_keeps_a_blocked_client(self):
+    def test_reset_command_aborts_watch_and_keeps_clients_blocked(self):
         watching, blocked = self.connect(), self.connect()
         self.call("SET key value")
         watching.call("WATCH", "key")
@@ -66,7 +66,7 @@ class Commands(unittest.TestCase):
         self.call("RPUSH jobs one")
         self.assertEqual(blocked.read(), [b"jobs", b"one"])
 
-    def test_advance_runs_down_timeouts_ttls_and_blocks(self):
+    def test_advancing_the_clock_expires_sessions_keys_and_user_blocks(self):
         self.call("SESSION.POLICY web SET history 1d")
         used, idle = self.log_in(), self.log_in()
         self.call("SESSION.BLOCK web eve FOR 1800")
@@ -80,7 +80,7 @@ class Commands(unittest.TestCase):
         self.assertIsNone(self.call("GET key"))
         self.call("SESSION.CREATE web eve")
 
-    def test_advance_keeps_the_server_in_agreement_with_the_real_clock(self):
+    def test_advancing_the_clock_keeps_timestamps_consistent_with_real_time(self):
         token = self.log_in()
         created = named(self.call(f"SESSION.GET {token}"))[b"created"]
         self.call(f"TEST.ADVANCE {MINUTE_MS}")
@@ -92,7 +92,7 @@ class Commands(unittest.TestCase):
         token = self.log_in(f"AUTHAT {int(time.time()) * 1000}")
         self.assertIsNotNone(self.call(f"SESSION.GET {token}"))
 
-    def test_advance_is_limited_until_the_next_reset(self):
+    def test_advancing_the_clock_has_a_total_limit_that_a_reset_clears(self):
         for _ in range(2):
             self.call(f"TEST.ADVANCE {15 * YEAR_MS}")
             self.assertIsNotNone(self.call(f"SESSION.GET {self.log_in()}"))
@@ -100,7 +100,7 @@ class Commands(unittest.TestCase):
                 self.assertRegex(self.client.raw("TEST.ADVANCE", span), b"^-ERR milliseconds")
             self.call("TEST.RESET")
 
-    def test_persistence_and_replication_cannot_be_turned_on(self):
+    def test_persistence_and_replication_cannot_be_enabled_in_test_mode(self):
         for line in ["CONFIG SET appendonly yes", "CONFIG SET test-mode no", "SAVE", "BGSAVE",
                      "BGREWRITEAOF", "BACKUP file", f"REPLICAOF 127.0.0.1 {self.server.port}",
                      "FAILOVER", "PROMOTE ALL"]:
@@ -120,7 +120,7 @@ class Commands(unittest.TestCase):
 
 
 class Start(unittest.TestCase):
-    def test_test_mode_leaves_another_servers_data_alone(self):
+    def test_existing_data_files_are_neither_loaded_nor_changed_in_test_mode(self):
         with servers.cloakroom() as ordinary:
             client = ordinary.connect()
             self.addCleanup(client.close)
@@ -143,7 +143,7 @@ class Start(unittest.TestCase):
                 client.call("TEST.RESET")
             self.assertEqual(files(), before)
 
-    def test_conflicting_options_are_named(self):
+    def test_startup_error_names_the_option_that_conflicts_with_test_mode(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         for options, cause in [("--appendonly yes", "appendonly is set"),
                                ("--save 60 1", "save is set"),
@@ -155,7 +155,7 @@ class Start(unittest.TestCase):
                                        capture_output=True, text=True)
                 self.assertIn(cause, ended.stderr)
 
-    def test_server_on_a_free_port_ends_with_its_killed_parent(self):
+    def test_parent_pid_option_stops_the_server_when_its_parent_is_killed(self):
         script = "import os, subprocess, sys; subprocess.run([*sys.argv[1:], str(os.getpid())])"
         for wrapper in ([], ["sh", "-c", '"$@"; true', "sh"]):
             with subprocess.Popen([sys.executable, "-c", script, *wrapper, *SERVER, *TEST_MODE,

@@ -36,7 +36,7 @@ npm() {
 
 
 class Tutorial(unittest.TestCase):
-    def test_the_steps_print_what_the_page_shows_and_leave_nothing_behind(self) -> None:
+    def test_tutorial_commands_print_the_documented_output_and_clean_up(self) -> None:
         script = "".join(f"{commands}printf '\\0'\n" for commands, _ in STEPS)
         with tempfile.TemporaryDirectory() as clone:
             done = subprocess.run(

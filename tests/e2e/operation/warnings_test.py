@@ -48,7 +48,7 @@ class Certificates(TlsCase):
         path.write_text("".join(pathlib.Path(each).read_text() for each in paths))
         return str(path)
 
-    def test_each_certificate_that_expires_is_named(self) -> None:
+    def test_doctor_names_each_expiring_certificate(self) -> None:
         self.assertNotIn("tls:", self.doctor(*self.files))
         middle = self.ca.sign("middle", more=CA)
         leaf = self.ca.below(middle).sign("leaf", THIS_MACHINE, days=20)
@@ -65,7 +65,7 @@ class Certificates(TlsCase):
             with self.subTest(options[0]):
                 self.assertIn(problem + " has expired, or will", self.doctor(*self.files, *options))
 
-    def test_a_root_counts_in_a_folder_and_in_doctors_file_unless_renewed(self) -> None:
+    def test_doctor_reports_an_expiring_root_certificate_unless_it_was_renewed(self) -> None:
         short = Authority(self.folder / "short")
         renewed = self.joined(short.cert)
         openssl("x509", "-in", renewed, "-key", short.key, "-days", 2, "-out", short.cert)
@@ -82,14 +82,14 @@ class Certificates(TlsCase):
         self.assertIn(f"CN=short in {short.cert}",
                       cli(int(port), "--tls", "--cacert", short.cert, "doctor"))
 
-    def test_a_clients_certificate_counts_until_it_is_renewed(self) -> None:
+    def test_doctor_reports_an_expiring_client_certificate_until_it_is_renewed(self) -> None:
         port = self.start(*self.files).port
         for days, is_found in ((2, True), (20, False)):
             cli(port, *self.ca.cli_options(self.ca.sign("client", days=days)), "PING")
             printed = cli(port, *self.ca.cli_options(self.own), "doctor")
             self.assertEqual("client's certificate CN=client" in printed, is_found, printed)
 
-    def test_a_certificate_must_list_the_address(self) -> None:
+    def test_doctor_reports_a_certificate_that_lacks_the_node_address(self) -> None:
         for names, in_status in (("IP:127.0.0.9", True), ("DNS:store.example", False)):
             own = self.ca.sign("own", names, days=20)
             node, port = Node(), servers.free_port()
@@ -110,7 +110,7 @@ class Server(unittest.TestCase):
         self.client = self.enterContext(contextlib.closing(server.connect()))
         return server
 
-    def test_refused_logins_count_for_a_minute(self) -> None:
+    def test_refused_logins_raise_a_temporary_warning(self) -> None:
         clock = Clock()
         self.addCleanup(os.remove, clock.path)
         with clock:
@@ -132,7 +132,7 @@ class Server(unittest.TestCase):
             clock.step(hours * HOUR)
             wait_for(lambda: not kinds(self.admin))
 
-    def test_a_quota_that_users_fill_is_found_before_it_refuses(self) -> None:
+    def test_doctor_reports_a_full_quota_before_logins_are_refused(self) -> None:
         port = self.start().port
         self.client.call("SESSION.POLICY", "shop", "SET", "max-sessions", 2)
         for command, is_found in (("SESSION.ANON shop", False), ("SESSION.CREATE shop ana", False),
@@ -140,7 +140,7 @@ class Server(unittest.TestCase):
             self.client.call(*command.split())
             self.assertEqual("quota of shop" in cli(port, "doctor"), is_found)
 
-    def test_a_password_with_a_newline_is_found_and_not_shown(self) -> None:
+    def test_doctor_reports_a_password_with_a_trailing_newline_without_showing_it(self) -> None:
         port = self.start().port
         hashed = "#" + hashlib.sha256(b"hunter2\n").hexdigest()
         self.client.call("ACL", "SETUSER", "blog", "on", hashed)
@@ -159,7 +159,7 @@ class Server(unittest.TestCase):
         self.client.call("CONFIG", "SET", "masterauth", "", "requirepass", "hunter5")
         wait_for(lambda: not kinds(self.admin))
 
-    def test_a_copy_out_that_a_restart_has_ended_is_found(self) -> None:
+    def test_doctor_reports_a_copyout_that_was_interrupted_by_a_restart(self) -> None:
         target = self.enterContext(servers.redis())
         folder = self.enterContext(tempfile.TemporaryDirectory())
         server = self.start(folder=folder)
@@ -179,7 +179,7 @@ class Cluster(ClusterCase):
             wait_for(lambda: (text in str(node.status()["warnings"])) == is_shown)
         self.assertEqual(text in cli(nodes[0].port, "doctor"), is_shown)
 
-    def test_a_missed_secret_and_an_ended_copy_out_are_shown_by_all_nodes(self) -> None:
+    def test_cluster_secret_and_copyout_warnings_appear_on_all_nodes(self) -> None:
         file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "secret")
         file.touch(0o600)
         file.write_text("old" * 11)
@@ -201,7 +201,7 @@ class Cluster(ClusterCase):
         primary_of(nodes).call("COPYOUT", "STOP")
         self.await_warning(nodes, "copy-out", False)
 
-    def test_apply_stops_at_a_wrong_password(self) -> None:
+    def test_cluster_apply_and_shrink_stop_on_a_wrong_password(self) -> None:
         nodes = [Node(), Node()]
         for node in nodes:
             self.addCleanup(self.end, node)

@@ -85,7 +85,7 @@ class BoundBrowserTest(ClusterCase):
             return self.heading(self.thief) == "Hello, Ana"
         self.thief.until(is_in, "use of the copied cookies")
 
-    def test_the_demo_binds_a_login_and_a_refused_browser_can_log_in_again(self):
+    def test_demo_binds_a_session_to_its_device_and_lets_a_refused_browser_log_in(self):
         def log_in(browser):
             browser.fill(email="ana@example.org", password=re.search(r"\.org +(\w+)", told)[1])
             browser.follow("Log in")
@@ -110,7 +110,7 @@ class BoundBrowserTest(ClusterCase):
                               ["this device", *["bound to its device"] * 2])
 
     @slow
-    def test_a_new_login_replaces_the_binding_of_a_session_that_lives_on(self):
+    def test_new_login_replaces_the_device_binding_of_the_previous_session(self):
         self.open_site(self.form(1))
         owner = self.owner
         self.sign_up()
@@ -126,7 +126,7 @@ class BoundBrowserTest(ClusterCase):
         self.assertEqual(len(owner.texts("#devices li")), 3)
 
     @slow
-    def test_only_the_owner_stays_logged_in(self):
+    def test_device_binding_rejects_stolen_cookies_and_keeps_the_owner_logged_in(self):
         nodes = self.form(3)
         self.open_site(nodes)
         owner, thief = self.owner, self.thief

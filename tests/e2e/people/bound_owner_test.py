@@ -97,7 +97,7 @@ class OwnerCases:
         self.assertEqual(self.count("binding_offers"), 2)
         self.assertEqual(self.count("binding_registrations"), 2)
 
-    def test_failed_refresh_is_an_outage_for_a_limited_time(self):
+    def test_failed_binding_refresh_is_treated_as_an_outage_for_a_limited_time(self):
         self.start()
         self.await_enforcement()
         counted = self.count("wrong_device_requests")
@@ -116,7 +116,7 @@ class OwnerCases:
         self.assertEqual(self.page(), "refused")
         self.log_in("ana")
 
-    def test_late_request_is_admitted_after_several_refreshes(self):
+    def test_delayed_request_is_accepted_after_several_device_cookie_refreshes(self):
         self.start()
         arrived, released = self.hold("/me?late")
         self.browser.execute_script("window.late = fetch('me?late').then((reply) => reply.text())")
@@ -128,7 +128,7 @@ class OwnerCases:
         released.set()
         self.assertEqual(self.browser.execute_script("return window.late"), "ana")
 
-    def test_switching_users_keeps_the_new_key_if_an_old_refresh_ends_last(self):
+    def test_switching_users_keeps_the_new_device_key_despite_a_late_refresh(self):
         self.start(max_age=119)  # Chromium refreshes in the background in the last two minutes
         arrived, released = self.hold("refresh")
         self.browser.until(lambda: self.page() and arrived.is_set(), "refresh")
@@ -138,7 +138,7 @@ class OwnerCases:
         self.browser.until(lambda: self.page() == "refused" or self.cookie("sid.device"), "refresh")
         self.assertEqual(self.page(), "bob")
 
-    def test_path_may_include_a_prefix_that_the_proxy_removes(self):
+    def test_device_binding_works_behind_a_proxy_that_strips_a_path_prefix(self):
         self.start(prefix="/app", names_prefix=False, path="/app/.cloakroom/device")
         self.assertEqual(self.page_after_expiry(), "ana")
         self.assertTrue(self.cookie("sid.device"))
@@ -151,7 +151,7 @@ class OwnerCases:
         self.browser.delete_cookie("sid")
         self.assertEqual(self.page(path), "ana")
 
-    def test_allowed_refresh_initiators_decides_whether_a_link_refreshes(self):
+    def test_allowed_refresh_initiators_controls_refreshes_from_cross_site_links(self):
         for settings, refreshes in [({}, True), ({"allowed_refresh_initiators": []}, False)]:
             self.start(**settings)
             self.browser.get(f"https://127.0.0.1:{self.nginx.port}/cookies")

@@ -78,7 +78,7 @@ class Pages(ShardsCase):
             self.page.shoot(f"console-{name}-{look}")
             self.assertFalse(self.page.overflows(), look)
 
-    def test_support_finds_a_user_and_ends_sessions(self):
+    def test_console_lets_support_staff_find_a_user_and_end_sessions(self):
         port, call = single_server(self)
         firefox, safari = populate(call)
         page = self.open(port)
@@ -111,7 +111,7 @@ class Pages(ShardsCase):
         self.assertIsNone(call("SESSION.GET", safari))
         self.assertEqual(page.errors(), [])
 
-    def test_sessions_show_their_binding_and_recent_addresses(self):
+    def test_console_shows_device_bindings_and_recent_addresses(self):
         port, call = single_server(self)
         firefox = populate(call)[0]
         _, binding, _, challenge = call("SESSION.BIND", firefox)
@@ -141,7 +141,7 @@ class Pages(ShardsCase):
         check("addresses-ended")
         self.assertEqual(page.errors(), [])
 
-    def test_users_are_listed_in_full_pages_and_found_by_a_part(self):
+    def test_console_paginates_users_and_searches_by_substring(self):
         port, call = single_server(self)
         populate(call)
         for user in range(4, 121):
@@ -177,7 +177,7 @@ class Pages(ShardsCase):
         page.shoot("console-logged-in")
         self.assertEqual(page.errors(), [])
 
-    def test_a_user_is_edited_and_erased(self):
+    def test_console_edits_and_erases_a_user(self):
         port, call = single_server(self)
         token = populate(call)[0]
         call("USER.SET", "shop", 1, "FIELDS", 3, "bio", b"a\r\n\xff", "apiKey", "k#1", "zip", 1)
@@ -211,7 +211,7 @@ class Pages(ShardsCase):
         self.find("1", "No user")
         self.assertEqual(page.errors(), [])
 
-    def test_users_are_blocked_and_unblocked(self):
+    def test_console_blocks_and_unblocks_users(self):
         port, call = single_server(self)
         token = populate(call)[0]
         call("SESSION.POLICY", "shop", "SET", "history-max", 2)
@@ -255,7 +255,7 @@ class Pages(ShardsCase):
         self.find("1", MARKUP)
         self.assertEqual(page.texts(".access button, main img") + page.errors(), [])
 
-    def test_sessions_are_filtered_and_all_matches_ended(self):
+    def test_console_filters_sessions_and_ends_all_matches(self):
         audit = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "audit")
         port, call = single_server(self, "--audit-log", audit)
         tokens = populate(call)
@@ -313,7 +313,7 @@ class Pages(ShardsCase):
         self.assertEqual(call("SESSION.STATS", "shop")[1], len(tokens))
         self.assertEqual(page.texts("main img") + page.errors(), [])
 
-    def test_block_edits_keep_the_end_and_replace_only_the_block_shown(self):
+    def test_console_keeps_the_expiry_of_an_edited_block_and_detects_concurrent_edits(self):
         port, call = single_server(self)
         populate(call)
         page = self.open(port)
@@ -350,7 +350,7 @@ class Pages(ShardsCase):
         self.find("1", "replaces any earlier one")
         self.assertEqual(page.texts(".access button") + page.errors(), ["Block user"])
 
-    def test_session_rows_show_names_and_end_their_own_session(self):
+    def test_console_session_list_shows_user_names_and_ends_the_selected_session(self):
         port, call = single_server(self)
         populate(call)
         tokens = {f"guest{i}": call("SESSION.CREATE", "shop", f"guest{i}", "META", 1, "agent",
@@ -382,7 +382,7 @@ class Pages(ShardsCase):
         self.filter("of 1 result", agent="iphone")
         self.assertEqual(page.texts("td:first-child, td button") + page.errors(), ["1"])
 
-    def test_access_list_is_merged_and_names_a_missing_node(self):
+    def test_console_access_list_merges_all_nodes_and_names_unreachable_ones(self):
         nodes = self.grow(3, 0)
         populate(nodes[0].insist)
         page = self.open(nodes[0].port)
@@ -396,7 +396,7 @@ class Pages(ShardsCase):
         page.sees("connection admin 127.0.0.1 2 127.0.0.1:")
         page.shoot("console-access-incomplete")
 
-    def test_access_list_of_a_single_server_says_what_is_missing(self):
+    def test_console_access_list_says_when_it_is_incomplete(self):
         port, call = single_server(self)
         call("ACL", "SETUSER", "auditor", "on", ">pw", "+access.list")
         page = self.open(port)
@@ -410,7 +410,7 @@ class Pages(ShardsCase):
                             [{"error": packed("ERR unknown command 'ACCESS.LIST'")}] * 100)
         page.sees("this server is too old")
 
-    def test_a_policy_is_edited(self):
+    def test_console_edits_a_session_policy(self):
         port, call = single_server(self)
         populate(call)
         call("ACL", "SETUSER", "owner", "on", ">pw", "+@session", "ns:shop")
@@ -431,7 +431,7 @@ class Pages(ShardsCase):
         page.sees("15 minutes Absolute timeout 30 days Sessions per user 7, then reject")
         self.assertEqual(page.errors(), [])
 
-    def test_a_server_without_blocks_shows_the_rest(self):
+    def test_console_works_with_a_server_that_cannot_block_users(self):
         """CLOAKROOM_OLD_BUILD may name a folder with the cloakroom-server of 0.3.0."""
         old = os.environ.get("CLOAKROOM_OLD_BUILD")
         hidden = [word for name in ("block", "unblock", "blocked")
@@ -454,7 +454,7 @@ class Pages(ShardsCase):
         page.sees("Saved.")
         self.assertEqual(page.errors(), [])
 
-    def test_text_stays_text_and_fewer_rights_see_less(self):
+    def test_console_escapes_html_and_hides_what_the_account_may_not_see(self):
         port, call = single_server(self)
         populate(call)
         call("USER.CREATE", "shop", b"\xff/", "FIELDS", 2, "username", MARKUP, MARKUP, "x." * 450)
@@ -490,7 +490,7 @@ class Pages(ShardsCase):
         call("ACL", "DELUSER", "dashboard")
         page.sees("Your login has ended")
 
-    def test_an_incident_is_handled_in_all_shards(self):
+    def test_console_blocks_users_and_ends_sessions_across_shards(self):
         nodes = self.grow(3, 0)
         call = nodes[0].insist
         populate(call)
@@ -523,7 +523,7 @@ class Pages(ShardsCase):
         page.sees("matches may remain", "dialog")
         self.close_dialog("matches-remain")
 
-    def test_a_cluster_is_summed_and_shown_while_its_nodes_fail(self):
+    def test_console_shows_cluster_totals_and_keeps_working_when_nodes_fail(self):
         nodes = self.grow(6, 1)
         call = nodes[0].insist
         populate(call)

@@ -89,7 +89,7 @@ class Guards(TlsCase):
         self.port, self.call = single_server(self)
         self.tokens = populate(self.call)
 
-    def test_wrong_options_are_named(self):
+    def test_console_rejects_invalid_options_and_names_them(self):
         for options, fault in [("--listen 0.0.0.0:0", "need TLS"), ("--listen 80", "HOST:PORT"),
                                ("--https-cert a", "--https-key"), ("--allow-host *", "one name"),
                                ("--https-cert /none --https-key /none", "cannot read /none")]:
@@ -98,7 +98,7 @@ class Guards(TlsCase):
             self.assertEqual(done.returncode, 2)
             self.assertIn(fault, done.stderr)
 
-    def test_only_the_own_pages_of_a_login_change_anything(self):
+    def test_console_rejects_cross_origin_and_unauthenticated_writes(self):
         console = Console(self, self.port)
         ticket, revoke = console.log_in("admin").text, "SESSION.REVOKE shop 1 ALL"
         for fields in [{"host": "other.test"}, {"host": "127.0.0.1.other.test"},
@@ -115,7 +115,7 @@ class Guards(TlsCase):
         self.assertIn("default-src 'none'",
                       console.send("/", "GET").getheader("Content-Security-Policy"))
 
-    def test_incident_commands_have_the_guards_and_the_log_of_writes(self):
+    def test_console_protects_and_logs_incident_commands_like_other_writes(self):
         console = Console(self, self.port)
         ticket = console.log_in("admin").text
         writes = {
@@ -135,7 +135,7 @@ class Guards(TlsCase):
         self.assertEqual(re.findall(r": SESSION\.\w+ (.*)", console.log.read_text()),
                          list(writes.values()))
 
-    def test_a_shared_connection_lends_no_rights(self):
+    def test_console_enforces_each_account_acl_on_a_shared_connection(self):
         console = Console(self, self.port)
         admin, support = (console.log_in(each).text for each in ("admin", "support"))
         self.assertIn(packed("$argon2id$abc"), console.ask(admin, "USER.GET shop 1").text)
@@ -144,14 +144,14 @@ class Guards(TlsCase):
         self.assertEqual(console.ask(support, "SESSION.REVOKE shop 1 ALL").status, 401)
         self.assertIsNotNone(self.call("SESSION.GET", self.tokens[0]))
 
-    def test_an_account_without_a_password_works_only_on_loopback(self):
+    def test_console_accepts_a_passwordless_account_only_on_loopback(self):
         self.assertEqual(Console(self, self.port).log_in("default", "").status, 200)
         console = Console(self, self.port, "--behind-proxy", "--allow-host", "Console.test")
         for password in ("", "any"):
             self.assertEqual(console.log_in("default", password).status, 403)
         self.assertEqual(console.log_in("support", host="console.test:443").status, 200)
 
-    def test_guessing_is_slowed_for_the_address_that_the_proxy_names(self):
+    def test_console_rate_limits_password_guesses_by_forwarded_address(self):
         console = Console(self, self.port, "--behind-proxy")
         statuses = [console.log_in("admin", password, x_forwarded_for=f"a{i}, 192.0.2.1").status
                     for i, password in enumerate(["wrong", "pw"] * 10)]
@@ -159,7 +159,7 @@ class Guards(TlsCase):
         self.assertIn(429, statuses)
         self.assertEqual(console.log_in("admin", x_forwarded_for="192.0.2.2").status, 200)
 
-    def test_large_cookies_and_fields_are_accepted(self):
+    def test_console_accepts_large_cookies_and_fields_up_to_its_limits(self):
         console = Console(self, self.port)
         ticket, line = console.log_in("admin").text, "USER.SET shop 1 FIELDS 1 bio "
         self.assertEqual(console.ask(ticket, line + "x" * 65000, cookie="c" * 65000).text, "[[2]]")
@@ -167,7 +167,7 @@ class Guards(TlsCase):
             self.assertEqual(console.ask(ticket, "INFO", cookie=cookie).status, 400)
         self.assertEqual(console.ask(ticket, line + "x" * 400_000).status, 413)
 
-    def test_writes_are_logged_without_values_or_tokens(self):
+    def test_console_logs_writes_without_values_or_tokens(self):
         console = Console(self, self.port)
         admin, support = (console.log_in(each).text for each in ("admin", "support"))
         for line in ["USER.GET shop 1", "USER.DELETE  ", 'FRIEND.CLEAR shop a"\nb',
@@ -183,7 +183,7 @@ class Guards(TlsCase):
             ("admin", 'SESSION.REVOKE "shop" "1" ALL EXCEPT ? -> 1'),
             ("support", 'USER.DELETE "shop" "1" -> NOPERM')])
 
-    def test_https(self):
+    def test_console_serves_https(self):
         console = Console(self, self.port, "--https-cert", self.ca.server.cert,
                           "--https-key", self.ca.server.key, tls=self.ca.context(None))
         self.assertRegex(console.url, "^https:")
@@ -197,12 +197,12 @@ class WaysToNodes(TlsCase):
         [[info]] = json.loads(console.ask(login.text, "INFO server").text)
         self.assertIn(f"process_id:{server.process.pid}\r", base64.b64decode(info).decode())
 
-    def test_a_unix_socket(self):
+    def test_console_connects_to_the_server_through_a_unix_socket(self):
         path = self.folder / "socket"
         server = self.enterContext(servers.cloakroom("--unixsocket", path))
         self.assert_reaches(Console(self, servers.free_port(), to_nodes=["-s", path]), server)
 
-    def test_tls(self):
+    def test_console_connects_to_the_server_over_tls(self):
         server = self.start()
         console = Console(self, server.port, to_nodes=self.ca.cli_options())
         self.assert_reaches(console, server)
@@ -211,7 +211,7 @@ class WaysToNodes(TlsCase):
         self.assertIn("certificate", wary.log_in("default", "").text)
 
     @slow
-    def test_users_of_all_shards_are_read_over_tls(self):
+    def test_console_reads_users_of_all_shards_over_tls(self):
         """With TLS the console reaches nodes at cluster-client-port, which answers MOVED."""
         secret = self.folder / "secret"
         secret.touch(0o600)
@@ -244,7 +244,7 @@ class WaysToNodes(TlsCase):
             sessions += step
         self.assertEqual(len(sessions), 40)
 
-    def test_a_name_outlives_its_first_address(self):
+    def test_console_falls_back_to_the_second_address_of_a_host_name(self):
         port, hosts = servers.free_port(), self.folder / "hosts"
         hosts.write_text("127.0.0.1 store.test\n127.0.0.2 store.test\n")
         # With --fork, unshare would not pass SIGTERM on.

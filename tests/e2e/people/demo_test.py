@@ -181,7 +181,7 @@ class DemoTest(unittest.TestCase):
         self.log_in(phone, EMAIL, NEW_PASSWORD)
         self.assert_shows(phone, "Wrong email or password")
 
-    def test_from_the_first_visit_to_the_end_of_the_account(self):
+    def test_demo_site_works_from_signup_to_account_deletion_while_nodes_fail(self):
         self.start()
         desk = self.enterContext(Browser())
         phone = self.enterContext(Browser(f"--user-agent={PHONE}"))

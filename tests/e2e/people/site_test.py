@@ -60,22 +60,22 @@ class PagesTest(unittest.TestCase):
             return send(name, *words, **options)
         self.client.execute_command = intercept
 
-    def test_a_login_loses_against_a_new_password(self):
+    def test_login_fails_if_the_password_changes_concurrently(self):
         self.before("SESSION.ROTATE", lambda: self.store.end_all_devices(1, keep="another token"))
         self.assertIn("Wrong email or password", post(self.other, "/login", **ANA).text)
         self.assertFalse(is_in(self.other))
 
-    def test_the_old_password_gets_nobody_in_while_it_is_changed(self):
+    def test_password_change_ends_a_concurrent_login_with_the_old_password(self):
         self.before("USER.SET", lambda: self.store.login(1))
         post(self.ana, "/password", **ANA, new_password="second of Ana")
         self.assertEqual((len(self.store.devices(1)), is_in(self.ana)), (1, True))
 
-    def test_of_two_new_passwords_the_first_wins(self):
+    def test_password_change_fails_if_a_concurrent_change_came_first(self):
         self.before("USER.SET", lambda: self.store.set_user(1, {"pw": "first"}))
         self.assertIn("Not changed", post(self.ana, "/password", **ANA, new_password="8" * 8).text)
         self.assertEqual(self.store.get_user(1).fields["pw"], "first")
 
-    def test_a_failure_is_never_shown_as_a_success(self):
+    def test_failed_revocation_is_never_shown_as_a_success(self):
         for path, error, told in (
                 ("/logout-everywhere", redis.ResponseError("PARTIAL shard 1"), "only in part"),
                 ("/logout-everywhere", redis.ConnectionError(), "may or may not"),
@@ -85,14 +85,14 @@ class PagesTest(unittest.TestCase):
             self.assertEqual(page.status_code, 503)
             self.assertRegex(page.text, f"(?s){told}.*devices may still be logged in")
 
-    def test_an_outage_is_no_logout(self):
+    def test_store_outage_does_not_log_the_user_out(self):
         self.before("SESSION.GET", mock.Mock(side_effect=redis.ConnectionError()))
         with self.ana.get("/static/shop.css") as style:
             self.assertEqual(style.status_code, 200)
         self.assertEqual(self.ana.get("/").status_code, 503)
         self.assertTrue(is_in(self.ana))
 
-    def test_a_page_of_an_ended_session_learns_why(self):
+    def test_site_tells_the_user_why_the_session_ended(self):
         self.store.send("SESSION.POLICY", "shop", "SET", "history", 60)
         shop.app.config["STORE_USER"], form = "default", {"csrf_token": csrf_token(self.ana)}
         self.store.end_all_devices(1)
@@ -100,7 +100,7 @@ class PagesTest(unittest.TestCase):
         page = self.ana.post("/cart/hat/add", data=form, follow_redirects=True)
         self.assertIn("ended from another device", page.text)
 
-    def test_a_blocked_user_is_told_so_and_keeps_the_cart(self):
+    def test_blocked_user_sees_an_explanation_and_keeps_the_cart(self):
         self.store.send("SESSION.POLICY", "shop", "SET", "history", 60)
         shop.app.config["STORE_USER"] = "shop"
         with self.ana.get("/events") as stream:
@@ -118,7 +118,7 @@ class PagesTest(unittest.TestCase):
         self.assertIn("/cart/hat/remove", post(self.ana, "/login", **ANA).text)
         self.assertTrue(is_in(self.ana))
 
-    def test_streams_leave_threads_for_pages(self):
+    def test_event_streams_are_limited_so_that_pages_still_load(self):
         streams = [self.ana.get("/events") for _ in range(shop.STREAMS_MAX)]
         self.assertIn("retry", self.ana.get("/events").text)
         self.store.end_all_devices(1)
@@ -126,7 +126,7 @@ class PagesTest(unittest.TestCase):
             with stream:
                 self.assertIn("data: ended", stream.text)
 
-    def test_forms_from_elsewhere_change_nothing(self):
+    def test_forms_without_a_valid_csrf_token_change_nothing(self):
         for path in ("/login", "/logout"):  # as from another site, without the cookie
             self.assertNotIn("Set-Cookie", self.other.post(path, data=ANA).headers)
         planted = csrf_token(self.other)
@@ -135,14 +135,14 @@ class PagesTest(unittest.TestCase):
             self.assertEqual(post(self.other, "/logout", csrf_token=token).status_code, 400)
         self.assertTrue(is_in(self.other))
 
-    def test_wrong_passwords_are_refused_and_counted_together(self):
+    def test_wrong_passwords_on_all_forms_count_toward_one_rate_limit(self):
         wrong = {**ANA, "password": "wrong", "new_password": "second of Ana"}
         for path in ("/password", "/delete") * (shop.TRIES_MAX // 2):
             self.assertIn("Wrong password", post(self.ana, path, **wrong).text)
         self.assertEqual(post(self.other, "/login", **ANA).status_code, 429)
         self.assertGreater(self.client.ttl("shop:tries:1"), 0)
 
-    def test_bad_input_is_named(self):
+    def test_forms_explain_invalid_input(self):
         for change, told in (({"email": "\U000e0080@a"}, "no email"), ({"email": ""}, "required"),
                              ({"username": "<b>"}, "has letters"), ({"password": "7"}, "between 8"),
                              ({"email": "b@example.org"}, "another account")):
@@ -152,7 +152,7 @@ class PagesTest(unittest.TestCase):
         self.assertIn("not logged in", post(self.ana, "/devices/none/logout").text)
         self.assertEqual(post(self.ana, "/cart/boat/add").status_code, 404)
 
-    def test_what_others_have_stored_stays_text(self):
+    def test_site_escapes_html_in_stored_values(self):
         self.store.login(1, meta={"ip": "<i>"})
         for number in range(2, 112):  # more than a page
             self.store.create_user(number, {"username": f"<i>{number}"})
@@ -160,7 +160,7 @@ class PagesTest(unittest.TestCase):
         self.assertEqual(self.ana.get("/friends").text.count("&lt;i&gt;"), 110)
         self.assertIn("&lt;i&gt;", self.ana.get("/account").text)
 
-    def test_a_deleted_account_leaves_no_rows(self):
+    def test_account_deletion_removes_the_user_record_and_all_friendships(self):
         self.store.add_friend(1, 2)
         self.before("USER.DELETE", lambda: self.store.add_friend(3, 1, ask=True))
         post(self.ana, "/delete", **ANA)
@@ -177,7 +177,7 @@ class StartTest(unittest.TestCase):
         self.addCleanup(site.terminate)
         return site.stdout.readline()
 
-    def test_by_hand_it_works_or_says_what_it_lacks(self):
+    def test_example_site_starts_standalone_or_explains_what_is_missing(self):
         node = f"127.0.0.1:{self.enterContext(servers.cloakroom('--requirepass', 'pw')).port}"
         deaf = self.enterContext(socket.socket())
         deaf.bind(("127.0.0.1", 0))

@@ -13,7 +13,7 @@ VALUE = "v" * 300_000
 
 
 class StandaloneTest(ReplicaCase):
-    def test_the_log_stays_until_the_replica_is_back(self):
+    def test_primary_keeps_its_log_for_a_disconnected_replica(self):
         _, primary = self.start(*SMALL_BACKLOG)
         folder = self.enterContext(tempfile.TemporaryDirectory())
         follow = ("--replicaof", f"127.0.0.1 {self.port_of(primary)}")
@@ -32,7 +32,7 @@ class StandaloneTest(ReplicaCase):
 
 
 class ClusterTest(ClusterCase):
-    def test_the_next_primary_has_kept_its_log_too(self):
+    def test_disconnected_replica_needs_no_full_sync_after_a_failover(self):
         nodes = self.form(3, *SMALL_BACKLOG)
         first = primary_of(nodes)
         second, away = (node for node in nodes if node is not first)

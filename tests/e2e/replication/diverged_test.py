@@ -41,7 +41,7 @@ class DivergedTest(ReplicaCase):
         policy = restored.call("SESSION.POLICY", "web")
         self.assertEqual(int(policy[policy.index(b"idle") + 1]), 900)
 
-    def test_a_primary_reborn_empty_costs_nothing(self) -> None:
+    def test_replica_saves_its_data_before_following_a_primary_that_restarted_empty(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--replicaof", f"127.0.0.1 {server.port}")
         state = self.fill(primary)
@@ -59,7 +59,7 @@ class DivergedTest(ReplicaCase):
         self.assert_restored(copy, state)
 
     @slow
-    def test_a_primary_reborn_again_and_again_leaves_one_copy(self) -> None:
+    def test_replica_saves_only_one_copy_if_the_primary_restarts_empty_repeatedly(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--replicaof", f"127.0.0.1 {server.port}")
         self.fill(primary)
@@ -75,7 +75,7 @@ class DivergedTest(ReplicaCase):
         wait_for(lambda: len(self.copies(replica_server.folder)) == 2)
 
     @slow
-    def test_reads_go_on_while_a_large_state_is_saved(self) -> None:
+    def test_replica_serves_reads_while_it_saves_diverged_data(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--replicaof", f"127.0.0.1 {server.port}")
         for start in range(0, 200_000, 10_000):
@@ -98,7 +98,7 @@ class DivergedTest(ReplicaCase):
         wait_for(lambda: replica.raw("DBSIZE") == b":0\r\n")
 
     @slow
-    def test_a_replica_without_persistence_keeps_a_copy_too(self) -> None:
+    def test_replica_saves_diverged_data_even_without_persistence(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--appendonly", "no", "--replicaof",
                                              f"127.0.0.1 {server.port}")
@@ -108,7 +108,7 @@ class DivergedTest(ReplicaCase):
         copy, = self.copies(replica_server.folder)
         self.assert_restored(copy, state)
 
-    def test_a_new_replica_leaves_nothing_behind(self) -> None:
+    def test_new_replica_saves_no_diverged_data(self) -> None:
         server, primary = self.start()
         self.fill(primary)
         replica_server, replica = self.start()
@@ -117,7 +117,7 @@ class DivergedTest(ReplicaCase):
         self.assertEqual(self.copies(replica_server.folder), [])
 
     @slow
-    def test_what_a_delayed_replica_holds_back_is_kept_with_the_rest(self) -> None:
+    def test_delayed_replica_includes_unapplied_records_when_it_saves_diverged_data(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--replica-apply-delay", "3600", "--replicaof",
                                              f"127.0.0.1 {server.port}")
@@ -134,7 +134,7 @@ class DivergedTest(ReplicaCase):
         self.assert_restored(copy, state)
 
     @slow
-    def test_a_primary_restored_from_one_backup_each_time_leaves_one_copy(self) -> None:
+    def test_replica_saves_only_one_copy_if_the_primary_restores_a_backup_repeatedly(self) -> None:
         server, primary = self.start("--backup-dir", "backups")
         self.fill(primary)
         self.assertEqual(primary.call("BACKUP", "nightly.img"), b"OK")
@@ -150,7 +150,7 @@ class DivergedTest(ReplicaCase):
         self.assertEqual(len(self.copies(replica_server.folder)), 1)
 
     @slow
-    def test_a_redis_reborn_empty_costs_nothing_either(self) -> None:
+    def test_replica_saves_its_data_before_following_a_redis_that_restarted_empty(self) -> None:
         redis_server = servers.redis("--repl-diskless-sync-delay", "0")
         self.addCleanup(redis_server.__exit__)
         redis = redis_server.connect()
@@ -174,7 +174,7 @@ class DivergedTest(ReplicaCase):
         self.assertEqual(dump(restored), state)
 
     @slow
-    def test_without_space_for_a_copy_nothing_is_replaced(self) -> None:
+    def test_replica_delays_a_full_sync_until_it_has_space_to_save_diverged_data(self) -> None:
         mount = tempfile.mkdtemp()
         self.addCleanup(os.rmdir, mount)
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=40m", "tmpfs", mount], check=True)

@@ -34,7 +34,7 @@ def brief(line: dict[str, str]) -> str:
 
 
 class OneServer(InFolder):
-    def test_each_event_of_a_session_names_its_cause(self) -> None:
+    def test_audit_log_records_the_cause_of_each_session_event(self) -> None:
         client = self.start("--audit-log", "audit.log")
         client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
         client.call("ACL", "SETUSER", "app", "on", ">app-secret", "+@all", "~*")
@@ -65,7 +65,7 @@ class OneServer(InFolder):
         client = self.restart("--audit-log", "audit.log")
         self.assertEqual(sum(line["event"] == "login" for line in lines_of(client, self.folder)), 3)
 
-    def test_audit_log_has_each_login_that_gets_oom(self) -> None:
+    def test_audit_log_records_logins_refused_for_lack_of_memory(self) -> None:
         client = self.start("--audit-log", "audit.log")
         anonymous = client.call("SESSION.ANON", "web")[1]
         queued = self.server.connect()
@@ -84,7 +84,7 @@ class OneServer(InFolder):
             [f"login_refused {user} oom default"
              for user in ("create", "put", "rotate", "save", "script", "exec")])
 
-    def test_audit_log_has_durations_erasures_exports_and_rollbacks(self) -> None:
+    def test_audit_log_records_block_durations_erasures_exports_and_rollbacks(self) -> None:
         client = self.start("--audit-log", "audit.log", "--log-keep", "1d")
         for command in ("SET a 1", "SESSION.BLOCK web ana", "SESSION.BLOCK web ana FOR 60",
                         "USER.DELETE web ana", "FRIEND.CLEAR web ana", "USER.SCAN web"):
@@ -97,7 +97,7 @@ class OneServer(InFolder):
             "admin USER.SCAN web", "rollback --recover-until 1"])
         wait_for(lambda: "blocked since then can log in again" in self.server.log())
 
-    def test_users_text_stays_text(self) -> None:
+    def test_audit_log_escapes_special_characters_in_user_names(self) -> None:
         client = self.start("--audit-log", "audit.log")
         users = ['a"b\\c', "a\nb\r\x1b[2J\x00\x7f", "é\u0085\u009b\u2028\u2029€"]
         for user in (*users, b"\xff\xc2"):
@@ -107,7 +107,7 @@ class OneServer(InFolder):
         self.assertEqual(lines[3]["user_hex"], "ffc2")
         self.assertNotRegex(self.server.log(), "[^ -~\n]")
 
-    def test_administrative_commands_reach_the_servers_log_without_the_option(self) -> None:
+    def test_admin_commands_appear_in_the_server_log_without_an_audit_log(self) -> None:
         client = self.start()
         client.call("ACL", "SETUSER", "oncall", "on", ">secret", "+@all", "~*")
         client.call("AUTH", "oncall", "secret")
@@ -128,7 +128,7 @@ class OneServer(InFolder):
         self.assertEqual(said, list(commands.values()))
         self.assertRegex(client.raw("CONFIG", "SET", "audit-log", "x"), b"^-ERR.*immutable")
 
-    def test_it_follows_rotation_and_ends_a_torn_line(self) -> None:
+    def test_audit_log_survives_log_rotation_and_terminates_a_partial_line(self) -> None:
         path = pathlib.Path(self.folder, "audit.log")
         path.write_text("{}")
         client = self.start("--audit-log", "audit.log")
@@ -139,7 +139,7 @@ class OneServer(InFolder):
             self.assertEqual([line["event"] for line in lines_of(client, self.folder)],
                              ["login", "admin"])
 
-    def test_a_full_disk_drops_whole_lines_and_says_so(self) -> None:
+    def test_audit_log_drops_whole_lines_on_a_full_disk_and_reports_it(self) -> None:
         client = self.start("--audit-log", "audit.log", "--appendonly", "no", "--save", "")
         pid = int(info(client, "server")["process_id"])
         resource.prlimit(pid, resource.RLIMIT_FSIZE, (10_000, resource.RLIM_INFINITY))
@@ -152,20 +152,20 @@ class OneServer(InFolder):
         self.assertEqual(events["dropped"], 1)
 
     @slow
-    def test_a_stalled_file_stalls_no_login(self) -> None:
+    def test_stalled_audit_log_does_not_block_logins(self) -> None:
         os.mkfifo(pathlib.Path(self.folder, "pipe"))
         client = self.start("--audit-log", "pipe")
         wait_for(lambda: send_all(client, 2000 * [("SESSION.CREATE", "web", 1000 * "a")])
                  and info(client, "stats")["audit_dropped_lines"] != "0")
 
-    def test_a_path_that_cannot_be_opened_stops_the_start(self) -> None:
+    def test_startup_fails_if_the_audit_log_cannot_be_opened(self) -> None:
         with self.assertRaisesRegex(RuntimeError, "audit-log: cannot open no/such"):
             self.start("--audit-log", "no/such")
 
 
 class Cluster(ShardsCase):
     @slow
-    def test_each_event_is_written_once_with_its_client(self) -> None:
+    def test_audit_log_records_each_cluster_event_once_with_the_original_client(self) -> None:
         nodes = [Node() for _ in range(4)]
         for node in nodes:
             self.addCleanup(self.end, node)

@@ -47,7 +47,7 @@ class Checks(unittest.TestCase):
         self.assertEqual({reply[:8] for reply in logins(client, ns, user)}, {b"-BLOCKED"})
         self.assertEqual(client.call("SESSION.LIST", ns, user)[1], [])
 
-    def check_a_block_ends_and_refuses_all_logins(self, client: Connection, ns: str) -> None:
+    def check_session_block_ends_all_sessions_and_refuses_new_logins(self, client, ns):
         client.call("SESSION.POLICY", ns, "SET", "history", "1d")
         count = sum(reply.startswith(b"*") for reply in logins(client, ns, "ana"))
         self.assertEqual((count, client.call("SESSION.BLOCK", ns, "ana")), (42, 42))
@@ -64,7 +64,7 @@ class Checks(unittest.TestCase):
         self.assertEqual({reply[:1] for reply in logins(client, ns, "ana")}, {b"*"})
         self.assertRegex(client.raw("SESSION.CREATE", ns, "ana", "AUTHAT", 1), b"^-REVOKED")
 
-    def check_blocks_are_listed_and_expire(self, client: Connection, ns: str) -> None:
+    def check_user_blocks_are_listed_and_expire(self, client: Connection, ns: str) -> None:
         users = {f"user{number}".encode() for number in range(30)}
         for user in users:
             client.call("SESSION.BLOCK", ns, user, "REASON", "spam", "FOR", 600)
@@ -78,7 +78,7 @@ class Checks(unittest.TestCase):
             self.assertEqual(named(client.call("SESSION.BLOCKED", ns, "USER", each[b"user"])), each)
             self.assertAlmostEqual(each[b"until"] - each[b"since"], 600_000, delta=100)
 
-    def check_erasing_keeps_the_block_without_its_reason(self, client: Connection, ns: str) -> None:
+    def check_user_delete_keeps_a_block_but_erases_its_reason(self, client, ns):
         client.call("USER.CREATE", ns, "ana", "FIELDS", 1, "email", "ana@example.org")
         client.call("SESSION.BLOCK", ns, "ana", "REASON", "chargebacks", "FOR", 600)
         before = named(client.call("SESSION.BLOCKED", ns, "USER", "ana"))
@@ -87,7 +87,7 @@ class Checks(unittest.TestCase):
         self.assertEqual(named(client.call("SESSION.BLOCKED", ns, "USER", "ana")),
                          {**before, b"reason": b""})
 
-    def check_matches_are_listed_and_ended(self, client: Connection, ns: str) -> None:
+    def check_session_scan_and_revokematch_select_sessions_by_their_filters(self, client, ns):
         for number in range(200):
             user = "" if number % 4 == 0 else f"user{number % 7}"
             client.call("SESSION.PUT", ns, next(IDS), user, "META", 3, "ip", f"10.0.0.{number}",
@@ -104,7 +104,7 @@ class Checks(unittest.TestCase):
         self.assertRegex(client.raw("SESSION.REVOKEMATCH", ns, "META", 0), b"^-ERR .* is required")
         self.assertRegex(client.raw("SESSION.REVOKEMATCH", ns, "IP", "10.0.0"), b"^-ERR IP must")
 
-    def check_history_says_when_it_is_cut(self, client: Connection, ns: str) -> None:
+    def check_session_history_reports_when_it_was_truncated(self, client, ns):
         def after(logouts: int, limit: int) -> tuple[int, int]:
             client.call("SESSION.POLICY", ns, "SET", "history", "1d", "history-max", limit)
             for each in itertools.islice(IDS, logouts):
@@ -125,7 +125,7 @@ class OneServer(InFolder, Checks):
     def test_checks(self) -> None:
         self.run_checks(self.start())
 
-    def test_applications_cannot_change_a_block(self) -> None:
+    def test_application_accounts_cannot_block_or_unblock_users(self) -> None:
         client = self.start()
         client.call("ACL", "SETUSER", "app", "on", ">pw", "+@session", "+@user", "+eval", "ns:*")
         client.call("AUTH", "app", "pw")
@@ -133,7 +133,7 @@ class OneServer(InFolder, Checks):
             self.assertRegex(client.raw(command, "web", "ana"), b"^-NOPERM")
             self.assertRegex(client.raw("EVAL", f"redis.call('{command}', 'web', 'ana')", 0), b"^-")
 
-    def test_blocks_survive_restarts_and_work_at_maxmemory(self) -> None:
+    def test_user_blocks_survive_restarts_and_work_at_maxmemory(self) -> None:
         client = self.start()
         send_all(client, [("SET", f"key{number}", "x" * 1000) for number in range(2000)])
         client.call("CONFIG", "SET", "maxmemory", 1)
@@ -148,7 +148,7 @@ class OneServer(InFolder, Checks):
         for user in ("ana", "bob"):
             self.assert_blocked(client, "web", user)
 
-    def test_an_expired_block_is_no_key_event(self) -> None:
+    def test_user_block_expiry_publishes_no_keyspace_event(self) -> None:
         client = self.start("--notify-keyspace-events", "KEA")
         client.send_bytes(encode(["SESSION.BLOCK", "web", "ana", "FOR", 1])
                           + encode(["SET", "key", "", "PX", 1100]) + encode(["PSUBSCRIBE", "*"]))
@@ -162,7 +162,7 @@ class Shards(ShardsCase, Checks):
             self.run_checks(self.connect(node), str(number))
 
     @slow
-    def test_blocks_and_history_follow_new_shards_and_a_restore(self) -> None:
+    def test_user_blocks_and_session_history_survive_resharding_and_a_restore(self) -> None:
         def check(client: Connection) -> None:
             for user in users:
                 self.assert_blocked(client, "web", user)

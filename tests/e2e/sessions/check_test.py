@@ -42,7 +42,7 @@ class OneServer(ReplicaCase):
         client.call("AUTH", name, "pw")
         return client
 
-    def test_only_a_password_check_changes_the_mark(self) -> None:
+    def test_session_check_result_changes_on_reauthentication_but_not_on_rotation(self) -> None:
         token, handle = log_in(self.client, "ana")
         mark = named(self.client.call("SESSION.GET", token, "NODATA", "MARK"))[b"mark"]
         token = self.client.call("SESSION.ROTATE", token)[1]
@@ -56,7 +56,7 @@ class OneServer(ReplicaCase):
         self.client.call("SESSION.SET", token, "LOGOUT")
         self.assertEqual(check(self.client, "ana", handle), [None])
 
-    def test_only_touch_is_a_use_and_it_needs_its_own_right(self) -> None:
+    def test_session_check_extends_a_session_only_with_touch_and_permission_for_it(self) -> None:
         self.client.call("SESSION.POLICY", "web", "SET", "quantum-ms", 0)
         token, handle = log_in(self.client, "ana")
         before = self.client.call("SESSION.GET", token, "NOTOUCH")
@@ -70,7 +70,7 @@ class OneServer(ReplicaCase):
         wait_for(lambda: allowed.call(*touch)
                  and self.client.call("SESSION.GET", token, "NOTOUCH") != before)
 
-    def test_refusals(self) -> None:
+    def test_session_check_fails_on_bad_arguments_forbidden_namespaces_and_replicas(self) -> None:
         for pairs in ((), ("", "h"), ("ana", "h", "bob"), ("ana", "h") * 1001):
             with self.assertRaisesRegex(ReplyError, "^ERR"):
                 check(self.client, *pairs)
@@ -82,7 +82,7 @@ class OneServer(ReplicaCase):
         with self.assertRaisesRegex(ReplyError, "^READONLY"):
             check(replica, "ana", "h")
 
-    def test_each_event_is_reported_once_with_its_reason(self) -> None:
+    def test_session_channel_reports_each_event_once_with_its_reason(self) -> None:
         listener = self.connect("+subscribe ns:web")
         listener.call("SUBSCRIBE", CHANNEL)
         self.client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
@@ -101,7 +101,7 @@ class OneServer(ReplicaCase):
             self.assertEqual(hear(listener), "login ana")
             self.assertEqual([hear(listener) for _ in expected], expected)
 
-    def test_any_name_gives_valid_json(self) -> None:
+    def test_session_channel_sends_valid_json_for_any_user_name(self) -> None:
         listener = self.connect()
         listener.call("SUBSCRIBE", CHANNEL)
         log_in(self.client, 'é"\\\n')
@@ -109,7 +109,7 @@ class OneServer(ReplicaCase):
         log_in(self.client, b"\xff\0")
         self.assertEqual(json.loads(listener.read()[-1])["user_hex"], "ff00")
 
-    def test_the_channel_needs_the_namespace_also_through_a_pattern(self) -> None:
+    def test_session_channel_requires_namespace_access_even_with_psubscribe(self) -> None:
         listener = self.connect("+@all &* ns:blog")
         self.assertRegex(listener.raw("SUBSCRIBE", CHANNEL), b"^-NOPERM")
         listener.call("PSUBSCRIBE", "*")
@@ -120,7 +120,7 @@ class OneServer(ReplicaCase):
 
 class SeveralShards(ShardsCase):
     @slow
-    def test_partial_answers_for_the_shards_that_are_up(self) -> None:
+    def test_session_check_partial_returns_results_from_the_reachable_shards(self) -> None:
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
         client.call("SESSION.PUT", "scattered", "an-id-outside-the-slot-of-ana", "ana")
@@ -132,7 +132,7 @@ class SeveralShards(ShardsCase):
         for words in checks:
             self.assertEqual(set(client.call(*words)), {0, *marks})
 
-    def test_any_node_and_port_knows_the_sessions_of_all_shards(self) -> None:
+    def test_session_check_and_the_session_channel_cover_all_shards_on_any_port(self) -> None:
         nodes = self.grow(2, 0)
         nodes[0].call("CLUSTER", "SET", "EVENTS", "OWN")
         client = self.connect(nodes[0])

@@ -66,7 +66,7 @@ class Checks(unittest.TestCase):
             with self.subTest(name + suffix):
                 getattr(self, name)(client, f"ns{number}{suffix}")
 
-    def check_both_algorithms_bind_and_refresh(self, client: Connection, ns: str) -> None:
+    def check_device_binding_registers_and_refreshes_with_es256_and_rs256(self, client, ns):
         for key in (KEY, DeviceKey("RS256")):
             browser = Browser(client, ns)
             self.assertTrue(browser.admits(b""))
@@ -76,7 +76,7 @@ class Checks(unittest.TestCase):
                 self.assertTrue(browser.refresh(key).is_enforced() and browser.admits(first))
             self.assertFalse(browser.admits(Browser(client, ns).bind().cookie))
 
-    def check_a_copy_of_the_cookies_gains_nothing(self, client: Connection, ns: str) -> None:
+    def check_device_binding_rejects_replayed_and_forged_proofs(self, client, ns):
         browser = Browser(client, ns)
         self.assertRegex(browser.raw(THIEF.register("guessed")), rb"^\$-1")
         browser.prove(registration := KEY.register(browser.challenge))
@@ -91,7 +91,7 @@ class Checks(unittest.TestCase):
         self.assertIsNone(client.call("SESSION.PROVE", "other", browser.id))
         self.assertTrue(browser.is_enforced())
 
-    def check_a_binding_lasts_as_long_as_its_login(self, client: Connection, ns: str) -> None:
+    def check_device_binding_survives_rotation_and_ends_at_logout(self, client, ns):
         client.call("SESSION.POLICY", ns, "SET", "history", "1d", "max-bytes", 40)
         browser = Browser(client, ns, token=next(IDS)).bind()
         for options in ((), ("REAUTH",), ("USER", "ana"), *(("TO", next(IDS)) for _ in range(5))):
@@ -115,7 +115,7 @@ class Checks(unittest.TestCase):
         ended = named(client.call("SESSION.ENDED", ns, "ana")[0])
         self.assertEqual((ended[b"bound"], ended[b"meta"]), (1, [b"a", b"d"]))
 
-    def check_addresses_are_listed_and_matched(self, client: Connection, ns: str) -> None:
+    def check_recent_addresses_are_listed_and_can_be_used_to_revoke_sessions(self, client, ns):
         client.call("SESSION.POLICY", ns, "SET", "history", "1d")
         token = client.call("SESSION.CREATE", ns, "ana", "META", 1, "ip", "10.0.0.1")[1]
         self.assertNotIn(b"addresses", listed(client, ns))
@@ -138,7 +138,7 @@ class OneServer(InFolder, Checks):
     def test_checks(self) -> None:
         self.run_checks(self.start())
 
-    def test_a_bad_proof_names_its_fault_and_binds_nothing(self) -> None:
+    def test_session_prove_explains_an_invalid_proof_and_binds_nothing(self) -> None:
         browser = Browser(self.start(), "web")
         challenge, small = browser.challenge, DeviceKey("RS256", 1024)
         off_curve = {**KEY.jwk, "y": base64url(bytes(32))}
@@ -154,7 +154,7 @@ class OneServer(InFolder, Checks):
             self.assertRegex(browser.raw(proof).decode(), f"^-BADPROOF .*{fault}")
         self.assertTrue(browser.admits(b"") and browser.bind().is_enforced())
 
-    def test_proofs_are_limited_for_each_session(self) -> None:
+    def test_session_prove_is_rate_limited_per_session(self) -> None:
         client = self.start()
         browser = Browser(client, "web").bind()
         bad = THIEF.prove(browser.new_challenge())
@@ -162,14 +162,14 @@ class OneServer(InFolder, Checks):
         self.assertEqual({client.read_raw()[:9] for _ in range(200)}, {b"-BADPROOF", b"-RATELIMI"})
         self.assertTrue(Browser(client, "web").bind().is_enforced())
 
-    def test_the_cookie_expires_but_not_the_binding(self) -> None:
+    def test_device_cookie_expires_but_the_binding_can_still_be_refreshed(self) -> None:
         browser = Browser(self.start(), "web")
         browser.prove(KEY.register(browser.challenge), seconds=1)
         wait_for(lambda: not browser.admits(browser.cookie))
         self.assertFalse(browser.admits(b""))
         self.assertTrue(browser.refresh().is_enforced())
 
-    def test_events_are_counted_and_audited(self) -> None:
+    def test_device_binding_events_are_counted_and_audited(self) -> None:
         client = self.start("--audit-log", "audit.log")
         browser = Browser(client, "web").bind()
         for options in (("FROM", "10.0.0.1"), ("DEVICE", "", "FROM", "10.0.0.9"),
@@ -183,7 +183,7 @@ class OneServer(InFolder, Checks):
         self.assertEqual([info(client, "stats")[name] for name in (
             "wrong_device_requests", "binding_offers", "binding_registrations")], ["2", "1", "1"])
 
-    def test_files_and_slowlog_keep_no_secret(self) -> None:
+    def test_device_binding_secrets_appear_in_neither_files_nor_slowlog(self) -> None:
         client = self.start("--slowlog-log-slower-than", "0")
         browsers = [Browser(client, "web").bind()]
         client.call("SAVE")
@@ -198,19 +198,19 @@ class OneServer(InFolder, Checks):
             browser.client = client
             self.assertTrue(browser.is_enforced() and browser.refresh().is_enforced())
 
-    def test_an_offer_outlives_a_renewal(self) -> None:
+    def test_pending_device_registration_survives_a_token_rotation(self) -> None:
         browser = Browser(self.start(), "web", token=next(IDS))
         browser.token = browser.client.call("SESSION.ROTATE", browser.token, "TO", next(IDS))[1]
         self.assertTrue(browser.bind().is_enforced())
 
-    def test_an_offer_does_not_enlarge_the_session(self) -> None:
+    def test_pending_device_registration_uses_no_session_memory(self) -> None:
         client = self.start()
         Browser(client, "offered")
         client.call("SESSION.CREATE", "plain", "ana", "META", 1, "ip", "10.0.0.1")
         offered, plain = (named(client.call("SESSION.STATS", ns)) for ns in ("offered", "plain"))
         self.assertEqual(offered, plain)
 
-    def test_a_full_server_refreshes_but_records_no_new_address(self) -> None:
+    def test_device_binding_refreshes_at_maxmemory_but_records_no_new_address(self) -> None:
         client = self.start()
         browser = Browser(client, "web").bind()
         for fill, free in ((("CONFIG", "SET", "maxmemory", 1), ("CONFIG", "SET", "maxmemory", 0)),
@@ -221,7 +221,7 @@ class OneServer(InFolder, Checks):
             self.assertEqual(listed(client, "web")[b"addresses"], [])
             client.call(*free)
 
-    def test_changing_addresses_cause_a_bounded_number_of_writes(self) -> None:
+    def test_client_address_changes_cause_a_bounded_number_of_writes(self) -> None:
         def changes() -> int:
             return int(info(client, "persistence")["rdb_changes_since_last_save"])
 
@@ -241,7 +241,7 @@ class OneServer(InFolder, Checks):
         self.assertEqual([each[-1:] for each in listed(client, "web", "bob")[b"addresses"][::2]],
                          [b"3", b"6", b"5", b"4", b"2"])
 
-    def test_an_account_reaches_only_its_namespace(self) -> None:
+    def test_device_binding_commands_respect_namespace_permissions(self) -> None:
         client = self.start()
         foreign = Browser(client, "blog")
         client.call("ACL", "SETUSER", "shop", "on", ">secret", "+@session", "ns:shop")
@@ -258,7 +258,7 @@ class Clusters(ShardsCase, Checks):
             self.run_checks(self.connect(node), f"-{number}")
 
     @slow
-    def test_replicas_enforce_and_a_failover_keeps_the_newest_cookie(self) -> None:
+    def test_device_binding_is_enforced_by_replicas_and_survives_a_failover(self) -> None:
         nodes = self.form(3, "--replica-reads", "yes")
         primary = primary_of(nodes)
         nodes.remove(primary)
@@ -274,7 +274,7 @@ class Clusters(ShardsCase, Checks):
         self.assertTrue(browser.is_enforced() and browser.refresh().is_enforced())
 
     @slow
-    def test_bindings_and_offers_follow_their_slots(self) -> None:
+    def test_device_bindings_and_pending_registrations_survive_slot_migration(self) -> None:
         first, second = self.grow(1, 0)[0], Node()
         client = self.connect(first)
         offered = [Browser(client, "web", f"user{number}") for number in range(6)]

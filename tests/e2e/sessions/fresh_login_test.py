@@ -30,7 +30,7 @@ def visitor(client: Connection) -> bytes:
 
 
 class UndeliveredLogins(InFolder):
-    def test_a_session_that_nobody_is_told_of_ends_for_good(self) -> None:
+    def test_session_create_that_fails_with_noreplicas_leaves_no_session(self) -> None:
         client = self.start()
         ask_for_replicas(client)
         with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* then ended"):
@@ -38,7 +38,7 @@ class UndeliveredLogins(InFolder):
         client = self.restart()
         self.assertEqual(live(client), 0)
 
-    def test_the_old_token_is_all_that_the_browser_has(self) -> None:
+    def test_old_token_can_retry_and_log_out_after_an_unacknowledged_login(self) -> None:
         client = self.start()
         token = visitor(client)
         client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
@@ -54,7 +54,7 @@ class UndeliveredLogins(InFolder):
         self.assertEqual(client.call("SESSION.DESTROY", token), 1, "who logs out is logged out")
         self.assertEqual(live(client), 0)
 
-    def test_a_login_can_be_asked_for_again_after_a_crash(self) -> None:
+    def test_unacknowledged_login_can_be_retried_after_a_crash(self) -> None:
         client = self.start()
         token = visitor(client)
         ask_for_replicas(client)
@@ -74,7 +74,7 @@ class KeyOfLogins(InFolder):
     def key(self) -> pathlib.Path:
         return pathlib.Path(self.folder, "login.key")
 
-    def test_the_key_is_in_its_own_file_alone(self) -> None:
+    def test_login_key_is_stored_only_in_its_own_file(self) -> None:
         client = self.start("--backup-dir", "backups")
         self.assertEqual(stat.S_IMODE(self.key().stat().st_mode), 0o600)
         secret = self.key().read_bytes()[12:44]
@@ -105,24 +105,24 @@ class KeyOfLogins(InFolder):
         wait_for(lambda: OTHER_KEY in self.server.log())
         self.assertEqual(len(self.key().read_bytes()), 48)
 
-    def test_a_lost_key_costs_no_session(self) -> None:
+    def test_sessions_survive_the_loss_of_the_login_key_file(self) -> None:
         token = self.undelivered_login()
         self.key().unlink()
         self.expect_spent(token)
 
-    def test_a_damaged_key_costs_no_session(self) -> None:
+    def test_sessions_survive_a_corrupt_login_key_file(self) -> None:
         token = self.undelivered_login()
         self.key().write_bytes(self.key().read_bytes()[:-1])
         self.expect_spent(token)
 
-    def test_only_the_owner_can_read_the_key(self) -> None:
+    def test_login_key_file_is_readable_only_by_its_owner(self) -> None:
         self.start()
         kill(self.server)
         self.key().chmod(0o644)
         self.start()
         self.assertEqual(stat.S_IMODE(self.key().stat().st_mode), 0o600)
 
-    def test_a_server_without_persistence_writes_no_key(self) -> None:
+    def test_login_key_file_is_not_written_without_persistence(self) -> None:
         client = self.start("--appendonly", "no", "--save", "")
         self.assertFalse(self.key().exists())
         made = as_map(client.call("SESSION.ROTATE", visitor(client), "USER", "ana"))
@@ -133,7 +133,7 @@ class KeyOfLogins(InFolder):
 
 
 class OtherNodes(ReplicaCase):
-    def test_a_replica_that_takes_over_tells_no_token_that_leads_nowhere(self) -> None:
+    def test_promoted_replica_refuses_a_login_retry_instead_of_returning_a_bad_token(self) -> None:
         server, primary = self.start()
         _, replica = self.start()
         token = visitor(primary)
@@ -149,7 +149,7 @@ class OtherNodes(ReplicaCase):
         with self.assertRaisesRegex(ReplyError, "^NOSESSION"):
             replica.call("SESSION.ROTATE", token, "USER", "ana")
 
-    def test_a_failover_leaves_no_session_that_nobody_was_told_of(self) -> None:
+    def test_failover_ends_sessions_whose_tokens_were_never_delivered(self) -> None:
         server, primary = self.start()
         other_server, other = self.start()
         self.follow(other, server.port)
@@ -177,7 +177,7 @@ class OtherNodes(ReplicaCase):
         made = as_map(other.call("SESSION.ROTATE", token))
         self.assertEqual(as_map(other.call("SESSION.GET", made[b"token"]))[b"user"], b"ana")
 
-    def test_a_failover_waits_for_logins_that_are_on_their_way(self) -> None:
+    def test_failover_waits_for_logins_in_flight(self) -> None:
         server, primary = self.start()
         other_server, other = self.start()
         self.follow(other, server.port)
@@ -196,7 +196,7 @@ class OtherNodes(ReplicaCase):
         wait_for(lambda: info(other)["role"] == "master")
         self.assertIsNotNone(other.call("SESSION.GET", made[b"token"]))
 
-    def test_a_copied_state_and_the_old_token_do_not_give_the_login(self) -> None:
+    def test_new_token_cannot_be_derived_from_the_old_token_and_stolen_data_files(self) -> None:
         """Who has both has all but the key; the server itself would work out the rest for them."""
         server, client = self.start()
         token = visitor(client)

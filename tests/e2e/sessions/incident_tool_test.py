@@ -48,7 +48,7 @@ class SearchTest(ToolCase):
         self.assertNotIn("replaces", self.run_tool(*block, "--reason", "fraud")[0])
         self.assertRegex(self.run_tool(*block, "--for", "1h")[0], "replaces the permanent .*fraud")
 
-    def test_each_condition_selects(self) -> None:
+    def test_sessions_list_applies_each_filter(self) -> None:
         hour_ago = int(self.call("TIME")[0]) - 3600
         self.create("ana", "192.0.2.7", FIREFOX, "AUTHAT", hour_ago * 1000)
         self.create("bob", "::ffff:192.0.2.200", "App [FBAN/1]")
@@ -70,7 +70,7 @@ class SearchTest(ToolCase):
                          rf"\neve\\x1b\[2J  \S+  curl/8  2001:db8::1  {DATE}  .*\nFound 1 session ")
         self.assertIn("no sessions at all", self.cli("sessions", "list", "wbe"))
 
-    def test_a_mistake_ends_nothing(self) -> None:
+    def test_sessions_revoke_ends_nothing_on_invalid_or_unconfirmed_input(self) -> None:
         token = self.create("ana")
         for words, message in (
                 ((), "needs a USER"), (("--ip", ""), "not an address"),
@@ -86,7 +86,7 @@ class SearchTest(ToolCase):
         self.assertIn("Would end 1", self.cli("sessions", "revoke", "web", "ana", "--dry-run"))
         self.assertIsNotNone(self.call("SESSION.GET", token))
 
-    def test_revoke_ends_all_pages_and_only_matches(self) -> None:
+    def test_sessions_revoke_ends_all_matching_sessions_and_no_others(self) -> None:
         self.cli(lines="".join(f"SESSION.CREATE web {each % 3 or 'ana'} META 1 ip 192.0.2.1\n"
                                "SESSION.ANON web META 1 ip 192.0.2.1\n" for each in range(3600)))
         self.create("ana", "198.51.100.1")
@@ -96,7 +96,7 @@ class SearchTest(ToolCase):
         self.assertEqual(self.result(*revoke), {"revoked": 6000})
         self.assertEqual(self.users_with(), ["ana"])
 
-    def test_a_terminal_is_asked(self) -> None:
+    def test_sessions_revoke_asks_for_confirmation_on_a_terminal(self) -> None:
         token = self.create("ana")
         prompt = self.prompt()
         question = r"End 1 session in web with address 192.0.2.1\? \[y/N\] "
@@ -108,7 +108,7 @@ class SearchTest(ToolCase):
         self.assertIn("Ended 1 session", prompt.type("y\n"))
         self.assertIsNone(self.call("SESSION.GET", token))
 
-    def test_a_cut_history_says_so(self) -> None:
+    def test_sessions_ended_warns_when_the_history_was_truncated(self) -> None:
         self.call("SESSION.POLICY", "web", "SET", "history", "1d", "history-max", 2)
         for is_cut in (False, False, True):
             self.call("SESSION.DESTROY", self.create("ana"))
@@ -146,7 +146,7 @@ class VerificationTest(ToolCase):
         self.tool = [CLI, "-p", str(node.port), "sessions", "revoke", "web", "--ip", "::1", "--yes"]
         return node
 
-    def test_a_missed_session_needs_another_pass_but_a_newer_one_does_not(self) -> None:
+    def test_sessions_revoke_retries_for_missed_sessions_but_not_for_new_ones(self) -> None:
         node = self.serve([b"-TRYAGAIN\r\n", self.ENDED],
                           [self.page(1_000_000), self.page(1_000_001)])
         printed, warned = self.run_tool()
@@ -154,7 +154,7 @@ class VerificationTest(ToolCase):
         self.assertIn("1 matching session that began meanwhile", warned)
         self.assertEqual(node.asked.count("SESSION.SCAN"), 2)
 
-    def test_whatever_may_leave_a_match_fails(self) -> None:
+    def test_sessions_revoke_fails_if_matching_sessions_may_remain(self) -> None:
         for end, scan, message in ((self.ENDED, self.page(5), "1 still matched"),
                                    (self.ENDED, b"-NOPERM scan\r\n", "NOPERM"),
                                    (b"-CLUSTERDOWN\r\n", self.page(), "gave up"),
@@ -162,7 +162,7 @@ class VerificationTest(ToolCase):
             self.serve([end], [scan])
             self.assertRegex(self.cli("--retry-timeout", "0", code=1), f"may be left.*{message}")
 
-    def test_a_wait_has_progress_and_can_be_interrupted(self) -> None:
+    def test_sessions_revoke_reports_retries_and_can_be_interrupted(self) -> None:
         self.serve([b"-CLUSTERDOWN\r\n"], [self.page()])
         self.tool = self.tool[:3]
         prompt = self.prompt()
@@ -177,7 +177,7 @@ class NamesTest(ToolCase):
         self.call("USER.CREATE", "web", 1, "FIELDS", 2, "email", "ana@x.org", "username", "ana")
         self.token = self.create("1")
 
-    def test_an_email_or_username_stands_for_the_id(self) -> None:
+    def test_cli_accepts_an_email_or_username_in_place_of_a_user_id(self) -> None:
         self.assertIn("ana is the username of user 1", self.cli("sessions", "list", "web", "ana"))
         self.assertEqual(self.users_with("Ana@x.org", "--ip", "192.0.2.1"), ["1"])
         self.assertEqual(self.result("sessions", "revoke", "web", "ana@x.org"), {"revoked": 1})
@@ -186,7 +186,7 @@ class NamesTest(ToolCase):
         self.assertEqual(self.run_tool("sessions", "revoke", "web", 1),
                          ("Ended 0 sessions of 1 in web.\n", ""))
 
-    def test_a_name_with_sessions_is_not_looked_up(self) -> None:
+    def test_cli_treats_a_name_as_a_user_id_if_it_has_sessions(self) -> None:
         self.create("ana")
         self.assertIn("--id", self.cli("users", "block", "web", "ana", code=1))
         self.assertEqual(self.result("users", "block", "web", "ana", "--id")["revoked"], 1)
@@ -195,13 +195,13 @@ class NamesTest(ToolCase):
         self.assertIn("of ana in web", self.cli("sessions", "revoke", "web", "ana"))
         self.assertEqual(self.users_with(), ["1"])
 
-    def test_an_unknown_email_fails_unless_emails_are_ids(self) -> None:
+    def test_sessions_revoke_fails_for_an_unknown_email_unless_emails_are_user_ids(self) -> None:
         self.assertIn("nobody matched", self.cli("sessions", "revoke", "web", "2"))
         self.assertIn("nobody matched", self.cli("sessions", "revoke", "web", "an@x.org", code=1))
         self.call("SESSION.CREATE", "blog", "bob@x.org")
         self.assertIn("nobody matched", self.cli("sessions", "revoke", "blog", "an@x.org"))
 
-    def test_an_account_that_may_not_look_up_users(self) -> None:
+    def test_cli_needs_lookup_permission_for_emails_but_not_for_user_ids(self) -> None:
         self.call("ACL", "SETUSER", "default", "-user.id")
         self.assertIn("of user 1", self.cli("sessions", "list", "web", "ana@x.org"))
         self.call("ACL", "SETUSER", "default", "-@user")
@@ -210,7 +210,7 @@ class NamesTest(ToolCase):
         for revoked in (1, 0):
             self.assertEqual(self.result("sessions", "revoke", "web", 1), {"revoked": revoked})
 
-    def test_a_block_is_set_shown_kept_and_lifted(self) -> None:
+    def test_cli_blocks_lists_and_unblocks_users(self) -> None:
         self.assertIn("--id", self.cli("users", "block", "web", "ana@y.org", code=1))
         self.assertIn("not a duration", self.cli("users", "block", "web", "1", "--for=2", code=2))
         self.assertEqual(self.result("users", "block", "web", "ana@x.org", "--for", "2h",
@@ -239,7 +239,7 @@ class AuditTest(ToolCase):
         (self.home / name).write_bytes(data)
         return self.home / name
 
-    def test_files_of_any_origin_are_merged_by_time(self) -> None:
+    def test_audit_command_merges_plain_compressed_and_damaged_files_by_time(self) -> None:
         self.tool = [CLI, "--json", "audit"]
         rotated = self.write("a.1.gz", gzip.compress(line(1) + line(4, user="earlier")))
         edited = self.write("a", b"\xef\xbb\xbf" + line(4)[:-1] + b"\r\n\r\n" + line(7)[:-1])
@@ -253,7 +253,7 @@ class AuditTest(ToolCase):
                                  "beginning with line 2\n")
         self.assertIn("back in time at line 2", self.run_tool("-", given=line(2) + line(1))[1])
 
-    def test_conditions(self) -> None:
+    def test_audit_command_filters_by_user_event_account_and_time(self) -> None:
         path = self.write("a", line(0) + line(1, user="bob") + line(2, "dropped", "", namespace="")
                           + line(3, "admin", "", command="session.revokeall web", account="root")
                           + line(4, "admin", "", command="FLUSHALL", namespace="")
@@ -267,13 +267,13 @@ class AuditTest(ToolCase):
             self.assertEqual("".join(each[18] for each in printed.splitlines()), seconds)
         self.assertIn("no matching line", self.run_tool("audit", path, "--user", "ana@x.org")[1])
 
-    def test_audit_takes_exactly_the_events_of_the_manual(self) -> None:
+    def test_audit_command_accepts_exactly_the_documented_event_names(self) -> None:
         table = (servers.ROOT / "docs/audit-log.md").read_text().split("| `event` |")[1]
         cells = "".join(re.findall(r"(?m)^\| (`[^|]*)", table.split("\n\n")[0]))
         [known] = re.findall("{(.*)}", self.run_tool("audit", "-", "--event", "x", code=2)[1])
         self.assertCountEqual(re.findall(r"\w+", known), re.findall(r"\w+", cells))
 
-    def test_audit_ip_selects_browsers_and_connections(self) -> None:
+    def test_audit_ip_filter_matches_browser_and_connection_addresses(self) -> None:
         lines = [line(0, address="192.0.2.7"), line(1, client="192.0.2.8:4000"),
                  line(2, address="192.0.3.1")]
         path = self.write("a", b"".join(lines))
@@ -281,7 +281,7 @@ class AuditTest(ToolCase):
                          b"".join(lines[:2]))
         self.assertIn("not an address", self.run_tool("audit", path, "--ip", "x", code=2)[1])
 
-    def test_what_cannot_be_read_is_named(self) -> None:
+    def test_audit_command_explains_why_a_file_cannot_be_read(self) -> None:
         packed = gzip.compress(line(1))
         for path, message in ((self.home / "none", "cannot be opened"), (self.home, "directory"),
                               (self.write("cut.gz", packed[:-9]), "is damaged"),
@@ -290,7 +290,7 @@ class AuditTest(ToolCase):
             self.assertIn(message, self.run_tool("audit", path, code=1, given=packed)[1])
         self.assertIn("no day 30", self.cli("audit", "-", "--since", "2026-02-30", code=2))
 
-    def test_the_lines_of_a_server_and_its_warning(self) -> None:
+    def test_audit_command_reads_a_real_log_and_doctor_reports_dropped_lines(self) -> None:
         path = self.home / "audit.log"
         server = self.enterContext(servers.cloakroom("--audit-log", path, "--appendonly", "no"))
         self.tool = [CLI, "-p", str(server.port)]
@@ -305,7 +305,7 @@ class AuditTest(ToolCase):
 
 
 class TlsTest(ToolCase, certificates.TlsCase):
-    def test_an_account_of_one_namespace_over_tls(self) -> None:
+    def test_sessions_revoke_works_over_tls_with_a_single_namespace_account(self) -> None:
         self.tool = [CLI, "-p", str(self.start().port), *self.ca.cli_options()]
         self.cli(lines="ACL SETUSER oncall on >pw +@session ns:web\nSESSION.ANON web META 1 a b\n")
         self.tool += ["--user", "oncall", "-a", "pw", "sessions", "revoke", "--meta", "a=b", "-y"]
@@ -315,7 +315,7 @@ class TlsTest(ToolCase, certificates.TlsCase):
 
 class ClusterTest(ToolCase, ShardsCase):
     @slow
-    def test_a_revocation_outlives_the_primary_that_it_was_sent_to(self) -> None:
+    def test_sessions_revoke_completes_after_the_primary_fails(self) -> None:
         nodes = self.grow(4, 1)
         primary, replica = nodes_of(nodes, shard_of(nodes[0]))
         send_all(self.connect(primary), [

@@ -15,7 +15,7 @@ def now_ms(client: Connection) -> int:
 
 
 class LoginAge(ClusterCase):
-    def test_authage_refuses_only_logins_from_before_a_revocation(self) -> None:
+    def test_authage_rejects_only_logins_that_began_before_a_revocation(self) -> None:
         client = self.enterContext(servers.cloakroom()).connect()
         self.addCleanup(client.close)
         anonymous = client.call("SESSION.ANON", "web")[1]
@@ -31,7 +31,7 @@ class LoginAge(ClusterCase):
                 client.call(*command)
             self.assertNotIn(b"REVOKED", client.raw("EXEC"), "in the same millisecond")
 
-    def test_authage_grows_while_a_login_waits_to_be_forwarded(self) -> None:
+    def test_authage_includes_the_time_that_a_login_waits_to_be_forwarded(self) -> None:
         nodes = self.form()
         nodes[0].keep_primaries()
         primary = primary_of(nodes)

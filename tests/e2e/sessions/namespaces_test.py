@@ -20,7 +20,7 @@ def max_bytes(client: Connection, namespace: str = "default") -> int:
 class Apart(unittest.TestCase):
     """An application that is shown another one's token answers as for any unknown one."""
 
-    def test_a_token_counts_where_it_was_made(self) -> None:
+    def test_token_is_valid_only_in_its_own_namespace(self) -> None:
         with servers.cloakroom(*QUIET) as server:
             client = server.connect()
             made = as_map(client.call("SESSION.CREATE", "shop", "ana", "FIELDS", 1, "n", "1"))
@@ -47,21 +47,21 @@ class NewDirectory(InFolder):
             client.call("SESSION.ANON", "shop", "FIELDS", 1, "a", "x" * MIB)
         return client
 
-    def test_the_limit_survives_in_a_log_without_images(self) -> None:
+    def test_default_session_size_limit_is_restored_from_the_log(self) -> None:
         self.start_new("--save", "")
         self.assertEqual(max_bytes(self.restart()), MIB)
 
-    def test_the_limit_survives_in_an_image_without_a_log(self) -> None:
+    def test_default_session_size_limit_is_restored_from_a_snapshot(self) -> None:
         self.start_new("--appendonly", "no").call("SAVE")
         self.assertEqual(max_bytes(self.restart()), MIB)
 
-    def test_the_limit_survives_a_restart_before_the_first_write(self) -> None:
+    def test_default_session_size_limit_survives_a_restart_before_the_first_write(self) -> None:
         client = self.start()
         self.assertEqual(max_bytes(client), MIB)
         self.assertEqual(info(client)["master_repl_offset"], "0")
         self.assertEqual(max_bytes(self.restart()), MIB)
 
-    def test_an_imported_state_has_the_limit_too(self) -> None:
+    def test_default_session_size_limit_applies_after_an_rdb_import(self) -> None:
         with servers.redis() as redis:
             theirs = redis.connect()
             theirs.call("SET", "a", "1")
@@ -75,7 +75,7 @@ class NewDirectory(InFolder):
 class Replicas(ReplicaCase):
     """A replica takes over the limits of its primary."""
 
-    def test_a_replica_takes_over_policies_and_namespaces(self) -> None:
+    def test_replication_copies_session_policies_and_namespaces(self) -> None:
         server, primary = self.start()
         primary.call("SESSION.POLICY", "default", "SET", "max-bytes", 5000)
         primary.call("SESSION.CREATE", "shop", "ana")
@@ -89,7 +89,7 @@ class Replicas(ReplicaCase):
         self.assertEqual(replica.call("SESSION.NAMESPACES"), [b"blog", b"default", b"shop"])
         self.assertIn(b"\r\nblog:live=1,anonymous=1,created=1,", replica.call("INFO"))
 
-    def test_the_replica_of_an_empty_primary_has_its_limit(self) -> None:
+    def test_default_session_size_limit_applies_on_the_replica_of_an_empty_primary(self) -> None:
         server, primary = self.start()
         _, replica = self.start("--replicaof", f"127.0.0.1 {server.port}")
         self.wait_level(primary, replica)
@@ -97,7 +97,7 @@ class Replicas(ReplicaCase):
         replica.call("REPLICAOF", "NO", "ONE")
         self.assertEqual(max_bytes(replica), MIB)
 
-    def test_a_replica_promoted_before_its_first_sync_has_the_limit_of_a_new_state(self) -> None:
+    def test_default_session_size_limit_applies_on_a_replica_promoted_before_it_syncs(self) -> None:
         _, replica = self.start("--replicaof", f"127.0.0.1 {servers.free_port()}")
         replica.call("REPLICAOF", "NO", "ONE")
         self.assertEqual(max_bytes(replica), MIB)

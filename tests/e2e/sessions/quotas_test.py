@@ -43,7 +43,7 @@ def owner(client: Connection, key: str | bytes) -> int:
 
 
 class OneServer(AdminCase):
-    def test_a_flood_stays_in_its_namespace(self) -> None:
+    def test_quota_confines_a_session_flood_to_its_namespace(self) -> None:
         _, client, port = self.serve("--maxmemory", "8mb", "--maxmemory-policy",
                                      "sessions-anonymous-first")
         client.call("SESSION.POLICY", "blog", "SET", "max-memory", "1mb")
@@ -67,7 +67,7 @@ class OneServer(AdminCase):
             self.assertEqual(metrics.get(f'cloakroom_{name}{{namespace="blog"}}'), value, name)
         self.assertEqual(metrics['cloakroom_errors_total{error="QUOTA"}'], 1)
 
-    def test_transactions_scripts_and_events(self) -> None:
+    def test_quota_applies_in_transactions_and_scripts_and_publishes_evictions(self) -> None:
         server, client = self.start("--notify-keyspace-events", "Ed")
         listener = server.connect()
         self.addCleanup(listener.close)
@@ -83,7 +83,7 @@ class OneServer(AdminCase):
         with self.assertRaisesRegex(ReplyError, "^QUOTA max-sessions 1 "):
             client.call("EVAL", "return redis.call('SESSION.ANON', 'shop')", 0)
 
-    def test_a_promoted_replica_keeps_the_quota(self) -> None:
+    def test_quota_is_enforced_by_a_promoted_replica(self) -> None:
         server, primary = self.start()
         primary.call("SESSION.POLICY", "shop", "SET", "max-memory", 50_000)
         flood(primary, "shop", 300)
@@ -99,7 +99,7 @@ class OneServer(AdminCase):
 
 
 class Restart(InFolder):
-    def test_quota_and_use_come_back_from_image_and_log(self) -> None:
+    def test_quota_and_usage_are_restored_from_the_snapshot_and_the_log(self) -> None:
         client = self.start()
         client.call("SESSION.POLICY", "shop", "SET", "max-sessions", 200, "max-memory", "1gb")
         flood(client, "shop", 300)
@@ -113,7 +113,7 @@ class Restart(InFolder):
 
 
 class Shards(ShardsCase):
-    def test_the_shards_share_a_quota_and_moves_lose_nothing(self) -> None:
+    def test_quota_is_divided_among_shards_and_resharding_evicts_no_session(self) -> None:
         nodes = self.grow(2, 0)
         clients = [self.connect(node) for node in nodes]
         client = clients[0]

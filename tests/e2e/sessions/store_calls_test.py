@@ -49,7 +49,7 @@ class Cases(unittest.TestCase):
                 with self.subTest(name):
                     getattr(self, name)()
 
-    def check_a_drop_in_store_saves_under_any_id(self) -> None:
+    def check_session_save_and_load_accept_short_ids(self) -> None:
         for short_id in ROUNDS:
             handle = self.call("SAVE", "wiki", short_id, "USER", "ana", "FIELDS", 1, "cart", 3)[1]
             self.call("SAVE", "wiki", short_id, "IFHANDLE", handle, "FIELDS", 1, "cart", "hat")
@@ -58,7 +58,7 @@ class Cases(unittest.TestCase):
             self.assertEqual(self.call("DESTROY", short_id, "NS", "wiki"), 1)
             self.assertIsNone(self.call("SAVE", "wiki", short_id, "IFHANDLE", handle))
 
-    def check_a_login_is_one_command(self) -> None:
+    def check_session_rotate_logs_in_and_updates_fields_atomically(self) -> None:
         self.call("POLICY", "login", "SET", "strict-login", "yes", "preset", "aal1")
         for i in range(16):
             old = self.put("login", "", "FIELDS", 2, "cart", 3, "next", "/")
@@ -96,7 +96,7 @@ class Cases(unittest.TestCase):
         self.refused("NOSESSION", "ROTATE", token, "TO", new_id())
         self.refused("NOSESSION", "ROTATE", old, "TO", token)
 
-    def check_a_known_id_is_refused(self) -> None:
+    def check_session_rotate_rejects_a_target_id_that_was_already_used(self) -> None:
         token = self.put("known", "ana")
         self.refused("ERR TO has 5 characters", "ROTATE", token, "TO", "short")
         for _ in ROUNDS:
@@ -108,7 +108,7 @@ class Cases(unittest.TestCase):
             self.assertEqual(self.call("GET", live, "BRIEF"), [b"bob", 1])
         self.assertEqual(self.call("GET", token, "BRIEF"), [b"ana", 1])
 
-    def check_a_slow_logout_finds_the_renewed_session(self) -> None:
+    def check_logout_with_an_old_id_ends_the_rotated_session(self) -> None:
         for _ in ROUNDS:
             ids = [self.put("slow", "ana"), new_id(), new_id(), new_id()]
             for old, new in itertools.pairwise(ids):
@@ -122,7 +122,7 @@ class Cases(unittest.TestCase):
             self.assertEqual(self.call("DESTROY", planted), 0)
             self.assertIsNotNone(self.call("GET", token))
 
-    def check_a_logout_keeps_the_fields_and_fences_late_writes(self) -> None:
+    def check_logout_keeps_the_session_fields_and_rejects_late_writes(self) -> None:
         old = self.call("CREATE", "out", "ana", "FIELDS", 1, "role", "cook")[1]
         token = self.call("ROTATE", old, "GRACE", 60_000)[1]
         self.assertEqual(self.call("SET", token, "LOGOUT", "DEL", 1, "role", "FIELDS", 1, "flash",
@@ -141,14 +141,14 @@ class Cases(unittest.TestCase):
         token = self.call("ROTATE", token, "USER", "bob", "IFVER", 2)[1]
         self.assertEqual(self.call("SET", token, "FIELDS", 1, "role", "guest"), 6)
 
-    def check_abs_counts_from_the_login(self) -> None:
+    def check_absolute_timeout_is_measured_from_the_login(self) -> None:
         token = self.put("abs", "ana", "ABS", 100)
         self.assertEqual(self.call("SET", token, "IDLE", 500, "ABS", 1000), 1)
         session = named(self.call("GET", token))
         self.assertEqual(session[b"abs"] - session[b"created"], 1000_000)
         self.assertEqual(session[b"deadline"] - session[b"seen"], 500_000)
 
-    def check_a_password_from_before_revokeall(self) -> None:
+    def check_session_revokeall_rejects_logins_authenticated_before_it(self) -> None:
         checked_at = now_ms() - 1000
         self.assertEqual(self.call("REVOKEALL", "all"), 0)
         for i in ROUNDS:
@@ -157,7 +157,7 @@ class Cases(unittest.TestCase):
             self.refused("REVOKED", "ROTATE", self.put("all", ""), "USER", i, "AUTHAT", checked_at)
         self.call("CREATE", "all", "ana", "AUTHAT", now_ms() + 1000)
 
-    def check_the_history_tells_each_reason(self) -> None:
+    def check_session_history_records_why_each_session_ended(self) -> None:
         self.call("POLICY", "why", "SET", "history", "1h", "on-reuse", "revoke")
 
         def login(*options: typing.Any) -> bytes:
@@ -187,7 +187,7 @@ class Cases(unittest.TestCase):
         self.call("POLICY", "why", "SET", "history", 0)
         self.assertEqual(self.reasons("why", "ana"), [])
 
-    def check_the_history_of_a_user_is_short_and_is_deleted(self) -> None:
+    def check_session_history_is_limited_per_user_and_deleted_with_the_user(self) -> None:
         self.call("POLICY", "short", "SET", "history", "1h")
         tokens = [self.put("short", "7") for _ in range(150)]
         self.call("DESTROY", *tokens[:30])
@@ -210,7 +210,7 @@ class OneServer(Cases):
         self.start()
         self.run_checks()
 
-    def test_a_chosen_id_is_hidden(self) -> None:
+    def test_slowlog_hides_session_ids_chosen_by_the_client(self) -> None:
         self.start("--slowlog-log-slower-than", 0)
         self.call("ROTATE", self.put("web", ""), "TO", chosen := new_id(), "FIELDS", 1, "pin", 4711)
         self.call("WHY", chosen)
@@ -218,13 +218,13 @@ class OneServer(Cases):
         self.assertIn(b"TO", shown)
         self.assertFalse({chosen.encode(), b"4711"} & set(shown))
 
-    def test_help_names_every_command(self) -> None:
+    def test_session_help_lists_every_session_command(self) -> None:
         self.start()
         self.assertEqual({line.split()[0].lower() for line in self.call("HELP")[1::2]},
                          set(self.client.call("COMMAND", "LIST", "FILTERBY", "PATTERN",
                                               "session.*")))
 
-    def test_an_account_learns_only_of_its_namespaces(self) -> None:
+    def test_session_history_is_visible_only_in_permitted_namespaces(self) -> None:
         self.start()
         self.call("POLICY", "default", "SET", "history", 60)
         own, other = self.put("shop", "ana"), self.put("blog", "ana")
@@ -236,7 +236,7 @@ class OneServer(Cases):
         self.assertIsNone(self.call("WHY", other))
         self.refused("NOPERM", "ENDED", "blog", "ana")
 
-    def test_the_history_goes_first_when_memory_is_short(self) -> None:
+    def test_session_history_is_evicted_first_when_memory_is_low(self) -> None:
         self.start()
         self.call("POLICY", "web", "SET", "history", "1h")
         for i in range(400):
@@ -247,7 +247,7 @@ class OneServer(Cases):
             self.client.call("SET", i, "x" * 20_000)
         self.assertEqual((self.reasons("web", "0"), self.reasons("web", "399")), ([], [b"logout"]))
 
-    def test_a_replica_and_a_restart_know_the_same(self) -> None:
+    def test_session_history_is_replicated_and_survives_a_restart(self) -> None:
         node = Node()
         self.addCleanup(ShardsCase.end, node)
         node.server = self.start(folder=node.folder)
@@ -272,7 +272,7 @@ class ThreeShards(Cases, ShardsCase):
     def is_scattered(self, ns: str) -> bool:
         return named(self.call("STATS", ns))[b"scattered"] == 1
 
-    def test_the_cases(self) -> None:
+    def test_scattered_flag_is_set_only_while_user_sessions_span_shards(self) -> None:
         nodes = self.grow(3, 0)
         self.client = self.connect(nodes[0])
         self.run_checks()
@@ -290,7 +290,7 @@ class ThreeShards(Cases, ShardsCase):
         self.assertEqual(len(self.call("LIST", "far", "ana")[1]), 2)
 
     @slow
-    def test_slots_move_with_all_of_it(self) -> None:
+    def test_slot_migration_keeps_history_revocations_and_rotated_ids(self) -> None:
         nodes = self.grow(2, 1)
         self.client = self.connect(nodes[0])
         self.call("POLICY", "web", "SET", "history", "1h")

@@ -45,7 +45,7 @@ class CommandsTest(TablesCase):
         super().setUp()
         self.client = self.start("--appendonly", "no", "--save", "")
 
-    def test_a_page_of_long_names_takes_several_turns_and_misses_none(self) -> None:
+    def test_user_scan_finds_all_matches_among_very_long_names(self) -> None:
         names = ["a" + "\u0301" * 15000 + "\u0316" * 15000, "\ufdfa" * 20000, "x" * 60000] * 2
         for user, name in enumerate(names):
             self.client.call("USER.CREATE", "web", user, "FIELDS", 2, "city", "Ulm",
@@ -56,7 +56,7 @@ class CommandsTest(TablesCase):
         self.assertEqual((cursor, examined), (b"0", 6))
         self.assertEqual(sorted(int(user[1]) for user in users), [1, 3, 5])
 
-    def test_a_sequence_counts_up_to_its_end(self) -> None:
+    def test_id_sequence_counts_up_and_stops_at_its_maximum(self) -> None:
         end = 2**53 - 1
         self.expect(("ID.NEXT a", 1), ("ID.NEXT a", 2), ("ID.NEXT {b}", 1),
                     ("ID.BLOCK a 10", [3, 12]), ("ID.NEXT a ABOVE 5", 13),
@@ -68,7 +68,7 @@ class CommandsTest(TablesCase):
                     ("ID.BLOCK a 2", "ERR .* 1 values left"), ("ID.NEXT a", end),
                     ("ID.NEXT a", "ERR the sequence ends"))
 
-    def test_uuids_have_version_7_and_rise(self) -> None:
+    def test_id_uuid_returns_increasing_version_7_uuids(self) -> None:
         made = [self.client.call("ID.UUID"), *self.client.call("ID.UUID", "COUNT", 10000),
                 *self.client.call("ID.UUID", "COUNT", 1)]
         self.assertEqual((len(made), made), (10002, sorted(set(made))))
@@ -78,7 +78,7 @@ class CommandsTest(TablesCase):
             self.assertAlmostEqual((parsed.int >> 80) / 1000, time.time(), delta=600)
         self.expect(("ID.UUID COUNT 0", "ERR"), ("ID.UUID COUNT 10001", "ERR"))
 
-    def test_a_user_is_created_changed_and_deleted(self) -> None:
+    def test_user_records_can_be_created_updated_and_deleted(self) -> None:
         self.expect(("USER.GET web 7", None), ("USER.SET web 7 FIELDS 1 a b", "NOUSER"),
                     ("USER.REPAIR web 7", "NOUSER"), ("USER.DELETE web 7", 0),
                     ("USER.CREATE web 7 FIELDS 2 pw x email a@b", b"OK"),
@@ -111,7 +111,7 @@ class CommandsTest(TablesCase):
                     ("USER.SET web 7 FIELDS 1 email a@b", 3))
         self.assertEqual(figures(self.client)["unique_index_entries"], 2)
 
-    def test_limits_and_bad_arguments(self) -> None:
+    def test_user_and_friend_commands_enforce_limits_and_reject_bad_arguments(self) -> None:
         def unique(count: int) -> str:
             return f"FIELDS {count} " + " ".join(f"unique:{i} v" for i in range(count))
 
@@ -135,7 +135,7 @@ class CommandsTest(TablesCase):
             "FRIEND.CHECK web 1", "FRIEND.LIST web 1 STATE none", "FRIEND.LIST web 1 CURSOR x",
             "FRIEND.LIST web 1 COUNT 0", "FRIEND.SCAN web CURSOR x")))
 
-    def test_email_and_username_are_folded_and_other_unique_fields_are_not(self) -> None:
+    def test_email_and_username_are_case_folded_but_other_unique_fields_are_not(self) -> None:
         same = (("J\u00d6RG", "j\u00f6rg"), ("Ren\u00e9", "RENE\u0301"), ("Stra\u00dfe", "STRASSE"),
                 (" ana ", "\uff21na"), ("\ufb01n", "fin\u00a0"), ("e\u00adve", "EVE"))
         for user, (given, typed) in enumerate(same):
@@ -154,7 +154,7 @@ class CommandsTest(TablesCase):
                     ("USER.FIND web username \U000e0fff\U00050000", "ERR .*not assigned"),
                     ("USER.CREATE web a FIELDS 1 unique:x \udcff", b"OK"))
 
-    def test_namespaces_are_counted_and_listed_while_they_have_rows(self) -> None:
+    def test_namespace_is_listed_only_while_it_has_users_or_friendships(self) -> None:
         self.expect(("USER.CREATE a 1 FIELDS 0", b"OK"), ("USER.CREATE a 1 FIELDS 0", b"OK"),
                     ("USER.SET a 1 FIELDS 1 x " + "y" * 5000, 2), ("USER.SET a 1 DEL 1 x", 3),
                     ("FRIEND.ADD b 1 2", b"friends"), ("FLUSHALL", b"OK"), ("USER.COUNT a", 1),
@@ -162,7 +162,7 @@ class CommandsTest(TablesCase):
                     ("USER.DELETE a 1", 1), ("FRIEND.CLEAR b 1", 0), ("USER.COUNT a", 0),
                     ("SESSION.NAMESPACES", [b"default"]))
 
-    def test_a_pattern_is_folded_like_its_field(self) -> None:
+    def test_user_scan_patterns_are_case_folded_like_the_fields_they_match(self) -> None:
         for user, email, name in ((1, " JÖRG@Straße.de", "Jörg"), (2, "a*b@x", ""),
                                   (3, "aab@x", b"A\xff")):
             self.client.call("USER.CREATE", "web", user, "FIELDS", 2, "email", email, "name", name)
@@ -178,12 +178,12 @@ class CommandsTest(TablesCase):
                     ("USER.SCAN web" + " MATCH a b" * 9, "ERR .*at most 8"),
                     ("USER.SCAN web MATCH a " + "b" * 1025, "ERR .*at most 1024"))
 
-    def test_a_search_without_results_takes_bounded_steps(self) -> None:
+    def test_user_scan_examines_a_bounded_number_of_rows_per_call(self) -> None:
         call_all(self.client, [("USER.CREATE", "web", each, "FIELDS", 0) for each in range(1000)])
         cursor, users, seen = self.client.call("USER.SCAN", "web", "MATCH", "a", "b", "WITHSCANNED")
         self.assertEqual((cursor != b"0", users, 100 <= seen < 200), (True, [], True))
 
-    def test_a_login_fails_if_the_user_was_logged_out_after_the_read(self) -> None:
+    def test_login_fails_if_sessions_were_revoked_after_the_user_lookup(self) -> None:
         for user, ends in enumerate((("USER.DELETE",), ("SESSION.REVOKE", "ALL"))):
             self.client.call("USER.CREATE", "web", user, "FIELDS", 1, "email", user)
             at = named(self.client.call("USER.FIND", "web", "email", user))[b"at"]
@@ -192,7 +192,7 @@ class CommandsTest(TablesCase):
             self.assertIsNone(self.client.call("SESSION.GET", token))
             self.expect((f"SESSION.CREATE web {user} AUTHAT {at}", "REVOKED"))
 
-    def test_a_pair_has_one_state(self) -> None:
+    def test_friendship_state_is_consistent_for_both_users(self) -> None:
         for a, b in (("9", "10"), ("b", "a")):  # the home is that of the first, then the second
             self.expect(*((line.replace("A B", f"web {a} {b}").replace("B A", f"web {b} {a}"), to)
                           for line, to in (
@@ -207,7 +207,7 @@ class CommandsTest(TablesCase):
                 ("FRIEND.REMOVE A B", b"friends"), ("FRIEND.CHECK B A", [b"none"]))))
         self.assertEqual(set(figures(self.client).values()), {0})
 
-    def test_lists_have_the_newest_first_and_are_cleared_in_steps(self) -> None:
+    def test_friend_lists_are_sorted_newest_first_and_cleared_in_batches(self) -> None:
         call_all(self.client, [("FRIEND.ADD", "web", "ana", f"{i:04}", "SINCE", 1 + i // 3)
                                for i in range(1200)])
         self.assertEqual(pages(self.client, "FRIEND.LIST", "web", "ana", "COUNT", 50),
@@ -225,7 +225,7 @@ class CommandsTest(TablesCase):
                     ("FRIEND.CLEAR web ana", 0))
         self.assertEqual(pages(self.client, "FRIEND.SCAN", "web"), [])
 
-    def test_resp3_has_maps(self) -> None:
+    def test_user_and_friend_commands_return_maps_in_resp3(self) -> None:
         self.client.call("HELLO", 3)
         self.client.call("USER.CREATE", "web", 7, "FIELDS", 1, "email", "a@b")
         row = {b"id": b"7", b"version": 1, b"fields": {b"email": b"a@b"}}
@@ -235,14 +235,14 @@ class CommandsTest(TablesCase):
                     ("FRIEND.COUNT web 7", {b"friends": 0, b"sent": 0, b"received": 0}))
         self.assertEqual(self.client.raw("USER.GET", "web", 8), b"_\r\n")
 
-    def test_transactions_and_scripts_refuse_them(self) -> None:
+    def test_table_commands_are_rejected_in_transactions_and_scripts(self) -> None:
         for words in COMMANDS:
             self.expect(("MULTI", b"OK"), (" ".join(words), "ERR .*transaction"),
                         ("EXEC", "EXECABORT"),
                         ("EVAL return(redis.call(unpack(ARGV))) 0 " + " ".join(words),
                          "ERR .*not allowed from script"))
 
-    def test_rights_go_by_category_and_namespace(self) -> None:
+    def test_table_commands_respect_acl_categories_and_namespaces(self) -> None:
         def allowed(*rules: str) -> set[str]:
             self.client.call("ACL", "SETUSER", "app", "reset", "on", "nopass", *rules)
             app = self.server.connect()
@@ -259,7 +259,7 @@ class CommandsTest(TablesCase):
         self.assertEqual(allowed("ns:blog", "~*", "+@all"), {"ID.UUID"})
         self.assertEqual(allowed("ns:web", "~*", "+@session"), set())
 
-    def test_monitor_and_slowlog_show_no_values(self) -> None:
+    def test_monitor_and_slowlog_hide_user_field_values(self) -> None:
         monitor = self.server.connect()
         self.addCleanup(monitor.close)
         self.client.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
@@ -281,7 +281,7 @@ class CommandsTest(TablesCase):
 
 
 class KeepingTest(TablesCase):
-    def test_rows_are_not_keys(self) -> None:
+    def test_table_rows_are_invisible_to_key_commands_and_survive_flushall(self) -> None:
         self.client = self.start("--notify-keyspace-events", "KEA")
         listener = self.server.connect()
         self.addCleanup(listener.close)
@@ -294,7 +294,7 @@ class KeepingTest(TablesCase):
         self.assertEqual(list(info(self.client, "keyspace")), ["db0"])
         tables.check(self.client)
 
-    def test_a_full_server_evicts_keys_and_refuses_rows(self) -> None:
+    def test_maxmemory_rejects_new_table_rows_and_never_evicts_existing_ones(self) -> None:
         self.client = self.start("--maxmemory-policy", "allkeys-lru")
         tables = Tables(self.client, "web")
         self.expect(("SET key 1", b"OK"), ("CONFIG SET maxmemory 1", b"OK"),
@@ -304,7 +304,7 @@ class KeepingTest(TablesCase):
         self.expect(("FRIEND.REMOVE web 1 2", b"friends"), ("FRIEND.CLEAR web 1", 0),
                     ("USER.DELETE web 1", 1))
 
-    def test_log_image_backup_and_dump_file_bring_them_back(self) -> None:
+    def test_tables_are_restored_from_the_log_snapshots_backups_and_rdb_files(self) -> None:
         tables = Tables(self.start(), "web")
         client = self.restart()
         tables.check(client)
@@ -332,7 +332,7 @@ class KeepingTest(TablesCase):
             self.server.stop()
 
     @slow
-    def test_a_replica_has_them_packed_or_not(self) -> None:
+    def test_table_rows_are_replicated_whether_or_not_they_are_compressed(self) -> None:
         primary = self.start("--pack-after", 1)
         copied = Tables(primary, "web", 1000)
         wait_for(lambda: int(info(primary, "memory")["packed_entries"]) >= 1000)
@@ -351,7 +351,7 @@ class KeepingTest(TablesCase):
         self.assertEqual(primary.call("USER.SET", "web", 1, "DEL", 1, "email"), 2)
         self.assertEqual(primary.call("USER.GET", "web", 1)[5], copied.fields(b"1")[2:])
 
-    def test_info_and_metrics_count_them(self) -> None:
+    def test_info_and_metrics_report_table_row_counts(self) -> None:
         port = servers.free_port()
         client = self.start("--admin-port", port)
         Tables(client, "web")

@@ -47,7 +47,7 @@ class Cases(Sessions):
         self.client = self.server.connect()
         self.addCleanup(self.client.close)
 
-    def test_update_all_changes_only_that_users_sessions_and_extends_none(self):
+    def test_session_update_all_changes_the_sessions_of_one_user_without_extending_them(self):
         self.client.call("SESSION.POLICY", self.ns, "SET", "quantum-ms", 0)
         ids, others = self.log_in(9), self.log_in(2, "bob")
         before = [self.get(each) for each in ids]
@@ -59,7 +59,7 @@ class Cases(Sessions):
             self.assertEqual(read, {**old, b"fields": [b"role", b"guest"], b"meta": [b"a", b"b"]})
         self.assertEqual(self.roles(others), {b"admin"})
 
-    def test_update_by_handle_follows_a_renewal_and_checks_the_version(self):
+    def test_session_update_by_handle_works_after_rotation_and_checks_the_version(self):
         for old in self.log_in(6):
             handle = self.get(old)[b"handle"]
             self.client.call("SESSION.ROTATE", old, "TO", renewed := new_id())
@@ -68,7 +68,7 @@ class Cases(Sessions):
             self.assertEqual(self.update("HANDLE", handle, "IFVER", 1, *DEMOTE), "-VERCONFLICT 2")
             self.assertEqual(self.roles([renewed]), {b"guest"})
 
-    def test_handle_reaches_no_ended_session_and_none_of_another_user(self):
+    def test_session_read_and_update_ignore_ended_sessions_and_those_of_other_users(self):
         ids = self.log_in(2)
         ended, live = (self.get(each)[b"handle"] for each in ids)
         self.client.call("SESSION.DESTROY", ids[0])
@@ -77,7 +77,7 @@ class Cases(Sessions):
             self.assertIsNone(self.client.call("SESSION.READ", self.ns, user, handle))
         self.assertIsNone(self.client.call("SESSION.READ", "other", "ana", live))
 
-    def test_update_of_many_sessions_misses_none_that_is_renewed_meanwhile(self):
+    def test_session_update_all_includes_sessions_that_are_rotated_concurrently(self):
         ids = self.log_in(2000)
         updater = self.server.connect()
         self.addCleanup(updater.close)
@@ -89,7 +89,7 @@ class Cases(Sessions):
         self.assertEqual(self.roles(ids), {b"guest"})
         self.assertEqual(self.update("ALL", "DEL", 1, "absent"), ":2000")
 
-    def test_update_names_what_is_wrong(self):
+    def test_session_update_explains_invalid_arguments(self):
         ids = self.log_in(1)
         self.client.call("SESSION.POLICY", self.ns, "SET", "max-bytes", 100)
         for options, error in [(DEMOTE, "ERR ALL or HANDLE is required"),
@@ -106,7 +106,7 @@ class OneServer(Cases, unittest.TestCase):
     def setUpClass(cls):
         cls.server = cls.enterClassContext(servers.cloakroom())
 
-    def test_update_fits_all_sessions_into_the_quota_together(self):
+    def test_session_update_checks_the_quota_for_all_sessions_together(self):
         ids = self.log_in(10)
         self.log_in(30, "")
 
@@ -120,7 +120,7 @@ class OneServer(Cases, unittest.TestCase):
         self.assertEqual(self.update("ALL", "FIELDS", 1, "role", "x" * (quota // 20)), ":10")
         self.assertLessEqual(stats()[b"bytes"], quota)
 
-    def test_update_in_a_script_is_whole_or_refused(self):
+    def test_session_update_in_a_script_changes_all_sessions_or_none(self):
         script = "return redis.call('SESSION.UPDATE', ARGV[1], 'ana', 'ALL', 'DEL', 1, 'role')"
         ids = self.log_in(512)
         self.assertEqual(self.client.call("EVAL", script, 0, self.ns), 512)
@@ -129,7 +129,7 @@ class OneServer(Cases, unittest.TestCase):
         self.assertIn(b"at most 512 sessions", self.client.raw("EVAL", script, 0, self.ns))
         self.assertEqual(self.roles(ids), {b"admin"})
 
-    def test_limited_account_needs_a_rule_that_names_the_command(self):
+    def test_session_read_and_update_need_an_explicit_acl_rule_in_restricted_accounts(self):
         both = "+session.read +session.update"
         allowed = ["+@all ~*", f"{both} -@dangerous ns:web", f"+@all {both} ns:web"]
         denied = ["+@session ns:*", "+@read +@write ~*", "+@slow +@fast ~* -acl", "+@all ns:web",
@@ -146,7 +146,7 @@ class OneServer(Cases, unittest.TestCase):
 
 
 class Logs(Sessions, InFolder):
-    def test_update_is_audited_for_each_session_and_no_log_has_its_values(self):
+    def test_session_update_is_audited_per_session_without_logging_values(self):
         with servers.cloakroom("--audit-log", "audit.log", "--slowlog-log-slower-than", 0,
                                folder=self.folder) as server:
             self.client = server.connect()
@@ -176,7 +176,7 @@ class ThreeShards(Cases, unittest.TestCase):
 
 @slow
 class MigratingSlots(Sessions, MovesCase):
-    def test_update_reaches_sessions_that_have_already_been_copied(self):
+    def test_session_update_reaches_sessions_already_copied_by_a_slot_migration(self):
         ids = self.log_in(100)
         self.begin_move()
         self.assertEqual(self.update("ALL", *DEMOTE), ":100")

@@ -20,7 +20,7 @@ class Backups(InFolder):
     def names(self) -> list[str]:
         return sorted(path.name for path in self.backups().iterdir())
 
-    def test_the_newest_of_dated_backups_stay(self) -> None:
+    def test_backup_keep_retains_the_newest_dated_backups(self) -> None:
         client = self.start()
         client.call("SET", "a", "1")
         self.backups().mkdir()
@@ -48,7 +48,7 @@ class Backups(InFolder):
             self.server.stop()
             self.assertEqual(self.start("--restore", backup, folder=other).call("GET", "a"), b"1")
 
-    def test_a_backup_waits_for_an_image_that_is_under_way(self) -> None:
+    def test_backup_waits_for_a_running_snapshot(self) -> None:
         client = self.start()
         client.call("MSET", *(word for i in range(20_000) for word in (f"key:{i}", "v")))
         client.send_bytes(encode(("BGSAVE",)) + encode(("BACKUP", "a.img")) +
@@ -72,7 +72,7 @@ class Backups(InFolder):
         else:  # a new day has begun, which gives another name
             self.assertNotIn(name, self.names(), "the backup was replaced")
 
-    def test_what_keep_cannot_do_is_refused(self) -> None:
+    def test_backup_keep_rejects_invalid_names_and_counts(self) -> None:
         client = self.start()
         for words, said in ((("a-%y.img", "KEEP", 3), "'%y'"), (("a.img", "KEEP", 3), "the date"),
                             (("%F", "KEEP", 0), "KEEP 0"), (("%F", "KEEP", "x"), "not an integer"),
@@ -85,7 +85,7 @@ class Backups(InFolder):
         self.assertEqual(client.call("BACKUP", "100%Y.img"), b"OK")
         self.assertEqual(self.names(), ["100%Y.img"])
 
-    def test_a_restored_backup_may_lose_its_sessions(self) -> None:
+    def test_restore_revoked_option_ends_all_sessions_of_the_backup(self) -> None:
         client = self.start()
         client.call("HELLO", 3)
         token = client.call("SESSION.CREATE", "web", "ana")[b"token"]
@@ -116,7 +116,7 @@ class Backups(InFolder):
                                      "they are ended once, not at each start")
                 self.server.stop()
 
-    def test_restore_revoked_goes_with_restore(self) -> None:
+    def test_restore_revoked_option_requires_restore_and_a_valid_value(self) -> None:
         port = servers.free_port()
         for words, said in ((("--restore-revoked", "yes"), "needs --restore"),
                             (("--restore", "x", "--restore-revoked", "x"), "must be yes or no"),

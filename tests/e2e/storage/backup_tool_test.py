@@ -48,7 +48,7 @@ class BackupToolTest(unittest.TestCase):
             self.client.call("SET", f"big:{i}", value)
         return value
 
-    def test_a_backup_has_data_and_accounts_for_its_owner_alone(self) -> None:
+    def test_backup_contains_data_and_accounts_and_only_its_owner_can_read_it(self) -> None:
         value = self.fill(3, 700_000)
         self.client.call("SESSION.CREATE", "web", "ana")
         self.client.call("ACL", "SETUSER", "shop", "on", ">pw", b"%R~\xff*", "+@all", "-@admin")
@@ -68,7 +68,7 @@ class BackupToolTest(unittest.TestCase):
         self.assertEqual(self.client.call("MGET", "k", "big:2"), [b"v", value])
 
     @slow
-    def test_any_damage_is_found(self) -> None:
+    def test_backup_verify_detects_corrupt_and_missing_files(self) -> None:
         self.create()
         backup = self.create()
         for file in list(backup.iterdir()):
@@ -85,7 +85,7 @@ class BackupToolTest(unittest.TestCase):
             file.write_bytes(good)
         self.tool("backup", "verify", f"{backup}/")
 
-    def test_a_damaged_backup_hides_no_others(self) -> None:
+    def test_corrupt_backup_does_not_hide_intact_backups(self) -> None:
         old, good, damaged = (self.create() for _ in range(3))
         (self.dir / "manifest.json").touch()
         self.start()
@@ -99,7 +99,7 @@ class BackupToolTest(unittest.TestCase):
         self.create("--keep", 2)
         self.assertEqual([each.exists() for each in (old, good, damaged)], [False, True, True])
 
-    def test_nothing_is_renamed_or_removed_while_it_is_open(self) -> None:
+    def test_backup_and_export_never_rename_or_delete_an_open_file(self) -> None:
         share = ("env", f"LD_PRELOAD={servers.BUILD / 'network_share.so'}")
         (self.dir / ".cloakroom-partial-killed" / "file").mkdir(parents=True)
         for _ in range(2):
@@ -114,7 +114,7 @@ class BackupToolTest(unittest.TestCase):
                             *self.command(*words)], capture_output=True, timeout=120, check=False)
         self.assertEqual(len(list(self.dir.iterdir())), 2)
 
-    def test_keep_counts_intact_backups_and_deletes_only_its_own(self) -> None:
+    def test_backup_retention_counts_only_intact_backups_and_keeps_modified_ones(self) -> None:
         renamed = self.create().rename(self.dir / "before-upgrade")
         annotated, _, good, damaged = (self.create() for _ in range(4))
         (annotated / "notes").touch()
@@ -122,7 +122,7 @@ class BackupToolTest(unittest.TestCase):
         newest = self.create("--keep", 2)
         self.assertEqual(set(self.dir.iterdir()), {renamed, annotated, good, damaged, newest})
 
-    def test_keep_spares_backups_from_before_a_loss(self) -> None:
+    def test_backup_retention_keeps_the_last_backup_from_before_a_data_loss(self) -> None:
         self.fill(500, 1)
         good = self.create()
         self.start()
@@ -131,7 +131,7 @@ class BackupToolTest(unittest.TestCase):
             newest = self.create("--keep", 1)
             self.assertEqual(set(self.dir.iterdir()), {good, newest})
 
-    def test_a_full_disk_changes_nothing(self) -> None:
+    def test_backup_to_a_full_disk_leaves_existing_backups_unchanged(self) -> None:
         good = self.create()
         self.fill(40)
         self.tool("backup", "create", self.dir, "--keep", 1, code=1,
@@ -139,7 +139,7 @@ class BackupToolTest(unittest.TestCase):
         self.assertEqual(list(self.dir.iterdir()), [good])
         wait_for(lambda: info(self.client, "backup_in_progress") == "0")
 
-    def test_an_interrupted_run_leaves_no_backup(self) -> None:
+    def test_interrupted_backup_is_not_listed_and_is_cleaned_up(self) -> None:
         self.fill(40)
         self.client.call("SNAPSHOT", "BEGIN")  # the tool has to wait for it
         for number, left in ((signal.SIGTERM, 0), (signal.SIGKILL, 1)):
@@ -153,7 +153,7 @@ class BackupToolTest(unittest.TestCase):
         self.assertEqual([self.create()], list(self.dir.iterdir()))
 
     @slow
-    def test_old_values_wait_on_disk_for_a_slow_reader(self) -> None:
+    def test_snapshot_download_spills_old_values_to_disk_for_a_slow_client(self) -> None:
         self.client.call("CONFIG", "SET", "rdbcompression", "no", "save", "3600 1")
         self.fill(1600)
         digest = self.client.call("DEBUG", "DIGEST")
@@ -171,7 +171,7 @@ class BackupToolTest(unittest.TestCase):
             wait_for(lambda: info(client, "loading") == "0")
             self.assertEqual(client.call("DEBUG", "DIGEST"), digest)
 
-    def test_a_stalled_reader_costs_limited_memory_without_persistence(self) -> None:
+    def test_stalled_snapshot_download_is_aborted_if_it_cannot_spill_to_disk(self) -> None:
         self.client.call("CONFIG", "SET", "rdbcompression", "no", "save", "", "appendonly", "no")
         self.fill(1600)
         self.client.call("SNAPSHOT", "BEGIN")
@@ -182,7 +182,7 @@ class BackupToolTest(unittest.TestCase):
             for number in range(1, 9):
                 self.client.call("SNAPSHOT", "READ", number)
 
-    def test_a_replica_needs_its_data(self) -> None:
+    def test_backup_of_a_replica_fails_before_its_first_sync(self) -> None:
         primary = self.server.port
         self.start("--replicaof", f"127.0.0.1 {servers.free_port()}")
         self.tool("backup", "create", self.dir, code=1)
@@ -190,7 +190,7 @@ class BackupToolTest(unittest.TestCase):
         wait_for(lambda: b"master_link_status:up" in self.client.call("INFO"))
         self.assertRegex(self.tool("backup", "verify", self.create()), r"MB +1 ")
 
-    def test_other_words_after_backup_go_to_the_server(self) -> None:
+    def test_cli_sends_backup_with_a_file_name_to_the_server(self) -> None:
         self.assertEqual(self.tool("backup", "nightly.img"), "OK\n")
 
 

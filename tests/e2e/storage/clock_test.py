@@ -83,7 +83,7 @@ class ClockTest(ReplicaCase):
             self.assertEqual(client.call("EXPIRETIME", "hour"), now + 3600)
         self.assertEqual(idle.call("PING"), b"PONG", "timeout 300 counts what has passed")
 
-    def test_a_start_with_another_clock_logs_nobody_out(self) -> None:
+    def test_restart_with_a_changed_wall_clock_does_not_expire_sessions(self) -> None:
         server, client = self.start_with_clock()
         self.log_in(client)
         for step in (2 * HOUR, 0, -3 * HOUR, 0):
@@ -93,7 +93,7 @@ class ClockTest(ReplicaCase):
             wait_for(lambda: info(client, "persistence")["loading"] == "0")
             self.assert_logged_in(client)
 
-    def test_a_replica_with_a_wrong_clock_is_promoted(self) -> None:
+    def test_failover_to_a_replica_with_a_wrong_clock_keeps_sessions(self) -> None:
         _, primary = self.start()
         other, replica = self.start_with_clock()
         self.follow(replica, self.port_of(primary))
@@ -112,7 +112,7 @@ class ClockTest(ReplicaCase):
                  and info(primary)["master_link_status"] == "up")
         self.assert_logged_in(primary)
 
-    def test_the_age_of_a_replicas_backup_is_right_despite_a_wrong_primary_clock(self) -> None:
+    def test_replica_backup_keeps_session_lifetimes_despite_a_wrong_primary_clock(self) -> None:
         """Only the clock of the replica tells how long ago the backup was made."""
         for step in (-5 * HOUR, 2 * YEAR):
             self.clock.step(step)
@@ -125,7 +125,7 @@ class ClockTest(ReplicaCase):
             wait_for(lambda client=restored: info(client, "persistence")["loading"] == "0")
             self.assert_logged_in(restored)
 
-    def test_a_late_replica_with_a_wrong_clock_leaves_out_the_mistake(self) -> None:
+    def test_promote_until_works_on_a_delayed_replica_with_a_wrong_clock(self) -> None:
         first, primary = self.start()
         delayed = ("--replicaof", f"127.0.0.1 {first.port}", "--replica-apply-delay", "600")
         self.clock.step(-2 * HOUR)
@@ -144,7 +144,7 @@ class ClockTest(ReplicaCase):
         replica.call("PROMOTE", "UNTIL", until * 1000)
         self.assertEqual(replica.call("KEYS", "*"), [b"good"])
 
-    def test_a_person_goes_back_to_a_time_of_day(self) -> None:
+    def test_recover_until_uses_the_wall_clock_time_at_which_writes_were_made(self) -> None:
         server, client = self.start_with_clock("--log-keep", "7d")
         client.call("SET", "before", "v")
         clock_file = pathlib.Path(server.folder, "clock")

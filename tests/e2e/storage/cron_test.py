@@ -58,7 +58,7 @@ class Cron(InFolder):
         client.call(*words)
         wait_for(lambda: info(client, "rdb_bgsave_in_progress") == "0")
 
-    def test_the_file_is_whole_when_bgsave_has_ended(self) -> None:
+    def test_bgsave_finishes_only_when_the_rdb_file_is_complete(self) -> None:
         client = self.start()
         fill(client)
         client.call("MULTI")
@@ -70,7 +70,7 @@ class Cron(InFolder):
         self.assertEqual(dump(self.in_redis(self.file)), dump(client))
         self.assertEqual(dump(self.restored(self.file)), dump(client))
 
-    def test_sessions_return_as_sessions(self) -> None:
+    def test_sessions_survive_a_round_trip_through_an_rdb_file(self) -> None:
         client = self.start()
         fill(client)
         client.call("SESSION.POLICY", "web", "SET", "max", 3)
@@ -94,7 +94,7 @@ class Cron(InFolder):
         self.assertEqual(code, 1, said)
         self.assertEqual(sorted(os.listdir(folder)), ["cloakroom.lock", "dump.rdb"])
 
-    def test_the_dump_of_a_redis_is_renamed_and_ours_is_not(self) -> None:
+    def test_save_renames_an_rdb_file_written_by_redis_instead_of_overwriting_it(self) -> None:
         with servers.redis("--dir", self.folder) as redis:
             theirs = redis.connect()
             theirs.call("SET", "old", 1)
@@ -120,11 +120,11 @@ class Cron(InFolder):
         self.assertEqual({path.name: path.read_bytes() for path in taken.parent.glob("dump.rdb.*")},
                          {"dump.rdb.redis": b"an earlier one", "dump.rdb.redis-2": original})
 
-    def test_without_a_name_there_is_no_file(self) -> None:
+    def test_bgsave_writes_no_rdb_file_if_dbfilename_is_empty(self) -> None:
         self.background(self.start("--dbfilename", ""), "BGSAVE")
         self.assertFalse(self.file.exists())
 
-    def test_a_file_that_cannot_be_written_is_no_save(self) -> None:
+    def test_bgsave_reports_an_error_if_the_rdb_file_cannot_be_written(self) -> None:
         client = self.start("--save", "3600 1")
         obstacle = pathlib.Path(self.folder, "dump.rdb.tmp")
         obstacle.mkdir()
@@ -140,7 +140,7 @@ class Cron(InFolder):
         self.assertEqual(info(client, "rdb_last_bgsave_status"), "ok")
         self.assertGreater(client.call("LASTSAVE"), before)
 
-    def test_redis_cli_fetches_a_file(self) -> None:
+    def test_redis_cli_downloads_an_rdb_file(self) -> None:
         client = self.start()
         fill(client)
         file = pathlib.Path(self.folder, "fetched.rdb")
@@ -149,7 +149,7 @@ class Cron(InFolder):
         self.assertEqual(dump(self.in_redis(file)), dump(client))
 
     @unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no servers")
-    def test_peers_fetch_and_load_deadlines_of_fields(self) -> None:
+    def test_rdb_files_with_hash_field_expiry_load_in_redis_and_valkey(self) -> None:
         client = self.start()
         peers.Load(1, expires=False).write(client, 2000)
         client.call("SELECT", 0)
@@ -166,7 +166,7 @@ class Cron(InFolder):
             self.assertEqual(peers.differences(peers.contents(client), peers.contents(theirs)), {})
 
     @slow
-    def test_a_file_is_of_its_beginning_and_a_client_that_leaves_holds_nothing_up(self) -> None:
+    def test_sync_sends_a_consistent_snapshot_even_after_another_download_is_aborted(self) -> None:
         client = self.start("--appendonly", "no")
         token = client.call("SESSION.CREATE", "web", "ana")[1]
         client.call("SET", "long", random.Random(1).randbytes(20 << 20))  # more than sockets hold
@@ -187,7 +187,7 @@ class Cron(InFolder):
         theirs = self.in_redis(self.file)
         self.assertEqual(theirs.call("HGET", session_name(token), "@user"), b"ana")
 
-    def test_a_redis_that_wants_to_follow_is_told_why_it_cannot(self) -> None:
+    def test_redis_replica_is_refused_with_an_explanation(self) -> None:
         self.start().call("SET", "ours", 1)
         redis = servers.redis()
         theirs = self.connect(redis)

@@ -33,7 +33,7 @@ class FullDiskTest(InFolder):
             client.call(*words)
         self.assertIn(error, str(refused.exception))
 
-    def test_a_server_that_keeps_nothing_needs_no_disk(self):
+    def test_server_without_persistence_runs_on_a_read_only_disk(self):
         with self.small_disk() as mount:
             subprocess.run(["mount", "-o", "remount,ro", mount], check=True)
             self.server = servers.cloakroom("--dir", mount, "--save", "", "--appendonly", "no",
@@ -44,7 +44,7 @@ class FullDiskTest(InFolder):
             self.server.stop()
 
     @slow
-    def test_what_is_larger_than_the_disk_is_refused_and_holds_nobody_up(self):
+    def test_write_larger_than_the_free_disk_space_fails_without_blocking_others(self):
         with self.small_disk() as mount:
             options = ("--save", "", "--auto-aof-rewrite-percentage", "0",
                        "--appendfsync", "everysec")
@@ -88,7 +88,7 @@ class FullDiskTest(InFolder):
             self.server.stop()
 
     @slow
-    def test_a_server_starts_on_a_full_disk_and_answers_reads(self):
+    def test_server_starts_on_a_full_disk_and_serves_reads(self):
         with self.small_disk() as mount:
             options = ("--save", "", "--auto-aof-rewrite-percentage", "0")
             client = self.start(*options, folder=mount)
@@ -137,7 +137,7 @@ class FullDiskTest(InFolder):
             self.assertEqual(client.call("EXISTS", f"k{written - 1}"), 1)
             self.server.stop()
 
-    def test_a_disk_for_two_snapshots_is_enough_but_raises_a_warning(self):
+    def test_disk_with_room_for_only_two_snapshots_works_but_raises_a_warning(self):
         with self.small_disk("72m") as mount:
             client = self.start("--maxmemory", "72mb", "--auto-aof-rewrite-percentage", "0",
                                 folder=mount)
@@ -154,7 +154,7 @@ class FullDiskTest(InFolder):
             self.assertEqual(self.start(folder=mount).call("DBSIZE"), 24)
             self.server.stop()
 
-    def test_snapshots_and_backups_leave_the_last_space_to_the_log(self):
+    def test_snapshots_and_backups_do_not_use_disk_space_reserved_for_the_log(self):
         with self.small_disk("46m") as mount:
             client = self.start("--auto-aof-rewrite-percentage", "0", folder=mount)
             for number in range(20):
@@ -170,7 +170,7 @@ class FullDiskTest(InFolder):
 
 class ClusterTest(ClusterCase):
     @slow
-    def test_a_primary_with_a_full_disk_hands_its_role_over(self) -> None:
+    def test_primary_with_a_full_disk_fails_over_to_a_replica(self) -> None:
         nodes = [Node() for _ in range(3)]
         for node in nodes:
             subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100m", "tmpfs", node.folder],

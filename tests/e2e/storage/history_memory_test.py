@@ -90,14 +90,14 @@ class OneShard(InFolder):
         client.call("SAVE")
         yield self.restart(*self.OPTIONS)
 
-    def test_a_full_server_fits_again(self):
+    def test_sessions_need_the_same_memory_after_being_reloaded(self):
         fill(self.client, 0.99)
         before = int(info(self.client)["mem_sessions"])
         for client in self.copies():
             self.assertAlmostEqual(int(info(client)["mem_sessions"]) / before, 1, delta=0.02)
 
     @slow
-    def test_indexes_by_time_do_not_grow(self):
+    def test_session_time_indexes_need_no_more_memory_after_being_reloaded(self):
         self.client.call("SESSION.POLICY", "shop", "SET", "max-sessions", 10**6)
         while share(self.client) < 0.95:
             send_all(self.client, 500 * [("SESSION.ANON", "shop"), ("SESSION.CREATE", "shop", "a")])
@@ -105,7 +105,7 @@ class OneShard(InFolder):
         for client in self.copies():
             wait_for(lambda: share(client) < before + 0.03)
 
-    def test_revoked_sessions_stay_within_the_limit(self):
+    def test_history_of_revoked_sessions_stays_within_maxmemory(self):
         fill(self.client, 0.85)
         self.assertFalse(is_cut(self.client))
         self.client.call("SESSION.REVOKEALL", "shop")
@@ -119,7 +119,7 @@ class OneShard(InFolder):
             self.assertFalse(is_cut(client, ns="blog"))
             self.assertIsNotNone(client.call("SESSION.GET", replies[-1][1]))
 
-    def test_a_digest_displaces_no_history(self):
+    def test_debug_digest_does_not_evict_session_history(self):
         overflow_with_logouts(self.client, [self.client])
         before = int(info(self.client)["used_memory_history"])
         with contextlib.closing(self.server.connect()) as other, ThreadPoolExecutor() as pool:
@@ -130,7 +130,7 @@ class OneShard(InFolder):
         self.assertGreater(int(info(self.client)["used_memory_history"]), 0.9 * before)
 
     @slow
-    def test_a_smaller_replica_keeps_logins_and_revocations(self):
+    def test_replica_with_less_memory_keeps_live_sessions_and_revocation_history(self):
         replica = self.replica("--maxmemory", LIMIT * 3 // 4)
         live, revoked = (self.client.call("SESSION.CREATE", "shop", user)[1]
                          for user in ("ana", "bob"))
@@ -148,7 +148,7 @@ class OneShard(InFolder):
 
 class Shards(ShardsCase):
     @slow
-    def test_a_shard_that_is_full_of_ordinary_history_takes_slots(self):
+    def test_shard_evicts_session_history_to_make_room_for_incoming_slots(self):
         nodes = self.grow(2, 0)
         nodes[0].keep_primaries()
         clients = [self.connect(node) for node in nodes]

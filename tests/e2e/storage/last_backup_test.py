@@ -14,14 +14,14 @@ from slow import slow
 
 
 class OneServer(InFolder):
-    def test_the_time_survives_a_crash(self) -> None:
+    def test_last_backup_time_survives_a_crash(self) -> None:
         client = self.start()
         self.assertEqual(info(client, "last_backup_time"), "0")
         before = int(time.time())
         client.call("BACKUP", "first.img")
         self.assertGreaterEqual(int(info(self.restart(), "last_backup_time")), before)
 
-    def test_a_backup_at_one_replica_counts_for_all_servers(self) -> None:
+    def test_backup_on_a_replica_updates_last_backup_time_on_all_servers(self) -> None:
         clients = [self.start()]
         assert self.server is not None
         for _ in range(2):
@@ -33,13 +33,13 @@ class OneServer(InFolder):
         clients[1].call("BACKUP", "first.img")
         wait_for(lambda: all(info(each, "last_backup_time") != "0" for each in clients))
 
-    def test_a_replica_that_has_never_synced_refuses(self) -> None:
+    def test_backup_and_sync_fail_on_a_replica_that_has_never_synced(self) -> None:
         client = self.start("--replicaof", f"127.0.0.1 {servers.free_port()}")
         client.call("REPLCONF", "capa", "eof")
         for command in (("BACKUP", "first.img"), ("SYNC",)):
             self.assertRaisesRegex(ReplyError, "no data to back up", client.call, *command)
 
-    def test_rotation_keeps_what_the_server_has_lost(self) -> None:
+    def test_backup_rotation_keeps_a_backup_with_data_that_the_server_has_lost(self) -> None:
         backups = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         client = self.start("--backup-dir", backups)
         for number in range(50):
@@ -61,7 +61,7 @@ class OneServer(InFolder):
 
 
 class Cluster(ShardsCase):
-    def test_only_nodes_with_data_take_a_backup(self) -> None:
+    def test_backup_fails_on_witnesses_and_on_nodes_outside_a_cluster(self) -> None:
         first, = self.form(1)
         for options in ((), ("--cluster-witness", "yes", "--cluster-join",
                              f"{first.host}:{first.link_port}")):
@@ -74,7 +74,7 @@ class Cluster(ShardsCase):
         wait_for(lambda: node.info("last_backup_time") != "0")
 
     @slow
-    def test_the_last_node_alive_knows_the_time_and_can_be_backed_up(self) -> None:
+    def test_last_surviving_node_keeps_last_backup_time_and_can_be_backed_up(self) -> None:
         nodes = self.form(3)
         primary = primary_of(nodes)
         primary.call("SET", "key", "value")
@@ -91,7 +91,7 @@ class Cluster(ShardsCase):
         primary.call("BACKUP", "b.img")
         self.assertEqual(primary.info("last_backup_time"), taken)
 
-    def test_one_shard_of_several_is_no_complete_backup(self) -> None:
+    def test_backup_of_a_single_shard_does_not_update_last_backup_time(self) -> None:
         node = self.grow(2, 0)[0]
         node.call("BACKUP", "a.img")
         self.assertEqual(node.info("last_backup_time"), "0")

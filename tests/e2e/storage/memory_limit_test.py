@@ -94,7 +94,7 @@ class DataSegment(unittest.TestCase):
         return client
 
     @slow
-    def test_a_full_server_refuses_writes_and_evicts_nothing(self) -> None:
+    def test_process_memory_limit_rejects_writes_without_evicting_keys(self) -> None:
         for size in (100_000, 3000):  # from malloc, then from the slabs
             self.client.call("FLUSHALL", "SYNC")
             stored = fill(self.client, size)
@@ -104,7 +104,7 @@ class DataSegment(unittest.TestCase):
             self.assertEqual(self.client.call("DEL", f"{size}:0"), 1)
         self.assertIn(b"\nmaxmemory:0\r", self.client.call("INFO", "memory"))
 
-    def test_the_last_log_line_names_a_failed_allocation(self) -> None:
+    def test_failed_allocation_is_logged_before_the_server_exits(self) -> None:
         self.client.call("CONFIG", "SET", "maxmemory-clients", 0, "maxmemory", HUGE)
         # The first fails in operator new, the second in malloc.
         words = REFUSED[0] if self.option == "--as" else ("SETRANGE", "out", 500 * MB, "x")
@@ -131,7 +131,7 @@ class AddressSpace(DataSegment):
             call("SESSION.CREATE", "web", "ana", "FIELDS", 1, "f", VALUE[:30000])
 
     @slow
-    def test_every_command_with_an_unbounded_reply(self) -> None:
+    def test_unbounded_replies_stay_within_the_process_memory_limit(self) -> None:
         self.write_large_keys()
         for words in REFUSED:
             with self.subTest(words[:3]):
@@ -142,7 +142,7 @@ class AddressSpace(DataSegment):
                 reply = exchange(self.client, tuple(line.split()), ("DEL", "out"))
                 self.assertRegex(bytes(reply[:200]), b"^([^-]|-OOM)")
 
-    def test_a_compressed_payload_is_not_expanded(self) -> None:
+    def test_restore_rejects_a_decompression_bomb(self) -> None:
         runs = 1_000_000
         lzf = b"\0x" + b"\xe0\xff\0" * runs
         payload = b"\0\xc3" + struct.pack(">BIBI", 128, len(lzf), 128, 1 + 264 * runs) + lzf
@@ -150,7 +150,7 @@ class AddressSpace(DataSegment):
                                payload + struct.pack("<HQ", 12, 0))
 
     @slow
-    def test_large_requests_and_transactions(self) -> None:
+    def test_oversized_requests_and_transactions_fail_with_oom(self) -> None:
         for words in (("SET", "out", bytes(LIMIT)), ("DEL", *[""] * 1_500_000)):
             self.assertRaisesRegex(ReplyError, "OOM", self.client.call, *words)
         writes = [("SET", "out", VALUE)] * 200
@@ -160,7 +160,7 @@ class AddressSpace(DataSegment):
         self.assertIn(b"memory\r\n:1\r\n", reply[-100:])
 
     @slow
-    def test_many_clients_that_stand_still(self) -> None:
+    def test_stalled_clients_cannot_exhaust_the_process_memory(self) -> None:
         for _ in range(30):
             self.connect().send_bytes(encode(("GET", "value")) * 100)
             self.connect().socket.send(b"*2\r\n$4\r\nECHO\r\n$5000000\r\n" + VALUE * 4)
@@ -170,7 +170,7 @@ class AddressSpace(DataSegment):
             self.client.call("PUBLISH", "news", b"x" * 50_000)
         self.assertEqual(self.client.call("GET", "value"), VALUE)
 
-    def test_many_incomplete_requests_grow_at_once(self) -> None:
+    def test_concurrent_incomplete_requests_cannot_exhaust_the_process_memory(self) -> None:
         senders = [self.connect() for _ in range(300)]
         for sender in senders:
             sender.send_bytes(b"*2\r\n$4\r\nECHO\r\n$2000000\r\n")
@@ -180,26 +180,26 @@ class AddressSpace(DataSegment):
         self.assertEqual(self.client.call("GET", "value"), VALUE)
 
     @slow
-    def test_many_small_requests_that_block(self) -> None:
+    def test_blocked_clients_are_evicted_before_they_exhaust_the_process_memory(self) -> None:
         request = encode(("BLPOP", *range(5000), 0))
         for waiter in [self.connect() for _ in range(400)]:
             waiter.send_bytes(request)
         wait_for(lambda: b"evicted_clients:0" not in self.client.call("INFO", "stats"))
 
     @slow
-    def test_a_transaction_frees_what_it_overwrites(self) -> None:
+    def test_transaction_frees_overwritten_values_before_it_ends(self) -> None:
         self.client.call("SADD", "set", *(os.urandom(2000) for _ in range(500)))
         for key in ("value", "set"):
             copies = [("COPY", key, "out", "REPLACE")] * 200
             self.assertIn(b":1\r\n" * 200, exchange(self.client, ("MULTI",), *copies, ("EXEC",)))
 
-    def test_the_script_cache_is_bounded(self) -> None:
+    def test_script_cache_size_is_bounded(self) -> None:
         loads = [("SCRIPT", "LOAD", f"return {i} --{'x' * 60_000}") for i in range(600)]
         self.assertIn(b"-OOM the script cache", exchange(self.client, *loads))
         self.client.call(*loads[0])
         self.assertEqual(self.client.call("EVAL", "return 1", 0), 1)
 
-    def test_diagnostics_that_grow_with_a_request(self) -> None:
+    def test_monitor_and_client_list_stay_within_the_process_memory_limit(self) -> None:
         self.connect().call("MONITOR")
         self.assertEqual(self.client.call("EXISTS", bytes(18 * MB)), 0)
         self.client.call("CLIENT", "SETNAME", "x" * MB)
@@ -208,7 +208,7 @@ class AddressSpace(DataSegment):
 
 
 class FullReplica(unittest.TestCase):
-    def test_replication_and_loading_go_beyond_the_limit_for_writes(self) -> None:
+    def test_replication_and_loading_may_use_more_memory_than_client_writes(self) -> None:
         client = self.enterContext(servers.cloakroom("--save", "")).connect()
         self.addCleanup(client.close)
         send_all(client, [("SETRANGE", i, 500_000, "x") for i in range(70)])
@@ -224,7 +224,7 @@ class FullReplica(unittest.TestCase):
 
 
 class LateLimit(unittest.TestCase):
-    def test_a_limit_that_is_set_later_is_noticed(self) -> None:
+    def test_process_memory_limit_set_after_startup_is_detected(self) -> None:
         server = self.enterContext(servers.cloakroom())
         resource.prlimit(server.process.pid, resource.RLIMIT_AS, (LIMIT, LIMIT))
         wait_for(lambda: f"refused above {90 * MB} bytes" in server.log())
@@ -232,7 +232,7 @@ class LateLimit(unittest.TestCase):
 
 @slow
 class Forwarding(ShardsCase):
-    def test_neither_the_forwarding_node_nor_the_primaries_run_out(self) -> None:
+    def test_large_forwarded_replies_exhaust_the_memory_of_no_node(self) -> None:
         nodes = [Node() for _ in range(3)]
         for node in nodes:
             node.under = ("prlimit", f"--as={LIMIT}")
@@ -250,7 +250,7 @@ class Forwarding(ShardsCase):
         self.assertEqual(exchange(client, *reads).count(VALUE), len(keys))
         self.assertEqual([node.call("DBSIZE") for node in nodes], [len(keys)] * 3)
 
-    def test_a_long_pipeline_is_written_before_it_is_read(self) -> None:
+    def test_long_cross_shard_pipeline_completes_if_the_client_reads_only_at_the_end(self) -> None:
         client = self.connect(self.grow(2, 0)[0])
         value = VALUE[:50_000]
         client.call("MSET", "y", value, "b", value)
@@ -259,7 +259,7 @@ class Forwarding(ShardsCase):
             swaps = [("GETSET", key, value) for key in "yb" * 400]
             self.assertEqual(exchange(client, *swaps).count(value), len(swaps))
 
-    def test_concurrent_reads_across_shards_take_turns(self) -> None:
+    def test_concurrent_cross_shard_mgets_wait_for_memory_instead_of_failing(self) -> None:
         node = self.grow(2, 0)[0]
         clients = [self.connect(node) for _ in range(10)]  # each waits at most 10 s for its turn
         keys = [f"key{i}" for i in range(8)]
@@ -271,7 +271,7 @@ class Forwarding(ShardsCase):
             counts = [reply.count(VALUE) for reply in pool.map(exchange, clients)]
         self.assertEqual(counts, [len(keys)] * len(clients))
 
-    def test_an_idle_client_keeps_no_reply_of_the_own_shard(self) -> None:
+    def test_cross_shard_mget_frees_its_buffers_after_replying(self) -> None:
         node = self.grow(2, 0)[0]
         client = self.connect(node)
         client.call("MSET", "y", VALUE, "b", VALUE)

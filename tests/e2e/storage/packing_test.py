@@ -59,7 +59,7 @@ class PackingTest(unittest.TestCase):
         wait_for(lambda: figure(client, "packed_entries") == entries)
         client.call("CONFIG", "SET", "pack-after", 0)
 
-    def test_commands_answer_as_on_plain_values(self) -> None:
+    def test_compression_does_not_change_command_replies(self) -> None:
         plain, packed = self.start("--pack-after", 0), self.start()
         for client in (plain, packed):
             self.setUp()
@@ -85,7 +85,7 @@ class PackingTest(unittest.TestCase):
                 self.assertEqual(packed.raw(*request), plain.raw(*request), line)
 
     @slow
-    def test_state_and_files_stay_the_same(self) -> None:
+    def test_compression_does_not_change_saved_or_replicated_data(self) -> None:
         folder = tempfile.mkdtemp(prefix="cloakroom-test-")
         self.addCleanup(shutil.rmtree, folder)
         admin_port = servers.free_port()
@@ -112,7 +112,7 @@ class PackingTest(unittest.TestCase):
         wait_for(lambda: figure(client, "pack_dictionaries") + figure(client, "packed_bytes") == 0)
 
     @slow
-    def test_a_full_server_reads_slides_and_logs_out(self) -> None:
+    def test_compressed_sessions_can_be_read_extended_and_destroyed_at_maxmemory(self) -> None:
         client = self.start()
         client.call("SESSION.POLICY", "shop", "SET", "quantum-ms", 0)
         self.fill(client)
@@ -136,7 +136,7 @@ class PackingTest(unittest.TestCase):
         wait_for(lambda: figure(client, "packed_entries") <= 3 * COUNT - 12)
 
     @slow
-    def test_a_state_that_fits_only_packed_is_loaded(self) -> None:
+    def test_loading_compresses_data_that_would_otherwise_exceed_maxmemory(self) -> None:
         folder = tempfile.mkdtemp(prefix="cloakroom-test-")
         self.addCleanup(shutil.rmtree, folder)
         client = self.start(folder=folder)
@@ -150,7 +150,7 @@ class PackingTest(unittest.TestCase):
         self.assertLess(counted_bytes(client), limit)
 
     @slow
-    def test_a_nearly_full_server_evicts_nothing_for_packing(self) -> None:
+    def test_compression_evicts_no_keys_on_a_nearly_full_server(self) -> None:
         client = self.start("--maxmemory-policy", "allkeys-lru")
         call_all(client, [("SET", f"site{i % 30}:{i}", blobs.express(self.draw)[1])
                           for i in range(5 * COUNT)])
@@ -159,7 +159,7 @@ class PackingTest(unittest.TestCase):
         self.assertEqual(client.call("DBSIZE"), 5 * COUNT)
 
     @slow
-    def test_what_does_not_shrink_is_left_alone(self) -> None:
+    def test_compression_skips_incompressible_values(self) -> None:
         client = self.start("--pack-after", 1)
         call_all(client, [("SET", f"sealed:{i}", self.draw.randbytes(200)) for i in range(COUNT)])
         wait_for(lambda: figure(client, "pack_incompressible_kinds") == 1)

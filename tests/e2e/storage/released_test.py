@@ -106,7 +106,7 @@ def serve(data: pathlib.Path) -> Iterator[Connection]:
 class ReleasedTest(unittest.TestCase):
     maxDiff = 2000
 
-    def test_all_that_was_stored_is_there(self) -> None:
+    def test_data_written_by_each_earlier_release_loads_completely(self) -> None:
         stored = sorted(RELEASED.glob("*/*.tgz"))
         self.assertTrue(stored)
         for data in stored:

@@ -66,7 +66,7 @@ class OneServerTest(InFolder):
         return next(float(line.split()[1]) for line in self.page("/metrics").splitlines()
                     if line.startswith("cloakroom_main_thread_cpu_seconds_total"))
 
-    def test_a_stalled_sync_holds_up_nobody_and_a_crash_loses_nothing(self):
+    def test_stalled_fsync_blocks_no_client_and_a_process_crash_loses_nothing(self):
         with stalled(self.server, "syncs") as waiting:
             self.client.call("SET", "count", 0)
             wait_for(waiting)
@@ -94,7 +94,7 @@ class OneServerTest(InFolder):
                 revoking.read()
         self.assertEqual(self.client.call("SESSION.STATS", "web")[1], 1)
 
-    def test_a_stalled_write_holds_up_only_replies_that_wait_for_the_log(self):
+    def test_stalled_log_write_delays_only_the_replies_that_depend_on_it(self):
         self.client.call("SESSION.POLICY", "web", "SET", "ack", "memory")
         for user in range(20):
             before = self.main_thread_seconds()
@@ -107,7 +107,7 @@ class OneServerTest(InFolder):
             self.assertEqual(self.client.read(), b"new")
         self.assertIsNotNone(self.restart().call("SESSION.GET", token))
 
-    def test_a_stop_during_a_stalled_write_keeps_the_record(self):
+    def test_shutdown_during_a_stalled_log_write_keeps_the_record(self):
         with main_thread_in_write(self.server, "key"):
             self.page("/healthz")
             self.server.process.terminate()
@@ -116,7 +116,7 @@ class OneServerTest(InFolder):
         self.assertEqual(self.restart().call("GET", "key"), b"new")
 
     @slow
-    def test_an_idle_server_reports_a_hung_disk_that_also_has_its_log_lines(self):
+    def test_hung_disk_is_reported_even_when_idle_and_when_logging_also_hangs(self):
         with stalled(self.server, "syncs"), stalled(self.server, "lines") as waiting:
             wait_for(lambda: "cloakroom_disk_hung 1" in self.page("/metrics") and waiting())
             self.assertEqual(info(self.client, "disk_status"), "hung")
@@ -127,7 +127,7 @@ class OneServerTest(InFolder):
         self.assertEqual(self.page("/readyz"), "ok\n")
 
     @slow
-    def test_the_file_size_limit_is_a_full_disk_and_no_signal(self):
+    def test_file_size_limit_is_treated_as_a_full_disk(self):
         pid = self.server.process.pid
         limits = resource.prlimit(pid, resource.RLIMIT_FSIZE)
         resource.prlimit(pid, resource.RLIMIT_FSIZE, (0, limits[1]))
@@ -137,7 +137,7 @@ class OneServerTest(InFolder):
         wait_for(lambda: info(self.client, "disk_status") == "ok")
         self.assertEqual(self.client.call("SET", "key", "value"), b"OK")
 
-    def test_no_file_takes_the_place_of_a_closed_standard_stream(self):
+    def test_server_runs_with_closed_standard_streams(self):
         with servers.cloakroom(under=("sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh")) as server:
             with contextlib.closing(server.connect()) as client:
                 wait_for(lambda: info(client, "loading") == "0")
@@ -154,7 +154,7 @@ class ClusterTest(ShardsCase):
         return nodes
 
     @slow
-    def test_a_new_primary_is_not_deposed_while_it_syncs_its_epoch(self):
+    def test_slow_fsync_during_promotion_causes_no_second_failover(self):
         nodes = self.form_preloaded()
         old = primary_of(nodes)
         new = next(node for node in nodes if node is not old)
@@ -168,7 +168,7 @@ class ClusterTest(ShardsCase):
         self.assertEqual(old.status()["shards"][0]["epoch"], epoch)
 
     @slow
-    def test_a_replica_takes_over_from_a_primary_whose_disk_hangs(self):
+    def test_primary_with_a_hung_disk_fails_over_to_a_replica(self):
         nodes = self.form_preloaded()
         hung = primary_of(nodes)
         other = next(node for node in nodes if node is not hung)
@@ -179,7 +179,7 @@ class ClusterTest(ShardsCase):
             wait_for(lambda: all(warning in str(node.status()["warnings"]) for node in nodes))
         wait_for(lambda: is_whole(other, 3) and "hung" not in str(other.status()))
 
-    def test_reads_of_other_shards_pass_a_node_whose_write_stalls(self):
+    def test_node_with_a_stalled_disk_still_forwards_reads_to_other_shards(self):
         first, = self.grow(1, 0)
         node = Node()
         node.under = PRELOAD
