@@ -89,7 +89,7 @@ class Cases(unittest.TestCase):
         if way == "/end-all":  # a login may follow
             self.place.pass_clock_shift()
 
-    def test_01_a_visitor_with_a_cart_logs_in(self) -> None:
+    def test_01_login_keeps_the_cart_and_invalidates_the_old_id(self) -> None:
         for strict in ("no", "yes"):
             self.policy({"strict-login": strict})
             browser = self.visitor()
@@ -108,7 +108,7 @@ class Cases(unittest.TestCase):
         if self.ours:
             self.assertEqual((len(self.listed()), len(self.listed(other))), (1, 1))
 
-    def test_02_two_requests_change_different_keys(self) -> None:
+    def test_02_concurrent_writes_to_different_keys_are_merged(self) -> None:
         left = self.login()
         left.get("/leave")
         for browser, user in ((self.visitor(), None), (left, None), (self.login(), self.name)):
@@ -126,7 +126,7 @@ class Cases(unittest.TestCase):
                 browser.get("/incr")
             self.assertEqual(int(browser.get("/me")["count"]), 3)
 
-    def test_03_a_slow_request_saves_after_the_logout(self) -> None:
+    def test_03_logout_is_not_undone_by_a_slow_write(self) -> None:
         for tombstone, way in itertools.product((60, 0), self.ways_out()):
             self.policy({"tombstone": tombstone})
             browser = self.login()
@@ -137,7 +137,7 @@ class Cases(unittest.TestCase):
                     self.place.trouble(self.name)
             self.assert_out(way, browser, old)
 
-    def test_04_a_slow_request_renews_its_id_after_the_logout(self) -> None:
+    def test_04_logout_is_not_undone_by_a_slow_id_renewal(self) -> None:
         for way in self.ways_out():
             browser = self.login()
             old = browser.copy()
@@ -151,7 +151,7 @@ class Cases(unittest.TestCase):
             browser.get("/renew")
         self.assert_out("a logout under a superseded id", browser)
 
-    def test_05_a_logout_only_removes_the_user(self) -> None:
+    def test_05_logout_can_remove_the_user_and_keep_the_session(self) -> None:
         browser = self.login()
         old = browser.copy()
         browser.get("/leave")
@@ -163,7 +163,7 @@ class Cases(unittest.TestCase):
         self.assertEqual(browser.sees("cart"), (self.name, CART))
         self.assertIsNone(old.user, "the next login has another id")
 
-    def test_06_the_id_is_renewed_again_and_again(self) -> None:
+    def test_06_repeated_id_renewal_keeps_a_single_session(self) -> None:
         browser = self.login()
         handle = browser.get("/devices")[0]["handle"]
         before, = self.listed()
@@ -186,7 +186,7 @@ class Cases(unittest.TestCase):
             self.assertAlmostEqual(after[name], before[name], delta=self.place.clock_shift_ms)
         self.assertEqual(len(self.stored()), 1, "renewals have left sessions behind")
 
-    def test_07_a_page_of_devices(self) -> None:
+    def test_07_devices_can_be_listed_and_logged_out(self) -> None:
         bystander = self.login(self.place.new_user())
         for name in (self.name, self.place.new_user(near=True)):
             browsers = {agent: self.login(name, agent) for agent in ("A", "B", "C", "D", "E")}
@@ -220,7 +220,7 @@ class Cases(unittest.TestCase):
             self.place.call("SESSION.REVOKE", NAMESPACE, name, "ALL")
         return bool(browser.user or self.listed(name))
 
-    def test_08_a_cap_of_two_and_a_third_login(self) -> None:
+    def test_08_session_limit_evicts_the_oldest_login_or_rejects_the_new_one(self) -> None:
         self.policy({"max": 2})
         first, second = self.login(agent="A"), self.login(agent="B")
         self.assertEqual(len(second.get("/devices")), 2)
@@ -235,7 +235,7 @@ class Cases(unittest.TestCase):
         third.get("/login", user=self.name)  # the same device, so no further one
         self.assertEqual((second.user, third.user, len(self.listed())), (self.name, self.name, 2))
 
-    def test_09_the_session_lives_as_long_as_the_cookie(self) -> None:
+    def test_09_session_lives_as_long_as_its_cookie(self) -> None:
         def end() -> float:
             return max(at for name, at in self.stored().items() if name not in others)
 
@@ -265,7 +265,7 @@ class Cases(unittest.TestCase):
         wait_for(lambda: "preset" in self.app.log())
         self.assertEqual(sum("preset" in line for line in self.app.log().splitlines()), 1)
 
-    def test_10_a_visitor_stores_nothing(self) -> None:
+    def test_10_no_session_is_created_until_something_is_stored(self) -> None:
         before = self.stored().keys()
         self.place.trouble(self.name)
         browser = Browser(self.app)
@@ -277,7 +277,7 @@ class Cases(unittest.TestCase):
             self.assertIsNone(browser.user)
             self.assertEqual(self.stored(), {}, "a logout has left a session")
 
-    def test_11_a_page_only_reads(self) -> None:
+    def test_11_read_only_page_sends_a_single_command(self) -> None:
         browsers = [self.visitor(), self.visitor(), self.visitor()]
         names = [None, self.name, self.place.new_user(near=True)]
         for browser, name in zip(browsers[1:], names[1:]):
@@ -292,7 +292,7 @@ class Cases(unittest.TestCase):
                     self.assertEqual(browser.sees("cart"), (name, CART))
             self.assertEqual(sent, [read if self.ours else b"GET"] * 3)
 
-    def test_12_the_switch_from_plain_keys(self) -> None:
+    def test_12_sessions_migrate_from_plain_redis_keys(self) -> None:
         if not self.ours:
             raise NotOffered
         starting = [App(self.folder, self.place.port, mode, "" if mode == "plain" else self.client,
@@ -302,12 +302,12 @@ class Cases(unittest.TestCase):
         plain, keep, move = map(self.enterContext, starting)
         self.policy({"tombstone": 0})  # as long after a logout
         for app in (keep, move):
-            self.check_six_at_once(plain, app)
-            self.check_logouts_last(plain, app)
-            self.check_a_block_lasts(plain, app)
+            self.check_concurrent_requests_migrate_once(plain, app)
+            self.check_logouts_are_final(plain, app)
+            self.check_blocks_are_final(plain, app)
         self.check_late_old_worker(plain, keep)
-        self.check_overtaking(plain, keep, move)
-        self.check_overtaking(plain, move, keep)
+        self.check_race_between_workers(plain, keep, move)
+        self.check_race_between_workers(plain, move, keep)
         moved, unmoved = (self.login(app=plain).copy(move) for _ in range(2))
         self.assertEqual(moved.user, self.name)
         self.place.trouble(self.name)
@@ -315,7 +315,7 @@ class Cases(unittest.TestCase):
         moved.get("/end-all")
         self.assert_out("/end-all", moved, unmoved)
 
-    def check_six_at_once(self, plain: App, app: App) -> None:
+    def check_concurrent_requests_migrate_once(self, plain: App, app: App) -> None:
         for name in (self.place.new_user(), None):
             old = self.visitor(plain)
             if name:
@@ -335,7 +335,7 @@ class Cases(unittest.TestCase):
                 self.assertGreater(session["deadline"] / 1000, old.cookie_end - SLACK)
                 self.assertEqual(old.user, name if app.mode == "keep" else None, "the old key")
 
-    def check_logouts_last(self, plain: App, app: App) -> None:
+    def check_logouts_are_final(self, plain: App, app: App) -> None:
         for way in ("/logout", "/leave", "/end"):
             name = self.place.new_user()
             old = self.login(name, app=plain)
@@ -346,7 +346,7 @@ class Cases(unittest.TestCase):
             if way != "/end":
                 self.assertIsNone(old.user, f"{app.mode}: the old key has outlived {way}")
 
-    def check_a_block_lasts(self, plain: App, app: App) -> None:
+    def check_blocks_are_final(self, plain: App, app: App) -> None:
         name = self.place.new_user()
         old = self.login(name, app=plain)
         self.place.call("SESSION.BLOCK", NAMESPACE, name)
@@ -367,7 +367,7 @@ class Cases(unittest.TestCase):
                 (self.login(name, app=keep) if way == "/end" else browser).get(way, handle=handle)
             self.assertIsNone(old.copy(keep).user, f"an old worker has undone {way}")
 
-    def check_overtaking(self, plain: App, slow: App, fast: App) -> None:
+    def check_race_between_workers(self, plain: App, slow: App, fast: App) -> None:
         """Another worker takes the session over between any two commands of the first."""
         for step in itertools.count(1):
             name = self.place.new_user()
@@ -389,7 +389,7 @@ class Cases(unittest.TestCase):
         with self.app.tap.calling(lambda _: b"-%s\r\n" % error):
             yield
 
-    def test_13_the_store_fails(self) -> None:
+    def test_13_store_failure_returns_an_error_and_keeps_the_user_logged_in(self) -> None:
         browser = self.visitor()
         browser.get("/login", user=self.name)
 
@@ -415,7 +415,7 @@ class Cases(unittest.TestCase):
         wait_for(lambda: other.status("/me") == 200)
         self.assertEqual((browser.sees("cart"), other.user), ((self.name, CART), self.name))
 
-    def test_14_a_shard_is_away_that_is_not_the_user_s(self) -> None:
+    def test_14_logins_work_while_an_unrelated_shard_is_down(self) -> None:
         self.policy({"max": 20})
         browser = self.visitor()
         browser.get("/login", user=self.name)
@@ -430,7 +430,7 @@ class Cases(unittest.TestCase):
             browser.copy().get("/end-all")
             self.assertEqual([each.user for each in browsers], [None] * 8)
 
-    def test_15_the_user_returns_after_the_end(self) -> None:
+    def test_15_returning_user_can_learn_why_the_session_ended(self) -> None:
         self.policy({"history": 3600, "max": 2})
         self.assertEqual(Browser(self.app).get("/why"), {"reason": None})
         expired, sleeper = Browser(self.app), self.place.new_user()
@@ -445,7 +445,7 @@ class Cases(unittest.TestCase):
         wait_for(lambda: not self.listed(sleeper))
         self.assertIn(expired.get("/why")["reason"], ("idle", "absolute"))
 
-    def test_16_the_user_is_blocked(self) -> None:
+    def test_16_blocked_user_is_logged_out_and_cannot_log_in(self) -> None:
         if not self.ours:
             raise NotOffered
         self.policy({"history": 3600})

@@ -103,7 +103,7 @@ class Differential(unittest.TestCase):
             for mode, start in stores.items()]
         cls.apps = list(map(cls.enterClassContext, starting))
 
-    def test_random_requests_end_alike(self) -> None:
+    def test_managed_store_matches_the_standard_store_on_random_requests(self) -> None:
         """After an intended difference the two browsers are out of step, so new ones go on."""
         made, excused = collections.Counter(), collections.Counter()
         only = os.environ.get("CLOAKROOM_SIM_SEED")
@@ -122,14 +122,14 @@ class Differential(unittest.TestCase):
         print(f"calls: {dict(made)}\nintended differences: {dict(excused)}", flush=True)
         self.assertLess(excused.total(), SEEDS * REQUESTS / 6, "too little was compared")
 
-    def test_each_intended_difference_is_real(self) -> None:
+    def test_documented_differences_from_the_standard_store_are_reproducible(self) -> None:
         for each in self.api["DIFFERENCES"]:
             with self.subTest(each.name):
                 twins = Twins(*self.apps)
                 *earlier, last = map(twins.agree_on, each.example)
                 self.assertTrue(all(earlier) and not last and each.explains(twins.steps), twins)
 
-    def test_the_readme_lists_the_same_differences(self) -> None:
+    def test_readme_lists_every_intended_difference_from_the_standard_store(self) -> None:
         readme = (servers.ROOT / self.apps[0].about["package"] / "README.md").read_text("utf-8")
         _, section = readme.split(f"# {self.api['HEADING']}\n")
         items = re.findall(r"^- (?:\*\*(.*?)\.?\*\*)?", section.partition("\n#")[0], re.MULTILINE)

@@ -46,7 +46,7 @@ class DropInDifferential(unittest.TestCase):
     folder: pathlib.Path
     client: str
 
-    def test_random_requests_get_equal_responses(self) -> None:
+    def test_drop_in_store_matches_the_standard_store_on_random_requests(self) -> None:
         draw = runpy.run_path(str(self.folder / "api.py"))["draw_for_drop_in"]
         stores = {"cloakroom": servers.cloakroom, "usual": servers.redis}
         starting = [self.enterContext(contextlib.closing(App(
@@ -66,7 +66,7 @@ class DropInDifferential(unittest.TestCase):
 
 class DropInFaults(Faults):
     kind = KIND
-    test_a_counter = None
+    test_counter_increment_fails_safely_on_store_faults = None
 
 
 class DropInCases(Cases):
@@ -75,7 +75,7 @@ class DropInCases(Cases):
     kind = KIND
     SHARED = ("03", "07", "11", "12")
 
-    def test_changes_of_different_keys_merge(self) -> None:
+    def test_drop_in_store_merges_concurrent_writes_to_different_keys(self) -> None:
         for browser, user in ((self.visitor(), None), (self.login(), self.name)):
             browser.get("/set", key="flash", value="hi")
             with browser.slow("/set", key="cart", value="4"):
@@ -85,7 +85,7 @@ class DropInCases(Cases):
                     self.place.trouble(user)
             self.assertEqual(browser.sees("cart", "lang", "flash"), (user, "4", "pt", None))
 
-    def test_a_session_limit_applies(self) -> None:
+    def test_drop_in_store_enforces_the_session_limit(self) -> None:
         self.policy({"max": 2, "strict-login": "yes"})
         browsers = [self.login() for _ in range(3)]
         self.assertEqual(sum(each.user == self.name for each in browsers), 2)
@@ -94,7 +94,7 @@ class DropInCases(Cases):
         browsers[-1].get("/renew")
         self.assertEqual((browsers[-1].user, len(self.listed())), (self.name, 2))
 
-    def test_a_site_switches_between_the_kinds(self) -> None:
+    def test_drop_in_and_managed_stores_share_sessions(self) -> None:
         managed = self.enterContext(App(self.folder, self.place.port, self.mode, self.client))
         for one, other in itertools.permutations((self.app, managed)):
             browser = self.visitor(one)

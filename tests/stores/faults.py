@@ -130,7 +130,7 @@ class Faults(unittest.TestCase):
         self.assertNotEqual(browser.cookie, cookie, "the browser has not got the newest id")
         self.assertEqual(browser.sees("cart"), (state.user, state.cart))
 
-    def test_a_plain_redis_is_named_in_the_error(self) -> None:
+    def test_store_reports_a_clear_error_when_connected_to_redis(self) -> None:
         app, name = self.steady, self.place.new_user()
         user = self.prepared(name, "user").copy(app)
         with servers.redis() as redis, mock.patch.object(app.tap, "store_port", redis.port):
@@ -142,44 +142,44 @@ class Faults(unittest.TestCase):
                 wait_for(lambda: "is not a Cloakroom server" in app.log()[known:])
         self.assertEqual(patiently(user, "/me")["user"], name)
 
-    def test_a_read(self) -> None:
+    def test_session_read_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/me", {})
 
-    def test_the_first_write(self) -> None:
+    def test_session_creation_fails_safely_on_store_faults(self) -> None:
         self.check("stranger", "/set", {"cart": "full"}, key="cart", value="full")
 
-    def test_a_write(self) -> None:
+    def test_session_write_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/set", {"cart": "full"}, key="cart", value="full")
 
-    def test_a_counter(self) -> None:
+    def test_counter_increment_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/incr", {"count": 1})
 
-    def test_a_login_without_a_session(self) -> None:
+    def test_login_without_a_session_fails_safely_on_store_faults(self) -> None:
         self.check("stranger", "/login", {"user": ..., "devices": 1})
 
-    def test_a_visitor_s_login(self) -> None:
+    def test_login_from_an_anonymous_session_fails_safely_on_store_faults(self) -> None:
         self.check("visitor", "/login", {"user": ..., "devices": 1})
 
-    def test_a_second_login_that_is_remembered(self) -> None:
+    def test_repeated_login_with_remember_me_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/login", {}, remember=str(60 * 86400))
 
-    def test_a_renewal(self) -> None:
+    def test_session_id_renewal_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/renew", {})
 
-    def test_a_logout(self) -> None:
+    def test_logout_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/logout", {"user": None, "cart": None, "devices": 1})
 
-    def test_a_logout_that_only_removes_the_user(self) -> None:
+    def test_logout_that_keeps_the_session_fails_safely_on_store_faults(self) -> None:
         model = self.prepared(self.place.new_user(), "user").copy(self.steady)
         model.get("/leave")
         cart = ... if model.get("/me")["cart"] else None  # some login libraries clear the data
         self.check("user", "/leave", {"user": None, "cart": cart, "devices": 1})
 
-    def test_the_list_of_devices(self) -> None:
+    def test_device_listing_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/devices", {})
 
-    def test_a_logout_of_the_other_devices(self) -> None:
+    def test_logout_of_other_devices_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/end-others", {"devices": 1})
 
-    def test_a_logout_everywhere(self) -> None:
+    def test_logout_of_all_devices_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/end-all", {"user": None, "cart": None, "devices": 0})

@@ -52,7 +52,7 @@ class Install(unittest.TestCase):
                 self.assertEqual(client.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL"), 1)
                 self.assertIsNone(browser.user)
 
-    def test_the_npm_tarball(self) -> None:
+    def test_npm_tarball_installs_and_serves_a_login(self) -> None:
         (self.project / "package.json").write_text("{}")
         self.execute("npm", "install", "--offline", "--no-audit",
                      self.archive("cloakroom-session-*.tgz"))
@@ -77,10 +77,10 @@ class Install(unittest.TestCase):
         marker, = self.project.glob("v/lib/*/site-packages/cloakroom/py.typed")
         self.log_in("django", "flask", "fastapi", PYTHONPATH=str(marker.parents[1]))
 
-    def test_the_wheel(self) -> None:
+    def test_wheel_installs_and_serves_a_login(self) -> None:
         self.with_pip(self.archive("cloakroom_session-*.whl"))
 
-    def test_wheel_upgrade_from_the_old_name(self) -> None:
+    def test_wheel_upgrade_replaces_the_package_with_the_old_name(self) -> None:
         readme = (servers.ROOT / "client/python/README.md").read_text("utf-8")
         commands = re.search(r"### Upgrading.*?\n\n(    pip .*?)\n\n", readme, re.S)[1].replace(
             "pip ", "v/bin/python -m pip ").replace("build/package", str(self.archives))
@@ -94,13 +94,13 @@ class Install(unittest.TestCase):
             self.assertEqual(found, ["cloakroom_session"], installed)
             self.execute("v/bin/python", "-I", "-c", "from cloakroom import Sessions, testing")
 
-    def test_pip_with_a_git_url(self) -> None:
+    def test_pip_installs_the_package_from_a_git_url(self) -> None:
         shallow = self.execute("git", "-C", servers.ROOT, "rev-parse", "--is-shallow-repository")
         if shallow == "true":
             self.skipTest("pip's partial clone of a shallow one makes git 2.39 fork without end")
         self.with_pip(f"git+{GIT_URL}#subdirectory=client/python")
 
-    def test_the_composer_archive(self) -> None:
+    def test_composer_archive_installs_and_serves_a_login(self) -> None:
         (self.project / "composer.json").write_text(json.dumps({"repositories": [
             {"type": "artifact", "url": str(self.archives)}, {"packagist.org": False}]}))
         self.execute("composer", "require", "--no-interaction", "--no-audit", "cloakroom/session",
@@ -112,19 +112,19 @@ class Install(unittest.TestCase):
         self.assertEqual(self.execute(
             "php", "-dauto_prepend_file=vendor/cloakroom/session/prepend.php", "page.php"), "user")
 
-    def test_the_jar_has_the_pom_by_which_maven_installs_it(self) -> None:
+    def test_jar_contains_its_maven_pom(self) -> None:
         """spring/install_test.py installs the jar, which needs the network."""
         with zipfile.ZipFile(self.archive("cloakroom-spring-session-*.jar")) as jar:
             self.assertIn("META-INF/maven/cloakroom/cloakroom-spring-session/pom.xml",
                           jar.namelist())
 
-    def test_the_gem(self) -> None:
+    def test_gem_installs_and_serves_a_login(self) -> None:
         home = str(self.project / "gems")
         self.execute("gem", "install", "--local", "--no-document",
                      self.archive("cloakroom-session-*.gem"), GEM_HOME=home)
         self.log_in("rack", "rails", GEM_HOME=home)
 
-    def test_bundler_with_a_git_url(self) -> None:
+    def test_bundler_installs_the_gem_from_a_git_url(self) -> None:
         gemfile = self.project / "Gemfile"
         gemfile.write_text(
             f'gem "cloakroom-session", git: "{GIT_URL}", glob: "client/ruby/*.gemspec"\n'

@@ -87,13 +87,13 @@ class Released(unittest.TestCase):
         self.assert_both_see(browser, user=name, cart="4")
         self.assert_both_see(stolen, user=None)
 
-    def test_the_workers_take_turns(self) -> None:
+    def test_old_and_new_package_versions_can_serve_one_session_in_turn(self) -> None:
         for ages in itertools.product(self.workers, repeat=3):
             for way_out in ("/logout", "/leave", "/end-all") if len(set(ages)) > 1 else ():
                 with self.subTest(ages=ages, way_out=way_out):
                     self.live_through(ages, way_out)
 
-    def test_their_requests_overlap(self) -> None:
+    def test_old_and_new_package_versions_handle_overlapping_requests(self) -> None:
         for slow, fast in itertools.permutations(self.workers.values()):
             name, browser = self.place.new_user(), Browser(slow)
             browser.get("/login", user=name)

@@ -55,7 +55,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     about = apps.description(folder)
     ours = {"folder": folder, "mode": "cloakroom", "client": "", "place_type": places.Place}
     if not about.get("takeover", True):
-        ours[cases.Cases.test_12_the_switch_from_plain_keys.__name__] = None
+        ours[cases.Cases.test_12_sessions_migrate_from_plain_redis_keys.__name__] = None
     kinds = {f"Single_{client}": ours | {"client": client} for client in about["clients"]}
     kinds["Shards"] = ours | {"place_type": places.Shards}
     kinds["ReplicaReads"] = ours | {"place_type": places.ReadingShards}
@@ -89,7 +89,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         its = ours | {name: case for name, case in vars(cases.Cases).items()
                       if name[5:7] in about["drop-in"].get("cases", [])}
         if not is_managed:
-            its[drop_in.DropInCases.test_a_site_switches_between_the_kinds.__name__] = None
+            its[drop_in.DropInCases.test_drop_in_and_managed_stores_share_sessions.__name__] = None
         found["DropInSingle"] = drop_in.DropInCases, its
         found["DropInShards"] = drop_in.DropInCases, its | {"place_type": places.Shards}
         for kind, base in (("differential", drop_in.DropInDifferential),

@@ -103,18 +103,18 @@ class Site:
                 log_in(laptop)
                 steps["work"](laptop)
 
-    def test_with_the_usual_store(self) -> None:
+    def test_login_and_logout_work_with_the_standard_store(self) -> None:
         self.use(Place, "usual")
 
-    def test_on_one_server(self) -> None:
+    def test_login_and_logout_work_on_a_standalone_server(self) -> None:
         self.use(Place, "cloakroom")
 
-    def test_on_three_shards(self) -> None:
+    def test_login_and_logout_work_on_three_shards(self) -> None:
         self.use(Shards, "cloakroom")
 
 
 class PhpSite(Site):
-    def test_with_the_drop_in_store(self) -> None:
+    def test_login_and_logout_work_with_the_drop_in_store(self) -> None:
         self.use(Place, "cloakroom", "drop-in")
 
 

@@ -112,7 +112,7 @@ class SocketCase(unittest.TestCase):
 
 
 class Sockets(SocketCase):
-    def test_a_logout_closes_the_sockets_of_that_device_only(self) -> None:
+    def test_logout_closes_only_the_sockets_of_its_device(self) -> None:
         _, others = self.login(self.name)
         for path in ("/logout", "/leave"):
             browser, sockets = self.login(self.name)
@@ -123,7 +123,7 @@ class Sockets(SocketCase):
         browser.get("/end-all")
         self.assert_closed(sockets + others)
 
-    def test_each_command_that_ends_a_session_closes_its_sockets(self) -> None:
+    def test_sockets_close_whichever_command_ends_their_session(self) -> None:
         for words in (("SESSION.SET", None, "LOGOUT"),
                       ("SESSION.CREATE", NAMESPACE, self.name, "MAX", 1, "EVICT"),
                       ("USER.DELETE", NAMESPACE, self.name),
@@ -134,7 +134,7 @@ class Sockets(SocketCase):
                 self.place.call(*(word or self.token() for word in words))
                 self.assert_closed(sockets)
 
-    def test_the_reuse_of_an_old_token_closes_them(self) -> None:
+    def test_token_reuse_closes_the_sockets_of_the_session(self) -> None:
         _, sockets = self.login(self.name)
         old = self.token()
         self.place.call("SESSION.ROTATE", old, "GRACE", 0)
@@ -142,14 +142,14 @@ class Sockets(SocketCase):
         self.place.call("SESSION.GET", old)
         self.assert_closed(sockets)
 
-    def test_a_silent_socket_does_not_prolong_its_session(self) -> None:
+    def test_idle_socket_does_not_extend_its_session(self) -> None:
         sockets = []
         for lifetime in ("IDLE", "ABS"):
             sockets += self.login(self.name, self.polling)[1]
             self.place.call("SESSION.SET", self.token(), lifetime, 1)
         self.assert_closed(sockets)
 
-    def test_touch_prolongs_the_session_also_after_a_renewal(self) -> None:
+    def test_socket_touch_extends_the_session_even_after_an_id_renewal(self) -> None:
         self.policy({"quantum-ms": 0})
         _, sockets = self.login(self.name, self.polling)
         self.place.call("SESSION.ROTATE", self.token(), "GRACE", 0, "IDLE", 600)
@@ -159,7 +159,7 @@ class Sockets(SocketCase):
         sockets[0].ask("touch")
         wait_for(lambda: self.deadline() > before)
 
-    def test_renewals_close_nothing(self) -> None:
+    def test_session_id_renewal_keeps_sockets_open(self) -> None:
         browser, sockets = self.login(self.name)
         for _ in range(20):
             browser.get("/renew")
@@ -168,15 +168,15 @@ class Sockets(SocketCase):
         browser.get("/logout")
         self.assert_closed(sockets)
 
-    def test_a_password_check_closes_the_sockets_of_the_old_token(self) -> None:
+    def test_reauthentication_closes_the_sockets_of_the_old_token(self) -> None:
         _, sockets = self.login(self.name)
         self.place.call("SESSION.ROTATE", self.token(), "REAUTH")
         self.assert_closed(sockets, "reauth")
 
-    def test_a_socket_writes_and_logs_out_after_renewals(self) -> None:
+    def test_socket_can_write_and_log_out_after_id_renewals(self) -> None:
         self.assert_acts_after_renewals()
 
-    def test_a_reconnect_before_the_new_cookie_is_told_to_try_again(self) -> None:
+    def test_socket_that_reconnects_with_a_just_replaced_cookie_is_told_to_retry(self) -> None:
         browser, _ = self.login(self.name, self.polling)
         token = named(self.place.call("SESSION.ROTATE", self.token(), "REAUTH"))["token"]
         for protocol in self.polling.about["protocols"]:
@@ -184,7 +184,7 @@ class Sockets(SocketCase):
                 self.enterContext(PROTOCOLS[protocol](browser.copy(self.polling)))
         self.assertIsNotNone(self.place.call("SESSION.GET", token))
 
-    def test_a_handshake_does_not_prolong_the_session(self) -> None:
+    def test_socket_handshake_does_not_extend_the_session(self) -> None:
         self.policy({"quantum-ms": 0})
         browser, _ = self.login(self.name, self.polling)
         before = self.deadline()
@@ -192,7 +192,7 @@ class Sockets(SocketCase):
         self.connect(browser)
         self.assertEqual(self.deadline(), before)
 
-    def test_a_visitor_s_socket_never_becomes_the_user_s(self) -> None:
+    def test_anonymous_socket_stays_anonymous_after_a_login(self) -> None:
         browser = Browser(self.listening)
         browser.get("/set", key="cart", value="3")
         sockets = self.connect(browser)
@@ -200,7 +200,7 @@ class Sockets(SocketCase):
         self.assert_open(sockets + self.connect(browser))
         self.assertEqual({each.ask("touch") for each in sockets}, {None})
 
-    def test_checks_make_up_for_lost_messages(self) -> None:
+    def test_polling_closes_sockets_when_a_logout_message_is_lost(self) -> None:
         _, others = self.login(self.place.new_user())
         browser, polled = self.login(self.name, self.polling)
         told = self.connect(browser, self.listening)
@@ -211,14 +211,14 @@ class Sockets(SocketCase):
         self.assert_closed(told)
         self.assert_open(others)
 
-    def test_an_error_is_no_logout(self) -> None:
+    def test_transient_store_errors_keep_sockets_open(self) -> None:
         _, sockets = self.login(self.name)
         errors = [b"-PARTIAL a shard is away\r\n", b"-TRYAGAIN later\r\n", b"-ERR out of order\r\n"]
         with self.polling.tap.calling(lambda _: errors.pop() if errors else None):
             wait_for(lambda: not errors)
         self.assert_open(sockets)
 
-    def test_a_store_that_does_not_answer_closes_them_without_a_logout(self) -> None:
+    def test_long_store_outage_closes_sockets_but_keeps_the_user_logged_in(self) -> None:
         with self.start(HOUR_MS, max_outage_ms=3500) as app:
             browser, sockets = self.login(self.name, app)
             sockets += self.login(self.name, app)[1]
@@ -246,12 +246,12 @@ class SocketsInShards(SocketCase):
             self.revoke(name)
             self.assert_closed(sockets)
 
-    def test_a_failover_closes_nothing(self) -> None:
+    def test_failover_keeps_sockets_open(self) -> None:
         self.place.trouble(self.name)
         self.place.mend()
         self.assert_open_until_revoked()
 
-    def test_a_shard_that_is_down_does_not_stop_the_checks_of_others(self) -> None:
+    def test_logout_closes_sockets_while_an_unrelated_shard_is_down(self) -> None:
         name = self.place.new_user(near=True)
         _, sockets = self.login(name, self.polling)
         with self.polling.tap.without_subscribers(), self.place.without_another_shard():
@@ -261,10 +261,10 @@ class SocketsInShards(SocketCase):
         self.place.mend()
         self.assert_open_until_revoked()
 
-    def test_a_socket_writes_and_logs_out_after_renewals(self) -> None:
+    def test_socket_can_write_and_log_out_after_id_renewals_across_shards(self) -> None:
         self.assert_acts_after_renewals()
 
-    def test_moving_slots_close_nothing(self) -> None:
+    def test_slot_migration_keeps_sockets_open(self) -> None:
         shard = self.place.shard_of(self.name)
         self.place.node.manage("reweigh", shard, 0)
         wait_for(lambda: self.place.shard_of(self.name) != shard)

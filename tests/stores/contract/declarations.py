@@ -19,7 +19,7 @@ CORES = {
 
 
 class Declarations(unittest.TestCase):
-    def test_cores_declare_the_states_of_the_table(self) -> None:
+    def test_packages_declare_the_session_states_of_the_contract(self) -> None:
         for path, pattern in CORES.items():
             with self.subTest(path):
                 source = (servers.ROOT / "client" / path).read_text("utf-8")
@@ -27,13 +27,13 @@ class Declarations(unittest.TestCase):
                 self.assertCountEqual(re.sub("(?<=[a-z])(?=[A-Z])", "_", names).lower().split(),
                                       STATES)
 
-    def test_manual_has_the_states_and_rules_of_the_table(self) -> None:
+    def test_manual_lists_the_states_and_rules_of_the_contract(self) -> None:
         text = differences.section("## Overlapping requests")
         self.assertEqual(re.findall(r"(?m)^\| `(\w+)` \|", text), list(STATES))
         cited = {cell.split(":")[1] for cell in CELLS.values() if cell != "-"}
         self.assertLessEqual(cited, set(re.findall(r"(?m)^(\d+)\. ", text)))
 
-    def test_manual_lists_each_difference_for_stores_that_are_tested(self) -> None:
+    def test_manual_lists_every_permitted_difference_between_stores(self) -> None:
         documented = differences.documented()
         self.assertCountEqual(documented, [each.title for each in differences.ALL])
         for store in set().union(*documented.values()):

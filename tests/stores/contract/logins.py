@@ -83,7 +83,7 @@ class Logins(unittest.TestCase):
             self.assertEqual((first.user, second.user), (None, user), "rule 15: a password reset")
             first = second.copy()
 
-    def test_revocation_refuses_only_earlier_logins_with_any_clock(self) -> None:
+    def test_revocation_rejects_only_earlier_logins_despite_clock_skew(self) -> None:
         """The older server comes last, because a store may remember it."""
         for has_session in (False, True):
             with self.subTest("resent", has_session=has_session):

@@ -54,7 +54,7 @@ class Pairs(unittest.TestCase):
                 observed[case] = facts
         return observed
 
-    def test_overlapping_requests_follow_the_rules(self) -> None:
+    def test_overlapping_requests_follow_the_session_contract(self) -> None:
         store = self.folder.name + (" drop-in" if self.kind == "drop-in" else "")
         permitted = differences.of(store)
         patterns = os.environ.get("CLOAKROOM_PAIRS", "").split()

@@ -70,10 +70,10 @@ class Requests(SiteCase):
             self.assertIn("user=ana", page(browser, "/account", guarded=1))
         self.assertEqual(sent, [b"SESSION.GET"])
 
-    def test_get_session_refuses_changes(self):
+    def test_get_session_returns_a_read_only_session(self):
         self.assertEqual(self.login().status("/routes/assign"), 500)
 
-    def test_reading_extends_the_cookie_in_a_private_response(self):
+    def test_session_read_extends_the_cookie_and_makes_the_response_private(self):
         browser = self.login()
         for path, text in (("/", "user=ana"), ("/account", "user=ana"), ("/about", "static page"),
                            ("/me", "ana")):
@@ -84,7 +84,7 @@ class Requests(SiteCase):
             page(browser, path)
             self.assertEqual(header(browser, "set-cookie"), "")
 
-    def test_reading_slowly_keeps_a_newer_cookie(self):
+    def test_slow_session_read_does_not_overwrite_a_newer_cookie(self):
         for path in ("/renew", "/login"):
             browser = self.login()
             self.age(browser.cookie)
@@ -92,7 +92,7 @@ class Requests(SiteCase):
                 browser.get(path, user="ana")
             self.assertEqual(header(browser, "set-cookie"), "")
 
-    def test_caches_get_no_session(self):
+    def test_responses_that_use_the_session_are_not_cached(self):
         browser = self.login()
         for path, query in (("/", {}), ("/routes/public", {}), ("/about", {"guarded": 1})):
             self.assertEqual(browser.status(path, **query), 200)
@@ -110,13 +110,13 @@ class Requests(SiteCase):
             self.assertEqual(header(browser, "set-cookie").count("sid="), 1)
             self.assertEqual(browser.user, "ana")
 
-    def test_proxy_guards_and_logs_in(self):
+    def test_proxy_can_protect_a_route_and_log_a_user_in(self):
         browser = Browser(self.app)
         self.assertEqual(browser.status("/account", guarded=1), 307)
         self.assertIn("user=bob", page(browser, "/account", guarded=1, **{"as": "bob"}))
         self.assertEqual((browser.user, browser.other_cookies), ("bob", {"theme": "theme=dark"}))
 
-    def test_proxy_extends_the_cookie_without_the_response_of_node(self):
+    def test_proxy_extends_the_cookie_without_access_to_the_node_response(self):
         browser = Browser(self.app)
         browser.get("/login", user="ana", detached=1)
         self.age(browser.cookie)
@@ -124,18 +124,18 @@ class Requests(SiteCase):
         self.assertIn("Max-Age=1000;", header(browser, "set-cookie"))
         self.assertEqual(header(browser, "cache-control"), "no-store")
 
-    def test_with_session_replaces_no_id_in_a_render(self):
+    def test_with_session_refuses_to_change_the_id_during_rendering(self):
         self.assertIn("Account: NOCOOKIE", page(self.login(), "/account"))
 
-    def test_with_session_writes_after_the_response(self):
+    def test_with_session_can_write_after_the_response_was_sent(self):
         browser = Browser(self.app)
         browser.get("/routes/after")
         wait_for(lambda: browser.sees("cart") == ("ana", "late"))
 
-    def test_errors_have_their_class_in_every_bundle(self):
+    def test_error_classes_work_with_instanceof_across_bundles(self):
         self.assertIs(Browser(self.app).get("/routes/error"), True)
 
-    def test_outage_at_the_start_fails_only_what_needs_the_session(self):
+    def test_store_outage_at_startup_fails_only_pages_that_need_the_session(self):
         browser = self.login()
         with App(HERE, self.place.port, "cloakroom") as browser.app:
             with self.place.crashed("ana"):
@@ -144,11 +144,11 @@ class Requests(SiteCase):
             self.assertEqual(browser.user, "ana")
         wait_for(lambda: browser.copy(self.app).status("/me") == 200)
 
-    def test_better_auth_connects_at_its_first_use(self):
+    def test_better_auth_connects_on_first_use(self):
         user = Browser(self.app).get("/better-auth")
         self.assertEqual(len(self.place.call("SESSION.LIST", "auth", user)[1]), 1)
 
-    def test_core_recipe_shares_sessions_with_the_adapter(self):
+    def test_core_api_example_shares_sessions_with_the_next_adapter(self):
         browser = self.login()
         self.assertEqual(browser.get("/recipe"), "ana")
         browser.get("/recipe", user="bob")
@@ -187,7 +187,7 @@ class Actions(SiteCase):
         browser.sees("user=null", "main")
         self.assertEqual((browser.get_cookies(), browser.errors()), ([], []))
 
-    def test_reading_extends_the_cookie_after_a_redirect_and_in_an_action(self):
+    def test_session_read_extends_the_cookie_after_a_redirect_and_in_a_server_action(self):
         browser = self.browser
         for button, text in (("Leave", "Account:"), ("Save", "cart=tea")):
             browser.delete_all_cookies()
@@ -209,7 +209,7 @@ class Actions(SiteCase):
             self.place.call("SESSION.REVOKE", "shop", "bob", "ALL")
         self.browser.sees("user=null cart=null")
 
-    def test_logout_everywhere_refuses_a_running_login_but_not_its_own(self):
+    def test_logout_everywhere_rejects_concurrent_logins_but_not_one_in_the_same_request(self):
         def is_refused(head_start):
             with self.slow("Log in here", user="eve"):
                 time.sleep(head_start)
@@ -226,7 +226,7 @@ class Actions(SiteCase):
 class Binding(SiteCase):
     variables = {"DEVICE_MAX_AGE": "5"}
 
-    def test_bind_to_device_admits_only_the_owner(self):
+    def test_bind_to_device_rejects_a_stolen_cookie(self):
         self.assertTrue(header(self.login(), "secure-session-registration"), "the first request")
         keys, flags = self.enterContext(certificate())
         proxy = self.enterContext(Nginx(keys, self.app.port))
@@ -262,7 +262,7 @@ class Development(SiteCase):
         (cls.folder / "app.json").write_text(about.replace('"start"', '"dev"'))
         super().setUpClass()
 
-    def test_hot_reloads_keep_one_client(self):
+    def test_hot_reload_reuses_the_redis_client(self):
         browser, module = Browser(self.app), SITE / "lib/session.ts"
         browser.get("/shop/login/", user="ana")
         source = module.read_text()

@@ -103,7 +103,7 @@ class Install(Projects):
         token = re.search(rb'name="_csrf".*? value="(.*?)"', fetch("GET", "/login")[1])[1].decode()
         return fetch("POST", path, f"{form}&_csrf={token}")[0]
 
-    def test_boot_4_with_lettuce_and_spring_security(self) -> None:
+    def test_spring_boot_4_works_with_lettuce_and_spring_security(self) -> None:
         browser = self.browser("4.2.0", *map(starter, ("webmvc", "data-redis", "security")))
         self.assertEqual(self.post(browser, "/login", "username=user&password=secret"), 302)
         self.assert_has_cookie(browser)
@@ -112,7 +112,7 @@ class Install(Projects):
         self.assertEqual(self.post(browser, "/log-out-everywhere"), 200)
         self.assertIn(browser.status("/visits"), (302, 401))
 
-    def test_boot_3_with_only_jedis(self) -> None:
+    def test_spring_boot_3_works_with_jedis_alone(self) -> None:
         browser = self.browser(
             "3.5.16", starter("web"),
             starter("data-redis", "<exclusions><exclusion><groupId>io.lettuce</groupId>"
