@@ -57,7 +57,7 @@ void StopSuccessor(World& world, int64_t offset_ms) {
 }
 
 // The seeds put the stop before, into and after each step of the failover.
-TEST(ShutdownSimTest, AFailoverToAStoppingNodeCostsNoErrors) {
+TEST(ShutdownSimTest, FailoverToAStoppingNodeCausesNoClientErrors) {
   const std::optional<uint64_t> one = OneSeed();
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
   for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(30)); ++seed) {
@@ -86,7 +86,7 @@ void ExpectNoProblem(void (*play)(World&, Host& primary, Host& other)) {
 }
 
 // The notice of the subscriber can arrive before the node has confirmed its topology.
-TEST(ShutdownSimTest, ARestartedPrimarySurvivesASubscriberAtAnotherNode) {
+TEST(ShutdownSimTest, SubscribeOnAnotherNodeDoesNotCrashARestartingPrimary) {
   ExpectNoProblem([](World& world, Host& primary, Host& other) {
     primary.Kill();
     primary.starts_ms = world.now_ms() + 1;
@@ -98,7 +98,7 @@ TEST(ShutdownSimTest, ARestartedPrimarySurvivesASubscriberAtAnotherNode) {
   });
 }
 
-TEST(ShutdownSimTest, AClusterAwareClientOfANodeThatStartsDuringAnElectionWaits) {
+TEST(ShutdownSimTest, ClusterAwareClientWaitsIfItsNodeStartsDuringAnElection) {
   ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
     std::string key = "k";
     while (key.size() < 100 && world.PrimaryOf(key) != &primary) key += 'k';
@@ -116,7 +116,7 @@ TEST(ShutdownSimTest, AClusterAwareClientOfANodeThatStartsDuringAnElectionWaits)
 }
 
 // The script has run, and its reply waits until all primaries know that the namespace is scattered.
-TEST(ShutdownSimTest, AFailoverWaitsForHeldRepliesOfScripts) {
+TEST(ShutdownSimTest, FailoverWaitsForPendingScriptReplies) {
   ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
     std::string token = "a-session-id-of-a-framework-";
     while (world.PrimaryOf(token) != &primary) token += 'x';
@@ -152,7 +152,7 @@ void WriteWithRedirects(World& world, RespClient& client, const std::string& key
 }
 
 // The old owner of a slot knows the new topology before the new owner does.
-TEST(MigrationSimTest, ClientsAreNotRedirectedBackAndForth) {
+TEST(MigrationSimTest, SlotMigrationCausesNoRedirectLoops) {
   ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
     const ShardId target = world.topology().shards.back().id;
     for (const Host* const host : world.Members())
@@ -171,7 +171,7 @@ TEST(MigrationSimTest, ClientsAreNotRedirectedBackAndForth) {
   });
 }
 
-TEST(MaintenanceTest, MakesNoShardAndItsMistakesAreShown) {
+TEST(MaintenanceTest, NodeReplacementAddsNoShardAndOperatorMistakesRaiseWarnings) {
   const std::optional<uint64_t> one = OneSeed();
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
   for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(8)); ++seed)

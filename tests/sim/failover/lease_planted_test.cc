@@ -41,7 +41,7 @@ std::string SimulatePartition(uint64_t seed) {
 
 using LeasePlantedTest = PlantSearch;
 
-TEST_P(LeasePlantedTest, IsFound) {
+TEST_P(LeasePlantedTest, PartitionSimulationFindsThePlantedLeaseBug) {
   for (uint64_t seed = 0; seed < 20; ++seed) ASSERT_EQ(SimulatePartition(seed), "") << seed;
   ExpectFound(SimulatePartition);
 }

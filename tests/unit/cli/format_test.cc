@@ -7,7 +7,7 @@
 namespace cloakroom {
 namespace {
 
-TEST(FormatTest, AnAgentIsNotTakenForItsAncestors) {
+TEST(FormatTest, UserAgentDetectionIgnoresCompatibilityTokens) {
   EXPECT_EQ(DescribeAgent("Mozilla/5.0 (Windows NT 10.0) Chrome/120.0 Safari/537.36 Edg/120.0"),
             "Edge on Windows");
   EXPECT_EQ(DescribeAgent("Mozilla/5.0 (Linux; Android 10; K) Chrome/120.0 Mobile Safari/537.36"),
@@ -19,7 +19,7 @@ TEST(FormatTest, AnAgentIsNotTakenForItsAncestors) {
     EXPECT_EQ(DescribeAgent(other), other);
 }
 
-TEST(FormatTest, DistancesAreRounded) {
+TEST(FormatTest, RelativeTimesAreRounded) {
   EXPECT_EQ(DescribeDistance(900, 0), "just now");
   EXPECT_EQ(DescribeDistance(0, 45'000), "45 s ago");
   EXPECT_EQ(DescribeDistance(1'799'000, 0), "in 30 min");
@@ -27,7 +27,7 @@ TEST(FormatTest, DistancesAreRounded) {
   EXPECT_EQ(DescribeDistance(0, 2'592'000'000), "30 days ago");
 }
 
-TEST(FormatTest, WidthsAreColumnsAndNotBytes) {
+TEST(FormatTest, TextWidthIsMeasuredInColumnsNotBytes) {
   EXPECT_EQ(TextTable({{"é", "1"}, {"日本", "2"}}), "é     1\n日本  2\n");
   EXPECT_EQ(ShortenedText("日本日本", 8), "日本日本");
   EXPECT_EQ(ShortenedText("日本日本", 6), "日...");

@@ -32,7 +32,7 @@ class TypedTimeTest : public testing::Test {
   }
 };
 
-TEST_F(TypedTimeTest, AllFormsOfOneInstantAgree) {
+TEST_F(TypedTimeTest, TimeParserAcceptsAbsoluteAndRelativeFormats) {
   for (const char* text :
        {"2027-01-01T00:00:00Z", "2027-01-01T00:00:00.000000Z", "2027-01-01T01:00",
         "2026-12-31 19:00-05:00", "2027-01-01 00:00:00 UTC", "20270101T000000Z", "1798761600",
@@ -43,20 +43,20 @@ TEST_F(TypedTimeTest, AllFormsOfOneInstantAgree) {
   EXPECT_EQ(TimeOf("9999w"), 0);
 }
 
-TEST_F(TypedTimeTest, APrintedDateCanBePastedBack) {
+TEST_F(TypedTimeTest, TimeParserAcceptsDatesPrintedByTheCli) {
   for (const TimeMs at : {kNewYear, kNewYear + 200 * 24 * kOneHour})
     EXPECT_EQ(TimeOf(DescribeDate(at)), at);
 }
 
 // A misread time would end the wrong sessions.
-TEST_F(TypedTimeTest, NothingIsGuessed) {
+TEST_F(TypedTimeTest, TimeParserRejectsAmbiguousAndInvalidInput) {
   for (const char* text : {"", "2", "2026", "6m", "-2h", "1.5h", "1h30min", "h", " ago", "13:05",
                            "26-12-31", "01/02/2026", "2026-02-30", "2026-12-31T25:00",
                            "2026-12-31 13:05 EST", "99999999999999999999d"})
     EXPECT_EQ(TimeOf(text), -1) << text;
 }
 
-TEST(AuditRecordTest, AShipperMayRewriteALine) {
+TEST(AuditRecordTest, AuditParserAcceptsReformattedJson) {
   AuditRecord record;
   for (const char* json :
        {R"({"time":"2027-01-01T00:00:00.000Z","event":"end","user":"a,b}"})",
@@ -68,7 +68,7 @@ TEST(AuditRecordTest, AShipperMayRewriteALine) {
   }
 }
 
-TEST(AuditRecordTest, OnlyAWholeLineIsARecord) {
+TEST(AuditRecordTest, AuditParserRejectsTruncatedAndMalformedLines) {
   const std::string json = R"({"time":"2027-01-01T00:00:00.000Z","event":"end","user":"ana"})";
   AuditRecord record;
   for (size_t size = 0; size < json.size(); ++size)
@@ -78,7 +78,7 @@ TEST(AuditRecordTest, OnlyAWholeLineIsARecord) {
   EXPECT_FALSE(record.Parse(R"({"time":"soon","event":"end"})"));
 }
 
-TEST(AuditRecordTest, ANameCannotForgeAMemberOrALine) {
+TEST(AuditRecordTest, AuditOutputEscapesUserNamesToPreventInjection) {
   AuditRecord record;
   ASSERT_TRUE(
       record.Parse(R"({"time":"2027-01-01","event":"end","user":"a\" account=b\n\u202e"})"));

@@ -16,7 +16,7 @@ std::string InForm(ReplyForm form, std::string_view bytes) {
   return ReplyText(ParseReplyTree(bytes).value(), form);
 }
 
-TEST(ReplyTreeTest, JsonLosesNothing) {
+TEST(ReplyTreeTest, JsonOutputPreservesEveryReplyType) {
   EXPECT_EQ(InForm(ReplyForm::kJson,
                    "|1\r\n+a\r\n+b\r\n~6\r\n#t\r\n,1.5\r\n,inf\r\n_\r\n=5\r\ntxt:a\r\n!1\r\nE\r\n"),
             "[true,1.5,\"inf\",null,\"a\",{\"error\":\"E\"}]\n");
@@ -25,7 +25,7 @@ TEST(ReplyTreeTest, JsonLosesNothing) {
   EXPECT_EQ(InForm(ReplyForm::kJson, "%1\r\n+\xff\r\n:1\r\n"), "[[{\"base64\":\"/w==\"},1]]\n");
 }
 
-TEST(ReplyTreeTest, NoKindOfReplyCommandsATerminal) {
+TEST(ReplyTreeTest, TerminalOutputEscapesControlCharactersInEveryReplyType) {
   for (const char* head : {"+", "-", ",", "(", "$5\r\n", "=9\r\ntxt:"})
     EXPECT_THAT(InForm(ReplyForm::kTerminal, std::string(head) + "ä\x1b\xc2\x9b\r\n"),
                 testing::HasSubstr("ä\\x1b\\xc2\\x9b"));
@@ -44,7 +44,7 @@ class TypedLineTest : public testing::Test {
   Registry registry_;
 };
 
-TEST_F(TypedLineTest, HistoryKeepsOrdinaryLines) {
+TEST_F(TypedLineTest, CommandHistoryKeepsLinesWithoutSecrets) {
   for (const char* line : {"get user:1", R"(SET k "é b\n")", R"(SET k "")", "help auth",
                            "CONFIG SET notify-keyspace-events KEA", "SESSION.CREATE web ana IDLE 5",
                            "sessions list web ana.maria.silva@example.org"})
@@ -52,7 +52,7 @@ TEST_F(TypedLineTest, HistoryKeepsOrdinaryLines) {
   EXPECT_EQ(Kept("session.get x NS web"), "session.get (redacted) NS web");
 }
 
-TEST_F(TypedLineTest, HistoryKeepsNoSecret) {
+TEST_F(TypedLineTest, CommandHistoryRedactsSecrets) {
   for (const char* line : {"auth s3same",
                            "'AUTH' ana s3same",
                            "AUHT s3same",
@@ -82,7 +82,7 @@ TEST_F(TypedLineTest, HistoryKeepsNoSecret) {
     EXPECT_THAT(Kept(line), testing::Not(testing::HasSubstr("s3same")));
 }
 
-TEST_F(TypedLineTest, CompletesCommandsSubcommandsOptionsAndTopics) {
+TEST_F(TypedLineTest, TabCompletionCoversCommandsSubcommandsOptionsAndTopics) {
   const CommandHelp help(registry_);
   EXPECT_THAT(help.Completions("SESSION.REV"),
               ElementsAre("SESSION.REVOKE", "SESSION.REVOKEALL", "SESSION.REVOKEMATCH"));

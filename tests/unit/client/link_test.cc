@@ -9,7 +9,7 @@ namespace cloakroom {
 namespace {
 
 // The peer echoes, and reads on only when its output is taken. No socket buffers so much.
-TEST(LinkPipelineTest, ReceivesWhileItSends) {
+TEST(LinkPipelineTest, PipelineReadsRepliesWhileItIsStillSending) {
   std::array<int, 2> ends{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()), 0);
   const pid_t peer = fork();
@@ -28,7 +28,7 @@ TEST(LinkPipelineTest, ReceivesWhileItSends) {
   EXPECT_EQ(waitpid(peer, nullptr, 0), peer);
 }
 
-TEST(LinkPipelineTest, ALateReplyIsNotTakenForTheNextOne) {
+TEST(LinkPipelineTest, ReplyAfterATimeoutIsNotMatchedToTheNextRequest) {
   CannedServer server;
   Link link = server.Client();
   const timeval timeout{.tv_sec = 0, .tv_usec = 1};

@@ -32,7 +32,7 @@ class RowClientTest : public testing::Test {
   FriendClient friends{sessions.link()};
 };
 
-TEST_F(RowClientTest, IdsComeOneByOneOrInBlocks) {
+TEST_F(RowClientTest, IdsCanBeAllocatedSinglyOrInBlocks) {
   server.WillReply(Resp({":1", ":51", "*2", ":52", ":61", "u0", "*2", "u1", "u2"}));
   EXPECT_EQ(*ids.Next("web"), 1);
   EXPECT_EQ(server.Received(), "ID.NEXT web");
@@ -49,7 +49,7 @@ TEST_F(RowClientTest, IdsComeOneByOneOrInBlocks) {
 }
 
 // A newer server may send more names.
-TEST_F(RowClientTest, AUserIsReadByIdOrByAUniqueValue) {
+TEST_F(RowClientTest, UsersCanBeFetchedByIdOrByUniqueField) {
   server.WillReply(Resp({"*10", "id", "7", "version", ":3", "fields", "*2", "pw", "hash", "at",
                          ":1700000000000", "later", "*0"}));
   const UserView user = users.Find("web", "email", "a@b", {"pw"})->value_or(UserView());
@@ -63,7 +63,7 @@ TEST_F(RowClientTest, AUserIsReadByIdOrByAUniqueValue) {
   EXPECT_EQ(server.Received(), "USER.GET web 8");
 }
 
-TEST_F(RowClientTest, UsersAreWrittenAndScanned) {
+TEST_F(RowClientTest, UsersCanBeCreatedUpdatedAndScanned) {
   server.WillReply("+OK\r\n:2\r\n+OK\r\n:1\r\n" + Resp({"*2", "17", "*1", "*2", "id", "7"}));
   EXPECT_TRUE(users.Create("web", "7", {{"email", "a@b"}, {"pw", "hash"}}));
   EXPECT_EQ(server.Received(), "USER.CREATE web 7 FIELDS 2 email a@b pw hash");
@@ -81,7 +81,7 @@ TEST_F(RowClientTest, UsersAreWrittenAndScanned) {
   EXPECT_EQ(page.users[0].id, "7");
 }
 
-TEST_F(RowClientTest, UsersAreCountedAndSearched) {
+TEST_F(RowClientTest, UsersCanBeCountedAndSearched) {
   server.WillReply(":3\r\n" + Resp({"*2", "0", "*0"}));
   EXPECT_EQ(*users.Count("web"), 3);
   EXPECT_EQ(server.Received(), "USER.COUNT web");
@@ -89,7 +89,7 @@ TEST_F(RowClientTest, UsersAreCountedAndSearched) {
   EXPECT_EQ(server.Received(), "USER.SCAN web CURSOR 0 COUNT 100 MATCH email a*");
 }
 
-TEST_F(RowClientTest, RefusalsHaveAKindAndTakenNamesFieldAndHolder) {
+TEST_F(RowClientTest, UserErrorsAreParsedIntoKindFieldAndOwner) {
   using enum UserRefusal::Kind;
   const NamedValues fields = {{"email", "a@b"}, {"unique:tax no", "1"}};
   EXPECT_EQ(RefusalOf("EXISTS there is another user", fields), UserRefusal{kExists});
@@ -103,7 +103,7 @@ TEST_F(RowClientTest, RefusalsHaveAKindAndTakenNamesFieldAndHolder) {
   EXPECT_EQ(users.Set("web", "7", {.if_version = 1}).error().code, Code::kVersionConflict);
 }
 
-TEST_F(RowClientTest, FriendshipsAreWritten) {
+TEST_F(RowClientTest, FriendshipsCanBeAddedRemovedAndRepaired) {
   server.WillReply(Resp({"sent"}) + "$-1\r\n" + Resp({"received"}) + "$-1\r\n:12\r\n+OK\r\n");
   EXPECT_EQ(*friends.Add("web", "1", "2", {.ask = true, .only_new = true, .since = 5}),
             Relation::kSent);
@@ -120,7 +120,7 @@ TEST_F(RowClientTest, FriendshipsAreWritten) {
   EXPECT_EQ(server.Received(), "FRIEND.REPAIR web 1 2");
 }
 
-TEST_F(RowClientTest, FriendshipsAreRead) {
+TEST_F(RowClientTest, FriendshipsCanBeCheckedListedAndCounted) {
   server.WillReply(Resp({"*2", "friends", "none"}));
   EXPECT_TRUE(friends.Check("web", "1", {})->empty()) << "without a round trip";
   EXPECT_EQ(*friends.Check("web", "1", std::vector<std::string>{"2", "3"}),
@@ -143,7 +143,7 @@ TEST_F(RowClientTest, FriendshipsAreRead) {
   EXPECT_EQ(server.Received(), "FRIEND.SCAN web CURSOR 0 COUNT 100");
 }
 
-TEST_F(RowClientTest, RepliesOfAnotherFormAreErrors) {
+TEST_F(RowClientTest, UnexpectedReplyTypesAreReportedAsErrors) {
   server.WillReply(Resp({"*1", ":1", ":1", "enemies", "*2", "0", ":3", "*1", "id"}));
   EXPECT_FALSE(ids.Block("web", 1));
   EXPECT_FALSE(ids.Uuids(1));

@@ -50,7 +50,7 @@ std::string Utf16(std::u16string_view text, bool is_big_endian) {
   return bytes;
 }
 
-TEST(TableFileTest, EncodingsGiveTheSameRows) {
+TEST(TableFileTest, ImportReadsUtf8Utf16AndWindows1252) {
   const std::string clean = "<1 name=Jörg €>";
   EXPECT_EQ(RowsOf("id,name\n1,Jörg €\n"), clean);
   EXPECT_EQ(RowsOf("\xEF\xBB\xBFid,name\n1,Jörg €"), clean);
@@ -62,12 +62,12 @@ TEST(TableFileTest, EncodingsGiveTheSameRows) {
 }
 
 // Read as Windows-1252, all other names would be garbled.
-TEST(TableFileTest, OneBadByteInUtf8CostsOneRow) {
+TEST(TableFileTest, ImportRejectsOnlyTheRowWithInvalidUtf8) {
   EXPECT_EQ(RowsOf("id,name\n1,Jörg\n2,J\xF6rg\n"),
             "<1 name=Jörg><line 3, column 2 (name): it is not valid UTF-8; try --encoding>");
 }
 
-TEST(TableFileTest, LayoutsOfSpreadsheetsGiveTheSameRows) {
+TEST(TableFileTest, ImportDetectsSpreadsheetDelimitersAndHeaders) {
   for (const char* const file :
        {"id,email\r1,a\r2,b\r", "id|email\n1|a\n2|b\n", "sep=;\r\nid;email\r\n1;a\r\n2;b\r\n",
         "Users, May\n\n ID ;Email;;\n1;a;;\n;;;\n  \n2;b;;\n", "id, email\n1, \"a\"\n2, b\n",
@@ -76,7 +76,7 @@ TEST(TableFileTest, LayoutsOfSpreadsheetsGiveTheSameRows) {
     EXPECT_EQ(RowsOf(file), "<1 email=a><2 email=b>") << file;
 }
 
-TEST(TableFileTest, OrdinaryValuesStayAsTheyAre) {
+TEST(TableFileTest, ImportKeepsLiteralQuotesAndBackslashes) {
   for (const std::string value : {" a ", "C:\\new", "a\\\\b", "a\\nb", "end\\", "5\" disk",
                                   "\"Bob\" Smith", "\"open", "NULL"})
     EXPECT_EQ(RowsOf(fmt::format("id,v,w\n1,{},x\n2,y,\"z\"\n", value)),
@@ -86,7 +86,7 @@ TEST(TableFileTest, OrdinaryValuesStayAsTheyAre) {
             "<1 v=\"Bob\"><2 v=C:\\temp><3 v=NULL>");
 }
 
-TEST(TableFileTest, DumpsOfDatabasesGiveTheSameRows) {
+TEST(TableFileTest, ImportReadsPostgresAndMysqlDumps) {
   const std::string clean = "<1 v=\"a\"\n\t\\><2>";
   EXPECT_EQ(RowsOf("id,v\n1,\"\"\"a\"\"\n\t\\\"\n2,\n"), clean);
   EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\t\\N\n\\.\n"), clean);  // psql
@@ -97,7 +97,7 @@ TEST(TableFileTest, DumpsOfDatabasesGiveTheSameRows) {
 }
 
 // One cell may fit another program, while the file as a whole does not.
-TEST(TableFileTest, TheWholeFileDecidesTheDialect) {
+TEST(TableFileTest, ImportDetectsTheCsvDialectFromTheWholeFile) {
   EXPECT_EQ(RowsOf("id\tv\n1\tPlan A:\\nrun\n2\t\\N\n"), "<1 v=Plan A:\nrun><2>");
   EXPECT_EQ(RowsOf("id\tv\n1\t\"a, b\"\n2\tc\\\\d\n"), "<1 v=\"a, b\"><2 v=c\\d>");
   EXPECT_EQ(RowsOf("id\tv\r\n1\t\"a, b\"\r\n2\tc\\\\d\r\n"), "<1 v=a, b><2 v=c\\\\d>");
@@ -110,7 +110,7 @@ TEST(TableFileTest, TheWholeFileDecidesTheDialect) {
   EXPECT_THAT(PairsOf("1,1735650300,1735650301\n"), HasSubstr("--columns"));
 }
 
-TEST(TableFileTest, WhatCannotBeToldNamesLineAndColumn) {
+TEST(TableFileTest, ImportErrorsNameTheLineAndColumn) {
   EXPECT_THAT(RowsOf("id,v\n1,\"a\nb\"\n1.2E+15,c\n"),
               HasSubstr("<line 4, column 1 (id): '1.2E+15'"));
   EXPECT_THAT(RowsOf("id\tv\n1\tCORP\\bob\n"), StartsWith("line 2, column 2 (v): the backslash"));
@@ -123,21 +123,21 @@ TEST(TableFileTest, WhatCannotBeToldNamesLineAndColumn) {
   EXPECT_EQ(RowsOf("id\n1.2E+15\n", {.any_ids = true}), "<1.2E+15>");
 }
 
-TEST(TableFileTest, OnlyDamagedIdsAreDoubted) {
+TEST(TableFileTest, ImportFlagsOnlyIdsThatASpreadsheetHasMangled) {
   for (const char* const id : {"1,2E+15", "1e+15", "12.0", "1,234", "1 234 567", "#REF!", "Total"})
     EXPECT_NE(WhyIdLooksDamaged(id, true), "") << id;
   for (const char* const id : {"007", "12e34", "ana", "1.2.3", "-5", "u.1"})
     EXPECT_EQ(WhyIdLooksDamaged(id, true), "") << id;
 }
 
-TEST(TableFileTest, TheWholeColumnDecidesDayAndMonth) {
+TEST(TableFileTest, ImportInfersDayAndMonthOrderFromTheWholeColumn) {
   EXPECT_EQ(PairsOf("a,b,since\n1,2,01/02/2024\n1,3,13/02/2024\n"),
             "<1 2 friends 2024-02-01><1 3 friends 2024-02-13>");
   EXPECT_EQ(PairsOf("a,b,since\n1,2,01/02/2024\n1,3,02/13/2024\n"),
             "<1 2 friends 2024-01-02><1 3 friends 2024-02-13>");
 }
 
-TEST(TableFileTest, NamesOfColumnsSayWhoHasAsked) {
+TEST(TableFileTest, FriendImportInfersTheRequesterFromColumnNames) {
   for (const char* const file : {"status,friend_id,user_id\npending,2,1\n", "1\t2\tsent\n",
                                  "id,requester_id,addressee_id,state\n9,1,2,SENT\n",
                                  "Friends, all\nvon,nach,state\n1,2,sent\n"})
@@ -146,7 +146,7 @@ TEST(TableFileTest, NamesOfColumnsSayWhoHasAsked) {
   EXPECT_THAT(PairsOf("ana,bo\ncy,di\n"), HasSubstr("--columns"));
 }
 
-TEST(TableFileTest, TheNumberOfARowIsNeverAUser) {
+TEST(TableFileTest, FriendImportNeverMistakesARowIdForAUserId) {
   for (const char* const header : {"id,friendUserId,userId", "id,friend_id,initiator",
                                    "pk,receiverid,senderid", "friendship_id,userBId,userAId"})
     EXPECT_EQ(PairsOf(header + ",status\n9,2,1,pending\n"s), "<1 2 sent>") << header;
@@ -158,7 +158,7 @@ TEST(TableFileTest, TheNumberOfARowIsNeverAUser) {
               StartsWith("line 1, row 2: its id"));
 }
 
-TEST(TableFileTest, OnlyHarmlessColumnsAreDroppedUnasked) {
+TEST(TableFileTest, FriendImportIgnoresOnlyIrrelevantColumnsByDefault) {
   EXPECT_EQ(PairsOf("a,b,note,created_at,updated_at\n1,2,x,,\n"), "<1 2 friends>");
   for (const std::string name : {"accepted", "action_user_id", "deletedAt", "seit"})
     for (const std::string& file :
@@ -168,7 +168,7 @@ TEST(TableFileTest, OnlyHarmlessColumnsAreDroppedUnasked) {
     }
 }
 
-TEST(TableFileTest, AnUnknownColumnIsJudgedByAllItsValues) {
+TEST(TableFileTest, FriendImportChecksAllValuesBeforeIgnoringAnUnknownColumn) {
   const std::string head = "user_id,friend_id,is_close,extra\nana,bo,1,\nana,cy,0,";
   for (const char* const value : {"", "NULL", "school", "met in Rome", "0.75"})
     EXPECT_EQ(PairsOf(head + value), "<ana bo friends><ana cy friends>") << value;
@@ -179,7 +179,7 @@ TEST(TableFileTest, AnUnknownColumnIsJudgedByAllItsValues) {
     EXPECT_THAT(PairsOf(file), HasSubstr("--map")) << file;
 }
 
-TEST(TableFileTest, MappingsApplyToEveryFormat) {
+TEST(TableFileTest, ColumnMappingsApplyToEveryFileFormat) {
   for (const char* const file :
        {"Nr;Mail\n1;a\n", R"({"nr":1,"mail":"a"})", R"([{"nr":1,"mail":"a"}])"})
     EXPECT_EQ(RowsOf(file, {.map = {{"nr", "id"}, {"mail", "email"}}}), "<1 email=a>") << file;
@@ -199,7 +199,7 @@ TEST(TableFileTest, MappingsApplyToEveryFormat) {
   EXPECT_EQ(RowsOf("id\n", {.has_no_header = true, .columns = {"id"}}), "<id>");
 }
 
-TEST(TableFileTest, ExportsOfOtherServicesGiveIdAndEmail) {
+TEST(TableFileTest, ImportFindsIdAndEmailInExportsOfOtherServices) {
   for (const char* const file :
        {"[\n {\n  \"id\": \"p|1\",\n  \"email\": \"a@b\"\n }\n]",
         "{\n \"user_id\": \"p|1\",\n \"email\": \"a@b\"\n}", "user_id,email\n\"'p|1\",\"'a@b\"\n",
@@ -222,12 +222,12 @@ TEST(TableFileTest, ExportsOfOtherServicesGiveIdAndEmail) {
   EXPECT_THAT(RowsOf(R"([{"id":1},)"), StartsWith("line 1: the JSON is not closed"));
 }
 
-TEST(TableFileTest, OnlyMarkedExportsAreUnescaped) {
+TEST(TableFileTest, ImportRemovesFormulaEscapesOnlyFromCloakroomExports) {
   EXPECT_EQ(RowsOf("\xEF\xBB\xBFid,Tel\n1,'+1\n"), "<1 tel='+1>");
   EXPECT_EQ(RowsOf("id;Tel;#cloakroom\r\n1;'+1;\r\n"), "<1 Tel=+1>");
 }
 
-TEST(TableFileTest, SpellingsOfOneTimeAgree) {
+TEST(TableFileTest, ImportParsesCommonTimestampFormats) {
   for (const char* const text :
        {"1735650300", "1735650300000", "1735650300.0", "2024-12-31T13:05:00Z", "20241231130500",
         "2024-12-31 13:05:00.000000+00", "2024-12-31 18:35+05:30", "2024/12/31 08:05:00 -0500",
@@ -245,7 +245,7 @@ TEST(TableFileTest, SpellingsOfOneTimeAgree) {
 }
 
 // The file is read in pieces, whose ends fall into characters, quotes and line ends.
-TEST(TableFileTest, PiecesOfALargeFileJoin) {
+TEST(TableFileTest, ImportReadsRowsThatSpanBufferBoundaries) {
   std::string file = "id,v\r\n";
   std::string rows;
   for (int id = 0; id < 70'000; ++id) {
@@ -255,7 +255,7 @@ TEST(TableFileTest, PiecesOfALargeFileJoin) {
   EXPECT_TRUE(RowsOf(file) == rows);
 }
 
-TEST(TableFileTest, JsonLinesKeepAnyBytes) {
+TEST(TableFileTest, JsonLinesExportRoundTripsArbitraryBytes) {
   const std::string odd = "\xFF\0\"\n"s;
   std::string file;
   AppendJsonUser(file, " 1.0", std::vector<Field>{{"id", ""}, {"Name", odd}});
@@ -265,14 +265,14 @@ TEST(TableFileTest, JsonLinesKeepAnyBytes) {
             "<7 b=true><line 2: it is not one JSON object><line 3: its JSON is nested too deeply>");
 }
 
-TEST(TableFileTest, KeycloakRealmIsNotAUser) {
+TEST(TableFileTest, ImportDoesNotMistakeAKeycloakRealmForAUser) {
   for (const char* const list : {"users", "clients"})
     EXPECT_EQ(RowsOf(fmt::format(R"({{"id":"r","realm":"shop","{}":[{{"id":"a"}}]}})", list)),
               "<line 1: it is a Keycloak realm. Extract its users with: jq .users FILE>");
   EXPECT_EQ(RowsOf(R"({"id":"a","realm":"shop"})"), "<a realm=shop>");
 }
 
-TEST(TableFileTest, AnObjectThatListsUsersIsNotAUser) {
+TEST(TableFileTest, ImportDoesNotMistakeAListOfUsersForAUser) {
   EXPECT_THAT(RowsOf(R"([{"id":"r","realm":"shop","sslRequired":"all"}])"),
               HasSubstr("jq '.[].users' FILE"));
   for (const char* const file :
@@ -295,7 +295,7 @@ std::string FirebaseLine(size_t columns, std::string id, size_t column, std::str
   return fmt::format("{},\n", fmt::join(cells, ","));
 }
 
-TEST(TableFileTest, FirebaseRowsAreReadExactlyOrRefused) {
+TEST(TableFileTest, FirebaseRowsAreImportedCorrectlyOrRejected) {
   EXPECT_EQ(RowsOf(FirebaseLine(52, "x", 28, "7") + FirebaseLine(52, "y", 50, "\"a,\nb\"")),
             "<x emailverified=true createdat=5 apple.rawid=7>"
             "<y emailverified=true createdat=5 yahoo.displayname=a,\nb>");
@@ -316,7 +316,7 @@ TEST(TableFileTest, FirebaseRowsAreReadExactlyOrRefused) {
 }
 
 // SQLite's lists neither quote nor escape.
-TEST(TableFileTest, ShiftedAndMergedCellsAreReadExactlyOrRefused) {
+TEST(TableFileTest, RowsWithShiftedOrMergedCellsAreImportedCorrectlyOrRejected) {
   EXPECT_THAT(RowsOf("id|v|w\n1|a|b|\n2|c|\n"), StartsWith("<line 2, column 4: the row has 4"));
   EXPECT_EQ(RowsOf("id,v\n1,a,\n2,b,\n"), "<1 v=a><2 v=b>");
   for (const char* const rest : {"b", "\nb", "b|c"})
@@ -329,7 +329,7 @@ TEST(TableFileTest, ShiftedAndMergedCellsAreReadExactlyOrRefused) {
   EXPECT_EQ(RowsOf("1\ta\rb\n2\tc\n", {.columns = {"id", "v"}}), "<1 v=a\rb><2 v=c>");
 }
 
-TEST(TableFileTest, AMissingStateIsNotGuessedIfRowsMayBeRequests) {
+TEST(TableFileTest, FriendImportRequiresAStateIfRowsMayBePendingRequests) {
   for (const char* const file :
        {"senderId,receiverId\n1,2\n", "request_id,a,b\n9,1,2\n", "a,b,status\n1,2,\n3,4,accepted\n",
         R"([{"a":1,"b":2},{"a":3,"b":4,"state":"friends"}])",
@@ -343,19 +343,19 @@ TEST(TableFileTest, AMissingStateIsNotGuessedIfRowsMayBeRequests) {
 }
 
 // If any step were quadratic, these rows would take minutes.
-TEST(TableFileTest, WideRowsTakeLinearTime) {
+TEST(TableFileTest, ImportParsesVeryWideRowsInLinearTime) {
   std::string members;
   for (int i = 0; i < 100'000; ++i) members += fmt::format(R"("m{}":{{}},)", i);
   EXPECT_THAT(RowsOf(R"({"id":1,"v":{)" + members + R"("z":0}})"), HasSubstr("TOOBIG"));
   EXPECT_THAT(RowsOf("{" + members + R"("id":1})"), HasSubstr("TOOBIG"));
 }
 
-TEST(TableFileTest, RequestsKeepTheirArgs) {
+TEST(TableFileTest, RequestEncodingRoundTripsItsArguments) {
   const ArgList args = {"USER.CREATE", "", "a\r\n$1\r\n"};
   EXPECT_EQ(ArgsOf(Request(args)), args);
 }
 
-TEST(TableFileTest, EqualKeysComeTogetherInTheirOrder) {
+TEST(TableFileTest, KeyGroupsCollectDuplicateKeysInLineOrder) {
   KeyGroups groups;
   for (uint64_t line = 0; line < 2000; ++line)
     ASSERT_TRUE(groups.Add(std::to_string(line % 1000), line));

@@ -29,7 +29,7 @@ void ExpectAuditDeclarations(const Command& command) {
   for (const auto& subcommand : command.subcommands) ExpectAuditDeclarations(*subcommand);
 }
 
-TEST(AuditLogTest, EachCommandThatAdministersErasesOrScansIsAuditedOrExempt) {
+TEST(AuditLogTest, AdminEraseAndScanCommandsAreAuditedOrExplicitlyExempt) {
   Registry registry;
   RegisterAllModules(registry);
   for (const auto& command : registry.commands()) ExpectAuditDeclarations(*command);

@@ -16,7 +16,7 @@ class JobTableTest : public testing::Test {
   JobTable table{[this](await::Job job) { resumed.push_back(job.id); }};
 };
 
-TEST_F(JobTableTest, AClientIsResumedForItsOwnJobOnly) {
+TEST_F(JobTableTest, FinishedJobResumesOnlyItsOwnClient) {
   const JobId first = table.Begin();
   const JobId second = table.Begin();
   table.End(second, JobOutcome("text"));
@@ -30,7 +30,7 @@ TEST_F(JobTableTest, AClientIsResumedForItsOwnJobOnly) {
 
 // Nobody asks for the outcome of BGSAVE, so outcomes must not pile up. The removal of a node may
 // take hours, and must outlast them.
-TEST_F(JobTableTest, OldOutcomesAreForgottenButNoJobUnderWay) {
+TEST_F(JobTableTest, OldJobResultsExpireButRunningJobsAreKept) {
   const JobId slow = table.Begin();
   const JobId old = table.Begin();
   table.End(old, JobOutcome());

@@ -26,7 +26,7 @@ class BlockedClientsTest : public ServerTest {
   SimPeerPtr other;
 };
 
-TEST_F(BlockedClientsTest, TheFirstIsServedBeforeThePushersNextCommand) {
+TEST_F(BlockedClientsTest, BlockedClientIsServedBeforeTheCommandAfterThePush) {
   const SimPeerPtr first = Block("BLPOP j k k 0\r\nPING");
   const SimPeerPtr second = Block("BLPOP k 0");
   EXPECT_EQ(Ask(other, "RPUSH k a\r\nLLEN k\r\n"), ":1\r\n:0\r\n");
@@ -36,7 +36,7 @@ TEST_F(BlockedClientsTest, TheFirstIsServedBeforeThePushersNextCommand) {
   EXPECT_EQ(second->Take(), Popped('k', 'b'));
 }
 
-TEST_F(BlockedClientsTest, AClientThatIsAboutToRunAgainKeepsItsPlace) {
+TEST_F(BlockedClientsTest, BlockedClientKeepsItsQueuePositionAfterASpuriousWakeup) {
   const SimPeerPtr first = Block("BLPOP k 0");
   other->Send("RPUSH k a\r\nLLEN k\r\n");
   server->iteration().waiters().WakeAll();
@@ -45,7 +45,7 @@ TEST_F(BlockedClientsTest, AClientThatIsAboutToRunAgainKeepsItsPlace) {
   EXPECT_EQ(first->Take(), Popped('k', 'a'));
 }
 
-TEST_F(BlockedClientsTest, AKeyOfAnotherTypeOrOfAMomentWakesNobody) {
+TEST_F(BlockedClientsTest, BlockedClientIgnoresTransientKeysAndKeysOfAnotherType) {
   const SimPeerPtr list = Block("BLPOP k 0");
   const SimPeerPtr sorted = Block("BZPOPMIN k 0");
   Ask(other, "MULTI\r\nRPUSH k a\r\nDEL k\r\nEXEC\r\nZADD k 1 m\r\nSET k v\r\n");
@@ -53,7 +53,7 @@ TEST_F(BlockedClientsTest, AKeyOfAnotherTypeOrOfAMomentWakesNobody) {
   EXPECT_EQ(list->Take(), "");
 }
 
-TEST_F(BlockedClientsTest, AWaitEndsAtItsTimeoutAndNotBefore) {
+TEST_F(BlockedClientsTest, BlockingCommandTimesOutNoEarlierThanRequested) {
   const SimPeerPtr late = Block("BLPOP k 2");
   const SimPeerPtr soon = Block("BLMOVE k j LEFT LEFT 0.5\r\nPING");
   network.Pass(500);
@@ -65,7 +65,7 @@ TEST_F(BlockedClientsTest, AWaitEndsAtItsTimeoutAndNotBefore) {
   EXPECT_EQ(late->Take(), "*-1\r\n");
 }
 
-TEST_F(BlockedClientsTest, NothingIsPoppedForAClientThatHasGone) {
+TEST_F(BlockedClientsTest, BlpopConsumesNoElementAfterItsClientDisconnects) {
   const SimPeerPtr gone = Block("BLPOP k 0\r\n" + Times(20'000, "PING\r\n"));
   gone->ended = true;
   network.Settle();

@@ -27,7 +27,7 @@ class WaitersTest : public ServerTest {
   }
 };
 
-TEST_F(WaitersTest, AWakeUpReachesOnlyThoseThatWaitForIt) {
+TEST_F(WaitersTest, EventWakesOnlyTheClientsThatWaitForIt) {
   const SimPeerPtr pop = Suspended("BLPOP k 0"), wait = Suspended("WAIT 1 0"), other = Connect();
   Waiters& waiters = server->iteration().waiters();
   waiters.Wake(await::Slot{});
@@ -44,7 +44,7 @@ TEST_F(WaitersTest, AWakeUpReachesOnlyThoseThatWaitForIt) {
   EXPECT_EQ(Runs("blpop"), 2U);
 }
 
-TEST_F(WaitersTest, ADeadlineWakesOnlyItsOwnClient) {
+TEST_F(WaitersTest, TimeoutWakesOnlyItsOwnClient) {
   const SimPeerPtr late = Suspended("WAIT 1 200"), soon = Suspended("WAIT 1 50");
   network.Pass(49);
   EXPECT_EQ(soon->Take(), "");
@@ -55,7 +55,7 @@ TEST_F(WaitersTest, ADeadlineWakesOnlyItsOwnClient) {
   EXPECT_EQ(late->Take(), ":0\r\n");
 }
 
-TEST_F(WaitersTest, ADeadlineSurvivesAPause) {
+TEST_F(WaitersTest, ClientPauseDoesNotResetTheTimeoutsOfWaitingClients) {
   const SimPeerPtr wait = Suspended("WAIT 1 50"), pop = Suspended("BLPOP k 0.05");
   EXPECT_EQ(Ask(Connect(), "CLIENT PAUSE 100\r\n"), "+OK\r\n");
   server->iteration().waiters().WakeAll();

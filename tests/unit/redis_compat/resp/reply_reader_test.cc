@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-TEST(ReplyTokenTest, IsTakenOnlyWhenComplete) {
+TEST(ReplyTokenTest, ReplyTokenIsConsumedOnlyWhenComplete) {
   using enum ReplyKind;
   const std::pair<std::string_view, ReplyToken> cases[] = {{"+OK\r\n", {kStatus, "OK"}},
                                                            {"-ERR no\r\n", {kError, "ERR no"}},
@@ -33,14 +33,14 @@ TEST(ReplyTokenTest, IsTakenOnlyWhenComplete) {
   }
 }
 
-TEST(ReplyTokenTest, OtherProtocolsAreMalformed) {
+TEST(ReplyTokenTest, ReplyReaderRejectsInputThatIsNotResp) {
   for (const char* bytes :
        {"HTTP/1.1 400 Bad Request\r\n", "$x\r\n", "$-2\r\n", "*1x\r\n", "+no CR\n",
         "%9223372036854775807\r\n", "*\r\n", "\r\n", "$1\r\nab\r\n"})
     EXPECT_EQ(FirstToken(bytes).kind, ReplyKind::kMalformed) << bytes;
 }
 
-TEST(ReplyTokenTest, NestedRepliesAreReadWithoutATree) {
+TEST(ReplyTokenTest, NestedRepliesCanBeReadWithoutBuildingATree) {
   const std::string_view reply = "%2\r\n$5\r\ntoken\r\n+abc\r\n:1\r\n*2\r\n:7\r\n$-1\r\n";
   EXPECT_THAT(ScalarsOf(reply), testing::ElementsAre("token", "abc", "1", "7", ""));
   EXPECT_EQ(ScalarAfter(reply, "token"), "abc");
@@ -50,7 +50,7 @@ TEST(ReplyTokenTest, NestedRepliesAreReadWithoutATree) {
   EXPECT_THAT(EncodedElements(":1\r\n+OK\r\n"), testing::IsEmpty());
 }
 
-TEST(ReplyTreeTest, RefusesWhatIsMalformed) {
+TEST(ReplyTreeTest, ReplyParserRejectsMalformedAndDeeplyNestedInput) {
   for (const char* bytes : {"", "+OK", ":x\r\n", "$-2\r\n", "$1\r\nab\r\n", "$9\r\na\r\n",
                             "%1\r\n+a\r\n", "?0\r\n\r\n", "+a\r\n+b\r\n", "*99999999999\r\n"})
     EXPECT_FALSE(ParseReplyTree(bytes)) << bytes;

@@ -34,7 +34,7 @@ class BufferBudgetTest : public ServerTest {
   std::string value_reply;
 };
 
-TEST_F(BufferBudgetTest, SlowReadersAreThrottledAndLoseNothing) {
+TEST_F(BufferBudgetTest, SlowReadersAreThrottledWithoutLosingReplies) {
   StartWithValue(50'000);
   std::vector<SimPeerPtr> readers(10);
   for (SimPeerPtr& slow : readers) slow = SlowReader(Times(200, "GET k\r\n"));
@@ -48,7 +48,7 @@ TEST_F(BufferBudgetTest, SlowReadersAreThrottledAndLoseNothing) {
   EXPECT_EQ(Used(), 0U);
 }
 
-TEST_F(BufferBudgetTest, AnExplicitZeroIsUnlimited) {
+TEST_F(BufferBudgetTest, MaxmemoryClientsZeroMeansUnlimited) {
   StartWithValue(50'000);
   EXPECT_TRUE(Ask(peer, "CONFIG GET maxmemory-clients\r\n").ends_with("auto\r\n"));
   Ask(peer, "CONFIG SET maxmemory-clients 0 maxmemory-policy noeviction\r\n");
@@ -57,7 +57,7 @@ TEST_F(BufferBudgetTest, AnExplicitZeroIsUnlimited) {
 }
 
 // Many client libraries read nothing until they have written the whole pipeline.
-TEST_F(BufferBudgetTest, APipelineIsReadToItsEnd) {
+TEST_F(BufferBudgetTest, PipelineIsReadCompletelyEvenIfTheClientReadsNoReplies) {
   StartWithValue(1);
   const std::string echo = "*2\r\n$4\r\nECHO\r\n$50000\r\n" + std::string(50'000, 'e') + "\r\n";
   const SimPeerPtr slow = SlowReader(Times(1000, echo));
@@ -66,7 +66,7 @@ TEST_F(BufferBudgetTest, APipelineIsReadToItsEnd) {
   EXPECT_EQ(Ask(slow, "PING\r\n").size(), 1000 * 50'010U + 7);
 }
 
-TEST_F(BufferBudgetTest, ConcurrentPipelinesTakeTurns) {
+TEST_F(BufferBudgetTest, LargeConcurrentPipelinesAllComplete) {
   StartWithValue(1);
   const std::string pipeline =
       Times(500, "*2\r\n$4\r\nECHO\r\n$50000\r\n" + std::string(50'000, 'e') + "\r\n");
@@ -88,14 +88,14 @@ TEST_F(BufferBudgetTest, ConcurrentPipelinesTakeTurns) {
   EXPECT_EQ(writers.size(), 0U);
 }
 
-TEST_F(BufferBudgetTest, ATransactionIsAnsweredWhileOthersReadSlowly) {
+TEST_F(BufferBudgetTest, TransactionGetsItsReplyDespiteOtherSlowReaders) {
   StartWithValue(kMb);
   for (int i = 0; i < 4; ++i) SlowReader(Times(20, "GET k\r\n"));
   EXPECT_TRUE(Ask(peer, "MULTI\r\n" + Times(10, "GET k\r\n") + "GETDEL k\r\nEXEC\r\n")
                   .ends_with(Times(11, value_reply)));
 }
 
-TEST_F(BufferBudgetTest, ALargeMessageReachesAllSubscribersThatKeepUp) {
+TEST_F(BufferBudgetTest, LargePublishedMessageReachesAllFastSubscribers) {
   StartWithValue(1);
   std::vector<SimPeerPtr> subscribers(40);
   for (SimPeerPtr& each : subscribers) {
@@ -106,7 +106,7 @@ TEST_F(BufferBudgetTest, ALargeMessageReachesAllSubscribersThatKeepUp) {
   for (const SimPeerPtr& each : subscribers) EXPECT_GT(each->Take().size(), 900'000U);
 }
 
-TEST_F(BufferBudgetTest, SubscribersShareALargeMessageAndKeepItsOrder) {
+TEST_F(BufferBudgetTest, LargePublishedMessagesShareOneBufferAndStayInOrder) {
   StartWithValue(1);
   std::vector<SimPeerPtr> subscribers(100);
   for (SimPeerPtr& each : subscribers) {
@@ -128,7 +128,7 @@ TEST_F(BufferBudgetTest, SubscribersShareALargeMessageAndKeepItsOrder) {
   EXPECT_EQ(Used(), subscriptions);
 }
 
-TEST_F(BufferBudgetTest, ASharedMessageWaitsForTheLog) {
+TEST_F(BufferBudgetTest, SharedMessageIsNotSentBeforeTheLogIsSynced) {
   StartWithValue(1);
   Stream& stream = server->iteration().client_memory().Largest()->stream();
   StringPool pool;
@@ -143,7 +143,7 @@ TEST_F(BufferBudgetTest, ASharedMessageWaitsForTheLog) {
   EXPECT_EQ(peer->Take(), "message next");
 }
 
-TEST_F(BufferBudgetTest, ALargeReplyWaitsUntilAStuckClientIsClosed) {
+TEST_F(BufferBudgetTest, LargeReplyWaitsUntilAStuckClientIsDisconnected) {
   StartWithValue(kMb);
   const std::string mget = "MGET" + Times(25, " k") + "\r\n";
   const SimPeerPtr stuck = SlowReader(mget);
@@ -153,7 +153,7 @@ TEST_F(BufferBudgetTest, ALargeReplyWaitsUntilAStuckClientIsClosed) {
   EXPECT_TRUE(peer->Take() == "*25\r\n" + Times(25, value_reply));
 }
 
-TEST_F(BufferBudgetTest, ConcurrentLargeRequestsTakeTurns) {
+TEST_F(BufferBudgetTest, LargeConcurrentRequestsCompleteWithinTheBufferLimit) {
   StartWithValue(1);
   const std::string half(500'000, 'v');
   std::vector<SimPeerPtr> writers(80);
@@ -167,7 +167,7 @@ TEST_F(BufferBudgetTest, ConcurrentLargeRequestsTakeTurns) {
   for (const SimPeerPtr& writer : writers) EXPECT_EQ(writer->Take(), "+OK\r\n");
 }
 
-TEST_F(BufferBudgetTest, AnExecutedWriteIsNeverAnsweredWithOom) {
+TEST_F(BufferBudgetTest, OomErrorIsNeverReturnedForAWriteThatWasExecuted) {
   StartWithValue(kMb);
   const std::string reads =
       "local s, t = redis.call('get', 'k'), {} for i = 1, 99 do t[i] = s end return t\" 0\r\n";
@@ -178,7 +178,7 @@ TEST_F(BufferBudgetTest, AnExecutedWriteIsNeverAnsweredWithOom) {
 }
 
 // No part of a dropped request may be taken for a command, however it is torn.
-TEST_F(BufferBudgetTest, ADiscardedRequestKeepsTheProtocolInSync) {
+TEST_F(BufferBudgetTest, OversizedRequestIsDiscardedWithoutBreakingTheProtocol) {
   process.free_bytes = kMb;
   StartWithValue(1);
   std::string replies =
@@ -191,7 +191,7 @@ TEST_F(BufferBudgetTest, ADiscardedRequestKeepsTheProtocolInSync) {
   EXPECT_EQ(Used(), 0U);
 }
 
-TEST_F(BufferBudgetTest, OnlySlowSubscribersAreClosed) {
+TEST_F(BufferBudgetTest, BufferLimitDisconnectsOnlySlowSubscribers) {
   StartWithValue(1);
   const SimPeerPtr fast = Connect();
   Ask(fast, "SUBSCRIBE c\r\n");
@@ -204,7 +204,7 @@ TEST_F(BufferBudgetTest, OnlySlowSubscribersAreClosed) {
   }
 }
 
-TEST_F(BufferBudgetTest, ACgroupLimitRefusesWritesAndEvictsNothing) {
+TEST_F(BufferBudgetTest, CgroupMemoryLimitRejectsWritesWithoutEvictingKeys) {
   process.cgroup_bytes = 8 * kMb;
   Start({{"maxmemory-policy", "allkeys-lru"}});
   peer = Connect();

@@ -40,12 +40,12 @@ class ExpiryEventsTest : public ServerTest {
   SimPeerPtr listener;
 };
 
-TEST_F(ExpiryEventsTest, AnIdleServerWakesUpForEachKey) {
+TEST_F(ExpiryEventsTest, ExpiryEventsArePublishedPromptlyOnAnIdleServer) {
   for (const TimeMs span_ms : {1, 5, 20, 50, 100, 200, 333, 500, 1000, 1500, 2500})
     EXPECT_THAT(Delays({span_ms}), testing::ElementsAre(testing::Lt(50))) << span_ms;
 }
 
-TEST_F(ExpiryEventsTest, KeysThatExpireJustBeforeDelayNoEvent) {
+TEST_F(ExpiryEventsTest, ExpiryEventsAreNotDelayedByEarlierExpirations) {
   std::vector<TimeMs> spans_ms;
   for (TimeMs span_ms = 300; spans_ms.size() < 150; span_ms += 7) spans_ms.push_back(span_ms);
   const std::vector<TimeMs> delays = Delays(spans_ms);

@@ -19,7 +19,7 @@ struct GlobCase {
 
 // The corners of the pattern language as Redis has it: an open set ends with the pattern, a
 // backslash at the end is itself, ranges may be written backwards.
-TEST(GlobTest, MatchesAsRedisDoes) {
+TEST(GlobTest, GlobPatternsMatchAsInRedis) {
   constexpr GlobCase kCases[] = {
       {"*", "", false},
       {"**", "", false},
@@ -59,7 +59,7 @@ TEST(GlobTest, WildcardsMatchBytesOrCodePoints) {
 }
 
 // Each text is derived from its pattern, so that parts of several words match, or nearly do.
-TEST(GlobTest, AgreesWithTheCLibrary) {
+TEST(GlobTest, GlobAgreesWithFnmatchOnRandomPatterns) {
   constexpr std::string_view kElements[] = {"a", "b", "a", "?", "[ab]", "[^b]", "[a-ca]"};
   SeededRandom random(1);
   for (int round = 0; round < 5000; ++round) {
@@ -80,7 +80,7 @@ TEST(GlobTest, AgreesWithTheCLibrary) {
 }
 
 // Backtracking would take an hour.
-TEST(GlobTest, ALongTextIsReadOnce) {
+TEST(GlobTest, GlobMatchesLongTextsInLinearTime) {
   const std::string text(size_t{4} << 20, 'a');
   const std::string part(200'000, 'a');
   for (const std::string& pattern :
@@ -88,7 +88,7 @@ TEST(GlobTest, ALongTextIsReadOnce) {
     EXPECT_FALSE(Glob::Parse(pattern)->Matches(text));
 }
 
-TEST(GlobTest, ClientsPatternsAreLimited) {
+TEST(GlobTest, GlobRejectsOverlyLongPatterns) {
   const std::string wildcards(Glob::kWildcardPartMax, '?');
   EXPECT_TRUE(Glob::Parse("a" + wildcards + "*" + wildcards + "*a" + wildcards));
   EXPECT_EQ(Glob::Parse("*a" + wildcards + "*").error().message,

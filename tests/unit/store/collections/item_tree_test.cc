@@ -28,7 +28,7 @@ ItemModel ItemsOf(const ItemTree& tree, bool backwards) {
 }
 
 // Items of 300 bytes make the tree three levels deep with few of them.
-TEST(ItemTreeTest, BehavesAsADequeAndItsSnapshotsDoNotChange) {
+TEST(ItemTreeTest, ItemTreeBehavesLikeADequeWithImmutableSnapshots) {
   for (uint64_t seed = 1; seed <= SeedCount(1); ++seed) {
     SeededRandom random(seed);
     ItemTree tree;
@@ -58,7 +58,7 @@ TEST(ItemTreeTest, BehavesAsADequeAndItsSnapshotsDoNotChange) {
   }
 }
 
-TEST(ItemTreeTest, AQueueHasFullNodesAndGivesThemBack) {
+TEST(ItemTreeTest, ItemTreeFillsItsNodesAndFreesThemOnErase) {
   for (const bool at_front : {false, true}) {
     ItemTree tree;
     const size_t empty_bytes = tree.node_bytes();
@@ -72,7 +72,7 @@ TEST(ItemTreeTest, AQueueHasFullNodesAndGivesThemBack) {
   }
 }
 
-TEST(ScoredTest, EachScoreComesBackBitForBit) {
+TEST(ScoredTest, SortedSetScoresRoundTripExactly) {
   for (const double score : {0.0, -0.0, 15.0, -16.0, 16.0, 0.1, 1.7e12, 0x1p52 - 1, -0x1p52 + 1,
                              0x1p52, 1e300, HUGE_VAL, -HUGE_VAL}) {
     for (const std::string_view member : {"", "a long member"}) {
@@ -86,7 +86,7 @@ TEST(ScoredTest, EachScoreComesBackBitForBit) {
 }
 
 // Few scores, so that most comparisons go by the member.
-TEST(LargeSortedSetTest, RanksAreThoseOfAModelAndAScanMeetsWhatStays) {
+TEST(LargeSortedSetTest, SortedSetRanksAndScansStayCorrectUnderRandomWrites) {
   for (uint64_t seed = 1; seed <= SeedCount(1); ++seed) {
     SeededRandom random(seed);
     LargeSortedSet set(seed);

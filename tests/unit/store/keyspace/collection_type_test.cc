@@ -59,7 +59,7 @@ class CollectionTypeTest : public testing::TestWithParam<ValueType> {
   KeyspaceLog log;
 };
 
-TEST_P(CollectionTypeTest, WhatIsPutCanBeReadAndRemoved) {
+TEST_P(CollectionTypeTest, CollectionElementsCanBeAddedReadAndRemoved) {
   for (const int count : {kSmall, kLarge}) {
     const Contents contents = Make(count);
     Put(contents, log.now + 1000);
@@ -87,14 +87,14 @@ TEST_P(CollectionTypeTest, WhatIsPutCanBeReadAndRemoved) {
 }
 
 // The deadline of a key that no op has made would end the server.
-TEST_P(CollectionTypeTest, NoElementsMakeNoOp) {
+TEST_P(CollectionTypeTest, AddingOrRemovingZeroElementsLogsNothing) {
   Put({}, log.now + 1000);
   Remove({});
   EXPECT_TRUE(log.batch.empty());
 }
 
 // A live copy sends again what ReadOp names, and nothing else.
-TEST_P(CollectionTypeTest, ItsOpsNameTheirElements) {
+TEST_P(CollectionTypeTest, LoggedCollectionOperationsListTheirElements) {
   const Contents contents = Make(kSmall);
   Put(contents);
   Remove(contents);
@@ -113,7 +113,7 @@ TEST_P(CollectionTypeTest, ItsOpsNameTheirElements) {
   }
 }
 
-TEST_P(CollectionTypeTest, TheLoaderRefusesElementsThatDoNotFit) {
+TEST_P(CollectionTypeTest, SnapshotLoaderRejectsMalformedAndDuplicateElements) {
   const Contents contents = Make(1);
   const Element element{contents.begin()->first, contents.begin()->second};
   KeyspaceLoader loader(log.keys, log.now);

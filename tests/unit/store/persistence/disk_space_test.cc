@@ -48,14 +48,14 @@ class DiskSpaceTest : public testing::Test {
   std::string newer;
 };
 
-TEST_F(DiskSpaceTest, OlderSnapshotStaysWhileThreeFit) {
+TEST_F(DiskSpaceTest, OlderSnapshotIsKeptIfTheDiskHasRoomForThree) {
   StartWithTwoSnapshots(3 * kMb);
   node.Pass(3000);
   Save();
   EXPECT_FALSE(status().reclaimed);
 }
 
-TEST_F(DiskSpaceTest, OlderSnapshotGoesOnlyWhenItsSpaceIsNeeded) {
+TEST_F(DiskSpaceTest, OlderSnapshotIsDeletedOnlyWhenItsSpaceIsNeeded) {
   node.options.log_reserve_bytes = kMb / 2;
   StartWithTwoSnapshots(2 * kMb);
   node.Pass(3000);
@@ -70,21 +70,21 @@ TEST_F(DiskSpaceTest, OlderSnapshotGoesOnlyWhenItsSpaceIsNeeded) {
 }
 
 // The last measurement is out of date, or does not show a quota.
-TEST_F(DiskSpaceTest, SnapshotThatRunsOutOfSpaceStartsAgain) {
+TEST_F(DiskSpaceTest, SnapshotIsRetriedAfterRunningOutOfSpace) {
   StartWithTwoSnapshots(kMb + kMb / 2);
   Save();
   EXPECT_GT(disk.counts().full, 0U);
   EXPECT_TRUE(status().reclaimed);
 }
 
-TEST_F(DiskSpaceTest, OlderSnapshotMakesRoomForTheLog) {
+TEST_F(DiskSpaceTest, OlderSnapshotIsDeletedToMakeRoomForTheLog) {
   StartWithTwoSnapshots(0);
   node.Pass(3000);
   EXPECT_THAT(node.Files(), ElementsAre(newer));
   Overwrite(32);
 }
 
-TEST_F(DiskSpaceTest, DamagedSnapshotGoesInsteadOfTheGoodOne) {
+TEST_F(DiskSpaceTest, CorruptSnapshotIsDeletedInsteadOfTheIntactOne) {
   StartWithTwoSnapshots(0);
   const SimDisk::Files files = disk.Copy();
   const std::string path = "/data/" + newer;
@@ -102,7 +102,7 @@ TEST_F(DiskSpaceTest, DamagedSnapshotGoesInsteadOfTheGoodOne) {
   }
 }
 
-TEST_F(DiskSpaceTest, LogKeepHoldsItsSnapshotAndWritesContinue) {
+TEST_F(DiskSpaceTest, LogRetentionKeepsItsBaseSnapshotWithoutBlockingWrites) {
   node.options.log_keep_ms = 3'600'000;
   StartWithTwoSnapshots(kMb + kMb / 2);
   node.Put("a");
@@ -117,14 +117,14 @@ TEST_F(DiskSpaceTest, LogKeepHoldsItsSnapshotAndWritesContinue) {
 }
 
 // The log would fill this disk long before it reached auto-aof-rewrite-min-size.
-TEST_F(DiskSpaceTest, SnapshotsStartWhileTheyStillFit) {
+TEST_F(DiskSpaceTest, SnapshotStartsBeforeTheDiskIsTooFullForIt) {
   StartWithTwoSnapshots(2 * kMb);
   node.Pass(3000);
   Overwrite(640);
   EXPECT_LE(status().saves, 25U);
 }
 
-TEST_F(DiskSpaceTest, SnapshotAtShutdownMakesRoomToo) {
+TEST_F(DiskSpaceTest, ShutdownSnapshotDeletesAnOlderOneIfSpaceIsShort) {
   node.options.log = false;
   StartWithTwoSnapshots(kMb / 2);
   const uint64_t last = node.Put("a");
@@ -132,7 +132,7 @@ TEST_F(DiskSpaceTest, SnapshotAtShutdownMakesRoomToo) {
   EXPECT_THAT(node.Files(), ElementsAre(newer, SnapshotName(last)));
 }
 
-TEST_F(DiskSpaceTest, LogForAnAbsentReplicaIsBoundedAndGivesWay) {
+TEST_F(DiskSpaceTest, LogKeptForADisconnectedReplicaIsBoundedAndFreedOnAFullDisk) {
   node.options.log_segment_bytes = kMb / 4;
   StartWithTwoSnapshots(200 * kMb);
   node.persistence->SetReplicaCheck([](uint64_t /*sequence*/) { return true; });

@@ -31,7 +31,7 @@ class DiskWatchTest : public testing::Test {
   DiskWatch watch{clock, disk, durability, "."};
 };
 
-TEST_F(DiskWatchTest, AProbeFindsAnIdleDiskHungAndLeavesNoFile) {
+TEST_F(DiskWatchTest, DiskProbeDetectsAHungDiskAndLeavesNoFile) {
   disk.stalled = SimDisk::kAll;
   Pass(DiskWatch::kProbeMs + DiskWatch::kHungMs);
   EXPECT_EQ(watch.state(), DiskState::kHung);
@@ -41,7 +41,7 @@ TEST_F(DiskWatchTest, AProbeFindsAnIdleDiskHungAndLeavesNoFile) {
   EXPECT_TRUE(disk.Copy().empty());
 }
 
-TEST_F(DiskWatchTest, ABusyLoopIsNoHungDisk) {
+TEST_F(DiskWatchTest, BusyEventLoopIsNotReportedAsAHungDisk) {
   Pass(DiskWatch::kProbeMs);
   ASSERT_GT(disk.UnderWay(), 0U);
   clock.Advance(60'000);
@@ -50,7 +50,7 @@ TEST_F(DiskWatchTest, ABusyLoopIsNoHungDisk) {
 }
 
 // A disk that stalls on and off must not look healthy in between.
-TEST_F(DiskWatchTest, RepeatedStallsAreRememberedLonger) {
+TEST_F(DiskWatchTest, RepeatedDiskStallsAreRememberedLongerThanASingleOne) {
   Stall(3000);
   Pass(DiskWatch::kRememberMs);
   EXPECT_EQ(watch.recent_stall_ms(), 0);

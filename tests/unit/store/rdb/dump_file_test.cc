@@ -34,7 +34,7 @@ class DumpSaverTest : public testing::Test {
   DumpSaver saver{disk, path, [] {}};
 };
 
-TEST_F(DumpSaverTest, WritesGoOnDuringASyncUpToALimit) {
+TEST_F(DumpSaverTest, RdbWritesContinueDuringFsyncUpToALimit) {
   disk.stalled = SimDisk::kSyncs;
   Write(kSyncEach / 2, false);
   EXPECT_EQ(disk.UnderWay(), 1U);
@@ -47,7 +47,7 @@ TEST_F(DumpSaverTest, WritesGoOnDuringASyncUpToALimit) {
 }
 
 // A sync that began before the last write does not cover it.
-TEST_F(DumpSaverTest, TheLastWriteGetsItsOwnSync) {
+TEST_F(DumpSaverTest, RdbFileIsSyncedAgainAfterItsLastWrite) {
   disk.stalled = SimDisk::kSyncs;
   Write(kSyncEach / 2, false);
   Write(100'000, true);
@@ -59,7 +59,7 @@ TEST_F(DumpSaverTest, TheLastWriteGetsItsOwnSync) {
 }
 
 // A later sync could succeed although bytes were lost.
-TEST_F(DumpSaverTest, AFailedSyncKeepsTheFileFromItsPlace) {
+TEST_F(DumpSaverTest, RdbFileIsNotInstalledIfFsyncFails) {
   disk.faults.sync_fails = 1000;
   Write(kSyncEach / 2, false);
   disk.faults.sync_fails = 0;

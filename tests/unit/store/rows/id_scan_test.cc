@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-TEST(IdScanTest, ASequenceSkipsItsNamespaceOrElseAll) {
+TEST(IdScanTest, SequenceRecoverySkipsPastTheHighestIdInUse) {
   IdScan scan;
   scan.RecordSequence("web", 7);
   scan.RecordSequence("accounts", 3);
@@ -19,7 +19,7 @@ TEST(IdScanTest, ASequenceSkipsItsNamespaceOrElseAll) {
   EXPECT_EQ(scan.Floor(10), 910);
 }
 
-TEST(IdScanTest, ASequenceNearItsEndStopsThereAndDragsNoOtherAlong) {
+TEST(IdScanTest, SequenceRecoveryStopsAtTheMaximumIdWithoutAffectingOtherSequences) {
   IdScan scan;
   scan.RecordSequence("old", kIdMax - 50);
   scan.RecordSequence("young", 1);
@@ -29,7 +29,7 @@ TEST(IdScanTest, ASequenceNearItsEndStopsThereAndDragsNoOtherAlong) {
 }
 
 // The user's own row may be in a lost shard.
-TEST(IdScanTest, FindsIdsThatOnlyAFriendOrAClaimNames) {
+TEST(IdScanTest, IdScanFindsIdsInFriendListsAndUniqueIndexes) {
   Keyspace keys(1, 1);
   WriteBatch batch;
   const auto skipped = [&](uint64_t record) {

@@ -33,7 +33,7 @@ class RowsTest : public testing::Test {
 };
 
 // Names may have braces, which SlotOf would follow.
-TEST_F(RowsTest, AKeyLeadsToItsSlotWhateverFollows) {
+TEST_F(RowsTest, RowKeyHashesToItsSlotEvenIfItContainsBraces) {
   for (uint32_t slot = 0; slot < kSlotCount; ++slot)
     ASSERT_EQ(RowKey::In(kUsersDb, slot, "}{x}").slot(), slot);
   EXPECT_EQ(UserKey("{a}", "x{7}").slot(), SlotOf("7"));
@@ -41,7 +41,7 @@ TEST_F(RowsTest, AKeyLeadsToItsSlotWhateverFollows) {
 }
 
 // These bytes are on disk.
-TEST_F(RowsTest, KeysAndRowsHaveTheirFormat) {
+TEST_F(RowsTest, RowAndRowKeyEncodingsAreStable) {
   EXPECT_EQ(UserKey("web", "7").bytes.substr(3),
             "}\3web\1"
             "7");
@@ -52,7 +52,7 @@ TEST_F(RowsTest, KeysAndRowsHaveTheirFormat) {
   EXPECT_EQ(*UserRow().Next({}, fields), std::string("\1\2\1x\0\1y\1z", 9));
 }
 
-TEST_F(RowsTest, EmailsAreFoldedAndOtherUniqueFieldsAreNot) {
+TEST_F(RowsTest, EmailsAndUsernamesAreCaseFoldedButOtherUniqueFieldsAreNot) {
   EXPECT_EQ(IndexOf("email", " JÖRG\t"), IndexOf("email", "jo\u0308rg"));
   EXPECT_EQ(IndexOf("username", "ＳＴＲＡßE\u00a0"), IndexOf("username", "Stra\u00adsse"));
   EXPECT_NE(IndexOf("email", "ana"), IndexOf("username", "ana"));
@@ -65,7 +65,7 @@ TEST_F(RowsTest, EmailsAreFoldedAndOtherUniqueFieldsAreNot) {
 }
 
 // Stored index entries were computed with utf8proc_map.
-TEST_F(RowsTest, FoldingGivesWhatTheLibraryGives) {
+TEST_F(RowsTest, CaseFoldingMatchesUtf8proc) {
   const auto expect_same = [](const std::u32string& codes) {
     std::string text;
     for (const char32_t code : codes) {
@@ -93,7 +93,7 @@ TEST_F(RowsTest, FoldingGivesWhatTheLibraryGives) {
 }
 
 // Swapping neighbours would take an hour.
-TEST_F(RowsTest, ManyAccentsAreSorted) {
+TEST_F(RowsTest, CaseFoldingReordersLongRunsOfCombiningMarks) {
   std::string above;
   std::string below;
   for (int i = 0; i < 400'000; ++i) {
@@ -104,7 +104,7 @@ TEST_F(RowsTest, ManyAccentsAreSorted) {
 }
 
 // U+50000 stands for a character that only the writer's utf8proc knows.
-TEST_F(RowsTest, ARowOfANewerUnicodeKeepsItsIndexEntries) {
+TEST_F(RowsTest, UserRowFromANewerUnicodeVersionKeepsItsIndexEntries) {
   const std::vector<std::string_view> fields = {"email", "a@b", "username", "Li\U00050000"};
   const std::string bytes = *UserRow().Next({}, fields);
   const UserRow row(bytes);
@@ -114,7 +114,7 @@ TEST_F(RowsTest, ARowOfANewerUnicodeKeepsItsIndexEntries) {
   EXPECT_FALSE(CheckPortable("username", "\uA7CB")) << "a capital letter since Unicode 16";
 }
 
-TEST_F(RowsTest, OnlyUsersOfOwnSlotsAreCounted) {
+TEST_F(RowsTest, UserCountIncludesOnlyOwnedSlots) {
   for (const char* const id : {"1", "2", "2"}) UserKey("web", id).Put(keys_, "\1", batch_);
   UserKey("blog", "2").Put(keys_, "\1", batch_);
   Commit();
@@ -130,7 +130,7 @@ TEST_F(RowsTest, OnlyUsersOfOwnSlotsAreCounted) {
   EXPECT_EQ(keys_.OwnUsers("web"), 0U);
 }
 
-TEST_F(RowsTest, ASequenceEndsWithoutGivingAValueTwice) {
+TEST_F(RowsTest, IdSequenceStopsAtItsMaximumWithoutRepeatingAValue) {
   EXPECT_EQ(*TakeIds(keys_, "web", 2, kIdMax - 3, batch_), kIdMax - 2);
   Commit();
   EXPECT_FALSE(TakeIds(keys_, "web", 2, 0, batch_));
@@ -139,7 +139,7 @@ TEST_F(RowsTest, ASequenceEndsWithoutGivingAValueTwice) {
   EXPECT_FALSE(TakeIds(keys_, "web", 1, 0, batch_));
 }
 
-TEST_F(RowsTest, UuidsRiseWhenTheClockIsSetBack) {
+TEST_F(RowsTest, UuidsKeepIncreasingWhenTheClockIsSetBack) {
   SeededRandom random(1);
   UuidMaker maker;
   std::string last = maker.Next(0x017f22e279b0, random);
@@ -153,7 +153,7 @@ TEST_F(RowsTest, UuidsRiseWhenTheClockIsSetBack) {
 }
 
 // Many rows have the same time, and the row at the cursor goes between two pages.
-TEST_F(RowsTest, PagesListEachRowThatStaysOnce) {
+TEST_F(RowsTest, FriendListPaginationReturnsEachFriendOnceDespiteDeletions) {
   for (int i = 0; i < 300; ++i) {
     PutFriendRow(keys_, {"web", "a", fmt::format("-{}", i)}, {FriendState::kFriends, i / 50},
                  batch_);

@@ -28,7 +28,7 @@ class DeadlineCountsTest : public testing::Test {
   DeadlineCounts counts{memory_bytes};
 };
 
-TEST_F(DeadlineCountsTest, AgreesWithAScanWhileItGrowsAndShrinks) {
+TEST_F(DeadlineCountsTest, LiveSessionCountsMatchAFullScanUnderRandomChanges) {
   for (const uint64_t span_ms : {3U, 2000U, 4'000'000'000U}) {
     std::vector<CountedSession> sessions(3000);
     TimeMs time = 0;
@@ -46,7 +46,7 @@ TEST_F(DeadlineCountsTest, AgreesWithAScanWhileItGrowsAndShrinks) {
   }
 }
 
-TEST_F(DeadlineCountsTest, DrainingAPartKeepsTheDifference) {
+TEST_F(DeadlineCountsTest, DrainingASubsetOfSessionsKeepsTheCountOfTheRest) {
   DeadlineCounts part(memory_bytes);
   std::vector<CountedSession> others;
   for (size_t i = 0; i < 3000; ++i) {
@@ -61,7 +61,7 @@ TEST_F(DeadlineCountsTest, DrainingAPartKeepsTheDifference) {
   }
 }
 
-TEST_F(DeadlineCountsTest, MemoryFollowsTheNumberOfDeadlines) {
+TEST_F(DeadlineCountsTest, MemoryUseIsProportionalToTheNumberOfExpiryTimes) {
   constexpr size_t kDeadlines = 20'000;
   const auto nth = [](size_t i) { return CountedSession{kStart + static_cast<TimeMs>(i), 200}; };
   for (size_t i = 0; i < kDeadlines; ++i) counts.Replace({}, nth(i));

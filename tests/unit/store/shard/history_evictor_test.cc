@@ -85,7 +85,7 @@ class HistoryEvictorTest : public EvictorTest {
 };
 
 // A record is larger than a small session, and no command arrives that would evict it.
-TEST_F(HistoryEvictorTest, ExpiryStaysWithinTheLimitUnderEveryPolicy) {
+TEST_F(HistoryEvictorTest, HistoryOfExpiredSessionsRespectsMaxmemoryUnderEveryPolicy) {
   for (int policy = 0; policy <= static_cast<int>(EvictionPolicy::kSessionsAnonymousFirst);
        ++policy) {
     AddLogins(5000);
@@ -101,7 +101,7 @@ TEST_F(HistoryEvictorTest, ExpiryStaysWithinTheLimitUnderEveryPolicy) {
   }
 }
 
-TEST_F(HistoryEvictorTest, OrdinaryRecordsGoFirstThenAnonymousSessionsThenRevocations) {
+TEST_F(HistoryEvictorTest, EvictionDropsOrdinaryHistoryThenAnonymousSessionsThenRevocations) {
   for (const SessionEnd reason : {SessionEnd::kRevoked, SessionEnd::kEvicted, SessionEnd::kReused})
     AddRecords(100, reason);
   AddAnonymous(300);
@@ -118,7 +118,7 @@ TEST_F(HistoryEvictorTest, OrdinaryRecordsGoFirstThenAnonymousSessionsThenRevoca
 }
 
 // A login form keeps its CSRF token in an anonymous session.
-TEST_F(HistoryEvictorTest, AnonymousSessionsSurviveWhenRevocationsFillTheMemory) {
+TEST_F(HistoryEvictorTest, AnonymousSessionsSurviveWhenRevocationHistoryFillsMemory) {
   AddRecords(10'000, SessionEnd::kRevoked);
   AddLogins(2000);
   Lack(1000, EvictionPolicy::kSessionsAnonymousFirst);
@@ -134,7 +134,7 @@ TEST_F(HistoryEvictorTest, AnonymousSessionsSurviveWhenRevocationsFillTheMemory)
   EXPECT_LT(LostRevocations(), 600U) << "a flood gets only a small share";
 }
 
-TEST_F(HistoryEvictorTest, AReplicaDropsOnlyHistoryAndLogsNothing) {
+TEST_F(HistoryEvictorTest, ReplicaEvictsOnlySessionHistoryAndLogsNothing) {
   AddRecords(500, SessionEnd::kRevoked);
   AddRecords(500, SessionEnd::kDestroyed);
   AddAnonymous(100);
@@ -155,7 +155,7 @@ TEST_F(HistoryEvictorTest, AReplicaDropsOnlyHistoryAndLogsNothing) {
 }
 
 // During a flood the primary is at its limit, and a replica may need a little more than that.
-TEST_F(HistoryEvictorTest, AFloodTakesNoRevocationFromAReplica) {
+TEST_F(HistoryEvictorTest, AnonymousSessionFloodEvictsNoRevocationHistoryOnAReplica) {
   AddRecords(100, SessionEnd::kRevoked);
   AddAnonymous(5000);
   shard.BeginFollowing();
@@ -164,7 +164,7 @@ TEST_F(HistoryEvictorTest, AFloodTakesNoRevocationFromAReplica) {
   EXPECT_EQ(LostRevocations(), 0U);
 }
 
-TEST_F(HistoryEvictorTest, AReplicaThatCatchesUpFreesExpiredEntriesInsteadOfRevocations) {
+TEST_F(HistoryEvictorTest, LaggingReplicaFreesExpiredKeysBeforeRevocationHistory) {
   AddRecords(5000, SessionEnd::kRevoked);
   options.limit_bytes = shard.Measure().Counted() * 2;
   SetPolicy(EvictionPolicy::kNone);
@@ -182,7 +182,7 @@ TEST_F(HistoryEvictorTest, AReplicaThatCatchesUpFreesExpiredEntriesInsteadOfRevo
   EXPECT_EQ(LostRevocations(), 0U);
 }
 
-TEST_F(HistoryEvictorTest, AWriteThatCannotFitDropsNothing) {
+TEST_F(HistoryEvictorTest, WriteThatCannotFitEvictsNoSessionHistory) {
   AddRecords(100, SessionEnd::kRevoked);
   AddLogins(5000);
   Lack(0, EvictionPolicy::kSessionsAnonymousFirst);
@@ -191,7 +191,7 @@ TEST_F(HistoryEvictorTest, AWriteThatCannotFitDropsNothing) {
   EXPECT_FALSE(HasLoss());
 }
 
-TEST_F(HistoryEvictorTest, HistoryIsBoundedWhileLoading) {
+TEST_F(HistoryEvictorTest, SessionHistoryMemoryIsBoundedDuringLoading) {
   AddRecords(2000, SessionEnd::kDestroyed);
   Lack(0);
   shard.set_loading(true);
@@ -202,7 +202,7 @@ TEST_F(HistoryEvictorTest, HistoryIsBoundedWhileLoading) {
   }
 }
 
-TEST_F(HistoryEvictorTest, OnlyLastingBuffersDisplaceTheHistoryOfAReplica) {
+TEST_F(HistoryEvictorTest, ReplicaEvictsSessionHistoryOnlyForLongLivedBuffers) {
   AddRecords(100, SessionEnd::kRevoked);
   Lack(0);
   shard.BeginFollowing();
@@ -217,7 +217,7 @@ TEST_F(HistoryEvictorTest, OnlyLastingBuffersDisplaceTheHistoryOfAReplica) {
   EXPECT_EQ(LostRevocations(), 100U);
 }
 
-TEST_F(HistoryEvictorTest, ScatteredSurvivorsDoNotPinThePagesOfDroppedRecords) {
+TEST_F(HistoryEvictorTest, HistoryEvictionCompactsSparseMemoryPages) {
   for (int i = 0; i < 2000; ++i) {
     AddRecords(19, SessionEnd::kDestroyed);
     AddRecords(1, SessionEnd::kRevoked);
@@ -228,7 +228,7 @@ TEST_F(HistoryEvictorTest, ScatteredSurvivorsDoNotPinThePagesOfDroppedRecords) {
   EXPECT_LT(space().history().memory().slab_bytes, before / 4);
 }
 
-TEST_F(HistoryEvictorTest, ALossIsReportedForAsLongAsItsRecordsWouldHaveLasted) {
+TEST_F(HistoryEvictorTest, EvictedHistoryIsReportedUntilItWouldHaveExpired) {
   AddRecords(100, SessionEnd::kDestroyed);
   EXPECT_FALSE(HasLoss());
   Lack(Ordinary());
@@ -241,7 +241,7 @@ TEST_F(HistoryEvictorTest, ALossIsReportedForAsLongAsItsRecordsWouldHaveLasted) 
   EXPECT_FALSE(HasLoss());
 }
 
-TEST_F(HistoryEvictorTest, ALossMigratesWithAnySlot) {
+TEST_F(HistoryEvictorTest, HistoryEvictionMarkerIsCopiedWithAnyMigratedSlot) {
   AddRecords(100, SessionEnd::kDestroyed);
   Lack(Ordinary());
   SweepAll();
@@ -251,7 +251,7 @@ TEST_F(HistoryEvictorTest, ALossMigratesWithAnySlot) {
   EXPECT_TRUE(target.sessions().history().scattered().empty());
 }
 
-TEST_F(HistoryEvictorTest, AllGapsOfASlotMigrate) {
+TEST_F(HistoryEvictorTest, SlotMigrationCopiesTheHistoryTruncationMarkerOfEveryUser) {
   KeepHistory(kHistoryMs, 1);
   for (const char* const user : {"{a}1", "{a}1", "{a}2", "{a}2"})
     End(Create(user), SessionEnd::kDestroyed);

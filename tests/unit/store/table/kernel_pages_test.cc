@@ -50,7 +50,7 @@ class KernelPagesTest : public testing::TestWithParam<size_t> {
   void TearDown() override { fake_page_bytes = 0; }
 };
 
-TEST_P(KernelPagesTest, FreeingASlabPageKeepsItsNeighbours) {
+TEST_P(KernelPagesTest, FreeingASlabPageLeavesAdjacentPagesIntact) {
   PageArena arena;
   std::vector<PageArena::Page> pages;
   for (size_t i = 0; i < 300; ++i) {
@@ -65,7 +65,7 @@ TEST_P(KernelPagesTest, FreeingASlabPageKeepsItsNeighbours) {
   }
 }
 
-TEST_P(KernelPagesTest, AChunkWithOneSlabPageKeepsOneKernelPage) {
+TEST_P(KernelPagesTest, ChunkWithOneUsedSlabPageReleasesAllOtherKernelPages) {
   PageArena arena;
   std::vector<char*> pages(ChunkArena::kChunkBytes / PageArena::kSpans[0]);
   for (char*& page : pages) page = arena.Allocate(0).at;
@@ -75,7 +75,7 @@ TEST_P(KernelPagesTest, AChunkWithOneSlabPageKeepsOneKernelPage) {
 }
 
 // The slices are smaller than a large page, and do not end where it does.
-TEST_P(KernelPagesTest, AHugeBlockReturnsExactlyItsWholePages) {
+TEST_P(KernelPagesTest, FreeingAHugeBlockReleasesOnlyWholeKernelPages) {
   constexpr size_t kBlock = DeferredFree::kBlockBytesMin + 5000;
   void* const block = std::malloc(kBlock);
   const auto start = reinterpret_cast<uintptr_t>(block);

@@ -25,7 +25,7 @@ void ReportToFullLog() {
   ReportFailedAllocations([] { std::fputs(std::exchange(queued, {}).c_str(), stderr); });
 }
 
-TEST(OutOfMemoryDeathTest, TheLastLineFollowsQueuedOnes) {
+TEST(OutOfMemoryDeathTest, OutOfMemoryMessageIsLoggedAfterQueuedLines) {
   const auto fail = [] {
     ReportToFullLog();
     CheckAllocation(false);
@@ -33,7 +33,7 @@ TEST(OutOfMemoryDeathTest, TheLastLineFollowsQueuedOnes) {
   EXPECT_EXIT(fail(), testing::ExitedWithCode(1), "earlier line; Out of memory");
 }
 
-TEST(OutOfMemoryDeathTest, AnAbortWithAStaleErrnoStaysAnAbort) {
+TEST(OutOfMemoryDeathTest, AbortWithAStaleErrnoIsNotReportedAsOutOfMemory) {
   const auto fail = [] {
     ReportToFullLog();
     errno = ENOMEM;

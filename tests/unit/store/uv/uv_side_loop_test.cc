@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-TEST(UvSideLoopTest, RunsAllTasksInOrderBeforeItEnds) {
+TEST(UvSideLoopTest, SideLoopRunsAllTasksInOrderBeforeItStops) {
   std::vector<int> done;
   {
     UvSideLoop side;

@@ -18,7 +18,7 @@ class SortTest : public MemoryLimitTest {
 };
 
 // GET can name one large value again and again. SORT stops before it has collected them all.
-TEST_F(SortTest, StoreCollectsNoMoreThanTheMemoryLimit) {
+TEST_F(SortTest, SortStoreStopsAtTheMemoryLimit) {
   h.Run("SET", "v1", std::string(1'000'000, 'x'));
   for (int i = 0; i < 100; ++i) h.Run("RPUSH", "ones", "1");
   Limit(3'000'000);
@@ -28,7 +28,7 @@ TEST_F(SortTest, StoreCollectsNoMoreThanTheMemoryLimit) {
   EXPECT_EQ(h.Run("EXISTS", "to"), ":0\r\n");
 }
 
-TEST_F(SortTest, APageWithoutSortingIsCountedFromEitherEnd) {
+TEST_F(SortTest, SortByNosortAppliesLimitInBothDirections) {
   for (int i = 0; i < 1000; ++i) h.Run("RPUSH", "l", std::to_string(i));
   EXPECT_EQ(h.Run("SORT", "l", "BY", "nosort", "LIMIT", "998", "5"),
             "*2\r\n$3\r\n998\r\n$3\r\n999\r\n");
@@ -37,7 +37,7 @@ TEST_F(SortTest, APageWithoutSortingIsCountedFromEitherEnd) {
 }
 
 // Redis 7.0 overflows here. The error is that of later versions.
-TEST_F(SortTest, LposRefusesARankThatHasNoNegation) {
+TEST_F(SortTest, LposRejectsTheMinimumIntegerAsRank) {
   EXPECT_EQ(h.Run("LPOS", "l", "a", "RANK", "-9223372036854775808"),
             "-ERR value is out of range, value must between -9223372036854775807 and "
             "9223372036854775807\r\n");

@@ -27,7 +27,7 @@ class ExpiryBacklogTest : public testing::Test {
   Harness h{{RegisterAllModules}};
 };
 
-TEST_F(ExpiryBacklogTest, CountsAreExactWithoutWaitingForTheSweep) {
+TEST_F(ExpiryBacklogTest, SessionCountsExcludeExpiredSessionsBeforeTheyAreFreed) {
   h.Run("SESSION.POLICY", "web", "SET", "max-sessions", "2");
   EXPECT_THAT(h.Run("SESSION.STATS"), Counts("live", 1));
   EXPECT_THAT(h.Run("SESSION.NAMESPACES"), testing::HasSubstr("web"));
@@ -37,7 +37,7 @@ TEST_F(ExpiryBacklogTest, CountsAreExactWithoutWaitingForTheSweep) {
   EXPECT_THAT(h.Run("SESSION.STATS"), Counts("revoked", 2));
 }
 
-TEST_F(ExpiryBacklogTest, LoginsLogoutsAndOtherNamespacesDoNotWait) {
+TEST_F(ExpiryBacklogTest, ExpiryBacklogDoesNotDelayLoginsLogoutsOrOtherNamespaces) {
   EXPECT_THAT(h.Run("SESSION.CREATE", "web", "ana", "MAX", "2", "REJECT"),
               testing::HasSubstr("token"));
   h.Run("SESSION.ANON", "blog");
@@ -46,13 +46,13 @@ TEST_F(ExpiryBacklogTest, LoginsLogoutsAndOtherNamespacesDoNotWait) {
   EXPECT_THAT(h.Run("SESSION.STATS"), Counts("revoked", 2));
 }
 
-TEST_F(ExpiryBacklogTest, AScriptGetsTheExactCountAtOnce) {
+TEST_F(ExpiryBacklogTest, RevokeallInAScriptReturnsTheExactCountImmediately) {
   EXPECT_EQ(h.Run("EVAL", "return redis.call('SESSION.REVOKEALL', 'web')", "0"), ":1\r\n");
   Sweep();
   EXPECT_THAT(h.Run("SESSION.STATS"), Counts("revoked", 1));
 }
 
-TEST_F(ExpiryBacklogTest, ARecountOfMovedSlotsEndsWithoutTheSweep) {
+TEST_F(ExpiryBacklogTest, SessionRecountAfterSlotMigrationDoesNotWaitForExpiry) {
   h.Run("SESSION.CREATE", "web", "bob");
   const SlotSet own = ~SlotSet().set(SlotOf("ana"));
   const SlotSet held;

@@ -35,7 +35,7 @@ class SessionByIdTest : public ::testing::Test {
   Harness h{RegisterSession};
 };
 
-TEST_F(SessionByIdTest, SaveCreatesThenMergesOrReplaces) {
+TEST_F(SessionByIdTest, SessionSaveCreatesMergesAndReplacesFields) {
   EXPECT_EQ(Save("XX"), kNil);
   const std::string handle = Save("IDLE", "100", "FIELDS", "2", "a", "1", "b", "2");
   EXPECT_EQ(h.Run("SESSION.LOAD", "shop", kId), "*9\r\n" + Bulk(kId) + ":100\r\n:5000\r\n" +
@@ -49,14 +49,14 @@ TEST_F(SessionByIdTest, SaveCreatesThenMergesOrReplaces) {
 }
 
 // Applications see the order of their keys, for example in the JSON that they print.
-TEST_F(SessionByIdTest, OrderPutsNamedFieldsFirstAndKeepsTheOthers) {
+TEST_F(SessionByIdTest, SessionSaveOrderOptionMovesTheNamedFieldsToTheFront) {
   Save("FIELDS", "3", "a", "1", "b", "2", "c", "3");
   Save("DEL", "1", "a");
   Save("FIELDS", "1", "a", "4", "ORDER", "3", "c", "gone", "a");
   EXPECT_EQ(Load(), (Texts{"", "c", "3", "a", "4", "b", "2"}));
 }
 
-TEST_F(SessionByIdTest, OnlySaveExtendsAndNoAbsoluteTimeoutApplies) {
+TEST_F(SessionByIdTest, SessionSaveExtendsTheSessionIndefinitelyButLoadDoesNot) {
   Policy("abs", "100", "anon-abs", "100");
   Save("IDLE", "100", "USER", "ana");
   for (int i = 0; i < 3; ++i) {
@@ -70,7 +70,7 @@ TEST_F(SessionByIdTest, OnlySaveExtendsAndNoAbsoluteTimeoutApplies) {
   EXPECT_EQ(Load(), Texts{});
 }
 
-TEST_F(SessionByIdTest, APresetStillEndsALogin) {
+TEST_F(SessionByIdTest, PolicyPresetTimeoutsApplyToSessionSave) {
   Save("IDLE", "86400", "USER", "ana");
   Policy("preset", "aal3");
   h.clock.Advance(901 * kSecondMs);
@@ -79,7 +79,7 @@ TEST_F(SessionByIdTest, APresetStillEndsALogin) {
   EXPECT_EQ(h.Run("SESSION.REVOKE", "shop", "ana", "ALL"), ":0\r\n");
 }
 
-TEST_F(SessionByIdTest, ASaveForAnEndedSessionReachesNoLaterOne) {
+TEST_F(SessionByIdTest, LateSessionSaveDoesNotAffectANewSessionWithTheSameId) {
   const std::vector<Texts> endings = {
       {"SESSION.DESTROY", std::string(kId), "NS", "shop"},
       {"SESSION.REVOKE", "shop", "ana", "ALL"},
@@ -100,7 +100,7 @@ TEST_F(SessionByIdTest, ASaveForAnEndedSessionReachesNoLaterOne) {
 }
 
 // A session that is taken over from another store must not return after its logout.
-TEST_F(SessionByIdTest, OnlyNxRespectsATombstone) {
+TEST_F(SessionByIdTest, SessionSaveRespectsTombstonesOnlyWithNx) {
   Save();
   h.Run("SESSION.DESTROY", kId);
   EXPECT_EQ(Save("NX"), kNil);
@@ -110,7 +110,7 @@ TEST_F(SessionByIdTest, OnlyNxRespectsATombstone) {
               testing::StartsWith("-REVOKED"));
 }
 
-TEST_F(SessionByIdTest, AnotherUserEndsTheLoginAndKeepsTheData) {
+TEST_F(SessionByIdTest, SessionSaveWithADifferentUserEndsThePreviousLogin) {
   Policy("history", "100");
   const std::string anonymous = Save("FIELDS", "1", "cart", "tea");
   EXPECT_EQ(Save("USER", "ana"), anonymous) << "concurrent anonymous writes still merge";
@@ -126,7 +126,7 @@ TEST_F(SessionByIdTest, AnotherUserEndsTheLoginAndKeepsTheData) {
     EXPECT_THAT(BulksIn(h.Run("SESSION.ENDED", "shop", user)), testing::Contains("logout"));
 }
 
-TEST_F(SessionByIdTest, ARepeatedEndSucceedsWithoutAnotherWrite) {
+TEST_F(SessionByIdTest, SessionSaveLogoutAndRestartAreIdempotent) {
   for (const char* const how : {"LOGOUT", "RESTART"}) {
     const std::string handle = Save("USER", "ana", "REPLACE");
     const std::string next = Save("IFHANDLE", handle, how, "FIELDS", "1", "flash", "bye");
@@ -137,7 +137,7 @@ TEST_F(SessionByIdTest, ARepeatedEndSucceedsWithoutAnotherWrite) {
   }
 }
 
-TEST_F(SessionByIdTest, AnIdOfAnyLengthHasOneSessionInEachNamespace) {
+TEST_F(SessionByIdTest, SessionIdsOfAnyLengthAreScopedToTheirNamespace) {
   for (const std::string& id : {std::string(), std::string("7"), std::string(5000, 'x')}) {
     for (const char* const ns : {"shop", "wiki", "blog"})
       h.Run("SESSION.SAVE", ns, id, "USER", "ana", "FIELDS", "1", "ns", ns);
@@ -152,7 +152,7 @@ TEST_F(SessionByIdTest, AnIdOfAnyLengthHasOneSessionInEachNamespace) {
   }
 }
 
-TEST_F(SessionByIdTest, AReplacedTokenGainsNoLogin) {
+TEST_F(SessionByIdTest, SessionSaveCannotLogInASessionThroughItsRotatedToken) {
   const std::string next = "the-next-id-of-the-framework-0123";
   Save("FIELDS", "1", "a", "1");
   h.Run("SESSION.ROTATE", kId, "TO", next, "GRACE", "1000");
@@ -163,7 +163,7 @@ TEST_F(SessionByIdTest, AReplacedTokenGainsNoLogin) {
   EXPECT_EQ(Load("shop", next), (Texts{"", "a", "1"}));
 }
 
-TEST_F(SessionByIdTest, ARefusedLoginChangesNothing) {
+TEST_F(SessionByIdTest, SessionSaveChangesNothingIfTheLoginIsRefused) {
   h.Run("SESSION.REVOKE", "shop", "bob", "ALL");
   h.Run("SESSION.CREATE", "shop", "cy");
   Save("USER", "ana");
@@ -177,7 +177,7 @@ TEST_F(SessionByIdTest, ARefusedLoginChangesNothing) {
   EXPECT_EQ(Save("RESTART", "REPLACE", "USER", "dan").size(), 16U);
 }
 
-TEST_F(SessionByIdTest, AJoinedReplyIsSeparatedByAByteThatItsElementsLack) {
+TEST_F(SessionByIdTest, JoinedReplyUsesASeparatorThatOccursInNoElement) {
   const std::string value = {0, 1, 3};
   const std::string handle = Save("IDLE", "100", "USER", "ana", "META", "1", "ip", "::1", "FIELDS",
                                   "2", value, "", "n", "7");
@@ -199,7 +199,7 @@ TEST_F(SessionByIdTest, AJoinedReplyIsSeparatedByAByteThatItsElementsLack) {
   EXPECT_THAT(h.Run("SESSION.GET", kId, "JOINED", "MARK"), testing::StartsWith("-ERR JOINED"));
 }
 
-TEST_F(SessionByIdTest, BadOptionsAreNamed) {
+TEST_F(SessionByIdTest, SessionSaveAndLoadExplainInvalidOptions) {
   EXPECT_EQ(Save("IFHANDLE", "x"), "-ERR IFHANDLE needs a handle, which has 16 characters\r\n");
   EXPECT_EQ(Save("USER", "ana", "LOGOUT"), "-ERR USER and LOGOUT cannot be used together\r\n");
   EXPECT_EQ(h.Run("SESSION.LOAD", "", kId), "-ERR ns must not be empty\r\n");

@@ -49,7 +49,7 @@ class SessionSocketsTest : public ::testing::Test {
   std::string handle;
 };
 
-TEST_F(SessionSocketsTest, NoReuseReportsWhenTheTokenWasReplaced) {
+TEST_F(SessionSocketsTest, NoreuseOptionReportsARotatedTokenWithoutRevokingTheSession) {
   Rotate();
   EXPECT_TRUE(h.Run("SESSION.GET", first, "NOREUSE").starts_with("-REPLACED 120000 "));
   EXPECT_EQ(h.Run("SESSION.GET", first, "NOREUSE", "NS", "blog"), "$-1\r\n");
@@ -58,7 +58,7 @@ TEST_F(SessionSocketsTest, NoReuseReportsWhenTheTokenWasReplaced) {
   EXPECT_EQ(h.Run("SESSION.GET", first, "NOREUSE"), "$-1\r\n");
 }
 
-TEST_F(SessionSocketsTest, FollowReachesTheSessionThroughEightRenewals) {
+TEST_F(SessionSocketsTest, FollowOptionFindsTheSessionAfterEightRotations) {
   for (int i = 0; i < 8; ++i) Rotate();
   EXPECT_EQ(h.Run("SESSION.SET", first, "FOLLOW", "FIELDS", "1", "n", "1"), ":2\r\n");
   EXPECT_EQ(h.Run("SESSION.INCR", first, "n", "1", "FOLLOW", "NS", "shop"), ":2\r\n");
@@ -69,7 +69,7 @@ TEST_F(SessionSocketsTest, FollowReachesTheSessionThroughEightRenewals) {
   EXPECT_NE(h.Run("SESSION.WHY", newest).find(Bulk("logout")), std::string::npos);
 }
 
-TEST_F(SessionSocketsTest, FollowStopsAtARotationWithoutAGracePeriod) {
+TEST_F(SessionSocketsTest, FollowOptionStopsAtARotationWithoutAGracePeriod) {
   for (const std::vector<std::string>& options :
        {std::vector<std::string>{"REAUTH"}, {"GRACE", "0"}, {"USER", "ana", "GRACE", "10"}}) {
     LogIn();
@@ -83,7 +83,7 @@ TEST_F(SessionSocketsTest, FollowStopsAtARotationWithoutAGracePeriod) {
 }
 
 // The renewal of an anonymous session may be a login that the server does not know of.
-TEST_F(SessionSocketsTest, FollowReachesNoAnonymousSessionAndNoLaterLogin) {
+TEST_F(SessionSocketsTest, FollowOptionIgnoresAnonymousSessionsAndLaterLogins) {
   first = newest = BulksIn(h.Run("SESSION.ANON", "shop")).at(1);
   Rotate();
   ExpectOutOfReach();
@@ -91,7 +91,7 @@ TEST_F(SessionSocketsTest, FollowReachesNoAnonymousSessionAndNoLaterLogin) {
   ExpectOutOfReach();
 }
 
-TEST_F(SessionSocketsTest, FollowCanDestroyWhatItsLogoutHasLeft) {
+TEST_F(SessionSocketsTest, FollowOptionCanDestroyASessionAfterLoggingItOut) {
   Rotate();
   EXPECT_EQ(h.Run("SESSION.SET", first, "FOLLOW", "LOGOUT"), ":2\r\n");
   ExpectOutOfReach();
@@ -99,7 +99,7 @@ TEST_F(SessionSocketsTest, FollowCanDestroyWhatItsLogoutHasLeft) {
   EXPECT_FALSE(IsLive());
 }
 
-TEST_F(SessionSocketsTest, ExceptHandleSparesItsSession) {
+TEST_F(SessionSocketsTest, SessionRevokeKeepsTheSessionNamedByExcepthandle) {
   h.Run("SESSION.CREATE", "shop", "ana");
   EXPECT_EQ(h.Run("SESSION.REVOKE", "shop", "ana", "ALL", "EXCEPTHANDLE", "short"),
             "-ERR EXCEPTHANDLE needs a handle, which has 16 characters\r\n");

@@ -32,7 +32,7 @@ class StalePrimaryTest : public testing::Test {
   UserChecks checks{rpc};
 };
 
-TEST_F(StalePrimaryTest, CommandsThatCouldMissASessionTimeOutWithoutEffect) {
+TEST_F(StalePrimaryTest, UserSessionCommandsTimeOutWithoutEffectIfTheTopologyIsStale) {
   const uint64_t records = h.Records();
   for (const auto& args :
        std::vector<std::vector<std::string>>{{"SESSION.LIST", "web", "ana"},
@@ -49,7 +49,7 @@ TEST_F(StalePrimaryTest, CommandsThatCouldMissASessionTimeOutWithoutEffect) {
   EXPECT_EQ(h.Records(), records);
 }
 
-TEST_F(StalePrimaryTest, ARevocationWaitsForTheTopologyAndAPlainLoginDoesNot) {
+TEST_F(StalePrimaryTest, RevocationWaitsForACurrentTopologyButAPlainLoginDoesNot) {
   EXPECT_THAT(h.Run("SESSION.CREATE", "web", "ana"), testing::HasSubstr("token"));
   EXPECT_EQ(h.Run("SESSION.REVOKE", "web", "ana", "ALL"), "");
   cluster.is_current = true;

@@ -35,14 +35,14 @@ class RemoteCallsTest : public TwoPrimariesTest {
                          .on_timeout = [this](bool /*was_sent*/) { outcome += "timeout"; }};
 };
 
-TEST_F(RemoteCallsTest, BacksOffUntilTheDeadline) {
+TEST_F(RemoteCallsTest, RemoteCallRetriesWithBackoffUntilItTimesOut) {
   a.rpc.calls.Start("call", call);
   RunFor(2 * kOtherShardMs);
   EXPECT_EQ(received, std::vector<uint64_t>(5, 1));
   EXPECT_EQ(outcome, "timeout");
 }
 
-TEST_F(RemoteCallsTest, AnOrderedCallTakesOnlyTheNewestReply) {
+TEST_F(RemoteCallsTest, OrderedRemoteCallAcceptsOnlyTheReplyToItsLatestAttempt) {
   call.execute_here = [] { return std::string(); };
   a.rpc.calls.Start("call", call);
   RunFor(300);
@@ -52,7 +52,7 @@ TEST_F(RemoteCallsTest, AnOrderedCallTakesOnlyTheNewestReply) {
   EXPECT_EQ(outcome, "new");
 }
 
-TEST_F(RemoteCallsTest, ARequestWaitsForItsLevel) {
+TEST_F(RemoteCallsTest, RemoteCallIsSentOnlyAfterEarlierWritesAreCommitted) {
   a.shard.replica_acks().set_commit_index(0);
   WriteBatch batch;
   batch.Delete(0, a.shard.keys().Ref("key"));
@@ -65,7 +65,7 @@ TEST_F(RemoteCallsTest, ARequestWaitsForItsLevel) {
   EXPECT_EQ(received.size(), 1U);
 }
 
-TEST_F(RemoteCallsTest, RequestsAndRepliesOutlastAPause) {
+TEST_F(RemoteCallsTest, RemoteCallsResumeAfterAWritePause) {
   b.rpc.may_write = false;
   a.rpc.calls.Start("call", call);
   RunFor(100);

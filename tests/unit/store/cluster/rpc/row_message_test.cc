@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-TEST(RowMessageTest, RequestsHaveTheirBytesAndMustBeWhole) {
+TEST(RowMessageTest, RowRequestEncodingIsStableAndTruncationIsDetected) {
   const RowRequest request{RowRequest::Operation::kPutRow, "web",  "12", "7",
                            {FriendState::kSent, 1000},     {3, 42}};
   const std::string bytes = Encode(request);
@@ -19,7 +19,7 @@ TEST(RowMessageTest, RequestsHaveTheirBytesAndMustBeWhole) {
     EXPECT_FALSE(DecodeRowRequests(bytes.substr(0, size))) << size;
 }
 
-TEST(RowMessageTest, AnOfferMustBeWholeAndHaveWellFormedOps) {
+TEST(RowMessageTest, ValueOfferDecodingRejectsTruncatedOrMalformedOperations) {
   WriteBatch ops;
   ops.PutString(0, {"v", {}}, "cart", 5000);
   RowRequest request{.operation = RowRequest::Operation::kTakeValue,
@@ -34,7 +34,7 @@ TEST(RowMessageTest, AnOfferMustBeWholeAndHaveWellFormedOps) {
   EXPECT_FALSE(DecodeRowRequests(Encode(request)));
 }
 
-TEST(RowMessageTest, AnswersHaveTheirBytesAndNoneIsATimeout) {
+TEST(RowMessageTest, RowAnswerEncodingIsStableAndCannotCarryATimeout) {
   const RowAnswer answer{RowAnswer::Verdict::kTaken, "x", 5, {3, 42}};
   EXPECT_EQ(Encode(answer), "\x03\x2a\x03\x05\x01x");
   EXPECT_EQ(DecodeRowAnswers(Encode(answer))->at(0), answer);

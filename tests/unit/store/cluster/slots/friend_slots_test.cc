@@ -29,7 +29,7 @@ void MoveAllPlanned(Topology& topology) {
 }
 
 // Older builds must read the document until a shard is dedicated.
-TEST(FriendSlotsTest, SeparatingThemChangesOnlyTheFormat) {
+TEST(FriendSlotsTest, SeparatingFriendSlotsKeepsTheirOwners) {
   Topology topology = TwoHalves();
   topology.shards[0].transfer = {1, 1, {{5, 9}}};
   const SlotSet own = SlotsOwnedBy(topology, 0);
@@ -46,7 +46,7 @@ TEST(FriendSlotsTest, SeparatingThemChangesOnlyTheFormat) {
   EXPECT_EQ((*DecodeTopology(bytes))->topology, topology);
 }
 
-TEST(FriendSlotsTest, TheyGoToTheDedicatedShardAndBack) {
+TEST(FriendSlotsTest, FriendSlotsMoveToADedicatedShardAndBack) {
   Topology topology = TwoHalves();
   SeparateFriendSlots(topology);
   topology.shards[1].dedicated = true;
@@ -60,7 +60,7 @@ TEST(FriendSlotsTest, TheyGoToTheDedicatedShardAndBack) {
   EXPECT_EQ(CountSlots(topology.friend_slots, 0), kSlotCount / 2);
 }
 
-TEST(FriendSlotsTest, ADedicatedShardTakesAllIfNoOtherCan) {
+TEST(FriendSlotsTest, DedicatedShardTakesAllSlotsIfNoOtherShardRemains) {
   Topology topology = TwoHalves();
   SeparateFriendSlots(topology);
   topology.shards[1].dedicated = topology.shards[0].leaves = true;

@@ -37,21 +37,21 @@ class SlotRestTest : public testing::Test {
 };
 
 // The tool syncs a file before it asks the next node, and a large one takes longer.
-TEST_F(SlotRestTest, LastsAsLongAgainAsTheFileAndTheGrace) {
+TEST_F(SlotRestTest, MigrationPauseLastsTwiceTheDownloadTimePlusAGracePeriod) {
   EXPECT_TRUE(RestsFor(60'000, true));
   EXPECT_TRUE(RestsFor(60'000 + MigrationPause::kGraceMs - 100, false));
   EXPECT_FALSE(RestsFor(100, false));
   EXPECT_EQ(topology.settings.size(), 1U);
 }
 
-TEST_F(SlotRestTest, OnlyANewValueProlongsIt) {
+TEST_F(SlotRestTest, MigrationPauseIsExtendedOnlyByANewRequest) {
   EXPECT_TRUE(RestsFor(MigrationPause::kGraceMs - 100, false));
   topology.settings[MigrationPause::SettingOf(1)] = "second";
   EXPECT_TRUE(RestsFor(2000, false));
   EXPECT_FALSE(RestsFor(MigrationPause::kGraceMs, true));
 }
 
-TEST_F(SlotRestTest, ThatOfAnotherNodeEndsWhenTheNodeIsGone) {
+TEST_F(SlotRestTest, MigrationPauseEndsWhenTheRequestingNodeIsGone) {
   topology.settings = {{MigrationPause::SettingOf(2), "x"}};
   EXPECT_TRUE(RestsFor(60'000, false));
   since_contact_ms = MigrationPause::kGraceMs;

@@ -135,7 +135,7 @@ struct MovingSessions {
   std::vector<std::string> ids;
 };
 
-TEST(MovingSessionsTest, TheCopyHasEveryTokenAndRecord) {
+TEST(MovingSessionsTest, SlotMigrationCopiesEveryTokenAndHistoryRecord) {
   for (uint64_t seed = 1; seed <= SeedCount(100) && !HasFailure(); ++seed) {
     MovingSessions move(seed);
     for (int i = 0; i < 40; ++i) move.Change();
@@ -157,7 +157,7 @@ TEST(MovingSessionsTest, TheCopyHasEveryTokenAndRecord) {
 }
 
 // The receiver may have missed a revocation while it had no slots, or have got one first.
-TEST(MovingSessionsTest, TheLaterRevocationCounts) {
+TEST(MovingSessionsTest, SlotMigrationKeepsTheLaterOfTwoRevocationTimes) {
   for (const std::string_view user : {kEveryUser, std::string_view("a")}) {
     for (const TimeMs later_ms : {-5, 5}) {
       MovingSessions move(1);
@@ -174,7 +174,7 @@ TEST(MovingSessionsTest, TheLaterRevocationCounts) {
   }
 }
 
-TEST(MovingSessionsTest, ErasingTheHistoryVoidsTheCopy) {
+TEST(MovingSessionsTest, ErasingSessionHistoryInvalidatesARunningSlotMigration) {
   MovingSessions move(1);
   const SlotSender sender(move.from.keys, move.slots, 1, true);
   for (const TimeMs history_ms : {kDayMs, TimeMs{0}}) {
@@ -186,7 +186,7 @@ TEST(MovingSessionsTest, ErasingTheHistoryVoidsTheCopy) {
 }
 
 // ROTATE ... TO has brought the session to slot c before the copy of its old slot arrives.
-TEST(MovingSessionsTest, AStaleCopyDisplacesNeitherTheSessionNorItsRecord) {
+TEST(MovingSessionsTest, StaleMigratedSessionOverwritesNeitherTheLiveSessionNorItsHistory) {
   MovingSessions move(1);
   const std::string id = move.NewId("{c}");
   move.Put(id, "a");
@@ -211,7 +211,7 @@ TEST(MovingSessionsTest, AStaleCopyDisplacesNeitherTheSessionNorItsRecord) {
   EXPECT_FALSE(DisplacesTwin(move.space, now + kMinuteMs, none, op, now + kMinuteMs));
 }
 
-TEST(MovingSessionsTest, AnEarlierIdIsRefusedForTheLifetimeOfItsSession) {
+TEST(MovingSessionsTest, MigratedOldIdIsRememberedForTheLifetimeOfItsSession) {
   MovingSessions move(1);
   const std::string id = move.NewId("{a}");
   move.Put(id, "c");
@@ -222,7 +222,7 @@ TEST(MovingSessionsTest, AnEarlierIdIsRefusedForTheLifetimeOfItsSession) {
   EXPECT_EQ(move.copy.Find(KeyOfToken(id), end - 1).elsewhere, session);
 }
 
-TEST(MovingSessionsTest, AnEarlierIdLeadsToTheLastTokenOfAParkedSession) {
+TEST(MovingSessionsTest, MigratedOldIdPointsToTheLatestTokenOfASessionInTransit) {
   MovingSessions move(1);
   const std::string id = move.NewId("{a}");
   move.Put(id, "c");
@@ -240,7 +240,7 @@ TEST(MovingSessionsTest, AnEarlierIdLeadsToTheLastTokenOfAParkedSession) {
 }
 
 // A change of the copy that waits for the sweep would be lost.
-TEST(MovingSessionsTest, AnEarlierIdLeavesAMovedSessionToItsOwner) {
+TEST(MovingSessionsTest, OldIdCannotChangeASessionThatMovedToAnotherShard) {
   MovingSessions move(1);
   const std::string id = move.NewId("{c}");
   move.Put(id, "a");

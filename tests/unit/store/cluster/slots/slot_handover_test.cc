@@ -77,14 +77,14 @@ class SlotHandoverTest : public testing::Test {
   }
 };
 
-TEST_F(SlotHandoverTest, BothShardsSyncEvenIfTheDiskIsSlow) {
+TEST_F(SlotHandoverTest, SlotHandoverWaitsForFsyncOnBothShards) {
   ASSERT_TRUE(Move(1000));
   EXPECT_TRUE(from.shard->HasReached(AckLevel::kDisk, from.shard->last_change()));
   EXPECT_TRUE(to.shard->HasReached(AckLevel::kDisk, to.shard->last_change()));
   EXPECT_EQ(to.shard->keys().Size(0), 1U);
 }
 
-TEST_F(SlotHandoverTest, APausedShardTakesNothing) {
+TEST_F(SlotHandoverTest, SlotHandoverWaitsWhileTheTargetIsPaused) {
   receiver.may_write = false;
   EXPECT_FALSE(Move(50));
   EXPECT_FALSE(sending.is_full());
@@ -94,7 +94,7 @@ TEST_F(SlotHandoverTest, APausedShardTakesNothing) {
 }
 
 // In a scattered namespace, a mark refuses logins under the ids of every slot.
-TEST_F(SlotHandoverTest, TheSweepLeavesRevocations) {
+TEST_F(SlotHandoverTest, SlotCleanupKeepsRevocationTimes) {
   RevokeAtReceiver();
   sweeper.Add(~SlotSet());
   while (sweeper.Step()) continue;

@@ -88,7 +88,7 @@ class MovingCluster {
   uint32_t moved_ = 0;
 };
 
-TEST(SlotRangesTest, ShardsThatAreFoundedAtOnceHaveOneRangeEach) {
+TEST(SlotRangesTest, ShardsCreatedTogetherGetOneSlotRangeEach) {
   for (size_t shards = 2; shards <= 12; ++shards) {
     MovingCluster cluster(shards);
     while (cluster.topology.shards.size() < shards) cluster.AddShard();
@@ -97,7 +97,7 @@ TEST(SlotRangesTest, ShardsThatAreFoundedAtOnceHaveOneRangeEach) {
   }
 }
 
-TEST(SlotRangesTest, ShardsThatJoinOneAfterAnotherHaveFewRanges) {
+TEST(SlotRangesTest, ShardsAddedOneByOneGetFewSlotRanges) {
   std::map<size_t, size_t> most;
   for (uint64_t seed = 0; seed < SeedCount(8); ++seed) {
     SCOPED_TRACE(testing::Message() << "seed " << seed);
@@ -112,7 +112,7 @@ TEST(SlotRangesTest, ShardsThatJoinOneAfterAnotherHaveFewRanges) {
   for (const auto& [shards, ranges] : most) std::printf("%zu shards: %zu ranges\n", shards, ranges);
 }
 
-TEST(SlotRangesTest, ShardsThatJoinWhileSlotsMoveHaveFewRanges) {
+TEST(SlotRangesTest, ShardsAddedDuringMigrationGetFewSlotRanges) {
   size_t most = 0;
   for (uint64_t seed = 0; seed < SeedCount(22); ++seed) {
     MovingCluster cluster(seed);
@@ -128,7 +128,7 @@ TEST(SlotRangesTest, ShardsThatJoinWhileSlotsMoveHaveFewRanges) {
   std::printf("at most %zu ranges\n", most);
 }
 
-TEST(SlotRangesTest, DrainingAndReweighingMoveTheFewestSlotsAndKeepRangesFew) {
+TEST(SlotRangesTest, DrainAndReweighMoveTheFewestSlotsAndLimitFragmentation) {
   size_t most = 0;
   for (uint64_t seed = 0; seed < SeedCount(2); ++seed) {
     SCOPED_TRACE(testing::Message() << "seed " << seed);
@@ -146,7 +146,7 @@ TEST(SlotRangesTest, DrainingAndReweighingMoveTheFewestSlotsAndKeepRangesFew) {
   std::printf("at most %zu ranges\n", most);
 }
 
-TEST(SlotRangesTest, FriendSlotsHaveFewRangesToo) {
+TEST(SlotRangesTest, FriendSlotsStayInFewRangesAsShardsAreAdded) {
   MovingCluster cluster(1);
   SeparateFriendSlots(cluster.topology);
   for (int shard = 1; shard < 12; ++shard) {
@@ -160,7 +160,7 @@ TEST(SlotRangesTest, FriendSlotsHaveFewRangesToo) {
 }
 
 // Nodes of build 6 plan by the ring. While one is there, all do.
-TEST(SlotRangesTest, AnUpgradeMovesNothingAndLaterChangesJoinRanges) {
+TEST(SlotRangesTest, UpgradeMovesNoSlotsAndLaterRebalancingMergesRanges) {
   MovingCluster cluster(1, 6);
   cluster.AddShard();
   cluster.AddShard();
@@ -185,7 +185,7 @@ TEST(SlotRangesTest, AnUpgradeMovesNothingAndLaterChangesJoinRanges) {
 
 // Shards replan before each transfer and in any order, yet must arrive at the forecast. With
 // ranges, only the counts are independent of that order.
-TEST(SlotPlacementTest, JoinsEndExactlyAsForecast) {
+TEST(SlotPlacementTest, AddedShardsGetExactlyTheForecastSlots) {
   for (uint64_t seed = 0; seed < SeedCount(6); ++seed) {
     MovingCluster cluster(seed);
     SCOPED_TRACE(testing::Message() << "seed " << seed);
@@ -205,7 +205,7 @@ TEST(SlotPlacementTest, JoinsEndExactlyAsForecast) {
   }
 }
 
-TEST(SlotPlacementTest, ThreeShardsHaveFewRangesWheneverTheThirdJoins) {
+TEST(SlotPlacementTest, RingPlacementKeepsFewRangesIfAThirdShardJoinsDuringMigration) {
   for (uint64_t steps = 0; steps < 30; ++steps) {
     MovingCluster cluster(steps);
     cluster.Place(kPlaceByRing);
@@ -218,7 +218,7 @@ TEST(SlotPlacementTest, ThreeShardsHaveFewRangesWheneverTheThirdJoins) {
   }
 }
 
-TEST(SlotPlacementTest, ChangingThePlacementAddsNoMove) {
+TEST(SlotPlacementTest, ChangingThePlacementModeMovesNoExtraSlots) {
   MovingCluster cluster(1);
   for (int round = 0; round < 6; ++round) {
     cluster.Place(round % 2 == 0 ? kPlaceByRing : kPlaceByRanges);
@@ -233,7 +233,7 @@ TEST(SlotPlacementTest, ChangingThePlacementAddsNoMove) {
   }
 }
 
-TEST(SlotPlacementTest, AnUpgradeDuringARebalanceKeepsThePlacement) {
+TEST(SlotPlacementTest, UpgradeDuringARebalanceKeepsThePlacementMode) {
   for (const uint32_t build : {3U, 7U}) {
     MovingCluster cluster(1, build);
     const Topology forecast = ForecastGrowth(cluster.topology, 2);
@@ -250,7 +250,7 @@ TEST(SlotPlacementTest, AnUpgradeDuringARebalanceKeepsThePlacement) {
   }
 }
 
-TEST(SlotPlacementTest, AnOlderNodeOverridesTheSettingUntilItIsUpgraded) {
+TEST(SlotPlacementTest, RingPlacementTakesEffectOnlyAfterAllNodesAreUpgraded) {
   MovingCluster cluster(1, 7);
   cluster.Place(kPlaceByRing);
   EXPECT_EQ(SlotPlacementOf(cluster.topology).name(), "ranges");
@@ -258,7 +258,7 @@ TEST(SlotPlacementTest, AnOlderNodeOverridesTheSettingUntilItIsUpgraded) {
   EXPECT_EQ(RingOf(cluster.topology).nodes().size(), 8U);
 }
 
-TEST(SlotPlacementTest, RangesOfGrowingClusters) {
+TEST(SlotPlacementTest, SlotRangesOfGrowingClustersStayBoundedInNumber) {
   for (const SlotPlacement& placement : {kPlaceByRing, kPlaceByRanges}) {
     MovingCluster cluster(1);
     cluster.Place(placement);

@@ -50,14 +50,14 @@ class CopyOfSlots {
 };
 
 // An intset spells each member out in a buffer, which the next member overwrites.
-TEST(SlotSenderTest, ASetOfIntegersArrivesWhole) {
+TEST(SlotSenderTest, SlotMigrationCopiesAnIntegerSetCompletely) {
   KeyspaceLog log;
   log.SetAdd("k", {"1", "22", "333"});
   EXPECT_EQ(CopyOfSlots(log).Level()[0].at("k"), "set 1 22 333");
 }
 
 // Otherwise two shards that send slots to each other would hand the op back and forth for ever.
-TEST(SlotSenderTest, AnErasedHistoryConcernsOnlyTheSlotsThatCome) {
+TEST(SlotSenderTest, SlotMigrationErasesSessionHistoryOnlyInTheIncomingSlots) {
   KeyspaceLog log;
   SlotSet coming;
   for (const char* const token : {"comes", "stays"}) {
@@ -92,7 +92,7 @@ TEST(SlotSenderTest, AnErasedHistoryConcernsOnlyTheSlotsThatCome) {
             KeyOfToken("stays"));
 }
 
-TEST(SlotSenderTest, LargeValuesGetTheirChangesAndAtLastTheirDeadlines) {
+TEST(SlotSenderTest, SlotMigrationSendsChangesToLargeValuesAndTheirExpiryTimesLast) {
   KeyspaceLog log;
   const std::string filler(100, 'x');
   for (int i = 0; i < 3000; ++i) {
@@ -123,7 +123,7 @@ TEST(SlotSenderTest, LargeValuesGetTheirChangesAndAtLastTheirDeadlines) {
 }
 
 // Each op of a busy list would begin its copy anew, if that did not follow the list's changes.
-TEST(SlotSenderTest, BusyListsAndSortedSetsFinishMoving) {
+TEST(SlotSenderTest, SlotMigrationFinishesWhileListsAndSortedSetsKeepChanging) {
   for (uint64_t seed = 1; seed <= SeedCount(5); ++seed) {
     KeyspaceLog log;
     SeededRandom random(seed);
@@ -152,7 +152,7 @@ TEST(SlotSenderTest, BusyListsAndSortedSetsFinishMoving) {
   }
 }
 
-TEST(SlotSenderTest, TheCopyEndsEqualWhateverChanges) {
+TEST(SlotSenderTest, SlotMigrationProducesAnExactCopyUnderRandomWrites) {
   uint64_t finished = 0;
   for (uint64_t seed = 1; seed <= SeedCount(20); ++seed) {
     KeyspacePlayer player(seed);

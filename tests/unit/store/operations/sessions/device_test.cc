@@ -44,12 +44,12 @@ class DeviceTest : public SessionTest {
   const std::string token = Create("ana").token;
 };
 
-TEST(SessionDeviceTest, BytesAfterAnUnsetFlagAreNoBinding) {
+TEST(SessionDeviceTest, DeviceBindingIsNotDecodedIfItsFlagIsUnset) {
   const std::string bytes(100, '\0');
   EXPECT_FALSE(SessionDevice::Read(bytes).binding.has_value());
 }
 
-TEST_F(DeviceTest, AnOfferLastsAMinuteAndFollowsALogin) {
+TEST_F(DeviceTest, DeviceRegistrationIsPossibleOnlyForAMinuteAfterLogin) {
   const BindingOffer offer = Offer().value();
   shard.now += kMinuteMs + 1;
   EXPECT_EQ(Prove(offer.id, SignedProof(offer.challenge)).cookie, "");
@@ -57,7 +57,7 @@ TEST_F(DeviceTest, AnOfferLastsAMinuteAndFollowsALogin) {
   EXPECT_TRUE(Admits(""));
 }
 
-TEST_F(DeviceTest, RequestsThatRaceTheRegistrationAreAdmitted) {
+TEST_F(DeviceTest, DeviceCookieIsNotRequiredForFiveSecondsAfterRegistration) {
   const BindingOffer offer = Offer().value();
   const std::string cookie = Prove(offer.id, SignedProof(offer.challenge)).cookie;
   shard.now += 5 * kSecondMs - 1;
@@ -67,7 +67,7 @@ TEST_F(DeviceTest, RequestsThatRaceTheRegistrationAreAdmitted) {
   EXPECT_TRUE(Admits(cookie));
 }
 
-TEST_F(DeviceTest, DeviceCookieIsAcceptedAMinuteLateAfterAnyNumberOfRefreshes) {
+TEST_F(DeviceTest, DeviceCookieIsAcceptedForAMinuteAfterItExpires) {
   const BindingOffer offer = Offer().value();
   Prove(offer.id, SignedProof(offer.challenge));
   const auto refresh = [&] {
@@ -87,7 +87,7 @@ TEST_F(DeviceTest, DeviceCookieIsAcceptedAMinuteLateAfterAnyNumberOfRefreshes) {
   }
 }
 
-TEST_F(DeviceTest, AChallengeLastsTwoMinutesAndOutlivesNewerOnes) {
+TEST_F(DeviceTest, DeviceChallengeStaysValidForTwoMinutesDespiteNewerOnes) {
   const BindingOffer offer = Offer().value();
   Prove(offer.id, SignedProof(offer.challenge));
   const std::string first = Prove(offer.id, std::nullopt).challenge;
@@ -98,7 +98,7 @@ TEST_F(DeviceTest, AChallengeLastsTwoMinutesAndOutlivesNewerOnes) {
   EXPECT_NE(Prove(offer.id, SignedProof(second)).cookie, "");
 }
 
-TEST_F(DeviceTest, ANewAddressReplacesOnlyOneThatIsAMinuteOld) {
+TEST_F(DeviceTest, RecentAddressIsReplacedOnlyAfterAMinute) {
   for (int i = 1; i <= 5; ++i, shard.now += kSecondMs)
     EXPECT_TRUE(Writes("10.0.0." + std::to_string(i)));
   EXPECT_FALSE(Writes("10.0.0.1") || Writes("10.0.0.6"));

@@ -44,7 +44,7 @@ class SessionBacklogTest : public SessionTest {
   std::string last;
 };
 
-TEST_F(SessionBacklogTest, EndedReadsOnlyTheSessionsThatItShows) {
+TEST_F(SessionBacklogTest, SessionHistoryQueryReadsOnlyTheSessionsThatItReturns) {
   Fill(kMany, kSecondMs);
   Fill(kMany, kMinuteMs);
   shard.now += kSecondMs;
@@ -56,7 +56,7 @@ TEST_F(SessionBacklogTest, EndedReadsOnlyTheSessionsThatItShows) {
   EXPECT_EQ(Ended(), records);
 }
 
-TEST_F(SessionBacklogTest, ChangesOfTheHistoryLeaveTheFreeingToTheSweep) {
+TEST_F(SessionBacklogTest, SessionHistoryChangesFreeMemoryInTheBackground) {
   Fill(kMany, kMinuteMs);
   Revoke();
   Policy("history", "2d");
@@ -69,7 +69,7 @@ TEST_F(SessionBacklogTest, ChangesOfTheHistoryLeaveTheFreeingToTheSweep) {
   EXPECT_TRUE(space().history_cuts().empty());
 }
 
-TEST_F(SessionBacklogTest, ALowerCapDoesNotReindexExpiredSessions) {
+TEST_F(SessionBacklogTest, LoweringTheSessionLimitSkipsExpiredSessions) {
   Fill(100, kMinuteMs);
   Fill(kMany, kSecondMs);
   shard.now += kSecondMs;
@@ -80,7 +80,7 @@ TEST_F(SessionBacklogTest, ALowerCapDoesNotReindexExpiredSessions) {
   EXPECT_EQ(Counters().expired, kMany);
 }
 
-TEST_F(SessionBacklogTest, ARevokedUserIsNotSubtractedAgainAtItsDeadlines) {
+TEST_F(SessionBacklogTest, RevokedSessionsAreNotCountedAgainWhenTheyExpire) {
   for (size_t i = 0; i < kMany; ++i, ++shard.now) {
     Fill(1, kMinuteMs);
     Fill(1, kMinuteMs, "ana");
@@ -94,7 +94,7 @@ TEST_F(SessionBacklogTest, ARevokedUserIsNotSubtractedAgainAtItsDeadlines) {
   EXPECT_EQ(space().Inconsistencies(), std::vector<std::string>());
 }
 
-TEST_F(SessionBacklogTest, AShorterHistoryHoldsBeforeItsRecordsAreRewritten) {
+TEST_F(SessionBacklogTest, ShorterHistoryRetentionTakesEffectImmediately) {
   for (size_t i = 0; i < kMany; ++i) Destroy({Create(std::to_string(i)).token});
   Destroy({Create("robot").token});
   SessionHistory& history = space().history();
@@ -114,7 +114,7 @@ TEST_F(SessionBacklogTest, AShorterHistoryHoldsBeforeItsRecordsAreRewritten) {
   EXPECT_EQ(captured, kMany + 1);
 }
 
-TEST_F(SessionBacklogTest, ANodeThatRarelySweepsAgreesWithOneThatAlwaysDoes) {
+TEST_F(SessionBacklogTest, SessionStateDoesNotDependOnHowOftenCleanupRuns) {
   std::mt19937_64 dice(7);
   SessionShard eager(2);
   size_t applied = 0;
@@ -150,7 +150,7 @@ TEST_F(SessionBacklogTest, ANodeThatRarelySweepsAgreesWithOneThatAlwaysDoes) {
   }
 }
 
-TEST_F(SessionBacklogTest, ARecountOfMovedSlotsIsExactThoughSessionsChangeBetweenItsSteps) {
+TEST_F(SessionBacklogTest, IncrementalSessionRecountIsExactDespiteConcurrentChanges) {
   constexpr size_t kRobots = 3 * WorkLimit::kUnits;
   Fill(kRobots, kMinuteMs);
   Fill(10, kMinuteMs, "ana");
