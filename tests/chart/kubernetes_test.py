@@ -225,7 +225,7 @@ class Chart(ReleaseCase):
         for pod in self.running().values():
             self.must(pod.execute("cloakroom-cli", "CONFIG", "SET", "migration-bandwidth", rate))
 
-    def test_it_is_founded_grows_shrinks_and_grows_on_old_volumes(self) -> None:
+    def test_chart_installs_scales_up_and_down_and_reuses_old_volumes(self) -> None:
         notes = self.helm("install", "--set=maxmemory=32mb,drainSeconds=1,zones.enabled=true")
         self.assertEqual(len(self.status()["shards"]), 2)
         self.assertIn(f"cloakroom-clients.{self.namespace}.{DOMAIN}", notes)
@@ -287,7 +287,7 @@ class Chart(ReleaseCase):
         self.assertEqual([pod.name for pod in self.servers() if pod.restarts], [])
         self.assertEqual(self.secret("cluster"), secret)
 
-    def test_with_tls_all_pods_are_replaced_by_empty_ones(self) -> None:
+    def test_tls_cluster_without_volumes_survives_a_rolling_restart(self) -> None:
         notes = self.helm("install", "--wait",
                           "--set=tls.enabled=true,persistence.enabled=false,drainSeconds=1")
         self.cli = re.findall(r"-- (cloakroom-cli.*) cluster status", notes)[0].split()
@@ -314,7 +314,7 @@ class Chart(ReleaseCase):
         self.helm("upgrade", "--set=shards=1")
         self.assert_cluster(1, 3)
 
-    def test_own_secrets_are_used_and_the_data_outlasts_the_release(self) -> None:
+    def test_chart_uses_existing_secrets_and_keeps_data_after_a_reinstall(self) -> None:
         authority = Authority(kubelet.folder / self.namespace)
         days = 20  # the cluster warns of a certificate that expires within a week
         own = authority.sign("store", f"DNS:cloakroom-clients.{self.namespace}.{DOMAIN},"
@@ -346,7 +346,7 @@ class Chart(ReleaseCase):
     def change_secret(self, name: str, key: str, value: str) -> None:
         self.kubectl("patch", "secret", name, "-p", json.dumps({"stringData": {key: value}}))
 
-    def test_a_new_password_restarts_the_pods_one_by_one(self) -> None:
+    def test_password_change_restarts_the_pods_one_by_one(self) -> None:
         self.helm("install", "--set=shards=1,drainSeconds=0,podSecurityContext.runAsUser=12345,"
                              "podSecurityContext.runAsGroup=12345,podSecurityContext.fsGroup=12345")
         self.visit(3)
@@ -361,7 +361,7 @@ class Chart(ReleaseCase):
             with contextlib.closing(self.connect(f"{name}.cloakroom")) as client:
                 self.assertEqual(self.visitor.lost(client, range(len(self.visitor.tokens))), [])
 
-    def test_only_a_key_that_the_pods_read_changes_their_template(self) -> None:
+    def test_secret_change_restarts_pods_only_if_they_use_the_changed_key(self) -> None:
         def changes(*words: str) -> bool:
             before = self.get("statefulset")["spec"]["template"]
             self.helm("upgrade", "--no-hooks", *words)
@@ -377,7 +377,7 @@ class Chart(ReleaseCase):
                 self.change_secret(name, key, values)
                 self.assertEqual(changes(), key != "unrelated", (values, key))
 
-    def test_the_monitor_and_the_rules_are_accepted(self) -> None:
+    def test_pod_monitor_and_prometheus_rules_are_accepted_by_the_api_server(self) -> None:
         for kind in ("PodMonitor", "PrometheusRule"):
             plural, group = kind.lower() + "s", "monitoring.coreos.com"
             api.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
@@ -420,7 +420,7 @@ class WithoutHelm(ReleaseCase):
                      given="\n---\n".join(each for each in objects if "helm.sh/hook" not in each))
         self.run_job(*(each for each in objects if "hook: post-install" in each))
 
-    def test_helm_template_installs_shrinks_and_never_replaces_secrets(self) -> None:
+    def test_helm_template_output_installs_scales_down_and_keeps_secrets(self) -> None:
         values = "tls.enabled=true,drainSeconds=1"
         self.sync(self.render(values))
         self.cli += ["--tls", "--cacert", "/tls/ca.crt"]
@@ -434,7 +434,7 @@ class WithoutHelm(ReleaseCase):
             f"{values},shards=1,existingSecret=cloakroom,tls.existingSecret=cloakroom-tls"))
         self.assert_cluster(1, 3)
 
-    def test_a_backup_of_the_cron_job_restores_a_lost_cluster(self) -> None:
+    def test_cron_job_backup_restores_a_lost_cluster(self) -> None:
         objects = self.render("shards=1,drainSeconds=0,backup.enabled=true,tls.enabled=true,"
                               "persistence.enabled=false")
         self.sync(objects)
@@ -456,7 +456,7 @@ class WithoutHelm(ReleaseCase):
         with contextlib.closing(self.connect()) as client:
             self.assertEqual(visitor.lost(client, range(len(visitor.tokens))), [])
 
-    def test_the_rendered_file_replaces_the_released_one_and_helm_takes_over(self) -> None:
+    def test_released_manifest_can_be_upgraded_and_then_adopted_by_helm(self) -> None:
         released = subprocess.run(["git", "-C", servers.ROOT, "show",
                                    f"{RELEASED}:docker/kubernetes.yaml"],
                                   capture_output=True, text=True, check=False)

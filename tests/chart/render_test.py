@@ -54,32 +54,32 @@ class Render(unittest.TestCase):
         return self.run_program("helm", "template", "shop", CHART, "--kube-version=1.35.0",
                                 *options, code=code)
 
-    def test_kubernetes_yaml_is_what_the_chart_renders(self) -> None:
+    def test_kubernetes_yaml_matches_the_rendered_chart(self) -> None:
         text = (CHART.parent / "kubernetes.yaml").read_text("utf-8")
         self.assertEqual(text, self.run_program(CHART.parent / "render.sh"),
                          "it is stale: docker/render.sh > docker/kubernetes.yaml")
         self.assertNotIn("kind: Secret", text)
 
-    def test_lint_has_no_remark(self) -> None:
+    def test_helm_lint_reports_no_warnings(self) -> None:
         for options in ((), (EVERYTHING,)):
             self.assertNotIn("[", self.run_program("helm", "lint", "--strict", CHART,
                                                    "--kube-version=1.35.0", *options))
 
-    def test_bad_values_are_refused_by_name(self) -> None:
+    def test_chart_rejects_invalid_values_and_names_them(self) -> None:
         for values, why in REFUSED.items():
             with self.subTest(values):
                 self.assertIn(why, self.render("--set", values, code=1))
         self.assertIn("does not expose zones to pods",
                       self.render("--set=zones.enabled=true", "--kube-version=1.33.0", code=1))
 
-    def test_unused_and_unusual_values_are_no_contradiction(self) -> None:
+    def test_chart_accepts_unused_and_unusual_values(self) -> None:
         for values in ("persistence.enabled=false,persistence.storageClass=fast",
                        "config.tls-protocols=TLSv1.3", "config.appendonly=false,config.save=",
                        "image.repository=host/store:1@sha256,image.tag=abc"):
             with self.subTest(values):
                 self.render("--set", values)
 
-    def test_the_notes_warn_of_a_small_volume(self) -> None:
+    def test_install_notes_warn_if_the_volume_is_too_small(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             # helm template leaves out the notes, so a copy of the chart puts them into an object.
             chart = shutil.copytree(CHART, pathlib.Path(folder, "chart"))
@@ -92,32 +92,32 @@ class Render(unittest.TestCase):
                                         "--set", values)
                 self.assertEqual(re.findall(r"persistence.size to at least (\w+)", text), advice)
 
-    def test_generated_secrets_are_protected_and_say_how_to_keep_them(self) -> None:
+    def test_generated_secrets_are_immutable_and_never_pruned(self) -> None:
         text = self.render("--show-only=templates/secrets.yaml", "--set=tls.enabled=true")
         for part in ("\nimmutable: true\n", "Prune=false", "set the value existingSecret"):
             self.assertEqual(text.count(part), 2, part)
 
-    def test_each_installation_draws_its_own_secrets(self) -> None:
+    def test_generated_secrets_differ_between_installations(self) -> None:
         drawn = re.findall(r"^  (?:password|cluster): (.*)", self.render() + self.render(), re.M)
         self.assertEqual(len(set(drawn)), 4)
 
-    def test_with_own_secrets_every_rendering_is_the_same(self) -> None:
+    def test_chart_renders_deterministically_with_existing_secrets(self) -> None:
         self.assertEqual(*(self.render(EVERYTHING, "--set=existingSecret=own") for _ in range(2)))
 
-    def test_backups_are_off_by_default_and_survive_missing_defaults(self) -> None:
+    def test_backups_are_off_by_default_and_null_values_use_the_defaults(self) -> None:
         self.assertNotIn("CronJob", self.render() + self.render("--set=backup=null"))
         values = "--set=existingSecret=own,backup.enabled=true"
         self.assertEqual(self.render(values), self.render(
             values + ",backup.keep=null,backup.size=null,backup.schedule=null"))
 
-    def test_the_memory_of_a_pod_follows_maxmemory(self) -> None:
+    def test_pod_memory_limit_is_derived_from_maxmemory(self) -> None:
         for values, limit in (("maxmemory=4gb", "6144Mi"), ("maxmemory=64mb", "192Mi"),
                               ("resources.limits.memory=1200Mi", "1200Mi"),
                               ("resources.requests.memory=3Gi", "3Gi")):
             text = self.render("--show-only=templates/statefulset.yaml", "--set", values)
             self.assertEqual(re.findall(r'"memory":"(\w+)"', text), [limit, limit])
 
-    def test_the_ids_of_all_pods_can_be_set_or_left_to_the_platform(self) -> None:
+    def test_pod_user_and_group_ids_can_be_set_or_left_to_openshift(self) -> None:
         def ids(values: str) -> set[str]:
             text = self.render("--set=backup.enabled=true," + values)
             return set(re.findall(r"(?:runAsUser|runAsGroup|fsGroup): .*", text))
@@ -129,7 +129,7 @@ class Render(unittest.TestCase):
                              "podSecurityContext.runAsGroup=0,podSecurityContext.fsGroup=null"),
                          {"runAsUser: 1000680000", "runAsGroup: 0"})
 
-    def test_the_page_has_every_value(self) -> None:
+    def test_kubernetes_guide_documents_every_chart_value(self) -> None:
         page = (servers.ROOT / "docs" / "kubernetes.md").read_text("utf-8")
         for name in re.findall(r"^(\w+):", (CHART / "values.yaml").read_text("utf-8"), re.M):
             self.assertRegex(page, rf"\n\| [^|]*`{name}[`.]")

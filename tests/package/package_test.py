@@ -54,7 +54,7 @@ class Archive(PackageCase):
         self.assertEqual(len(checked.splitlines()), len([*roots.PACKAGES.glob("cloakroom*")]))
         self.assertIn("bin/cloakroom-server:", self.execute("sha256sum", "--check", "SHA256SUMS"))
 
-    def test_notice_has_the_licence_of_each_library(self):
+    def test_notice_file_contains_the_license_of_each_library(self):
         notice = (self.folder / "NOTICE").read_text("utf-8")
         packages = self.execute("bash", "-c", 'source "$0"; echo "${libraries[@]}"',
                                 servers.ROOT / ".dev/packages.sh").split()
@@ -67,7 +67,7 @@ class Archive(PackageCase):
             self.assertTrue(title in notice, title)
 
     @unittest.skipUnless(IS_DEBIAN_12, "needs packages that were built on Debian 12")
-    def test_symbol_versions_are_those_of_rhel_9(self):
+    def test_binaries_need_only_symbol_versions_available_on_rhel_9(self):
         symbols = self.execute("objdump", "-T", *self.folder.glob("bin/*"))
         for library, newest in (("GLIBC", [2, 34]), ("GLIBCXX", [3, 4, 29]),
                                 ("CXXABI", [1, 3, 13]), ("OPENSSL", [3, 0, 0])):
@@ -78,13 +78,13 @@ class Archive(PackageCase):
         wheel, = roots.PACKAGES.glob("cloakroom_server-*.whl")
         self.assertIn("manylinux_2_34_", wheel.name)
 
-    def test_packaging_refuses_a_program_that_needs_another_library(self):
+    def test_packaging_rejects_a_binary_with_an_unexpected_shared_library(self):
         done = subprocess.run([sys.executable, servers.ROOT / "docker/portable/oldest_glibc.py",
                                "/bin/bash"], capture_output=True, text=True)
         self.assertEqual(done.returncode, 1)
         self.assertIn("they need libtinfo", done.stderr)
 
-    def test_tls_login_on_each_debian(self):
+    def test_archive_serves_a_tls_login_on_each_debian_release(self):
         ca = Authority(self.folder / "ca")
         server = f"bin/cloakroom-server --port 0 --tls-port 6379 {shlex.join(ca.server_options())}"
         for root in ("bookworm", "trixie", "sid") if IS_DEBIAN_12 else ("trixie", "sid"):
@@ -93,25 +93,25 @@ class Archive(PackageCase):
 
 
 class Python(PackageCase):
-    def test_wheel_installs_and_serves(self):
+    def test_server_wheel_installs_and_serves_a_login(self):
         self.shell("python", "python3 -m venv env; env/bin/pip install /packages/*_server-*.whl")
         self.check_programs("env/bin")
         self.check_login("python", "env/bin/cloakroom-server", "env/bin/cloakroom-cli")
 
-    def test_django_application_from_the_manual(self):
+    def test_django_example_from_the_manual_runs_with_the_built_packages(self):
         self.execute(sys.executable, servers.ROOT / "client/python/tests/manual.py", "create",
                      self.folder / "site", roots.PACKAGES)
         self.shell("python", 'python3 site/manual.py run "$PWD/site"')
 
 
 class Node(PackageCase):
-    def test_npm_package_installs_and_serves(self):
+    def test_server_npm_package_installs_and_serves_a_login(self):
         self.shell("node", "echo {} >package.json\n"
                    "npm install --offline --ignore-scripts /packages/cloakroom-server-*.tgz")
         self.check_programs("node_modules/.bin")
         self.check_login("node", "npx cloakroom-server", "node_modules/.bin/cloakroom-cli")
 
-    def test_express_application_from_the_manual(self):
+    def test_express_example_from_the_manual_runs_with_the_built_packages(self):
         self.execute("node", servers.ROOT / "client/node/test/manual.mjs", "create",
                      self.folder / "site", roots.PACKAGES)
         self.shell("node", 'node site/manual.mjs run "$PWD/site"')

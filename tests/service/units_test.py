@@ -79,7 +79,7 @@ class Units(unittest.TestCase):
         self.shell("dpkg -i /cloakroom.deb; cloakroom-cli SET kept yes")
         self.addCleanup(self.shell, "dpkg --purge cloakroom")
 
-    def test_the_service_comes_up_when_its_address_does(self) -> None:
+    def test_systemd_retries_startup_until_the_bind_address_exists(self) -> None:
         self.shell(f"echo bind 127.0.0.1 10.0.0.9 >> {CONFIG}; ! systemctl restart cloakroom")
         self.until("journalctl -u cloakroom | grep -F 10.0.0.9")
         # By default, systemd gives up after five starts.
@@ -88,7 +88,7 @@ class Units(unittest.TestCase):
         self.until("systemctl is-active cloakroom")
         self.assertEqual(self.shell("cloakroom-cli GET kept"), "yes\n")
 
-    def test_a_failed_start_gives_its_reason_in_the_journal(self) -> None:
+    def test_failed_startup_reports_its_reason_in_the_systemd_journal(self) -> None:
         for lines, reason in (
                 ("maxmemory plenty", "maxmemory"),
                 ("audit-log /usr/audit.log", "/usr/audit.log"),
@@ -100,13 +100,13 @@ class Units(unittest.TestCase):
                            "! systemctl restart cloakroom")
                 self.until(f"journalctl -u cloakroom | grep -F '{reason}'")
 
-    def test_a_killed_server_returns_with_its_data(self) -> None:
+    def test_systemd_restarts_a_killed_server_with_its_data(self) -> None:
         self.shell("kill -9 $(systemctl show -P MainPID cloakroom)")
         self.until("[ $(systemctl show -P NRestarts cloakroom) = 1 ] && cloakroom-cli PING")
         self.assertEqual(self.shell("cloakroom-cli GET kept"), "yes\n")
 
     # The container is the admin machine and the only node, so HAProxy finds 10.0.0.1 down.
-    def test_the_guide_leads_to_a_backup_through_haproxy(self) -> None:
+    def test_production_guide_sets_up_scheduled_backups_through_haproxy(self) -> None:
         steps = "".join(re.findall(r"^```sh\n(.*?)^```", PAGE.split("## Doctor")[0], re.M | re.S))
         steps = re.sub(r"(?m)^(NODES|ADDRESS)=.*", r"\1=10.0.0.2", steps)
         steps = steps.replace("-h 10.0.0.1", "-h 10.0.0.2").replace("apply", "apply --replicas 0")

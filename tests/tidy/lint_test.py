@@ -6,14 +6,14 @@ import lint
 
 
 class LintTest(unittest.TestCase):
-    def test_flake8_gets_all_python_and_mypy_what_is_no_test(self):
+    def test_flake8_checks_all_python_files_and_mypy_skips_tests(self):
         paths = ["bench/rows/a.py", "docker/b.py", "docker/b_test.py", "tests/e2e/c.py"]
         flake8, *mypy = lint.python_commands(paths)
         self.assertEqual(flake8[-4:], paths)
         self.assertEqual([[word for word in command if word in paths] for command in mypy],
                          [["bench/rows/a.py"], ["docker/b.py"]])
 
-    def test_a_package_has_its_own_linters(self):
+    def test_client_packages_are_checked_by_their_own_linters(self):
         def folders(*below):
             return {command[2] for command in lint.package_commands(below)}
         self.assertEqual(folders(), lint.PACKAGES.keys())
@@ -22,11 +22,11 @@ class LintTest(unittest.TestCase):
         self.assertEqual([each[0] for each in lint.python_commands(["client/python/a.py"])],
                          ["flake8"])
 
-    def test_a_new_test_is_checked_without_its_old_neighbours(self):
+    def test_clang_tidy_skips_exempt_files_in_the_same_compilation_unit(self):
         self.assertEqual(lint.units(["tests/new.cc"], [["tests/old.cc", "tests/new.cc"], ["b.cc"]]),
                          [["tests/new.cc"]])
 
-    def test_what_the_build_does_not_compile_is_checked_too(self):
+    def test_clang_tidy_checks_files_that_the_build_does_not_compile(self):
         paths = ["tests/fuzz/a_fuzz.cc", "tests/fuzz/b_fuzz.cc", "tests/support/c.h"]
         self.assertEqual(lint.units(paths, []), [[path] for path in paths])
 
