@@ -1,5 +1,5 @@
-// A library to preload into the tool. Like a strict SMB server, it refuses to rename or remove
-// anything while the process has it open, or a file in it.
+// An LD_PRELOAD library for cloakroom-cli that imitates a strict SMB server: it refuses to rename
+// or remove an open file, or a directory that contains one.
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -1,7 +1,6 @@
-// A library to preload into a server, which simulates a disk that stalls. A write waits while the
-// file "writes" in the server's directory is locked, a sync while "syncs" is, that of a directory
-// while "names" is, and a log line while "lines" is. A thread that must wait puts its id into that
-// file.
+// An LD_PRELOAD library that simulates a stalled disk. A test stalls an operation by locking a file
+// in the server's directory: "writes" for writes, "syncs" for file syncs, "names" for directory
+// syncs, and "lines" for log messages. A blocked thread writes its id to the locked file.
 
 #include <fcntl.h>
 #include <sched.h>
@@ -13,13 +12,14 @@
 #include <array>
 #include <cstdio>
 
-// glibc's clone. ThreadSanitizer intercepts the usual name, and takes the child for a fork.
+// An alias of glibc's clone(). ThreadSanitizer intercepts clone() and mistakes it for a fork.
 extern "C" int RawClone(int (*run)(void*), void* stack, int flags, void* data,
                         ...) __asm__("__clone");
 
 namespace {
 
-/// No signal interrupts a wait for the disk. Nor does it interrupt that for a child of CLONE_VFORK.
+/// Waits for the lock in a CLONE_VFORK child, so that signals cannot interrupt the caller, just as
+/// they cannot interrupt disk I/O.
 void LockUninterruptibly(int fd) {
   const auto lock = [](void* gate) {
     syscall(SYS_dup3, *static_cast<int*>(gate), 0, 0);

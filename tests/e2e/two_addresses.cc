@@ -1,4 +1,4 @@
-// A library to preload, which gives the name "two.test" the addresses 127.0.0.2 and 127.0.0.1.
+// An LD_PRELOAD library that resolves "two.test" to 127.0.0.2 and 127.0.0.1.
 
 #include <dlfcn.h>
 #include <netdb.h>

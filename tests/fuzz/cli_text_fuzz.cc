@@ -1,6 +1,6 @@
-// Any reply that cloakroom-cli parses must give valid JSON, and must not command a terminal. What
-// its history keeps of any line must be one line with as many words. A line of an audit log
-// is accepted only if it is JSON, and is shown as one harmless line.
+// Fuzzes the text handling of cloakroom-cli. Every parsed reply must yield valid JSON and no
+// terminal control codes. A history entry must be a single line with as many words as the input. An
+// audit log line is accepted only if it is JSON, and must print as one escaped line.
 
 #include <cstdint>
 #include <nlohmann/json.hpp>

@@ -1,5 +1,5 @@
-// Whatever a browser sends, the console's readers do not crash, and yield no write that goes to
-// every node or takes two lines of the audit log.
+// Fuzzes the console's request parsers. No input may crash them, produce a write that is sent to
+// every node, or produce a write that spans two lines of the audit log.
 
 #include <cstdint>
 

@@ -1,5 +1,5 @@
-// No proof crashes the parser or the verification, and none is valid for a key that has not signed
-// it. The input is also tried as the JSON of a proof's header, and as a stored SessionDevice.
+// Fuzzes device proofs. No input may crash parsing or verification, or be valid for a key that did
+// not sign it. Each input is also parsed as a proof's JSON header and as a stored SessionDevice.
 
 #include <cstdint>
 #include <string>

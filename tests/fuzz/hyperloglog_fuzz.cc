@@ -1,5 +1,5 @@
-// Any string is refused, or can be counted and edited. A well-formed value stays well-formed, and
-// behaves like its dense form.
+// Fuzzes HyperLogLog values. Every string must either be rejected or be safe to count and update. A
+// well-formed value must stay well-formed and behave like its dense encoding.
 
 #include <cstdint>
 #include <string_view>
@@ -16,7 +16,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!hll->is_dense()) (void)hll->DescribeRuns();
   HyperLogLog dense = *hll;
   dense.MakeDense();
-  const size_t sparse_bytes_max = size + data[5];  // an unused byte of the header
+  // An unused header byte lets the fuzzer vary the size limit of the sparse encoding.
+  const size_t sparse_bytes_max = size + data[5];
   for (size_t length = 0; length <= HyperLogLog::kHeaderBytes; ++length) {
     const std::string_view element = bytes.substr(0, length);
     CHECK(hll->Add(element, sparse_bytes_max) == dense.Add(element, 0) || !is_valid);

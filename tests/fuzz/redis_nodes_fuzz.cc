@@ -1,4 +1,4 @@
-// Whatever a node answers to CLUSTER NODES, each slot of the result has a primary that is listed.
+// Fuzzes the CLUSTER NODES parser. In every accepted reply, each slot must have a listed primary.
 
 #include <cstdint>
 

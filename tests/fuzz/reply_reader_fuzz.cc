@@ -1,4 +1,4 @@
-// The reader survives any bytes. Where it accepts a reply, the scanner finds the same end.
+// Fuzzes the reply reader. If it accepts a reply, the reply scanner must find the same length.
 
 #include <cstdint>
 #include <string_view>

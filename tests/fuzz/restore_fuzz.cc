@@ -7,7 +7,7 @@
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 
-// Decodes any bytes as the messages of a restore, and loads them into a shard as its ops.
+// Decodes the input as each kind of restore message, then applies it to a shard as operations.
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cloakroom;
   const std::string_view input(reinterpret_cast<const char*>(data), size);

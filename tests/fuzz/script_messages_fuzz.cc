@@ -1,5 +1,5 @@
-// Any bytes are a message about scripts or are refused. One that was accepted can be written and
-// read again, and a node takes it as a question and as an answer.
+// Fuzzes the messages that share scripts between nodes. An accepted message must survive an
+// encoding round trip, and a node must handle it both as a request and as a reply.
 
 #include <cstdint>
 #include <string>

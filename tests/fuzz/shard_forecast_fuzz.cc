@@ -1,4 +1,4 @@
-// Any bytes are the counts of another node or are ignored. What was taken fits into a line of INFO.
+// Fuzzes the parser of other nodes' shard forecast counts. Accepted counts must fit an INFO line.
 
 #include <cstdint>
 #include <string_view>

@@ -1,5 +1,5 @@
-// Any file is refused with a message, or read as rows. Both passes of an import meet the same rows.
-// A user who is exported comes back byte for byte.
+// Fuzzes table imports. Every file must be read as rows or rejected with a message. Both import
+// passes must see the same rows, and an exported user must be imported again unchanged.
 
 #include <cstdint>
 #include <cstdio>
@@ -17,7 +17,7 @@ void CheckExport(const Row& row) {
   AppendJsonUser(line, row.id, row.fields);
   const Result<JsonRow> read = ParseJsonLine(line);
   CHECK(read && read->writer == Writer::kExport && read->cells.front().text == row.id);
-  // A line of JSON may have named a field twice.
+  // Skip rows whose JSON input contained the same field twice.
   if (read->cells.size() != row.fields.size() + 1) return;
   for (size_t i = 0; i < row.fields.size(); ++i)
     CHECK(read->names[i + 1] == ColumnOfField(row.fields[i].first) &&

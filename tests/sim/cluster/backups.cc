@@ -21,7 +21,7 @@ RespValue AskForBackup(World& world, RespClient& client, const Words& args) {
   return reply;
 }
 
-/// Has the primaries save a backup, as `cloakroom-cli cluster backup` does, and collects the files.
+/// Backs up all primaries like `cloakroom-cli cluster backup`, and returns the snapshot files.
 std::optional<BackupSnapshots> SaveBackup(World& world, RespClient& client,
                                           const std::string& name) {
   const RespValue reply = AskForBackup(world, client, {"BACKUP", name, "CLUSTER"});
@@ -44,7 +44,7 @@ std::optional<BackupSnapshots> SaveBackup(World& world, RespClient& client,
   return snapshots;
 }
 
-/// Waits for a moment in which slots are about to change their owner.
+/// Waits until a slot migration is about to transfer ownership.
 void AwaitHeldSlots(World& world) {
   const auto holds_slots = [](Host& host) {
     const SlotSet* const held =
@@ -55,7 +55,7 @@ void AwaitHeldSlots(World& world) {
   world.SleepUpTo(8);
 }
 
-/// Which of `names` are in the backup, as a string of 0 and 1.
+/// Returns a string with a 1 for each of `names` that is in the backup, and a 0 for the others.
 std::string KeysInBackup(Episode& episode, const BackupSnapshots& snapshots, const Words& names) {
   std::string found(names.size(), '0');
   SlotSet covered;
@@ -112,7 +112,8 @@ void RaceBackup(Episode& episode) {
       ++confirmed;
   };
   const auto back_up = [&](RespClient& /*client*/) {
-    RespClient client(world);  // closing it ends a backup that has failed halfway
+    // Use a separate connection, because closing it aborts a backup that has failed halfway.
+    RespClient client(world);
     world.SleepUpTo(60);
     if (world.Chance(50))
       AwaitHeldSlots(world);

@@ -12,7 +12,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kToleratedMs = 4500;  // less than 5 s by a fast clock, too
+// The stall stays below the limit of 5 s even on a node whose clock runs fast.
+constexpr uint64_t kToleratedMs = 4500;
 constexpr size_t kClientsMax = 7;
 
 enum class Scenario : uint8_t {
@@ -84,7 +85,7 @@ class BusyNodes {
     for (Host* const host : hosts) host->is_busy = false;
   }
 
-  /// Gives all nodes the round-trip time that the manual allows, with a jitter of 50 %.
+  /// Sets all links to the longest round-trip time that the manual allows, with 50% jitter.
   void SlowDown() {
     for (const Host* const from : world_.Members())
       for (const Host* const to : world_.Members())
@@ -137,7 +138,8 @@ class BusyNodes {
     const Host* const entry = world_.Any(others_);
     RespClient first(world_);
     first.GoTo(*entry);
-    static_cast<void>(first.Ask({"GET", "k"}));  // connects that node to the primary
+    // A first read makes the entry node connect to the primary.
+    static_cast<void>(first.Ask({"GET", "k"}));
     std::string large_read;
     AppendCommand(large_read, {"HGETALL", "k"});
     primary_->server().control().cluster->SetRunningRequest(large_read);
@@ -238,7 +240,7 @@ class BusyNodes {
   const Scenario scenario_;
   Host* primary_ = nullptr;
   std::vector<Host*> others_;
-  uint64_t changes_ = 0;  // World::primary_changes before the first stall
+  uint64_t changes_ = 0;  // the number of primary changes before the first stall
 };
 
 }  // namespace
@@ -247,7 +249,7 @@ ClusterSimulation SimulateBusyNodes(uint64_t seed, size_t more_nodes, bool trace
   World world(seed, World::Weather::kCalm, World::Outages::kNone, trace,
               {.hosts = WorldLayout().hosts + more_nodes});
   const auto scenario = static_cast<Scenario>(seed % static_cast<uint64_t>(Scenario::kCount));
-  // The other scenarios need reads of keys to reach the primary.
+  // Enable replica reads only in scenarios that do not need reads to reach the primary.
   world.has_replica_reads = seed % 7 == 3 && scenario <= Scenario::kSlowNetwork;
   BusyNodes run(world, scenario);
   return world.Run([&] { run.Run(more_nodes); });

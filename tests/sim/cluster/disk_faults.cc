@@ -23,7 +23,8 @@ std::string StatusAt(World& world, const Host& host) {
   return client.Ask({"CLUSTER", "STATUS"}).text;
 }
 
-/// A handover loses no acknowledged write, so the counter only rises.
+/// Increments a counter and checks that it never goes back: a planned failover must not lose an
+/// acknowledged write.
 void CountUp(World& world) {
   RespClient client(world);
   for (int64_t count = 0; world.is_open(); world.SleepUpTo(200)) {
@@ -76,7 +77,8 @@ void CheckNodeIsBypassed(World& world, Host& faulty, const std::string& fault) {
 
 void HangPrimaryDisk(World& world, Host& primary) {
   HangDisk(world, primary);
-  if (world.Chance(50)) {  // a record that neither the backlog nor the log has
+  if (world.Chance(50)) {
+    // Write a record that is too large for the backlog and cannot reach the log on the hung disk.
     primary.Configure("repl-backlog-size", "16384");
     world.Spawn([&world] {
       static_cast<void>(RespClient(world).Ask({"SET", "{disk}large", std::string(50'000, 'x')}));
@@ -85,8 +87,8 @@ void HangPrimaryDisk(World& world, Host& primary) {
   CheckNodeIsBypassed(world, primary, "the disk is hung");
 }
 
-/// A takeover needs up to nine syncs in a row, as the manual says. Competing or impatient proposers
-/// would add more.
+/// Checks that a failover takes at most nine consecutive fsyncs, as the manual says. Competing
+/// proposals or premature retries would add more.
 void HangPrimaryAmongSlowDisks(World& world, Host& primary) {
   const TimeMs sync_ms = world.Chance(50) ? 400 : 800;
   for (Host* const host : world.Members()) {
@@ -94,8 +96,8 @@ void HangPrimaryAmongSlowDisks(World& world, Host& primary) {
     host->disk.stalled = SimDisk::kSyncs;
     host->disk.stall_ms = sync_ms;
   }
-  // New connections keep writing, so replicas that sync before they confirm are always behind.
-  // With the slower disks they would lag by over a second, and none would be in sync.
+  // Keep writing, so that replicas that fsync before acknowledging always lag. Skip the load for
+  // the slowest disks, where all replicas would lag by over a second and drop out of sync.
   world.Spawn([&world, &primary, sync_ms] {
     if (sync_ms > 400) return;
     for (RespClient client(world); world.is_open() && primary.disk.stalled != 0;) {

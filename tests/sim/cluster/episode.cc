@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-/// Whether the error is a session command's regular answer.
+/// Whether the error is a normal outcome of a session command rather than a failure.
 bool IsVerdict(const RespValue& reply) {
   return reply.SaysAny({"NOSESSION", "REVOKED", "SESSLIMIT", "VERCONFLICT", "EXISTS", "BLOCKED"});
 }
@@ -58,7 +58,7 @@ std::vector<RespValue> Episode::SendAll(RespClient& via, const std::vector<Words
   for (size_t i = 0; i < replies.size(); ++i) {
     const RespValue& reply = replies[i];
     if (reply.ok() || IsVerdict(reply) || IsRefusal(reply, form)) continue;
-    // A namespace may become scattered after a transaction was split. One part is then refused.
+    // A part of a split transaction is rejected if its namespace became scattered after the split.
     if (form != Form::kMulti || !reply.IsPartialFor("CROSSSLOT session."))
       via.CheckError(commands[i], reply);
     if (commands[i][0] != "SESSION.GET") is_in_doubt = true;

@@ -59,7 +59,8 @@ class LargeCluster {
   }
 
   void CheckHealth() {
-    world_.Sleep(2200);  // a node counts as silent after 2 s, by a clock that may be 8 % slow
+    // A node counts as unreachable after 2 s, measured by a clock that may run 8% slow.
+    world_.Sleep(2200);
     const std::vector<Host*> running = world_.Hosts(&Host::runs);
     for (Host* const host : running) {
       const ClusterHealth health = ControlOf(*host).Health();
@@ -70,7 +71,7 @@ class LargeCluster {
     }
   }
 
-  /// A primary, in the zone that will be lost if that has one.
+  /// Returns a primary, preferably one in the zone that is going to fail.
   [[nodiscard]] Host& AnyPrimary() {
     const std::vector<Host*> primaries = world_.Hosts(&Host::serves);
     return **std::ranges::max_element(
@@ -98,14 +99,14 @@ class LargeCluster {
     Measure("ms to survive a zone", MsToServe(topology().shards), 5000);
   }
 
-  /// No peer is told that its connections have ended.
+  /// Cuts the host's power without notifying its peers that the connections are gone.
   static void PowerOff(Host& host) {
     host.machine.vanishes = host.machine.off = true;
     host.CutPower();
     host.starts_ms = Host::kNever;
   }
 
-  /// How long it takes until each of `shards` has confirmed a write.
+  /// Returns the time until each of `shards` has acknowledged a write.
   [[nodiscard]] int64_t MsToServe(const std::vector<TopologyShard>& shards) {
     const int64_t began_ms = world_.now_ms();
     for (const TopologyShard& shard : shards) {
@@ -130,7 +131,7 @@ class LargeCluster {
 
   World& world_;
   size_t doomed_zone_ = 0;
-  Host* entry_ = nullptr;  // where clients connect
+  Host* entry_ = nullptr;  // the node that clients connect to
 };
 
 }  // namespace

@@ -36,11 +36,12 @@ void ExpectWarning(World& world, RespClient& client, std::string_view text) {
 void AbandonShard(World& world) {
   Bootstrap(world, 3 * (world.replicas + 1));
   AwaitLevelShards(world, 3);
-  world.Sleep(3000);  // the votes spread over the shards
+  // Wait until the voters are spread across the shards.
+  world.Sleep(3000);
   if (!world.good()) return;
   RespClient client(world);
   const TopologyShard lost = *world.topology().OwnerOf(SlotOf("web"));
-  // A single surviving row names an id that is further ahead than the margin.
+  // Create one user on a surviving shard, with an id far beyond the recovery's safety margin.
   int64_t highest = client.Insist({"ID.NEXT", "web", "ABOVE", "5000000"}).number();
   while (world.good() &&
          (world.topology().OwnerOf(SlotOf(std::to_string(highest)))->id == lost.id ||
@@ -72,7 +73,7 @@ void AbandonShard(World& world) {
 }
 
 void AddReplacementNode(World& world) {
-  // The hold on the split ends by the wall clock, so the hosts must agree on the day.
+  // The delay before adding a second shard uses wall-clock time, so synchronize the hosts' clocks.
   for (Host* const host : world.Hosts([](Host&) { return true; }))
     host->machine.clock.JumpWall(world.outside().clock.WallMs() - host->machine.clock.WallMs());
   Bootstrap(world, 2 * world.replicas + 1);
@@ -81,7 +82,7 @@ void AddReplacementNode(World& world) {
   client.Insist({"CLUSTER", "SET", "SHARDS", "0"});
   client.Insist({"MSETNX", "left", "1", "right", "2"});
   world.Sleep(500);
-  // Afterwards no process remembers the command.
+  // Restart every node, so that none remembers the cross-slot MSETNX in memory.
   for (Host* const host : world.Members()) {
     host->Kill();
     host->starts_ms = world.now_ms() + 1000;
@@ -120,8 +121,8 @@ void ExpectValue(World& world, std::string_view wanted) {
   if (found != wanted) world.Problem("the key is \"{}\" instead of \"{}\"", found, wanted);
 }
 
-/// Makes a shard of three nodes, in which the key is "good" and then "bad". Returns the last record
-/// before that mistake.
+/// Creates a shard of three nodes, and sets a key to "good" and then to "bad". Returns the sequence
+/// number of the last record before the bad write.
 uint64_t MakeMistake(World& world) {
   Bootstrap(world, 3);
   RespClient client(world);
@@ -134,14 +135,14 @@ uint64_t MakeMistake(World& world) {
   Host* const primary = world.PrimaryOf("key");
   const uint64_t before = primary == nullptr ? 0 : primary->shard().newest().sequence;
   client.Insist({"SET", "key", "bad"});
-  world.Sleep(2500);  // until all disks have it
+  world.Sleep(2500);  // wait until the write is on every disk
   return before;
 }
 
 void RollBackShard(World& world) {
   const uint64_t before = MakeMistake(world);
   const std::vector<Host*> old = world.Members();
-  // With two further nodes, the later ones can have a quorum with a single old one.
+  // Add one or two nodes. Two new nodes can form a quorum with a single old one.
   std::vector<Host*> later;
   for (size_t count = 1 + world.random().Below(2); later.size() < count;) {
     later.push_back(world.Unused());
@@ -153,7 +154,7 @@ void RollBackShard(World& world) {
   });
   AwaitLevelShards(world, 1);
   world.Sleep(2500);
-  // The nodes stop one by one, so the shard may fail over, and drop those that have stopped.
+  // Stop the nodes one by one, so that the shard may fail over and drop the stopped replicas.
   std::vector<Host*> order = world.Members();
   for (size_t i = 0; i < order.size(); ++i) {
     std::swap(order[i], order[i + world.random().Below(order.size() - i)]);
@@ -171,7 +172,7 @@ void RollBackShard(World& world) {
   world.Heal();
   AwaitLevelShards(world, 1);
   ExpectValue(world, "good");
-  // The rollback is over, so it takes no later write with it.
+  // A write made after the rollback has finished must survive the next restart.
   RespClient(world).Insist({"SET", "key", "new"});
   world.Sleep(2500);
   RestartAll(world);
@@ -192,7 +193,7 @@ void RollBackOneReplica(World& world) {
   world.Heal();
   AwaitLevelShards(world, 1);
   ExpectValue(world, "bad");
-  // Stopping all nodes before the replica has reached a primary would complete a rollback.
+  // Wait until the replica has caught up. Stopping all nodes earlier would roll the shard back.
   world.Await(5000, [&] { return replica->shard().newest().sequence > before; });
   RestartAll(world);
   ExpectValue(world, "bad");
@@ -244,7 +245,8 @@ void ReplaceLiveNode(World& world) {
   if (world.topology().shards.size() > 1) world.Problem("the cluster has split");
 }
 
-/// A file with the secret in `path` and a second one. It lasts as long as the process.
+/// Returns the path of a temporary file that contains the secret from `path` and a second secret.
+/// The file exists until the process exits.
 const std::string& FileWithSecondSecret(const std::string& path) {
   static const std::string made = [&path] {
     std::FILE* const old = std::fopen(path.c_str(), "r");
@@ -268,13 +270,14 @@ void MisconfigureOneNode(World& world) {
   RestartHost(world, *world.Members().back());
   ExpectAtAllNodes(world, "ends with a newline", true);
   ExpectAtAllNodes(world, "cluster secret differs", has_secret);
-  RestartHost(world, host);  // which undoes both
+  // A restart reverts the password and the cluster secret.
+  RestartHost(world, host);
   ExpectAtAllNodes(world, "ends with a newline", false);
   ExpectAtAllNodes(world, "secret", false);
 }
 
 void EndCopyOutByFailover(World& world) {
-  // The target answers the handshake as an empty Redis does, and nothing else.
+  // The fake target answers the handshake like an empty Redis, and then stays silent.
   std::vector<StreamPtr> streams;
   const PeerAddress target = SimCluster::AddressOf(WorldLayout().hosts);
   ListenAddress address;

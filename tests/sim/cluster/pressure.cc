@@ -13,7 +13,8 @@ namespace cloakroom {
 void PauseClients(World& world, Host& host, int64_t span_ms) {
   RespClient client(world);
   client.GoTo(host);
-  const int64_t until_ms = world.now_ms() + span_ms * 9 / 10 - 2;  // its clock may run fast
+  // Stop checking early, because the host's clock may run fast.
+  const int64_t until_ms = world.now_ms() + span_ms * 9 / 10 - 2;
   const std::string mode = world.Chance(70) ? "WRITE" : "ALL";
   if (!host.serves() || !client.Ask({"CLIENT", "PAUSE", std::to_string(span_ms), mode}).ok() ||
       client.node() != host.address || !host.serves())
@@ -24,7 +25,7 @@ void PauseClients(World& world, Host& host, int64_t span_ms) {
   for (; world.good() && world.now_ms() < until_ms && host.serves(); world.Sleep(1)) {
     const Shard& shard = host.shard();
     if (std::exchange(last_change, shard.last_change()) == shard.last_change()) continue;
-    // A record with a new topology changes no data.
+    // Topology records are allowed during the pause, because they change no data.
     if (std::exchange(origin, shard.keys().origin()) == shard.keys().origin())
       world.Problem("host {} logs a change during CLIENT PAUSE {}", host.number, mode);
   }

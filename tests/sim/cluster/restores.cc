@@ -16,12 +16,12 @@
 namespace cloakroom {
 namespace {
 
-/// A client of the source that repeats one kind of change between shards.
+/// A client that repeats one kind of cross-shard write in the cluster that is being backed up.
 struct Chain {
   enum Kind : uint8_t { kRename, kRotation, kLogin, kEmail, kFriend, kKinds };
   size_t number = 0;
-  size_t confirmed = 0;             // steps; the next one may be in flight
-  std::string anonymous_session{};  // the token that is logging in
+  size_t confirmed = 0;             // the number of acknowledged steps; one more may be in flight
+  std::string anonymous_session{};  // the token of the session that is logging in
 
   [[nodiscard]] Kind kind() const { return static_cast<Kind>(number % kKinds); }
   [[nodiscard]] std::string user() const { return fmt::format("user{}", number); }
@@ -46,7 +46,7 @@ struct Chain {
     return {"SESSION.ROTATE", anonymous_session, "USER", next};
   }
 
-  /// Whether the restored cluster has the state before or after the step in flight.
+  /// Whether the restored cluster has applied the in-flight step either completely or not at all.
   [[nodiscard]] bool IsWhole(RespClient& client) const {
     const std::string last = Name(confirmed);
     const std::string next = Name(confirmed + 1);
@@ -113,7 +113,7 @@ class RestoreSimulator {
     world.Spawn([&world] { TidyNodes(world); });
     while (world.good() && !RunTool(world)) world.Count("killed restore");
     world.Heal();
-    // This comes first, because a lookup frees a stale entry.
+    // Count the index entries before any lookup, because lookups remove stale entries.
     if (!world.Await(30'000, [&] { return CountUniqueValues(world) == unique_values_; }))
       world.Problem("the index has {} values, not {}", CountUniqueValues(world), unique_values_);
     for (const Chain& chain : chains_)
@@ -131,7 +131,8 @@ class RestoreSimulator {
   }
 
  private:
-  static constexpr const char* kMonth = "2592000";  // longer than any two wall clocks differ
+  // A month in seconds, which exceeds any difference between the simulated wall clocks.
+  static constexpr const char* kMonth = "2592000";
   static constexpr int64_t kListSize = 150;
 
   static void StartEmpty(World& world, RespClient& client, size_t shards_min) {
@@ -156,14 +157,14 @@ class RestoreSimulator {
     return count;
   }
 
-  /// Notes how far the chains have come whenever all primaries are paused.
+  /// Records each client's progress whenever all primaries are paused for the backup.
   void WatchForCut(World& world) {
     const auto executes = [](Host& host) { return host.serves() && !IsPausedForBackup(host); };
     for (; world.is_open(); world.Yield())
       if (world.Hosts(executes).empty()) chains_ = running_;
   }
 
-  /// Called once all shards are marked.
+  /// Starts injecting faults. Must be called after all shards are marked as being restored.
   static void StartFaults(World& world) {
     world.Spawn([&world] { DoHarm(world, world.Chance(30) ? "doom" : ""); });
     world.Spawn([&world] { KeepSlotsMoving(world); });
@@ -178,7 +179,7 @@ class RestoreSimulator {
     });
   }
 
-  /// Returns whether the restore is complete.
+  /// Runs the restore tool, which may be killed midway. Returns whether the restore is complete.
   bool RunTool(World& world) {
     RespClient client(world);
     const bool is_doomed = world.storms() && world.Chance(60);
@@ -194,7 +195,7 @@ class RestoreSimulator {
         StartFaults(world);
       if (world.storms()) world.SleepUpTo(40);
       RespValue reply = client.AskAll(commands).back();
-      if (world.Chance(5)) reply = {};  // it is lost
+      if (world.Chance(5)) reply = {};  // simulate a lost reply
       is_retry = !reply.ok();
       if (reply.ok()) return reply.text;
       return Fail(reply.Says("") ? Code::kVerbatim : Code::kUnavailable, "{}", reply.text);
@@ -207,11 +208,11 @@ class RestoreSimulator {
   }
 
   ManualClock clock_;
-  SimDisk disk_{clock_, 1};  // of the tool
+  SimDisk disk_{clock_, 1};  // the disk of the restore tool
   RestoreOptions options_;
   std::array<Chain, 4 * size_t{Chain::kKinds}> running_;
-  decltype(running_) chains_;  // at the instant of the backup
-  size_t unique_values_ = 0;   // the chains replace values, and add none
+  decltype(running_) chains_;  // each client's progress at the time of the backup
+  size_t unique_values_ = 0;   // the expected size of the unique index, which stays constant
   bool has_faults_ = false;
 };
 

@@ -9,7 +9,7 @@ bool HasName(const Words& args, const std::string& arg) {
   return std::ranges::find(args, arg) != args.end();
 }
 
-/// The value of an option, or "".
+/// Returns the argument that follows `option`, or an empty string if the option is absent.
 std::string ArgAfter(const Words& args, const std::string& option) {
   const auto found = std::ranges::find(args, option);
   return found == args.end() ? "" : *std::next(found);
@@ -82,7 +82,7 @@ std::string SessionModel::UseToken(const Words& args, const RespValue& reply) {
                       reply["fields"]["n"].number() == session->counter,
                   fmt::format("the session of '{}' with n = {}", session->user, session->counter));
   }
-  // A rotation that is repeated may get its token again.
+  // A retried rotation may return the same token as the first attempt.
   if (session == nullptr)
     return HasName(used_ids_, reply["token"].text) ? "" : WantError(reply, "NOSESSION");
   if (args[0] == "SESSION.TOUCH") return Unless(reply.number() > 0, "the time left");
@@ -126,7 +126,8 @@ std::string SessionModel::End(const Words& args, const RespValue& reply) {
     reasons_.clear();
     return "";
   }
-  // DESTROY may repeat its request to another shard, which then finds nothing left to end.
+  // SESSION.DESTROY may undercount: a request that is resent to another shard finds no session
+  // left.
   const bool may_count_less = !episode_.HasExactCounts() || destroys;
   return may_count_less && reply.number() < ended ? "" : WantCount(reply.number(), ended);
 }
@@ -149,7 +150,8 @@ std::string SessionModel::Report(const Words& args, const RespValue& reply) cons
     return WantCount(std::ssize(reply.elements), std::ssize(reasons_));
   const auto why = reasons_.find(args[1]);
   if (why != reasons_.end()) return Unless(reply["reason"].text == why->second, why->second);
-  return Unless(reply.is_null() || !reasons_.empty(), "nil");  // an earlier id may lead to a record
+  // An id from before a rotation may still resolve to a history record.
+  return Unless(reply.is_null() || !reasons_.empty(), "nil");
 }
 
 }  // namespace cloakroom

@@ -1,4 +1,4 @@
-// What clients see while a node stops or starts, or a slot changes its owner.
+// Tests what clients see while a node stops or starts, or a slot changes its owner.
 
 #include <gtest/gtest.h>
 
@@ -37,7 +37,8 @@ void StopSuccessor(World& world, int64_t offset_ms) {
   Host* const successor = world.Any(replicas);
   for (const Host* const host : world.Members())
     if (host != successor) world.Spawn([&world, host] { WriteWithoutErrors(world, *host); });
-  world.Spawn([&world, successor] {  // unread replies prolong the shutdown
+  // Leave a large reply unread, which prolongs the node's shutdown.
+  world.Spawn([&world, successor] {
     RespClient client(world);
     client.GoTo(*successor);
     client.AskAndStall({{"ECHO", std::string(1'000'000, 'x')}}, 3000, 0);
@@ -56,7 +57,7 @@ void StopSuccessor(World& world, int64_t offset_ms) {
   world.closes = true;
 }
 
-// The seeds put the stop before, into and after each step of the failover.
+// Different seeds stop the node before, during and after each step of the failover.
 TEST(ShutdownSimTest, FailoverToAStoppingNodeCausesNoClientErrors) {
   const std::optional<uint64_t> one = OneSeed();
   const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
@@ -68,7 +69,7 @@ TEST(ShutdownSimTest, FailoverToAStoppingNodeCausesNoClientErrors) {
   }
 }
 
-/// Runs `play` with the primary of a new cluster's last shard, and another node.
+/// Creates a cluster, and calls `play` with the last shard's primary and one other node.
 void ExpectNoProblem(void (*play)(World&, Host& primary, Host& other)) {
   for (uint64_t seed = 0; seed < SeedCount(10); ++seed) {
     World world(seed, World::Weather::kFaults, World::Outages::kNone, /*trace=*/false);
@@ -85,7 +86,7 @@ void ExpectNoProblem(void (*play)(World&, Host& primary, Host& other)) {
   }
 }
 
-// The notice of the subscriber can arrive before the node has confirmed its topology.
+// A restarted node can learn of a subscriber before it has confirmed its topology.
 TEST(ShutdownSimTest, SubscribeOnAnotherNodeDoesNotCrashARestartingPrimary) {
   ExpectNoProblem([](World& world, Host& primary, Host& other) {
     primary.Kill();
@@ -115,7 +116,8 @@ TEST(ShutdownSimTest, ClusterAwareClientWaitsIfItsNodeStartsDuringAnElection) {
   });
 }
 
-// The script has run, and its reply waits until all primaries know that the namespace is scattered.
+// The failover starts after the script has run, while its reply is waiting for all primaries to
+// learn that the namespace is scattered.
 TEST(ShutdownSimTest, FailoverWaitsForPendingScriptReplies) {
   ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
     std::string token = "a-session-id-of-a-framework-";

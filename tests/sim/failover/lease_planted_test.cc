@@ -1,4 +1,5 @@
-// Whole servers: a reply that has waited for the disk must not leave a deposed primary.
+// Simulates whole servers to check that a primary that was replaced while waiting for its disk does
+// not send the delayed reply.
 
 #include <gtest/gtest.h>
 

@@ -11,7 +11,7 @@
 namespace cloakroom::incident {
 namespace {
 
-constexpr TimeMs kNewYear = 1'798'761'600'000;  // 2027-01-01T00:00:00Z
+constexpr TimeMs kNewYear = 1'798'761'600'000;  // 2027-01-01 at midnight UTC
 constexpr TimeMs kOneHour = 3'600'000;
 
 class TypedTimeTest : public testing::Test {
@@ -25,7 +25,7 @@ class TypedTimeTest : public testing::Test {
     tzset();
   }
 
-  /// -1 for an error.
+  /// Parses `text` as a time. Returns -1 if it is invalid.
   static TimeMs TimeOf(std::string_view text) {
     const Result<TypedTime> time = ParseTypedTime(text);
     return time ? time->At(kNewYear + 2 * kOneHour) : -1;
@@ -48,7 +48,7 @@ TEST_F(TypedTimeTest, TimeParserAcceptsDatesPrintedByTheCli) {
     EXPECT_EQ(TimeOf(DescribeDate(at)), at);
 }
 
-// A misread time would end the wrong sessions.
+// A misinterpreted time argument would revoke the wrong sessions.
 TEST_F(TypedTimeTest, TimeParserRejectsAmbiguousAndInvalidInput) {
   for (const char* text : {"", "2", "2026", "6m", "-2h", "1.5h", "1h30min", "h", " ago", "13:05",
                            "26-12-31", "01/02/2026", "2026-02-30", "2026-12-31T25:00",

@@ -8,7 +8,8 @@
 namespace cloakroom {
 namespace {
 
-// The peer echoes, and reads on only when its output is taken. No socket buffers so much.
+// The peer echoes its input, and blocks until its output is read. The request is larger than any
+// socket buffer, so a client that only sends would deadlock.
 TEST(LinkPipelineTest, PipelineReadsRepliesWhileItIsStillSending) {
   std::array<int, 2> ends{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()), 0);

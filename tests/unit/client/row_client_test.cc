@@ -10,7 +10,7 @@ namespace {
 
 class RowClientTest : public testing::Test {
  protected:
-  // The bytes of a reply. A word that begins with * or : is the line of an array or an integer.
+  // Encodes a RESP reply. Arguments that start with * or : are array headers or integers.
   static std::string Resp(const std::vector<std::string>& args) {
     std::string bytes;
     for (const std::string& arg : args)
@@ -48,7 +48,7 @@ TEST_F(RowClientTest, IdsCanBeAllocatedSinglyOrInBlocks) {
   EXPECT_EQ(server.Received(), "ID.UUID COUNT 2");
 }
 
-// A newer server may send more names.
+// The client must ignore unknown reply fields, which a newer server may add.
 TEST_F(RowClientTest, UsersCanBeFetchedByIdOrByUniqueField) {
   server.WillReply(Resp({"*10", "id", "7", "version", ":3", "fields", "*2", "pw", "hash", "at",
                          ":1700000000000", "later", "*0"}));

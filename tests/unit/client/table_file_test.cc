@@ -17,7 +17,8 @@ using ::testing::HasSubstr;
 using ::testing::StartsWith;
 using namespace std::string_literals;
 
-/// The rows of a file, each as <id name=value ...>, <a b state since> or <fault>. Or its error.
+/// Parses a file, and formats each row as <id name=value ...>, <a b state since> or <error>.
+/// Returns the error message if the whole file is rejected.
 std::string RowsOf(std::string bytes, const FileOptions& options = {}) {
   auto text = TextFile::Open(FilePtr(fmemopen(bytes.data(), bytes.size(), "r")), options.encoding);
   if (!text) return text.error().message;
@@ -61,7 +62,7 @@ TEST(TableFileTest, ImportReadsUtf8Utf16AndWindows1252) {
   }
 }
 
-// Read as Windows-1252, all other names would be garbled.
+// Falling back to Windows-1252 because of one bad byte would garble all other names.
 TEST(TableFileTest, ImportRejectsOnlyTheRowWithInvalidUtf8) {
   EXPECT_EQ(RowsOf("id,name\n1,Jörg\n2,J\xF6rg\n"),
             "<1 name=Jörg><line 3, column 2 (name): it is not valid UTF-8; try --encoding>");
@@ -89,14 +90,17 @@ TEST(TableFileTest, ImportKeepsLiteralQuotesAndBackslashes) {
 TEST(TableFileTest, ImportReadsPostgresAndMysqlDumps) {
   const std::string clean = "<1 v=\"a\"\n\t\\><2>";
   EXPECT_EQ(RowsOf("id,v\n1,\"\"\"a\"\"\n\t\\\"\n2,\n"), clean);
-  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\t\\N\n\\.\n"), clean);  // psql
-  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\tNULL\n"), clean);      // mysql --batch
-  const FileOptions named{.columns = {"id", "v"}};                       // INTO OUTFILE
+  // The text format of psql.
+  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\t\\N\n\\.\n"), clean);
+  // The output of `mysql --batch`.
+  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\tNULL\n"), clean);
+  // MySQL's INTO OUTFILE writes no header row.
+  const FileOptions named{.columns = {"id", "v"}};
   EXPECT_EQ(RowsOf("1\t\"a\"\\\n\\\t\\\\\n2\t\\N\n", named), clean);
   EXPECT_EQ(RowsOf("1,\"\\\"a\\\"\\\n\t\\\\\"\n2,\\N\n", named), clean);
 }
 
-// One cell may fit another program, while the file as a whole does not.
+// A single cell may look like a different CSV dialect than the file as a whole.
 TEST(TableFileTest, ImportDetectsTheCsvDialectFromTheWholeFile) {
   EXPECT_EQ(RowsOf("id\tv\n1\tPlan A:\\nrun\n2\t\\N\n"), "<1 v=Plan A:\nrun><2>");
   EXPECT_EQ(RowsOf("id\tv\n1\t\"a, b\"\n2\tc\\\\d\n"), "<1 v=\"a, b\"><2 v=c\\d>");
@@ -105,7 +109,8 @@ TEST(TableFileTest, ImportDetectsTheCsvDialectFromTheWholeFile) {
   EXPECT_EQ(RowsOf("id\tv\r\n1\tNULL\r\n2\tCORP\\nina\r\n"), "<1 v=NULL><2 v=CORP\\nina>");
   EXPECT_EQ(RowsOf("1\t\"a\n2\t\\N\n3\tb\\\\\"\n", {.columns = {"id", "v"}}),
             "<1 v=\"a><2><3 v=b\\\">");
-  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\nb\"\n2\tC:\\new\n3\t\\N\n4\tend\\\n"),  // psql's CSV with tabs
+  // The CSV format of psql, with tabs as delimiters.
+  EXPECT_EQ(RowsOf("id\tv\n1\t\"a\nb\"\n2\tC:\\new\n3\t\\N\n4\tend\\\n"),
             "<1 v=a\nb><2 v=C:\\new><3><4 v=end\\>");
   EXPECT_THAT(PairsOf("1,1735650300,1735650301\n"), HasSubstr("--columns"));
 }
@@ -244,7 +249,7 @@ TEST(TableFileTest, ImportParsesCommonTimestampFormats) {
     EXPECT_FALSE(ParseTime(text, {})) << text;
 }
 
-// The file is read in pieces, whose ends fall into characters, quotes and line ends.
+// The file is read in chunks, whose boundaries fall inside characters, quotes and line endings.
 TEST(TableFileTest, ImportReadsRowsThatSpanBufferBoundaries) {
   std::string file = "id,v\r\n";
   std::string rows;
@@ -281,11 +286,11 @@ TEST(TableFileTest, ImportDoesNotMistakeAListOfUsersForAUser) {
     EXPECT_THAT(RowsOf(file), HasSubstr("it holds a list of users")) << file;
   EXPECT_EQ(RowsOf(R"({"id":1,"users":[{}]})", {.map = {{"users", "users"}}}), "<1 users=[{}]>");
   EXPECT_THAT(RowsOf(R"({"users":[{"id":1}]} {"id":2})"), HasSubstr("not all rows are in"));
-  // SQLite repeats a name for a join.
+  // SQLite's output for a join can contain duplicate column names.
   EXPECT_THAT(RowsOf(R"([{"id":1,"id":2}])"), HasSubstr("has the name of column 1"));
 }
 
-/// A line as firebase-tools joins it, with `text` in one column.
+/// Builds a CSV line as firebase-tools does, with `text` in the given column.
 std::string FirebaseLine(size_t columns, std::string id, size_t column, std::string text) {
   std::vector<std::string> cells(columns);
   cells[0] = std::move(id);
@@ -315,7 +320,7 @@ TEST(TableFileTest, FirebaseRowsAreImportedCorrectlyOrRejected) {
               StartsWith("<line 1, column 6"));
 }
 
-// SQLite's lists neither quote nor escape.
+// SQLite's list output mode neither quotes nor escapes values.
 TEST(TableFileTest, RowsWithShiftedOrMergedCellsAreImportedCorrectlyOrRejected) {
   EXPECT_THAT(RowsOf("id|v|w\n1|a|b|\n2|c|\n"), StartsWith("<line 2, column 4: the row has 4"));
   EXPECT_EQ(RowsOf("id,v\n1,a,\n2,b,\n"), "<1 v=a><2 v=b>");
@@ -342,7 +347,7 @@ TEST(TableFileTest, FriendImportRequiresAStateIfRowsMayBePendingRequests) {
               HasSubstr("--default-state"));
 }
 
-// If any step were quadratic, these rows would take minutes.
+// A quadratic parser would take minutes for a row with 100,000 members.
 TEST(TableFileTest, ImportParsesVeryWideRowsInLinearTime) {
   std::string members;
   for (int i = 0; i < 100'000; ++i) members += fmt::format(R"("m{}":{{}},)", i);

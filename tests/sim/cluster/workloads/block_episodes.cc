@@ -9,8 +9,8 @@
 namespace cloakroom {
 namespace {
 
-/// Any login of the episode's user. Adds the ids that it may use to `ids`. Empty: its anonymous
-/// session could not be created.
+/// Returns a random login command for the episode's user, and appends the ids that it may use to
+/// `ids`. Returns an empty command if the anonymous session could not be created.
 Words AnyLogin(Episode& episode, RespClient& client, Words& ids) {
   const std::string id = ids.emplace_back(episode.NewId());
   const uint64_t random = episode.world.random().Below(8);
@@ -23,7 +23,7 @@ Words AnyLogin(Episode& episode, RespClient& client, Words& ids) {
   return {"SESSION.PUT", episode.ns, id, episode.user};
 }
 
-/// Returns whether the login has succeeded.
+/// Sends a random login command, and returns whether it succeeded.
 bool TryLogin(Episode& episode, RespClient& client, Words& ids) {
   const Words login = AnyLogin(episode, client, ids);
   if (login.empty()) return false;
@@ -33,7 +33,7 @@ bool TryLogin(Episode& episode, RespClient& client, Words& ids) {
   return reply.ok() && !reply.is_null();
 }
 
-/// The lines of all nodes' audit logs with this event of the episode's user.
+/// Returns the audit log lines of all nodes that record `event` for the episode's user.
 Words AuditedEvents(const Episode& episode, std::string_view event) {
   const std::string wanted =
       fmt::format(R"("event":"{}","namespace":"{}","user":"{}")", event, episode.ns, episode.user);

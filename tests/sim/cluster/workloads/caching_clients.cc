@@ -17,7 +17,7 @@ constexpr uint64_t kCachedKeys = 12;
 
 std::string CachedKey(uint64_t index) { return fmt::format("cached:{}", index); }
 
-/// Caches what it reads until it is told otherwise, or loses its connection.
+/// A client that caches the values it reads until they are invalidated or it disconnects.
 class CachingClient final : private StreamEvents {
  public:
   explicit CachingClient(World& world) : world_(world) {}
@@ -35,7 +35,7 @@ class CachingClient final : private StreamEvents {
 
  private:
   struct Cached {
-    std::string value;  // empty: the key does not exist
+    std::string value;  // empty if the key does not exist
     int64_t fresh_ms = 0;
   };
 
@@ -61,7 +61,7 @@ class CachingClient final : private StreamEvents {
     Written();
   }
 
-  /// `keys` are those whose values the reply has.
+  /// Queues a command. `keys` lists the keys whose values will be in the reply.
   void Send(const Words& args, Words keys = {}) {
     world_.Trace("cache at {}: {}", node_, fmt::join(args, " "));
     AppendCommand(unsent_, std::vector<std::string_view>(args.begin(), args.end()));
@@ -90,7 +90,8 @@ class CachingClient final : private StreamEvents {
         Send({"EXEC"}, {key});
       } else {
         Send({"GET", key}, {key});
-        // Its invalidation follows the read at once, while other shards may still be asked.
+        // Overwrite the key right after the read, so that its invalidation arrives while requests
+        // to other shards may still be pending.
         if (mode_ != "NOLOOP" && world_.is_open() && world_.Chance(10))
           Send({"SET", key, std::to_string(world_.random().Next())});
       }
@@ -98,9 +99,9 @@ class CachingClient final : private StreamEvents {
     Written();
   }
 
-  /// Whether a cached value differs from the primary's. That may last only for a while.
+  /// Whether a cached value differs from the primary's, which is allowed only for a limited time.
   bool HasStale() {
-    // A link that is silent is given up after 12 s.
+    // With faults, invalidation can take 12 s, the timeout of an unresponsive cluster link.
     const int64_t grace_ms = world_.weather == World::Weather::kCalm ? 1500 : 14'000;
     bool has_stale = false;
     for (auto& [key, cached] : cache_) {

@@ -43,7 +43,7 @@ class CommandPlayer {
   }
 
  private:
-  /// Returns false if the state of the sessions is no longer known.
+  /// Checks the replies to `commands`. Returns false if the sessions' state is no longer known.
   bool Check(const std::vector<Words>& commands, Form form) {
     const std::vector<RespValue> replies = episode_.SendAll(client_, commands, form);
     if (episode_.is_in_doubt || episode_.MayHaveLostWrites()) return false;

@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-/// Whether every command of the episode has surely had its effect, once and for good.
+/// Whether every command of the episode is known to have been applied exactly once and not lost.
 bool IsExact(const Episode& episode) {
   return !episode.is_in_doubt && !episode.MayHaveLostWrites();
 }
@@ -148,7 +148,7 @@ void UseAccount(Episode& episode) {
                      {"SET", secret, "1"},
                      {"MSET", user, "1", secret, "1"},
                      {"EVAL", "return redis.call('SET', ARGV[1], 1)", "0", secret}});
-  if (!replies[1].ok()) return;  // that node has not heard of the account yet
+  if (!replies[1].ok()) return;  // the new account has not reached the node yet
   if (replies[2].ok()) episode.world.Count("writes of accounts");
   episode.verify = [&episode, secret] {
     episode.Expect(episode.client.Insist({"GET", secret}).is_null(),

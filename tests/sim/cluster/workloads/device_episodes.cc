@@ -7,15 +7,15 @@
 namespace cloakroom {
 namespace {
 
-/// What the browser of a bound session knows.
+/// The state that a browser keeps for a device-bound session.
 struct BoundBrowser {
   Episode& episode;
-  Words ids;  // the session has one of them
+  Words ids;  // the session's possible ids
   std::string binding{};
   std::string cookie{};
-  std::string proof{};  // that has earned `cookie`
+  std::string proof{};  // the proof for which `cookie` was issued
 
-  /// Signs `challenge`. Returns whether that has earned a cookie.
+  /// Signs `challenge` and sends the proof. Returns whether the server issued a device cookie.
   bool Prove(RespClient& client, const std::string& challenge) {
     const std::string sent = SignedProof(challenge);
     const RespValue reply =
@@ -65,11 +65,11 @@ void RefreshDevice(Episode& episode) {
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, browser.ids[0], episode.user}})) return;
   const RespValue offer = episode.Send(episode.client, {"SESSION.BIND", browser.ids[0]});
   browser.binding = offer["id"].text;
-  // The refresh ends the time in which requests need no device cookie yet.
+  // The first refresh ends the grace period in which requests need no device cookie.
   if (!offer.ok() || !browser.Prove(episode.client, offer["challenge"].text) ||
       !browser.Refresh(episode.client))
     return;
-  // It stops at an unknown outcome, because the newest cookie is then not known.
+  // Stop refreshing after an uncertain result, because the current cookie is then unknown.
   const auto refresh = [&](RespClient& client) {
     for (int i = 0; i < 3 && browser.Refresh(client); ++i) world.SleepUpTo(20);
   };

@@ -9,9 +9,11 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kCap = 2;  // of the namespaces "evict" and "reject": see WriteFixtures
+// The session limit that WriteFixtures sets for the namespaces "evict" and "reject".
+constexpr size_t kCap = 2;
 
-/// Logs the user in, in any way, and perhaps rotates. Adds all ids that this may use to `ids`.
+/// Logs the user in with a random command, and sometimes rotates the token. Appends every id that
+/// the session may have to `ids`.
 RespValue LogInUnderCap(Episode& episode, RespClient& client, Words& ids) {
   World& world = episode.world;
   std::string id = ids.emplace_back(episode.NewId());
@@ -178,7 +180,7 @@ void SaveLate(Episode& episode) {
   const auto load = [&episode, id] {
     return episode.client.Insist({"SESSION.LOAD", episode.ns, id});
   };
-  // If another namespace has the id, the session is stored under a scoped key.
+  // If another namespace already uses the id, the session is stored under a namespaced key.
   const bool is_shared = world.Chance(50);
   if (is_shared && !episode.Prepare({{"SESSION.PUT", "put", id, ""}})) return;
   if (!episode.Prepare({save({"USER", episode.user})})) return;
@@ -212,7 +214,7 @@ void SaveLate(Episode& episode) {
 void WriteDurably(Episode& episode) {
   const std::string& user = episode.user;
   const std::string id = episode.NewId();
-  // The row is in the key's slot, so its sync covers the key.
+  // The user record and the key share a slot, so the record's fsync also makes the key durable.
   if (!episode.Prepare({{"SET", user, "synced"},
                         {"USER.CREATE", episode.ns, user, "FIELDS", "1", "email", user},
                         {"SESSION.PUT", episode.ns, id, user}}))

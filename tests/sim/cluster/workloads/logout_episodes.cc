@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-/// A command that ends all sessions of the user, and refuses earlier password checks.
+/// Returns a random command that ends all of the user's sessions and rejects logins in progress.
 Words AnyRevocation(Episode& episode) {
   if (episode.owns_namespace() && episode.world.Chance(40))
     return {"SESSION.REVOKEALL", episode.ns};
@@ -19,19 +19,20 @@ Words AnyRevocation(Episode& episode) {
   return {"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
 }
 
-/// Sends a command in any form. If that fails, sends it alone.
+/// Sends a command in a random form, such as a transaction or script. If the command fails, sends
+/// it again as a plain command.
 RespValue SendWithFallback(Episode& episode, RespClient& client, const Words& args) {
   const RespValue reply = episode.Send(client, args, episode.AnyForm());
   return reply.ok() ? reply : episode.Send(client, args);
 }
 
-/// One session of the episode's user, through all its ids.
+/// Tracks one session of the episode's user across its id rotations.
 class Device {
  public:
   explicit Device(Episode& episode) : episode_(episode), world_(episode.world) {}
 
-  /// Logs in, rotates up to twice, and has the episode verify the session. nullptr: that has
-  /// failed.
+  /// Logs in, rotates the id up to twice, and registers the session for the episode's final check.
+  /// Returns nullptr on failure.
   static std::shared_ptr<Device> LogIn(Episode& episode) {
     World& world = episode.world;
     if (world.Chance(25)) episode.UseFreshNamespace();
@@ -55,7 +56,7 @@ class Device {
     return device;
   }
 
-  /// The newest id that the device was told.
+  /// The latest session id that the server has acknowledged.
   [[nodiscard]] std::string id() const { return ids_[confirmed_ - 1]; }
 
   bool Rotate(RespClient& client, const std::string& to) {
@@ -66,7 +67,7 @@ class Device {
     return true;
   }
 
-  /// Looks for the session in one of three ways, while it may be changing shards.
+  /// Looks up the session with SESSION.GET, LIST or STATS while it may be moving between shards.
   void Observe(RespClient& client) {
     if (world_.Chance(30)) return Follow(client);
     const bool counts = episode_.owns_namespace() && world_.Chance(50);
@@ -80,7 +81,7 @@ class Device {
                     "{} shows a rotating session {} times", args[0], copies);
   }
 
-  /// Checks the session as a web process does for its sockets, often with a pair of another slot.
+  /// Sends SESSION.CHECK as a WebSocket server does, often with a second user from another slot.
   void Check(RespClient& client, const std::string& mark) {
     Words args = {"SESSION.CHECK", episode_.ns, "USERS", "1", episode_.user, handle_};
     if (world_.Chance(50)) {
@@ -118,14 +119,15 @@ class Device {
     const uint64_t random = world_.random().Below(10);
     if (random < 3) return {"SESSION.REVOKE", episode_.ns, episode_.user, "HANDLE", "1", handle_};
     if (random < 5) return {"SESSION.DESTROY", ids_[world_.random().Below(confirmed_)]};
-    // `ack disk` does not apply to SET.
+    // The `ack disk` policy does not apply to SESSION.SET, so a power failure could undo its
+    // logout.
     if (random < 6 && world_.outages != World::Outages::kSyncEverySecond)
       return {"SESSION.SET", id(), "LOGOUT"};
     if (other_.empty()) return AnyRevocation(episode_);
     return {"SESSION.REVOKE", episode_.ns, episode_.user, "ALL", "EXCEPT", other_};
   }
 
-  /// An id that no longer works must have a successor that does, and no earlier id works again.
+  /// Checks that one of the session's ids works, and that no id works after its successor has.
   void Follow(RespClient& client) {
     for (size_t i = confirmed_ - 1; i < ids_.size(); ++i) {
       const RespValue session = episode_.Send(client, {"SESSION.GET", ids_[i]});
@@ -167,11 +169,11 @@ class Device {
 
   Episode& episode_;
   World& world_;
-  Words ids_;             // oldest first
-  size_t confirmed_ = 0;  // how many of them the session has surely had
+  Words ids_;             // the session's ids, oldest first
+  size_t confirmed_ = 0;  // the number of ids that the server has acknowledged
   std::string handle_;
-  std::string other_;  // the id of a second session, which no logout concerns; may be empty
-  Words logout_;       // empty: none was sent
+  std::string other_;  // the id of an optional second session that must survive the logout
+  Words logout_;       // the logout command, or empty if none was sent
   bool has_ended_ = false;
 };
 
@@ -222,7 +224,7 @@ void CheckSockets(Episode& episode) {
 void PutAfterLogout(Episode& episode) {
   const std::shared_ptr<Device> device = Device::LogIn(episode);
   if (device == nullptr) return;
-  // The most delicate moment is when a move has copied the session, and has not ended yet.
+  // Aim for the riskiest moment: a slot migration has copied the session but has not finished.
   episode.world.Await(300, [&] { return episode.world.IsMoving(device->id()); });
   episode.world.SleepUpTo(100);
   device->LogOut(episode.client);
@@ -257,7 +259,7 @@ void RaceStaleLogin(Episode& episode) {
   episode.Race({episode.user, episode.user, ids.back()}, lanes);
   if (!is_revoked) return;
   if (world.weather == World::Weather::kCalm) {
-    // The wall clocks of the nodes differ by hours, which must not refuse a later login.
+    // A login after the revocation must succeed, although the nodes' wall clocks differ by hours.
     world.Sleep(1000);
     const std::string id = episode.NewId();
     const Words put = {"SESSION.PUT", episode.ns, id, episode.user, "AUTHAGE", "0"};
@@ -317,7 +319,8 @@ void ReuseOldId(Episode& episode) {
                        ids[world.random().Below(2)]};
   const RespValue reply = episode.Send(episode.client, reuse, episode.AnyForm());
   episode.Expect(!reply.ok() || reply.is_null(), "an old id works");
-  // GET ends nothing where writes are refused, as on a full disk or during a failover.
+  // SESSION.GET cannot revoke a session while writes are refused, as on a full disk or in a
+  // failover.
   const bool has_written =
       reply.Says("NOSESSION") || (reply.ok() && world.weather != World::Weather::kFaults);
   episode.Expect(!has_written || episode.LiveHandles({ids[2]}).empty() || episode.failovers() > 0,
@@ -337,7 +340,8 @@ void RepeatRevocation(Episode& episode) {
     return;
   world.Cut(*entry, *primary, 1200);
   world.Cut(*primary, *entry, 1200);
-  if (world.Chance(40)) {  // the first copy is held up on the detour instead
+  if (world.Chance(40)) {
+    // Delay the first attempt on the route through a third node instead of on the direct link.
     episode.Send(episode.client, {"SESSION.GET", id});
     if (!world.storms()) return;
     for (const Host* const other : members)
@@ -368,7 +372,8 @@ void RepeatRevocationElsewhere(Episode& episode) {
     return;
   const Words revocation = {"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
   world.Cut(*entry, *primary, 900);
-  static_cast<void>(episode.client.Listen(revocation, 150));  // the client gives up
+  // The client times out before the revocation is answered.
+  static_cast<void>(episode.client.Listen(revocation, 150));
   episode.client.GoTo(*primary);
   if (episode.Prepare({revocation, {"SESSION.PUT", episode.ns, id, episode.user}})) {
     episode.verify = [&episode, id] {
@@ -387,7 +392,7 @@ void RevokeFinally(Episode& episode) {
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user},
                         {"SESSION.ROTATE", ids[0], "TO", ids[1]}}))
     return;
-  world.SleepUpTo(1500);  // the session is often synced by then
+  world.SleepUpTo(1500);  // often long enough for the session to reach the disk
   const bool reuses = world.Chance(50);
   const Words args = reuses ? Words{"SESSION.TOUCH", ids[0]}
                             : Words{"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
@@ -411,7 +416,8 @@ void SpareDevice(Episode& episode) {
       episode.LiveHandles({old}).empty())  // a rotation into another shard has no grace period
     return;
   if (world.Chance(20)) MoveSlotsAway(world, *home);
-  // The ids may be in different shards by the end, and the namespace is no longer scattered.
+  // By the final check, the two ids may be in different shards, although the namespace is no longer
+  // marked as scattered.
   episode.verify = [&episode, old, id] {
     const Words args = {"SESSION.REVOKE", episode.ns, episode.user, "ALL", "EXCEPT", old};
     const auto form = static_cast<Form>(episode.world.random().Below(3));
@@ -433,7 +439,7 @@ void DeleteWhenFull(Episode& episode) {
   if (world.Await(500, [&] { return world.memory == World::Memory::kFull; }))
     world.Count("deletes at maxmemory");
   device->LogOut(episode.client);
-  // RespClient::CheckError reports a delete that fails for memory.
+  // RespClient::CheckError fails the test if a delete gets an out-of-memory error.
   const auto send = [&](const Words& args) { return episode.Send(episode.client, args); };
   if (send({"USER.DELETE", ns, a}).ok())
     episode.Expect(send({"USER.FIND", ns, "email", a}).elements.empty(), "a deleted user is found");

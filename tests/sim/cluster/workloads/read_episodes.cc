@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-/// The replicas of the shard that has `id`, without the primary.
+/// Returns the replicas of the shard that owns `id`, excluding the primary.
 std::vector<Host*> ReplicasOf(World& world, const std::string& id) {
   const TopologyShard* const shard = world.topology().OwnerOf(SlotOf(id));
   return world.Hosts([&](const Host& host) {
@@ -20,7 +20,7 @@ std::vector<Host*> ReplicasOf(World& world, const std::string& id) {
   });
 }
 
-/// One writer and three readers of a session with a counter.
+/// Races one writer against three readers of a counter in a session.
 class ReadRace {
  public:
   explicit ReadRace(Episode& episode) : episode_(episode) {}
@@ -41,11 +41,12 @@ class ReadRace {
   }
 
  private:
-  /// What the writer has been told.
+  /// The session state that the server has acknowledged to the writer.
   struct Confirmed {
     int64_t count = 0;
     bool has_ended = false;
-    /// World::primary_changes before the last write. No value: no failover may lose that write.
+    /// The number of primary changes before the last write. Unset if the write must survive any
+    /// failover.
     std::optional<uint64_t> primary_changes;
   };
 
@@ -107,15 +108,15 @@ class ReadRace {
         confirmed_ = {.has_ended = true, .primary_changes = {}};
       return;
     }
-    // These replies wait for no replica but the readers: that to a reused id, and one that reports
-    // the logout of another client.
+    // Two replies wait only for the replicas that serve reads: the reply to a reused id, and a
+    // reply that reveals another client's logout.
     const bool reuses = world_.Chance(50);
     if (!reuses) RespClient(world_).Listen(logouts.front(), 5);
     if (episode_.Send(client, {"SESSION.TOUCH", reuses ? old_id_ : id_}).Says("NOSESSION"))
       confirmed_ = {.has_ended = true, .primary_changes = changes};
   }
 
-  /// Lets the victim hear nothing for longer than its lease lasts.
+  /// Blocks all traffic to the chosen replica for longer than its read lease.
   void CutOffVictim() {
     if (!has_faults_ || !world_.storms()) return;
     world_.Trace("FAULT deaf reader: host {}", victim_->number);
@@ -177,11 +178,11 @@ void ReadEverywhere(Episode& episode) { ReadRace(episode).Run(); }
 void ExtendAtReplica(Episode& episode) {
   World& world = episode.world;
   const std::string id = episode.NewId();
-  // A primary that is paused or has a full disk extends nothing either.
+  // Skip runs with faults, because a primary that is paused or has a full disk extends no sessions.
   if (world.weather == World::Weather::kFaults ||
       !episode.Prepare({{"SESSION.PUT", episode.ns, id, episode.user, "IDLE", "6"}}))
     return;
-  world.Sleep(500);  // the quantum is 300 ms
+  world.Sleep(500);  // the session is extended at most every 300 ms
   for (const Host* const replica : ReplicasOf(world, id)) episode.client.GoTo(*replica);
   const RespValue reply = episode.Send(episode.client, {"SESSION.GET", id});
   episode.Expect(

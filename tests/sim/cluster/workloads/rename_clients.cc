@@ -13,8 +13,8 @@
 namespace cloakroom {
 namespace {
 
-/// Uses each pair of keys for one story, and never again. So whatever goes wrong with them is still
-/// there at the end.
+/// A client that renames keys across shards. Each scenario uses a fresh pair of keys, so any
+/// corruption remains visible for the final check.
 class Renamer {
  public:
   Renamer(World& world, size_t number)
@@ -45,7 +45,7 @@ class Renamer {
   struct Pair {
     std::string from;
     std::string to;
-    /// The possible ends, each as the values of both keys with a slash between them. Empty: any.
+    /// The allowed final values of both keys, each written as "from/to". If empty, all are allowed.
     std::vector<std::string> ends{};
     bool are_sets = false;
     int64_t written_ms = 0;
@@ -60,7 +60,7 @@ class Renamer {
     return reply;
   }
 
-  /// Whether no failover can lose the client's last write.
+  /// Whether the client's last write is guaranteed to survive a failover.
   [[nodiscard]] bool IsPromised(RespClient& client) {
     const uint64_t connection = client.connections();
     return !HasFaults() ||
@@ -73,7 +73,7 @@ class Renamer {
            IsPromised(client_);
   }
 
-  /// Runs two scripts at the same time.
+  /// Runs both functions concurrently, and waits for them to finish.
   void Together(const std::function<void()>& own, const std::function<void()>& of_rival) {
     bool has_ended = false;
     world_.Spawn([&] {
@@ -84,7 +84,7 @@ class Renamer {
     while (!has_ended) world_.Yield();
   }
 
-  /// Sends a command that leads to `done`, or else leaves `undone`.
+  /// Sends a command, and records the expected state: `done` if it is applied, `undone` if not.
   void Send(Pair& pair, const Words& args, const std::string& undone, const std::string& done) {
     const RespValue reply = Use(client_, args);
     pair.ends = {undone, done};
@@ -108,11 +108,11 @@ class Renamer {
     if (Write(pair, pair.from, "v")) Send(pair, {"COPY", pair.from, pair.to}, "v/", "v/v");
   }
 
-  /// Another client deletes the target as soon as it is there.
+  /// Renames a key while another client deletes the target as soon as it appears.
   void RenameAndDelete(Pair& pair) {
     if (!Write(pair, pair.from, "v")) return;
     bool is_renaming = true;
-    std::optional<bool> is_deleted = false;  // no value: not known
+    std::optional<bool> is_deleted = false;  // unset if the outcome of the delete is unknown
     const auto rename = [&] {
       Send(pair, {"RENAME", pair.from, pair.to}, "v/", "/v");
       is_renaming = false;
@@ -132,7 +132,7 @@ class Renamer {
     world_.Count("deleted targets");
   }
 
-  /// Two renames, each to the source of the other.
+  /// Renames two keys to each other concurrently.
   void Swap(Pair& pair) {
     if (!Write(pair, pair.from, "v") || !Write(pair, pair.to, "w")) return;
     RespValue there;
@@ -149,7 +149,7 @@ class Renamer {
     world_.Count("swaps");
   }
 
-  /// Two clients move the same members in both directions.
+  /// Two clients concurrently move the same members between two sets in opposite directions.
   void MoveMembers(Pair& pair) {
     const Words members = {"a", "b", "c"};
     pair.are_sets = true;

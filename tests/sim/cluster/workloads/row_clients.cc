@@ -16,13 +16,13 @@ namespace {
 
 constexpr const char* kRowsNs = "rows";
 
-/// The outcome of a write is known unless its reply was lost, or says so.
+/// Whether a write's outcome is unknown, because its reply was lost or is UNCERTAIN or PARTIAL.
 bool IsInDoubt(const RespValue& reply) {
   return reply.kind == RespValue::Kind::kLost || reply.Says("UNCERTAIN") || reply.Says("PARTIAL");
 }
 
-/// Uses each user and pair for a few commands, and never again. So whatever goes wrong with them is
-/// still there at the end.
+/// A client that changes users and friendships. Each one gets only a few commands, so any
+/// corruption remains visible for the final check.
 class RowSite {
  public:
   RowSite(World& world, size_t number, std::shared_ptr<std::set<int64_t>> ids)
@@ -51,10 +51,12 @@ class RowSite {
   struct Pair {
     std::string a;
     std::string b;
-    std::optional<std::string> state = "none";  // as a sees it; no value: not known
+    // The friendship's state as user `a` sees it. Unset if the state is unknown.
+    std::optional<std::string> state = "none";
   };
   struct User {
-    std::optional<std::string> email{};  // empty: there is no such user; no value: not known
+    // The user's email. Empty if the user does not exist, and unset if the state is unknown.
+    std::optional<std::string> email{};
     std::string ended_token{};
   };
 
@@ -97,9 +99,7 @@ class RowSite {
     }
   }
 
-  // Friendships
-
-  /// A command on a pair, and the state that it leaves.
+  /// Returns a random friendship command for the pair, and the state that it results in.
   [[nodiscard]] std::pair<Words, std::string> AnyChange(const Pair& pair,
                                                         const std::string& state) {
     switch (world_.random().Below(state == "none" ? 3 : 5)) {
@@ -127,7 +127,7 @@ class RowSite {
       if (!reply.ok()) continue;
       pair.state = next;
       world_.Count("friendships");
-      // Both slots show a change once it is answered.
+      // Once a friendship change is acknowledged, it must be visible to both users.
       const bool of_a = world_.Chance(50);
       const RespValue seen =
           Use(client_, {"FRIEND.CHECK", kRowsNs, of_a ? pair.a : pair.b, of_a ? pair.b : pair.a});
@@ -159,13 +159,11 @@ class RowSite {
       world_.Problem("{} and {} are {}, though another state was answered", pair.a, pair.b, state);
   }
 
-  // Users
-
   [[nodiscard]] static Words Creation(const std::string& id, const std::string& email) {
     return {"USER.CREATE", kRowsNs, id, "FIELDS", "2", "email", email, "username", id};
   }
 
-  /// Notes the reply to a command that gives a user `email`. Returns whether it has succeeded.
+  /// Records the result of a command that sets a user's email. Returns whether it succeeded.
   bool Note(const std::string& id, const std::string& email, const RespValue& reply) {
     User& user = users_.try_emplace(id, User{""}).first->second;
     if (IsInDoubt(reply)) user.email.reset();
@@ -174,7 +172,7 @@ class RowSite {
     return reply.ok();
   }
 
-  /// Gives a value up, and takes it again while it is being freed.
+  /// Switches a user between two emails, reclaiming each while its index entry is being released.
   void ChangeEmails() {
     const std::string id = NewName();
     const Words emails = {NewName(), NewName()};
@@ -201,7 +199,7 @@ class RowSite {
     if (first.Says("TAKEN") || second.Says("TAKEN")) world_.Count("TAKEN");
   }
 
-  /// The email of a deleted user is free for the next one.
+  /// Deletes a user, and checks that a new user can take the same email.
   void DeleteUser() {
     const std::string id = NewName();
     if (!Note(id, id, Use(client_, Creation(id, id)))) return;
@@ -211,7 +209,8 @@ class RowSite {
                                               : Words{"SESSION.CREATE", kRowsNs, id});
     if (!login.ok()) return;
     if (!puts) token = login.elements.at(1).text;
-    users_[id].email.reset();  // some shards may have executed a command that fails
+    // Even a failed USER.DELETE may have been applied on some shards.
+    users_[id].email.reset();
     if (!Note(id, "", Use(client_, {"USER.DELETE", kRowsNs, id}))) return;
     users_[id].ended_token = token;
     world_.Count("deleted users");
@@ -220,7 +219,8 @@ class RowSite {
   }
 
   void ScanUsers() {
-    if (!world_.Chance(5)) return;  // each run of slots is a page, and there may be hundreds
+    // Scan rarely, because each slot range takes one page and there may be hundreds.
+    if (!world_.Chance(5)) return;
     std::set<std::string> missing;
     for (const auto& [id, user] : users_)
       if (!user.email.value_or("").empty()) missing.insert(id);
@@ -258,13 +258,13 @@ class RowSite {
   RespClient client_;
   RespClient rival_;
   const std::string name_;
-  const std::shared_ptr<std::set<int64_t>> ids_;  // that any site was given
+  const std::shared_ptr<std::set<int64_t>> ids_;  // the ids issued to all clients
   size_t names_ = 0;
   std::vector<Pair> pairs_;
   std::map<std::string, User> users_;
 };
 
-/// Counts a namespace that only this client writes, so that the right answer is known.
+/// Checks USER.COUNT in a namespace that no other client writes to, so that the count is known.
 void CountUsers(World& world) {
   RespClient client(world);
   int64_t least = 0;

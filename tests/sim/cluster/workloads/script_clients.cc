@@ -10,15 +10,16 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint64_t kScriptKeys = 24;  // enough to be in each shard
+constexpr uint64_t kScriptKeys = 24;  // enough keys to cover every shard
 
 std::string HashOfScript(const std::string& text) {
   const Sha1Text sha = Sha1TextOf(text);
   return {sha.data(), sha.size()};
 }
 
-/// Faults may end all processes that have a script, or that know of a flush. Without them, a script
-/// that was answered is known everywhere until it is flushed, and then nowhere.
+/// Checks that a loaded script is available on every node until it is flushed, and on none
+/// afterwards. The check is relaxed under faults, which may kill every node that knows of a script
+/// or a flush.
 class ScriptCaller {
  public:
   explicit ScriptCaller(World& world)
@@ -35,7 +36,7 @@ class ScriptCaller {
         Call(world_.Any(random < 14 && !flushed_.empty() ? flushed_ : known_));
     }
     std::erase_if(known_, [this](const std::string& sha) { return !is_strict_ && !AnyHas(sha); });
-    is_strict_ = true;  // the cluster is whole
+    is_strict_ = true;  // the cluster has recovered from all faults
     Send();
     for (const Host* const host : world_.Members()) {
       client_.GoTo(*host);
@@ -53,7 +54,7 @@ class ScriptCaller {
   }
 
   void Send() {
-    // A few scripts need two messages.
+    // Make a few scripts too large for a single cluster message.
     const std::string text = fmt::format("redis.call('INCR', KEYS[1]) return {} --{}", ++sent_,
                                          std::string(world_.Chance(2) ? 300'000 : 0, '-'));
     const RespValue reply = client_.Use(world_.Chance(25) ? Words{"SCRIPT", "LOAD", text}
@@ -71,7 +72,7 @@ class ScriptCaller {
     const bool is_done = client_.Use({"SCRIPT", "FLUSH"}).ok();
     if (is_done) flushed_ = known_;
     known_.clear();
-    // One that is still under way could take later scripts with it.
+    // Wait out an unacknowledged SCRIPT FLUSH, which could still delete scripts loaded after it.
     if (!is_done) world_.Sleep(client_.patience_ms);
   }
 
@@ -92,12 +93,13 @@ class ScriptCaller {
   std::vector<std::string> flushed_;
 };
 
-/// Sets notify-keyspace-events at any node. In the end all nodes have the value of the last OK.
+/// Sets notify-keyspace-events on random nodes. All nodes must end with the last acknowledged
+/// value.
 void SetEventClasses(World& world) {
   const std::string option = "notify-keyspace-events";
   const Words choices = {"", "xE", "gxE", "$K"};
   RespClient client(world);
-  client.patience_ms = 13'000;  // the cluster has 10 s to agree
+  client.patience_ms = 13'000;  // the cluster may take 10 s to agree on a setting
   while (world.is_open()) {
     world.SleepUpTo(1500);
     static_cast<void>(client.Use({"CONFIG", "SET", option, world.Any(choices)}, "ERR"));

@@ -7,13 +7,14 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kPairs = 8;  // enough to be in each shard, and often in a slot that moves
+// Enough key pairs to cover every shard, and often a migrating slot.
+constexpr size_t kPairs = 8;
 
-/// Pairs of counters. The two of a pair have one slot. Each transaction adds 1 to all of them.
+/// Pairs of counters, where each pair shares a slot. Every transaction increments all counters.
 struct CounterPairs {
   std::vector<std::string> keys;
-  int64_t sent = 0;      // transactions that may have been executed
-  int64_t promised = 0;  // no counter may be below
+  int64_t sent = 0;      // the number of transactions that may have been executed
+  int64_t promised = 0;  // the guaranteed minimum of every counter
 };
 
 class TransactionClient {
@@ -25,7 +26,8 @@ class TransactionClient {
       world_.Sleep(200);
     set_ms_ = world_.now_ms();
     for (Renew(); world_.is_open(); world_.SleepUpTo(40))
-      if (!Count(all_.back())) Renew();  // a part may still come, and must not disturb later ones
+      // Use new keys after an uncertain result, because a part of the transaction may still arrive.
+      if (!Count(all_.back())) Renew();
     for (const CounterPairs& pairs : all_) {
       const RespValue first = client_.Insist(MGet(pairs, ""));
       const RespValue second = client_.Insist(MGet(pairs, "twin"));
@@ -64,7 +66,7 @@ class TransactionClient {
     for (const std::string& key : pairs.keys) commands.push_back({"INCR", key});
     for (const std::string& key : pairs.keys) commands.push_back({"INCR", key + "twin"});
     commands.push_back(MGet(pairs, ""));
-    // WriteFixtures has put these keys into that database.
+    // WriteFixtures created the "rest:" keys in database 1.
     commands.push_back({"SELECT", "1"});
     commands.push_back({"EXISTS", "rest:0", "rest:1", "rest:2", "rest:3"});
     commands.push_back({"SELECT", "0"});
@@ -83,7 +85,8 @@ class TransactionClient {
     if (!Queue(pairs)) {
       static_cast<void>(client_.Ask({"DISCARD"}));
       static_cast<void>(client_.Insist({"SELECT", "0"}));
-      all_.pop_back();  // after a new connection, a counter may have been raised alone
+      // Discard the counters: after a reconnect, an INCR may have run outside the transaction.
+      all_.pop_back();
       return false;
     }
     const uint64_t connection = client_.connections();
@@ -109,14 +112,14 @@ class TransactionClient {
     return true;
   }
 
-  /// Returns whether the error says that nothing was executed.
+  /// Records a failed EXEC. Returns whether the error guarantees that nothing was executed.
   bool RecordFailure(CounterPairs& pairs, const RespValue& reply) {
     const auto has = [&](std::string_view arg) {
       return reply.text.find(arg) != std::string::npos;
     };
     const bool is_lost = reply.kind == RespValue::Kind::kLost || has("without MULTI");
     const bool is_early = has("CROSSSLOT") && world_.now_ms() - set_ms_ < 3000;
-    // While nothing fails, slots that move are no reason for an error.
+    // Without injected faults, slot migration must not make a transaction fail.
     if (world_.weather == World::Weather::kCalm && !is_lost && !is_early && !has("NOREPLICAS"))
       world_.Problem("{} answers EXEC with {}", client_.node(), reply.text);
     if (!is_lost && !reply.Says("PARTIAL") && !reply.Says("UNCERTAIN")) return true;

@@ -7,7 +7,7 @@
 namespace cloakroom {
 namespace {
 
-/// Renews the last of `ids` a few times, into any shard, and appends the new ids.
+/// Rotates the last of `ids` a few times into random shards, and appends the new ids to `ids`.
 void RenewAcrossShards(Episode& episode, RespClient& client, Words& ids) {
   for (int left = 4; left > 0; --left, episode.world.SleepUpTo(10)) {
     const std::string old = ids.back();
@@ -38,7 +38,8 @@ void UpdateAllSessions(Episode& episode) {
   for (const std::string& id : ids)
     logins.push_back({"SESSION.PUT", episode.ns, id, episode.user, "FIELDS", "1", "role", "admin"});
   if (!episode.Prepare(logins)) return;
-  if (world.Chance(30)) world.SleepUpTo(1500);  // the sessions are often synced by then
+  // Sometimes give the sessions time to reach the disk.
+  if (world.Chance(30)) world.SleepUpTo(1500);
   Words command = {"SESSION.UPDATE", episode.ns, episode.user, "ALL",
                    "FIELDS",         "1",        "role",       "guest"};
   const bool takes_slices = world.Chance(10);
@@ -56,10 +57,11 @@ void UpdateAllSessions(Episode& episode) {
 }
 
 void UpdateFinally(Episode& episode) {
-  episode.ns = "final";  // other namespaces sync every write if there are power failures
+  // In runs with power failures, all namespaces except "final" fsync every write.
+  episode.ns = "final";
   const Words ids = {episode.NewId(episode.user)};
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user}})) return;
-  episode.world.SleepUpTo(1500);  // the session is often synced by then
+  episode.world.SleepUpTo(1500);  // often long enough for the session to reach the disk
   const Words command = {"SESSION.UPDATE", episode.ns, episode.user, "ALL",
                          "FIELDS",         "1",        "role",       "guest"};
   if (episode.Send(episode.client, command, episode.AnyForm()).ok())

@@ -11,7 +11,7 @@ namespace {
 bool NeedsAuditDeclaration(const CommandSpec& spec) {
   const bool is_administrative = (spec.flags & kAdmin) != 0 || HasName(spec.categories, "admin") ||
                                  HasName(spec.categories, "dangerous");
-  // A write that never needs memory deletes.
+  // A write command that never needs more memory is assumed to delete data.
   const bool erases_rows =
       (spec.flags & (kTableCommand | kWrite | kDenyOom | kMayGrow)) == (kTableCommand | kWrite);
   return is_administrative || erases_rows || spec.routing.has_cursor();

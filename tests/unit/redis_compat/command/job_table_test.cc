@@ -28,8 +28,8 @@ TEST_F(JobTableTest, FinishedJobResumesOnlyItsOwnClient) {
   EXPECT_EQ(table.OutcomeOf(first).value().error().message, "full");
 }
 
-// Nobody asks for the outcome of BGSAVE, so outcomes must not pile up. The removal of a node may
-// take hours, and must outlast them.
+// No client fetches the result of BGSAVE, so old results must be dropped. Running jobs must be
+// kept, because removing a node can take hours.
 TEST_F(JobTableTest, OldJobResultsExpireButRunningJobsAreKept) {
   const JobId slow = table.Begin();
   const JobId old = table.Begin();

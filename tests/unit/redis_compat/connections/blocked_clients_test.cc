@@ -13,7 +13,7 @@ class BlockedClientsTest : public ServerTest {
     Start();
     other = Connect();
   }
-  /// A new client that has sent `request`, and got no reply.
+  /// Connects a new client, sends `request`, and expects it to block.
   SimPeerPtr Block(const std::string& request) {
     SimPeerPtr peer = Connect();
     EXPECT_EQ(Ask(peer, request + "\r\n"), "");

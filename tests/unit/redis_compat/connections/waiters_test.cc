@@ -17,7 +17,7 @@ class WaitersTest : public ServerTest {
     EXPECT_EQ(Ask(peer, request + "\r\n"), "");
     return peer;
   }
-  /// How often the handlers of all clients in `command` have run.
+  /// Returns the total number of handler runs for the clients whose last command is `command`.
   uint64_t Runs(std::string_view command) {
     uint64_t runs = 0;
     server->control().clients.ForEach([&](const ClientState& client) {

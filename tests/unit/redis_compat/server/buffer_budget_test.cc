@@ -1,4 +1,4 @@
-// The default budget for client buffers: who is slowed, refused or closed, and who is not.
+// Tests which clients the default buffer limit throttles, rejects or disconnects.
 
 #include <fmt/format.h>
 
@@ -11,7 +11,8 @@ class BufferBudgetTest : public ServerTest {
  protected:
   static constexpr size_t kMb = size_t{1} << 20;
 
-  /// Starts a server whose budget is about 22 MB, with a value of `bytes` at "k".
+  /// Starts a server with a client buffer limit of about 22 MB, and stores `bytes` bytes at key
+  /// "k".
   void StartWithValue(size_t bytes) {
     Start({{"maxmemory", "8mb"}, {"maxmemory-policy", "allkeys-lru"}});
     peer = Connect();
@@ -177,7 +178,7 @@ TEST_F(BufferBudgetTest, OomErrorIsNeverReturnedForAWriteThatWasExecuted) {
   EXPECT_EQ(Ask(Connect(), "GET n\r\n"), "$1\r\n1\r\n");
 }
 
-// No part of a dropped request may be taken for a command, however it is torn.
+// No part of a discarded request may be parsed as a command, however its bytes are split up.
 TEST_F(BufferBudgetTest, OversizedRequestIsDiscardedWithoutBreakingTheProtocol) {
   process.free_bytes = kMb;
   StartWithValue(1);

@@ -1,4 +1,4 @@
-// Keys that nobody reads are reported soon after they expire.
+// Tests that expiry events are published promptly even for keys that no client reads.
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -20,7 +20,7 @@ class ExpiryEventsTest : public ServerTest {
     Ask(listener, "SUBSCRIBE __keyevent@0__:expired\r\n");
   }
 
-  /// Sets a key for each span. Returns by how many milliseconds each event is late, in order.
+  /// Sets one key for each TTL. Returns the delays of their expiry events in milliseconds, sorted.
   std::vector<TimeMs> Delays(const std::vector<TimeMs>& spans_ms) {
     const SimPeerPtr writer = Connect();
     for (const TimeMs span : spans_ms) Ask(writer, fmt::format("SET k{0} v PX {0}\r\n", span));

@@ -17,8 +17,8 @@ struct GlobCase {
   bool match;
 };
 
-// The corners of the pattern language as Redis has it: an open set ends with the pattern, a
-// backslash at the end is itself, ranges may be written backwards.
+// Covers the edge cases of Redis patterns: an unclosed bracket extends to the end of the pattern, a
+// trailing backslash is literal, and ranges may be reversed.
 TEST(GlobTest, GlobPatternsMatchAsInRedis) {
   constexpr GlobCase kCases[] = {
       {"*", "", false},
@@ -58,7 +58,7 @@ TEST(GlobTest, WildcardsMatchBytesOrCodePoints) {
   EXPECT_FALSE(Glob(U"*[^a-\u03b1]?\U0010FFFF*").Matches(U"a\u03b1\u20ac\U0010FFFF"));
 }
 
-// Each text is derived from its pattern, so that parts of several words match, or nearly do.
+// Each text is derived from its pattern, so that even long patterns match or nearly match.
 TEST(GlobTest, GlobAgreesWithFnmatchOnRandomPatterns) {
   constexpr std::string_view kElements[] = {"a", "b", "a", "?", "[ab]", "[^b]", "[a-ca]"};
   SeededRandom random(1);
@@ -79,7 +79,7 @@ TEST(GlobTest, GlobAgreesWithFnmatchOnRandomPatterns) {
   }
 }
 
-// Backtracking would take an hour.
+// A backtracking matcher would take an hour on inputs of this size.
 TEST(GlobTest, GlobMatchesLongTextsInLinearTime) {
   const std::string text(size_t{4} << 20, 'a');
   const std::string part(200'000, 'a');

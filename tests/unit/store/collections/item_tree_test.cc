@@ -27,7 +27,7 @@ ItemModel ItemsOf(const ItemTree& tree, bool backwards) {
   return items;
 }
 
-// Items of 300 bytes make the tree three levels deep with few of them.
+// With items of 300 bytes, the tree needs only few items to become three levels deep.
 TEST(ItemTreeTest, ItemTreeBehavesLikeADequeWithImmutableSnapshots) {
   for (uint64_t seed = 1; seed <= SeedCount(1); ++seed) {
     SeededRandom random(seed);
@@ -64,7 +64,7 @@ TEST(ItemTreeTest, ItemTreeFillsItsNodesAndFreesThemOnErase) {
     const size_t empty_bytes = tree.node_bytes();
     for (int i = 0; i < 20'000; ++i) tree.Insert(at_front ? 0 : tree.size(), "sixteen bytes ..");
     EXPECT_LT(tree.node_bytes(), 18 * tree.size());
-    // What is left of nine leaves in ten must come together.
+    // After nine in ten items are erased, the sparse leaves must be merged.
     for (size_t at = 0; at < tree.size(); ++at) tree.Erase(at, 10 - 1);
     EXPECT_LT(tree.node_bytes(), 30 * tree.size());
     tree.Erase(0, tree.size());
@@ -85,7 +85,7 @@ TEST(ScoredTest, SortedSetScoresRoundTripExactly) {
   }
 }
 
-// Few scores, so that most comparisons go by the member.
+// Uses few distinct scores, so that most comparisons are decided by the member name.
 TEST(LargeSortedSetTest, SortedSetRanksAndScansStayCorrectUnderRandomWrites) {
   for (uint64_t seed = 1; seed <= SeedCount(1); ++seed) {
     SeededRandom random(seed);

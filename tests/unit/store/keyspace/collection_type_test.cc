@@ -1,4 +1,4 @@
-// What CollectionType promises, tried with every type that there is.
+// Tests the CollectionType contract against every collection type.
 
 #include <gtest/gtest.h>
 
@@ -27,7 +27,7 @@ class CollectionTypeTest : public testing::TestWithParam<ValueType> {
   static constexpr int kSmall = 3;
   static constexpr int kLarge = 2000;
 
-  /// `count` elements. Their names are integers, and their values have the size of a score.
+  /// Makes `count` elements with integer names, and values as long as a sorted set's score.
   [[nodiscard]] Contents Make(int count) const {
     Contents made;
     for (int i = 0; i < count; ++i)
@@ -86,14 +86,14 @@ TEST_P(CollectionTypeTest, CollectionElementsCanBeAddedReadAndRemoved) {
   }
 }
 
-// The deadline of a key that no op has made would end the server.
+// Logging an expiry time for a key that was never created would crash the server.
 TEST_P(CollectionTypeTest, AddingOrRemovingZeroElementsLogsNothing) {
   Put({}, log.now + 1000);
   Remove({});
   EXPECT_TRUE(log.batch.empty());
 }
 
-// A live copy sends again what ReadOp names, and nothing else.
+// A live migration resends only the elements that ReadOp reports, so ReadOp must report them all.
 TEST_P(CollectionTypeTest, LoggedCollectionOperationsListTheirElements) {
   const Contents contents = Make(kSmall);
   Put(contents);

@@ -19,7 +19,7 @@ class DiskSpaceTest : public testing::Test {
     node.options.zstd_level = 0;
     node.options.log_reserve_bytes = kMb / 16;
   }
-  /// Saves two snapshots of 1 MB, which leave `free_bytes` of the disk.
+  /// Saves two snapshots of 1 MB, then shrinks the disk so that `free_bytes` remain.
   void StartWithTwoSnapshots(uint64_t free_bytes) {
     ASSERT_TRUE(node.Start());
     Overwrite(64);
@@ -27,7 +27,7 @@ class DiskSpaceTest : public testing::Test {
     newer = Save();
     disk.capacity_bytes = disk.UsedBytes() + free_bytes;
   }
-  /// Writes `count` values of 16 kB, none of which may be refused.
+  /// Writes `count` values of 16 kB, and expects every write to be accepted.
   void Overwrite(int count) {
     for (int i = 0; i < count; ++i) {
       node.Put("key" + std::to_string(i % 64), std::string(kMb / 64, 'v'));
@@ -69,7 +69,7 @@ TEST_F(DiskSpaceTest, OlderSnapshotIsDeletedOnlyWhenItsSpaceIsNeeded) {
   EXPECT_FALSE(status().disk_is_small);
 }
 
-// The last measurement is out of date, or does not show a quota.
+// The measured free space may be out of date, or may not reflect a disk quota.
 TEST_F(DiskSpaceTest, SnapshotIsRetriedAfterRunningOutOfSpace) {
   StartWithTwoSnapshots(kMb + kMb / 2);
   Save();
@@ -88,7 +88,7 @@ TEST_F(DiskSpaceTest, CorruptSnapshotIsDeletedInsteadOfTheIntactOne) {
   StartWithTwoSnapshots(0);
   const SimDisk::Files files = disk.Copy();
   const std::string path = "/data/" + newer;
-  // In the header, in a block's size, in its contents, and in the end block.
+  // Corrupt the header, a block's size, a block's contents and the end block in turn.
   for (const uint64_t offset :
        {uint64_t{20}, kSnapshotHeaderBytes + 7, kMb / 2, disk.Contents(path).size() - 1}) {
     node.End();

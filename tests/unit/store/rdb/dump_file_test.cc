@@ -46,7 +46,7 @@ TEST_F(DumpSaverTest, RdbWritesContinueDuringFsyncUpToALimit) {
   EXPECT_TRUE(saver.ready());
 }
 
-// A sync that began before the last write does not cover it.
+// An fsync that started before the last write does not make that write durable.
 TEST_F(DumpSaverTest, RdbFileIsSyncedAgainAfterItsLastWrite) {
   disk.stalled = SimDisk::kSyncs;
   Write(kSyncEach / 2, false);
@@ -58,7 +58,7 @@ TEST_F(DumpSaverTest, RdbFileIsSyncedAgainAfterItsLastWrite) {
   EXPECT_TRUE(disk.Contents(path) == std::string(saver.size_bytes(), 'x'));
 }
 
-// A later sync could succeed although bytes were lost.
+// After a failed fsync, a later one can succeed even though data was lost.
 TEST_F(DumpSaverTest, RdbFileIsNotInstalledIfFsyncFails) {
   disk.faults.sync_fails = 1000;
   Write(kSyncEach / 2, false);

@@ -28,7 +28,7 @@ TEST(IdScanTest, SequenceRecoveryStopsAtTheMaximumIdWithoutAffectingOtherSequenc
   EXPECT_EQ(scan.Skipped(kIdMax).at("old"), kIdMax);
 }
 
-// The user's own row may be in a lost shard.
+// A user's record may have been on a lost shard while other rows still refer to the user's id.
 TEST(IdScanTest, IdScanFindsIdsInFriendListsAndUniqueIndexes) {
   Keyspace keys(1, 1);
   WriteBatch batch;

@@ -32,7 +32,7 @@ class RowsTest : public testing::Test {
   uint64_t sequence_ = 0;
 };
 
-// Names may have braces, which SlotOf would follow.
+// Names may contain braces, which SlotOf would treat as a hash tag.
 TEST_F(RowsTest, RowKeyHashesToItsSlotEvenIfItContainsBraces) {
   for (uint32_t slot = 0; slot < kSlotCount; ++slot)
     ASSERT_EQ(RowKey::In(kUsersDb, slot, "}{x}").slot(), slot);
@@ -40,7 +40,7 @@ TEST_F(RowsTest, RowKeyHashesToItsSlotEvenIfItContainsBraces) {
   EXPECT_EQ(FriendListKey("web", "7", FriendState::kSent).slot(), kSlotCount + SlotOf("7"));
 }
 
-// These bytes are on disk.
+// Rows and their keys are stored on disk, so their encoding must not change.
 TEST_F(RowsTest, RowAndRowKeyEncodingsAreStable) {
   EXPECT_EQ(UserKey("web", "7").bytes.substr(3),
             "}\3web\1"
@@ -64,7 +64,7 @@ TEST_F(RowsTest, EmailsAndUsernamesAreCaseFoldedButOtherUniqueFieldsAreNot) {
   EXPECT_EQ(IndexKey("web", "unique:x", std::string(1025, 'x')).error().code, Code::kOutOfRange);
 }
 
-// Stored index entries were computed with utf8proc_map.
+// Existing index entries were computed with utf8proc_map, so FoldText must give the same results.
 TEST_F(RowsTest, CaseFoldingMatchesUtf8proc) {
   const auto expect_same = [](const std::u32string& codes) {
     std::string text;
@@ -92,7 +92,7 @@ TEST_F(RowsTest, CaseFoldingMatchesUtf8proc) {
   }
 }
 
-// Swapping neighbours would take an hour.
+// Sorting 800,000 combining marks by swapping neighbors would take an hour.
 TEST_F(RowsTest, CaseFoldingReordersLongRunsOfCombiningMarks) {
   std::string above;
   std::string below;
@@ -103,7 +103,7 @@ TEST_F(RowsTest, CaseFoldingReordersLongRunsOfCombiningMarks) {
   EXPECT_TRUE(FoldText("Q" + above + below) == "q" + below + above);
 }
 
-// U+50000 stands for a character that only the writer's utf8proc knows.
+// U+50000 represents a character that is known only to the newer utf8proc that wrote the row.
 TEST_F(RowsTest, UserRowFromANewerUnicodeVersionKeepsItsIndexEntries) {
   const std::vector<std::string_view> fields = {"email", "a@b", "username", "Li\U00050000"};
   const std::string bytes = *UserRow().Next({}, fields);
@@ -152,7 +152,7 @@ TEST_F(RowsTest, UuidsKeepIncreasingWhenTheClockIsSetBack) {
   }
 }
 
-// Many rows have the same time, and the row at the cursor goes between two pages.
+// Many friendships share a timestamp, and the one at the cursor is deleted between two pages.
 TEST_F(RowsTest, FriendListPaginationReturnsEachFriendOnceDespiteDeletions) {
   for (int i = 0; i < 300; ++i) {
     PutFriendRow(keys_, {"web", "a", fmt::format("-{}", i)}, {FriendState::kFriends, i / 50},

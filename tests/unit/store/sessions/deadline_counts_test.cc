@@ -10,7 +10,8 @@ namespace {
 
 class DeadlineCountsTest : public testing::Test {
  protected:
-  static constexpr TimeMs kStart = (TimeMs{1} << 40) - 1000;  // the high bits change soon after
+  // Start just below a power of two, so that the high bits of the time change during the test.
+  static constexpr TimeMs kStart = (TimeMs{1} << 40) - 1000;
 
   CountedSession NextRandom(uint64_t span_ms) {
     return {kStart + static_cast<TimeMs>(random() % span_ms),

@@ -50,7 +50,7 @@ class HistoryEvictorTest : public EvictorTest {
   void AddRecords(int count, SessionEnd reason) {
     for (int i = 0; i < count; ++i) End(Create(std::to_string(++users)), reason);
   }
-  /// Sets a limit that is `lacking_bytes` below the memory in use.
+  /// Sets the memory limit to `lacking_bytes` below the current usage.
   void Lack(size_t lacking_bytes, EvictionPolicy policy = EvictionPolicy::kNone) {
     options.limit_bytes = shard.Measure().Counted() - lacking_bytes;
     SetPolicy(policy);
@@ -84,7 +84,8 @@ class HistoryEvictorTest : public EvictorTest {
   int users = 0;
 };
 
-// A record is larger than a small session, and no command arrives that would evict it.
+// A history record is larger than a small session, so expiry can raise memory usage even though no
+// command runs to trigger eviction.
 TEST_F(HistoryEvictorTest, HistoryOfExpiredSessionsRespectsMaxmemoryUnderEveryPolicy) {
   for (int policy = 0; policy <= static_cast<int>(EvictionPolicy::kSessionsAnonymousFirst);
        ++policy) {
@@ -117,7 +118,7 @@ TEST_F(HistoryEvictorTest, EvictionDropsOrdinaryHistoryThenAnonymousSessionsThen
   EXPECT_EQ(space().CountsOf(nullptr, shard.now()).live, 300U);
 }
 
-// A login form keeps its CSRF token in an anonymous session.
+// Logins need anonymous sessions, because a login form stores its CSRF token in one.
 TEST_F(HistoryEvictorTest, AnonymousSessionsSurviveWhenRevocationHistoryFillsMemory) {
   AddRecords(10'000, SessionEnd::kRevoked);
   AddLogins(2000);
@@ -154,7 +155,7 @@ TEST_F(HistoryEvictorTest, ReplicaEvictsOnlySessionHistoryAndLogsNothing) {
   EXPECT_EQ(shard.log().last(), last);
 }
 
-// During a flood the primary is at its limit, and a replica may need a little more than that.
+// During a flood of sessions, the primary is at maxmemory, and a replica may need slightly more.
 TEST_F(HistoryEvictorTest, AnonymousSessionFloodEvictsNoRevocationHistoryOnAReplica) {
   AddRecords(100, SessionEnd::kRevoked);
   AddAnonymous(5000);

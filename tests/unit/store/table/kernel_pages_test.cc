@@ -1,5 +1,5 @@
-// Kernels for arm64 have pages of 4, 16 or 64 KiB. This program replaces the two calls through
-// which a table notices the size.
+// Kernels for arm64 use pages of 4, 16 or 64 KiB. To simulate each size, this program overrides the
+// two library functions through which the table depends on the page size.
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>
@@ -18,7 +18,7 @@
 
 namespace {
 
-size_t fake_page_bytes = 0;  // 0: the real kernel answers
+size_t fake_page_bytes = 0;  // the simulated page size, or 0 to use the real one
 size_t discarded_bytes = 0;
 
 }  // namespace
@@ -74,7 +74,7 @@ TEST_P(KernelPagesTest, ChunkWithOneUsedSlabPageReleasesAllOtherKernelPages) {
   arena.Free(pages[0]);
 }
 
-// The slices are smaller than a large page, and do not end where it does.
+// The block is freed in slices that are smaller than a large kernel page and not aligned to it.
 TEST_P(KernelPagesTest, FreeingAHugeBlockReleasesOnlyWholeKernelPages) {
   constexpr size_t kBlock = DeferredFree::kBlockBytesMin + 5000;
   void* const block = std::malloc(kBlock);

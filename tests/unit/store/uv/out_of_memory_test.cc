@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-/// The log has room for one line, and writes it only when it is flushed.
+/// Installs a log sink that buffers a single line, and writes it only when flushed.
 void ReportToFullLog() {
   static std::string queued = "earlier line; ";
   SetLogSink([](LogLevel /*level*/, std::string_view line) {

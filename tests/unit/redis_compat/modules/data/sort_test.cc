@@ -1,4 +1,4 @@
-// What a comparison with redis-server does not show of SORT and of lists.
+// Tests the behavior of SORT and lists that the comparison with redis-server cannot cover.
 
 #include <gtest/gtest.h>
 
@@ -17,7 +17,7 @@ class SortTest : public MemoryLimitTest {
   }
 };
 
-// GET can name one large value again and again. SORT stops before it has collected them all.
+// SORT's GET option can fetch one large value many times, so SORT must check memory as it goes.
 TEST_F(SortTest, SortStoreStopsAtTheMemoryLimit) {
   h.Run("SET", "v1", std::string(1'000'000, 'x'));
   for (int i = 0; i < 100; ++i) h.Run("RPUSH", "ones", "1");
@@ -36,7 +36,7 @@ TEST_F(SortTest, SortByNosortAppliesLimitInBothDirections) {
             "*2\r\n$1\r\n1\r\n$1\r\n0\r\n");
 }
 
-// Redis 7.0 overflows here. The error is that of later versions.
+// Redis 7.0 overflows when it negates the rank. Cloakroom returns the error of later versions.
 TEST_F(SortTest, LposRejectsTheMinimumIntegerAsRank) {
   EXPECT_EQ(h.Run("LPOS", "l", "a", "RANK", "-9223372036854775808"),
             "-ERR value is out of range, value must between -9223372036854775807 and "

@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-/// A shard with more expired sessions than a command may read, and one live session.
+/// A shard with one live session, and more expired sessions than a single command may scan.
 class ExpiryBacklogTest : public testing::Test {
  protected:
   ExpiryBacklogTest() {

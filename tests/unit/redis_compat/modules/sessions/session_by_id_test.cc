@@ -16,13 +16,14 @@ class SessionByIdTest : public ::testing::Test {
   using Texts = std::vector<std::string>;
   static constexpr std::string_view kId = "an-id-of-the-framework-0123456789";
 
-  /// Saves kId in the namespace shop. Returns the handle, or else the whole reply.
+  /// Saves the session kId in the namespace "shop". Returns its handle, or the raw reply on
+  /// failure.
   template <typename... Strings>
   std::string Save(const Strings&... args) {
     const std::string reply = h.Run("SESSION.SAVE", "shop", kId, args...);
     return reply[0] == '*' ? BulksIn(reply).at(1) : reply;
   }
-  /// The user, then the fields with their values. Empty if there is no session.
+  /// Returns a session's user, followed by its fields and values. Empty if there is no session.
   Texts Load(std::string_view ns = "shop", std::string_view id = kId) {
     const Texts all = BulksIn(h.Run("SESSION.LOAD", ns, id));
     return all.empty() ? all : Texts(all.begin() + 2, all.end());
@@ -48,7 +49,7 @@ TEST_F(SessionByIdTest, SessionSaveCreatesMergesAndReplacesFields) {
   EXPECT_EQ(Load(), (Texts{"", "d", "4", "b", "5"}));
 }
 
-// Applications see the order of their keys, for example in the JSON that they print.
+// Field order is visible to applications, for example when they print a session as JSON.
 TEST_F(SessionByIdTest, SessionSaveOrderOptionMovesTheNamedFieldsToTheFront) {
   Save("FIELDS", "3", "a", "1", "b", "2", "c", "3");
   Save("DEL", "1", "a");
@@ -99,7 +100,7 @@ TEST_F(SessionByIdTest, LateSessionSaveDoesNotAffectANewSessionWithTheSameId) {
   }
 }
 
-// A session that is taken over from another store must not return after its logout.
+// A session migrated from another store must not be imported again after its logout.
 TEST_F(SessionByIdTest, SessionSaveRespectsTombstonesOnlyWithNx) {
   Save();
   h.Run("SESSION.DESTROY", kId);

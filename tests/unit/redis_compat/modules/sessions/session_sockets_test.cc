@@ -1,4 +1,4 @@
-// The options for sockets, whose token may have been replaced: NOREUSE, FOLLOW and EXCEPTHANDLE.
+// Tests NOREUSE, FOLLOW and EXCEPTHANDLE, the options for WebSockets whose token may be outdated.
 
 #include <gtest/gtest.h>
 
@@ -29,7 +29,7 @@ class SessionSocketsTest : public ::testing::Test {
     first = newest = reply.at(1);
     handle = reply.at(3);
   }
-  /// Rotates the newest token, and lets two minutes pass.
+  /// Rotates the newest token, and advances the clock by two minutes.
   void Rotate(std::vector<std::string> options = {"GRACE", "10"}) {
     options.insert(options.begin(), {"SESSION.ROTATE", newest});
     newest = BulksIn(h.Run(options)).at(1);
@@ -82,7 +82,7 @@ TEST_F(SessionSocketsTest, FollowOptionStopsAtARotationWithoutAGracePeriod) {
   }
 }
 
-// The renewal of an anonymous session may be a login that the server does not know of.
+// An application may rotate an anonymous session to log a user in without telling the server.
 TEST_F(SessionSocketsTest, FollowOptionIgnoresAnonymousSessionsAndLaterLogins) {
   first = newest = BulksIn(h.Run("SESSION.ANON", "shop")).at(1);
   Rotate();

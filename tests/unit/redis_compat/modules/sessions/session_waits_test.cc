@@ -13,7 +13,7 @@
 namespace cloakroom {
 namespace {
 
-/// A primary that may not have heard that a namespace is scattered.
+/// A primary whose stale topology may not show that a namespace's sessions span several shards.
 class StalePrimaryTest : public testing::Test {
  protected:
   StalePrimaryTest() {

@@ -28,7 +28,7 @@ void MoveAllPlanned(Topology& topology) {
   EXPECT_EQ(SlotPlan::Left(topology), 0U);
 }
 
-// Older builds must read the document until a shard is dedicated.
+// The topology must stay readable by older versions until a shard is dedicated to friendships.
 TEST(FriendSlotsTest, SeparatingFriendSlotsKeepsTheirOwners) {
   Topology topology = TwoHalves();
   topology.shards[0].transfer = {1, 1, {{5, 9}}};

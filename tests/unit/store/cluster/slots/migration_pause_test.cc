@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-/// Node 1 of two, which has just begun a rest.
+/// A cluster of two nodes, in which node 1 has just paused slot migration.
 class SlotRestTest : public testing::Test {
  protected:
   SlotRestTest() {
@@ -18,7 +18,7 @@ class SlotRestTest : public testing::Test {
     EXPECT_TRUE(RestsFor(0, false));
   }
 
-  /// Lets time pass, and returns whether slots still rest.
+  /// Advances the clock, and returns whether slot migration is still paused.
   bool RestsFor(TimeMs span_ms, bool captures) {
     for (TimeMs left_ms = span_ms; left_ms >= 0; left_ms -= 100) {
       static_cast<void>(
@@ -36,7 +36,7 @@ class SlotRestTest : public testing::Test {
   MigrationPause rest_{clock_};
 };
 
-// The tool syncs a file before it asks the next node, and a large one takes longer.
+// A backup tool fsyncs each file before it asks the next node, which takes longer for large files.
 TEST_F(SlotRestTest, MigrationPauseLastsTwiceTheDownloadTimePlusAGracePeriod) {
   EXPECT_TRUE(RestsFor(60'000, true));
   EXPECT_TRUE(RestsFor(60'000 + MigrationPause::kGraceMs - 100, false));

@@ -1,5 +1,5 @@
-// Sessions are used, ended and left to expire while some of their slots are copied. The copy must
-// end with what the source has.
+// Tests slot migration while sessions are used, ended and expiring. The target must end up with the
+// same state as the source.
 
 #include <gtest/gtest.h>
 
@@ -21,7 +21,7 @@
 namespace cloakroom {
 namespace {
 
-/// Ids and users have the slots of the tags a, b and c. Those of a and b move.
+/// A slot migration in which ids and users have the hash tag a, b or c. The slots of a and b move.
 struct MovingSessions {
   explicit MovingSessions(uint64_t seed) : random(seed) {
     slots.set(SlotOf("a")).set(SlotOf("b"));
@@ -156,7 +156,8 @@ TEST(MovingSessionsTest, SlotMigrationCopiesEveryTokenAndHistoryRecord) {
   }
 }
 
-// The receiver may have missed a revocation while it had no slots, or have got one first.
+// The target shard may have missed a revocation while it had no slots, or may have received one
+// before the source did.
 TEST(MovingSessionsTest, SlotMigrationKeepsTheLaterOfTwoRevocationTimes) {
   for (const std::string_view user : {kEveryUser, std::string_view("a")}) {
     for (const TimeMs later_ms : {-5, 5}) {
@@ -185,7 +186,7 @@ TEST(MovingSessionsTest, ErasingSessionHistoryInvalidatesARunningSlotMigration) 
   }
 }
 
-// ROTATE ... TO has brought the session to slot c before the copy of its old slot arrives.
+// SESSION.ROTATE has moved the session to another slot before the copy of its old slot arrives.
 TEST(MovingSessionsTest, StaleMigratedSessionOverwritesNeitherTheLiveSessionNorItsHistory) {
   MovingSessions move(1);
   const std::string id = move.NewId("{c}");
@@ -239,7 +240,7 @@ TEST(MovingSessionsTest, MigratedOldIdPointsToTheLatestTokenOfASessionInTransit)
   EXPECT_EQ(move.copy.Find(KeyOfToken(id), move.to.now).elsewhere, KeyOfToken(last));
 }
 
-// A change of the copy that waits for the sweep would be lost.
+// The source keeps a stale copy of a migrated session until cleanup. A write to it would be lost.
 TEST(MovingSessionsTest, OldIdCannotChangeASessionThatMovedToAnotherShard) {
   MovingSessions move(1);
   const std::string id = move.NewId("{c}");

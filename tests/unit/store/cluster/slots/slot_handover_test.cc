@@ -1,4 +1,4 @@
-// An export and an import, connected without a network.
+// Tests the sending and receiving sides of a slot migration, connected without a network.
 
 #include <gtest/gtest.h>
 
@@ -33,7 +33,8 @@ class SlotHandoverTest : public testing::Test {
     from.shard->Commit(batch);
   }
 
-  /// Runs until the owner may change, or for a minute. The receiver's disk works every `disk_ms`.
+  /// Runs the migration until ownership can be transferred, for at most a minute. The receiver's
+  /// disk makes progress only every `disk_ms`.
   bool Move(TimeMs disk_ms) {
     constexpr TimeMs kStepMs = 50;
     for (TimeMs ms = 0; ms < kMinuteMs && !sending.is_safe(); ms += kStepMs) {
@@ -66,7 +67,8 @@ class SlotHandoverTest : public testing::Test {
   uint64_t delivered = 0;
 
   void Deliver(const SlotsMessage& message) {
-    if (message.sequence > delivered) RevokeAtReceiver();  // so each message needs another sync
+    // Write at the receiver, so that each new message needs another fsync.
+    if (message.sequence > delivered) RevokeAtReceiver();
     delivered = std::max(delivered, message.sequence);
     imports.Take(1, message);
   }
@@ -93,7 +95,7 @@ TEST_F(SlotHandoverTest, SlotHandoverWaitsWhileTheTargetIsPaused) {
   EXPECT_TRUE(Move(50));
 }
 
-// In a scattered namespace, a mark refuses logins under the ids of every slot.
+// If a user's sessions span shards, a stored revocation must reject logins with ids in any slot.
 TEST_F(SlotHandoverTest, SlotCleanupKeepsRevocationTimes) {
   RevokeAtReceiver();
   sweeper.Add(~SlotSet());

@@ -1,5 +1,5 @@
-// How many ranges the slots of a cluster form. Shards hand slots over in small transfers and in a
-// random order, and each plans for itself.
+// Tests how fragmented a cluster's slot ranges become. Each shard plans independently, and
+// transfers its slots in small batches and in random order.
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -37,11 +37,12 @@ class MovingCluster {
         {.id = id, .replicas = {{.node = id + 1, .in_sync = true}}, .weight = weight});
   }
 
-  /// Has random shards end their transfers and begin the next ones.
+  /// In each step, a random shard finishes its slot transfer and starts the next one.
   void Step(uint64_t steps) {
     for (; steps > 0; --steps) {
       TopologyShard& shard = topology.shards[random.Below(topology.shards.size())];
-      if (shard.transfer.to != kNoShard && random.Below(8) > 0) {  // or else it has failed
+      // One in eight slot transfers fails.
+      if (shard.transfer.to != kNoShard && random.Below(8) > 0) {
         for (const SlotSpan& span : shard.transfer.slots) moved_ += span.last - span.first + 1U;
         AssignSlots(topology, shard.transfer.slots, shard.transfer.to);
       }
@@ -54,7 +55,7 @@ class MovingCluster {
     }
   }
 
-  /// Returns how many slots have moved.
+  /// Rebalances the cluster completely, and returns the number of slots moved.
   uint32_t Level() {
     moved_ = 0;
     const auto rests = [](const TopologyShard& shard) { return shard.transfer.to == kNoShard; };
@@ -62,7 +63,8 @@ class MovingCluster {
     return moved_;
   }
 
-  /// The plan that follows the ring has the fewest moves: see rebalance_plan_test.cc.
+  /// Rebalances, and expects as few moves as the ring's plan, which rebalance_plan_test.cc shows to
+  /// be minimal.
   void LevelWithFewestMoves() {
     const ShardShares shares = SharesOf(topology);
     const auto by_ring = [&] {
@@ -159,7 +161,7 @@ TEST(SlotRangesTest, FriendSlotsStayInFewRangesAsShardsAreAdded) {
   EXPECT_LE(cluster.ranges(), kRangesOfAShard * 6);
 }
 
-// Nodes of build 6 plan by the ring. While one is there, all do.
+// Nodes of build 6 place slots by the hash ring, so all nodes do until the last one is upgraded.
 TEST(SlotRangesTest, UpgradeMovesNoSlotsAndLaterRebalancingMergesRanges) {
   MovingCluster cluster(1, 6);
   cluster.AddShard();
@@ -183,8 +185,8 @@ TEST(SlotRangesTest, UpgradeMovesNoSlotsAndLaterRebalancingMergesRanges) {
   EXPECT_LT(cluster.ranges(), before);
 }
 
-// Shards replan before each transfer and in any order, yet must arrive at the forecast. With
-// ranges, only the counts are independent of that order.
+// Shards replan before each transfer and in any order, but must end with the forecast slots. With
+// range placement, only the number of slots per shard is independent of the order.
 TEST(SlotPlacementTest, AddedShardsGetExactlyTheForecastSlots) {
   for (uint64_t seed = 0; seed < SeedCount(6); ++seed) {
     MovingCluster cluster(seed);

@@ -25,7 +25,7 @@ class CopyOfSlots {
       : from_(from), to_(from.keys.databases(), 2), sender_(from.keys, slots_, 3, true) {}
 
   [[nodiscard]] SlotSender& sender() { return sender_; }
-  /// Moves one message of about `bytes`.
+  /// Transfers one message of about `bytes` bytes to the copy.
   void Step(size_t bytes) {
     WriteBatch ops;
     sender_.Fill(from_.now, bytes, ops);
@@ -36,7 +36,7 @@ class CopyOfSlots {
       to_.Apply();
     }
   }
-  /// Sends all that waits, and returns what the copy holds.
+  /// Sends all pending changes, and returns the contents of the copy.
   [[nodiscard]] KeyspaceDump Level() {
     while (!sender_.IsCaughtUp()) Step(1000);
     return DumpKeyspace(to_.keys, from_.now);
@@ -49,14 +49,15 @@ class CopyOfSlots {
   SlotSender sender_;
 };
 
-// An intset spells each member out in a buffer, which the next member overwrites.
+// An intset formats each member into a shared buffer, which the next member overwrites.
 TEST(SlotSenderTest, SlotMigrationCopiesAnIntegerSetCompletely) {
   KeyspaceLog log;
   log.SetAdd("k", {"1", "22", "333"});
   EXPECT_EQ(CopyOfSlots(log).Level()[0].at("k"), "set 1 22 333");
 }
 
-// Otherwise two shards that send slots to each other would hand the op back and forth for ever.
+// If the erasure applied to all slots, two shards that migrate slots to each other would pass it
+// back and forth forever.
 TEST(SlotSenderTest, SlotMigrationErasesSessionHistoryOnlyInTheIncomingSlots) {
   KeyspaceLog log;
   SlotSet coming;
@@ -122,7 +123,7 @@ TEST(SlotSenderTest, SlotMigrationSendsChangesToLargeValuesAndTheirExpiryTimesLa
   EXPECT_TRUE(copy.Level() == DumpKeyspace(log.keys, log.now));
 }
 
-// Each op of a busy list would begin its copy anew, if that did not follow the list's changes.
+// If every write restarted the copy of a list, the migration of a busy list would never finish.
 TEST(SlotSenderTest, SlotMigrationFinishesWhileListsAndSortedSetsKeepChanging) {
   for (uint64_t seed = 1; seed <= SeedCount(5); ++seed) {
     KeyspaceLog log;

@@ -1,4 +1,4 @@
-// The time limits of device bindings and recent addresses.
+// Tests the time limits of device bindings and recent addresses.
 
 #include <gtest/gtest.h>
 
@@ -32,7 +32,7 @@ class DeviceTest : public SessionTest {
   bool Admits(std::string_view cookie) {
     return AdmitsDevice(space(), Get(token, false).value().found, cookie, shard.now);
   }
-  /// Whether a read from `address` that does not extend the session writes.
+  /// Reads the session from `address` without extending it, and returns whether a write was logged.
   bool Writes(const std::string& address) {
     const bool is_due = IsAddressDue(space(), View(token), address, shard.now);
     RecordAddress(space(), Get(token, false).value(), address, true, shard.now, shard.batch);

@@ -1,4 +1,4 @@
-// Verbs and ops while many sessions have ended and are not freed yet.
+// Tests session operations while many ended sessions are still waiting to be freed.
 
 #include <gtest/gtest.h>
 
@@ -17,11 +17,13 @@ namespace {
 class SessionBacklogTest : public SessionTest {
  protected:
   static constexpr size_t kMany = 2000;
-  static constexpr size_t kRecords = kHistoryMaxDefault + 1;  // the last is a gap
+  // The history holds one extra record, which marks that older records were dropped.
+  static constexpr size_t kRecords = kHistoryMaxDefault + 1;
 
   SessionBacklogTest() {
     Policy("history", "1d");
-    Policy("tombstone", "0");  // so the size of the table tells how many sessions are freed
+    // Without tombstones, the table's size shows how many sessions have been freed.
+    Policy("tombstone", "0");
   }
   void Fill(size_t count, TimeMs idle_ms, std::string_view user = "robot") {
     SessionRequest request = Request(user);
@@ -132,7 +134,7 @@ TEST_F(SessionBacklogTest, SessionStateDoesNotDependOnHowOftenCleanupRuns) {
     if (what == 9 && dice() % 2 == 0) Policy("history-max", std::to_string(1 + dice() % 60));
     if (what == 10 || what == 11) {
       SetSessionRequest shorter;
-      shorter.abs_ms = 1;  // ends the session in this very millisecond
+      shorter.abs_ms = 1;  // expires the session immediately
       Set(last, shorter);
     }
     if (what == 12) space().Sweep(shard.now, dice() % 1000);
