@@ -26,7 +26,7 @@ def copy_sources() -> None:
         shutil.rmtree(SITE / folder, ignore_errors=True)
     shutil.copytree(HERE / "site", SITE, dirs_exist_ok=True)
     shutil.copy(HERE.parent / "fastify/pages.js", SITE / "lib")
-    for page in ("client/node/README.md", "docs/next.md"):
+    for page in ("client/node/README.md", "docs/frameworks/next.md"):
         text = (ROOT / page).read_text("utf-8")
         for name, code in re.findall(r"(?s)```\w+\n// (\S+\.[jt]sx?)\n(.*?)```", text):
             path = SITE / "manual" / name.replace(".js", ".ts")
