@@ -21,6 +21,8 @@ class Guarantees(unittest.TestCase):
                         self.fail("expected [`name`](../tests/file)")
                     source = (PAGE.parent / match[2]).read_text("utf-8")
                     defined = re.findall(r"^(?: +def |TEST(?:_[FP])?\(\w+,\s+)(\w+)", source, re.M)
+                    for values in re.findall(r"testing::Values\(([^)]*)", source):
+                        defined += re.findall(r'"(\w+)"', values)  # cases of parameterized tests
                     self.assertIn(match[1], defined)
 
 
