@@ -9,6 +9,7 @@ import textwrap
 from typing import Any
 
 import command_examples
+import command_transcripts
 import servers
 
 REFERENCE = servers.ROOT / "docs" / "commands.md"
@@ -59,9 +60,9 @@ SECTIONS = {
 }
 # Commands of later versions of Redis and Valkey, which the installed redis-server may lack.
 AFTER_REDIS_7_0 = {
-    "CLIENT NO-TOUCH", "CLIENT SETINFO", "DELEX", "DELIFEQ", "DIGEST", "HEXPIRE", "HEXPIREAT",
-    "HEXPIRETIME", "HGETDEL", "HGETEX", "HPERSIST", "HPEXPIRE", "HPEXPIREAT", "HPEXPIRETIME",
-    "HPTTL", "HSETEX", "HTTL", "MSETEX", "WAITAOF"}
+    "CLIENT NO-TOUCH", "CLIENT SETINFO", "CLUSTER MYSHARDID", "DELEX", "DELIFEQ", "DIGEST",
+    "HEXPIRE", "HEXPIREAT", "HEXPIRETIME", "HGETDEL", "HGETEX", "HPERSIST", "HPEXPIRE",
+    "HPEXPIREAT", "HPEXPIRETIME", "HPTTL", "HSETEX", "HTTL", "MSETEX", "WAITAOF"}
 # Commands that the server knows only to explain why it rejects them.
 REJECTED = {
     "CLUSTER ADDSLOTS", "CLUSTER ADDSLOTSRANGE", "CLUSTER BUMPEPOCH",
@@ -152,9 +153,16 @@ def behavior(described: command_examples.Entry) -> str:
     notes = wrapped(described["notes"]) + "\n" if "notes" in described else ""
     replies = "".join("| `{}` | {} |\n".format(shape.replace("|", "\\|"), meaning)
                       for shape, meaning in described["replies"])
-    errors = (error_table(described) if "errors" in described
-              else "It has only the [common errors](#common-errors).\n")
+    errors = error_table(described) + "\n" if "errors" in described else ""
     return f"{notes}| Reply | Meaning |\n|---|---|\n{replies}\n{errors}"
+
+
+def versions(described: command_examples.Entry) -> str:
+    """The first version of a command, and of the options that came later."""
+    text = f"Since {described['since']}."
+    for version, options in described.get("later_options", {}).items():
+        text += f" {version} added {', '.join(f'`{option}`' for option in options.split())}."
+    return text
 
 
 def entry(name: str, about: dict[str, Any], page: str) -> str:
@@ -163,10 +171,12 @@ def entry(name: str, about: dict[str, Any], page: str) -> str:
     flags, categories = (", ".join(f"`{word}`" for word in about[key]) or "none"
                          for key in ("flags", "categories"))
     title = page.partition("#")[0].removeprefix("../")
+    described = command_examples.COMMANDS[name]
     return (f"\n### {name}\n\n{about['summary'].rstrip('.')}. See [{title}]({page}).\n\n"
             f"```text\n{syntax.replace(NO_BREAK, ' ')}\n```\n\n"
-            f"{behavior(command_examples.COMMANDS[name])}\n"
-            f"Flags: {flags}. ACL categories: {categories}.\n")
+            f"{behavior(described)}"
+            f"```text\n{command_transcripts.shown(described['transcript'])}```\n\n"
+            f"{versions(described)}\nFlags: {flags}. ACL categories: {categories}.\n")
 
 
 def own_commands(table: Table, section: str) -> dict[str, str]:

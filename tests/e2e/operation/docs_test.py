@@ -15,6 +15,7 @@ from collections.abc import Iterator
 
 import command_examples
 import command_pages
+import command_transcripts
 import examples
 import servers
 from slow import slow
@@ -76,7 +77,7 @@ $ cloakroom-server --port 6380 &
 
 
 def options_of_the_server() -> dict[str, str | None]:
-    """Each option with its default; None where that is a matter of the machine."""
+    """Each server option with its default, or None if the default depends on the machine."""
     with servers.cloakroom() as server:
         with contextlib.closing(server.connect()) as client:
             flat = [word.decode() for word in client.call("CONFIG", "GET", "*")]
@@ -91,7 +92,7 @@ def options_of_the_server() -> dict[str, str | None]:
 
 
 def rows_of(text: str) -> Iterator[tuple[list[str], str]]:
-    """Of each row of a table with a column `Default`: the names in its first cell, the default."""
+    """Yields the names and the default from each row of the tables with a `Default` column."""
     column = -1
     for line in text.splitlines():
         cells = [cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
@@ -104,7 +105,7 @@ def rows_of(text: str) -> Iterator[tuple[list[str], str]]:
 
 
 def anchors_of(page: pathlib.Path) -> set[str]:
-    """What a link may name behind the #, made of the headings as GitHub does."""
+    """The anchors that GitHub derives from a page's headings."""
     text = re.sub(r"^```.*?^```$", "", page.read_text(encoding="utf-8"), flags=re.M | re.S)
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
             for heading in re.findall(r"^#+ (.*)$", text, re.MULTILINE)}
@@ -141,7 +142,7 @@ def layers() -> dict[str, int]:
 
 
 def plain(value: str) -> str:
-    """A default as CONFIG GET has it: sizes in bytes, nothing for an empty one."""
+    """Converts a documented default to the format of CONFIG GET, which has sizes in bytes."""
     units = {"kb": 10, "mb": 20, "gb": 30}
     words = [str(int(word[:-2]) << units[word[-2:]])
              if re.fullmatch(r"\d+[kmg]b", word) else word for word in value.lower().split()]
@@ -149,18 +150,18 @@ def plain(value: str) -> str:
 
 
 class Docs(unittest.TestCase):
-    pages = (*sorted(servers.ROOT.glob("*.md")), *sorted(DOCS.glob("*.md")))
+    pages = (*sorted(servers.ROOT.glob("*.md")), *sorted(DOCS.rglob("*.md")))
 
-    def test_links_lead_somewhere(self) -> None:
+    def test_links_point_to_existing_files_and_headings(self) -> None:
         pages = (*self.pages, *pages_of_the_code("*.md"))
         self.assertEqual([link for page in pages for link in dead_links(page)], [])
 
-    def test_the_architecture_links_all_protocols_and_formats(self) -> None:
+    def test_architecture_page_links_all_protocols_and_formats(self) -> None:
         text = ARCHITECTURE.read_text("utf-8")
         for page in (*pages_of_the_code("PROTOCOL.md"), *pages_of_the_code("FORMAT.md")):
             self.assertIn(f"(../{page.relative_to(servers.ROOT)})", text)
 
-    def test_the_picture_of_the_layers_obeys_the_rules(self) -> None:
+    def test_layer_diagram_matches_the_include_rules(self) -> None:
         lines = layers()
         self.assertEqual(lines.keys(), {folder for folder in rules.MAY_INCLUDE
                                         if folder.startswith(("store/", "redis_compat/"))})
@@ -171,13 +172,13 @@ class Docs(unittest.TestCase):
                 self.assertGreater(lines[included], line, f"{folder} may include {allowed}")
 
     @slow
-    def test_examples_do_what_the_pages_say(self) -> None:
+    def test_examples_print_what_the_pages_show(self) -> None:
         for page in self.pages:
             with self.subTest(page.name):
                 if wrong := examples.run_page(page):
                     self.fail(wrong)
 
-    def test_what_is_wrong_on_a_page_is_found(self) -> None:
+    def test_example_runner_reports_each_wrong_line(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             page = pathlib.Path(folder, "page.md")
             page.write_text(PLANTED, encoding="utf-8")
@@ -186,21 +187,21 @@ class Docs(unittest.TestCase):
         planted = [number for number, line in enumerate(PLANTED.splitlines(), 1) if "wrong" in line]
         self.assertEqual(found, planted, wrong)
 
-    def test_the_pages_of_commands_match_the_server(self) -> None:
+    def test_generated_command_pages_are_up_to_date(self) -> None:
         for page, text in command_pages.generate().items():
             with self.subTest(page.name):
                 self.assertEqual(page.read_text(encoding="utf-8"), text,
                                  "docs_test.py --write-commands regenerates it")
 
-    def test_every_command_that_redis_lacks_is_in_the_reference(self) -> None:
+    def test_command_reference_lists_every_command_that_redis_lacks(self) -> None:
         self.assertEqual(command_pages.unlisted_commands(), set(),
                          "add it to SECTIONS or AFTER_REDIS_7_0 in command_pages.py")
 
-    def test_every_command_of_the_reference_has_replies_and_errors(self) -> None:
+    def test_command_reference_describes_every_listed_command(self) -> None:
         self.assertEqual(command_pages.undescribed_commands(), set(),
                          "add it to command_reference.toml, or remove it there")
 
-    def test_the_reference_has_the_error_codes_of_the_source(self) -> None:
+    def test_command_reference_lists_all_error_codes_in_the_source(self) -> None:
         self.assertEqual(command_examples.listed_codes(),
                          command_examples.codes_in_the_source() - command_examples.CODES_OF_REDIS)
 
@@ -209,15 +210,17 @@ class Docs(unittest.TestCase):
             if command_examples.needs_cluster(entry) == in_cluster:
                 with self.subTest(name or "common errors"):
                     self.assertEqual(command_examples.faults(name, entry), [])
+                    if name:
+                        self.assertEqual(command_transcripts.faults(name, entry["transcript"]), [])
 
     def test_commands_reply_as_the_reference_says(self) -> None:
         self.check_entries(in_cluster=False)
 
     @slow
-    def test_commands_of_a_cluster_reply_as_the_reference_says(self) -> None:
+    def test_cluster_commands_reply_as_the_reference_says(self) -> None:
         self.check_entries(in_cluster=True)
 
-    def test_what_is_wrong_in_the_reference_is_found(self) -> None:
+    def test_reference_check_reports_wrong_replies_and_errors(self) -> None:
         right = command_examples.COMMANDS["SESSION.BIND"]
         offer, nil = right["replies"]
         for fault, change in (
@@ -234,7 +237,14 @@ class Docs(unittest.TestCase):
                 found = command_examples.faults("SESSION.BIND", {**right, **change})
                 self.assertIn(fault, "\n".join(found))
 
-    def test_every_option_has_one_row_with_its_default(self) -> None:
+    def test_transcript_check_reports_wrong_replies_and_a_missing_command(self) -> None:
+        for transcript, fault in (("ID.NEXT web -> 2", "returns 1"),
+                                  ("ID.NEXT\nID.NEXT web -> 1", "returns (error)"),
+                                  ("ID.NEXT web", "does not show")):
+            with self.subTest(transcript):
+                self.assertIn(fault, "".join(command_transcripts.faults("ID.NEXT", transcript)))
+
+    def test_configuration_page_lists_each_option_once_with_its_default(self) -> None:
         options = options_of_the_server()
         rows = [(name, default) for names, default in rows_of(CONFIGURATION.read_text("utf-8"))
                 for name in names]
@@ -246,7 +256,7 @@ class Docs(unittest.TestCase):
                 if (real := options[name]) is not None:
                     self.assertEqual(plain(default), real.lower())
 
-    def test_the_policy_of_sessions_has_the_defaults_of_its_table(self) -> None:
+    def test_session_policy_has_the_documented_defaults(self) -> None:
         with servers.cloakroom() as server, contextlib.closing(server.connect()) as client:
             policy = [str(word, "ascii") if isinstance(word, bytes) else str(word)
                       for word in client.call("SESSION.POLICY", "default")]
