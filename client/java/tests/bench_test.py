@@ -1,4 +1,4 @@
-"""The row `spring-page` of ./dev bench, with a tiny input."""
+"""Runs the `spring-page` benchmark of ./dev bench with a tiny input."""
 
 import pathlib
 import subprocess
@@ -10,7 +10,7 @@ import servers
 
 
 class Bench(unittest.TestCase):
-    def test_both_pages_are_measured_in_both_processes(self) -> None:
+    def test_spring_benchmark_reports_cpu_time_of_both_pages(self) -> None:
         report = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "figures.md")
         subprocess.run([sys.executable, "-B", servers.ROOT / "bench" / "rows" / "bench.py",
                         "spring-page", "--runs", "1", "--scale", "0.001", "--out", report],

@@ -1,5 +1,5 @@
-"""The cases of the differential test that random calls do not reach. Each runs with this store and
-with RedisIndexedSessionRepository, and must end alike."""
+"""Differential tests for cases that random calls do not reach. Each must give the same result with
+this store and with RedisIndexedSessionRepository."""
 
 import json
 
@@ -14,14 +14,14 @@ class WithCloakroom(ShopCase):
     def as_admin(self, *call: object):
         return calls(Browser(self.app), list(call))[0]
 
-    def test_customizers_apply(self) -> None:
+    def test_repository_customizers_are_applied(self) -> None:
         browser = self.visitor()
         calls(browser, ["set", "cart", [1, 2]])
         calls(browser, ["shrink", "cart"])
         self.assertEqual(calls(browser, ["interval"], ["get", "cart"]), [3000, "[2]"])
         self.assertRegex(id_of(browser), "^custom-")
 
-    def test_listed_sessions_lose_a_role_and_then_their_login(self) -> None:
+    def test_listed_sessions_can_have_their_role_and_login_removed(self) -> None:
         browser = self.login()
         self.as_admin("RoleOfOthers", self.name, "GUEST")
         self.assertEqual(calls(browser, ["hasRole", "USER"], ["hasRole", "GUEST"]), [False, True])
@@ -30,8 +30,8 @@ class WithCloakroom(ShopCase):
             self.assertEqual(self.as_admin("Count", self.name), 0)
             self.assertEqual(browser.sees("cart"), (None, "3"))
 
-    def test_listed_ids_differ_after_30_characters(self) -> None:
-        """Spring Session's sample findbyusername shows that part."""
+    def test_listed_session_ids_differ_after_the_first_30_characters(self) -> None:
+        """Spring Session's findbyusername sample displays only the suffix of an id."""
         for _ in range(2):
             sign_in(Browser(self.app), "a")
         self.assertEqual(len({each[30:] for each in self.as_admin("List", "a")}), 2)
@@ -60,13 +60,13 @@ class WithCloakroom(ShopCase):
             self.assertEqual(ends_of(self.app, id_of(each)), [["SessionExpiredEvent", "3"]])
         self.assertEqual(ends_of(self.app, id_of(deleted)), [["SessionDeletedEvent", "3"]])
 
-    def test_a_principal_name_may_be_long(self) -> None:
+    def test_principal_name_may_be_long(self) -> None:
         self.name += "x" * 1500
         browser = self.login()
         self.as_admin("SetOthers", self.name, {"cart": "4"})
         self.assertEqual(browser.sees("cart"), (self.name, "4"))
 
-    def test_a_principal_name_may_differ_in_each_request(self) -> None:
+    def test_principal_name_may_differ_in_each_request(self) -> None:
         browser = self.visitor()
         calls(browser, ["loginCustomer"])
         with browser.slow("/calls", calls=json.dumps([["wait"], ["set", "cart", "4"]])):

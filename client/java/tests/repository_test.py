@@ -1,4 +1,4 @@
-"""Lifetimes, renewals, listed sessions and late requests."""
+"""Tests lifetimes, renewals, listed sessions and late requests."""
 
 import json
 import time
@@ -12,7 +12,7 @@ YEAR_MS = 365 * 86400 * 1000
 
 
 class Repository(ShopCase):
-    def test_each_attribute_is_a_field_and_a_write_sends_only_its_own(self) -> None:
+    def test_save_sends_only_the_changed_attribute(self) -> None:
         browser = self.login()
         self.assertEqual(named(self.stored(browser)["fields"]).keys(),
                          {"cart", "SPRING_SECURITY_CONTEXT", ".created", ".interval"})
@@ -20,7 +20,7 @@ class Repository(ShopCase):
                          [b"SESSION.GET", b"SESSION.SAVE"])
         self.assertEqual(self.app.tap.last[b"SESSION.SAVE"][3:6], [b"FIELDS", b"1", b"lang"])
 
-    def test_a_page_extends_the_session_and_a_look_up_does_not(self) -> None:
+    def test_idle_timeout_is_extended_by_a_request_but_not_by_a_lookup(self) -> None:
         self.policy("quantum-ms", 0)
         browser = self.login()
 
@@ -34,7 +34,7 @@ class Repository(ShopCase):
         self.assertFalse(extends(lambda: calls(Browser(self.app), ["Find", id_of(browser)])))
         self.assertTrue(extends(lambda: calls(Browser(self.app), ["Touch", id_of(browser)])))
 
-    def test_a_negative_interval_never_ends_and_zero_ends_at_once(self) -> None:
+    def test_max_inactive_interval_never_expires_if_negative_and_expires_if_zero(self) -> None:
         browser = self.visitor()
         calls(browser, ["setInterval", -1])
         sign_in(browser, self.name)
@@ -47,7 +47,7 @@ class Repository(ShopCase):
         calls(Browser(self.app), ["Backdate", id_of(other)])
         self.assertEqual((browser.user, other.user), (None, None))
 
-    def test_a_renewal_keeps_the_device_and_concurrent_changes(self) -> None:
+    def test_renewal_keeps_the_device_and_concurrent_changes(self) -> None:
         browser = self.login()
         old, created = browser.copy(), calls(browser, ["created"])
         device, = browser.get("/devices")
@@ -57,19 +57,19 @@ class Repository(ShopCase):
         self.assertEqual([each["handle"] for each in browser.get("/devices")], [device["handle"]])
         self.assertEqual(calls(browser, ["created"]), created)
 
-    def test_the_store_itself_never_reuses_an_old_id(self) -> None:
+    def test_renewal_does_not_trigger_token_reuse_detection(self) -> None:
         self.policy("on-reuse", "revoke")
         browser = self.login()
         old = id_of(browser)
         calls(browser, ["renew"], ["flush"], ["requested"], ["Find", old], ["Delete", old])
         self.assertEqual(browser.user, self.name)
 
-    def test_a_logout_ends_a_session_whose_new_id_is_unsaved(self) -> None:
+    def test_logout_ends_a_session_whose_new_id_is_unsaved(self) -> None:
         browser = self.login()
         calls(browser.copy(), ["renew"], ["invalidate"])
         self.assertIsNone(browser.user)
 
-    def test_a_late_request_does_not_reach_the_next_login_of_its_id(self) -> None:
+    def test_late_request_cannot_change_a_newer_login_with_the_same_id(self) -> None:
         for late in ([["renew"]], [["set", "cart", "4"]], [["invalidate"], ["login", self.name]]):
             browser = self.login()
             slow = browser.copy()
@@ -80,21 +80,21 @@ class Repository(ShopCase):
             if late[0] != ["invalidate"]:
                 self.assertEqual((browser.sees("cart"), slow.cookie), ((None, "3"), browser.cookie))
 
-    def test_a_request_that_logs_out_everywhere_can_keep_its_browser(self) -> None:
+    def test_end_all_devices_can_keep_the_calling_browser_logged_in(self) -> None:
         for then, user in (([["renew"]], self.name), ([["set", "lang", "pt"]], None),
                            ([["invalidate"], ["login", self.name]], self.name)):
             browser, other = self.login(), self.login()
             calls(browser, ["exists"], ["EndAll", self.name], *then)
             self.assertEqual((browser.user, other.user), (user, None), then)
 
-    def test_a_controller_sees_what_other_requests_have_done(self) -> None:
+    def test_find_by_id_sees_a_concurrent_logout(self) -> None:
         browser = self.login()
         with browser.slow("/calls", calls=json.dumps(
                 [["wait"], ["SetCart", id_of(browser), "4"]])) as status:
             browser.copy().get("/logout")
         self.assertEqual(status, [500], "findById has returned the ended session")
 
-    def test_a_listed_id_never_logs_in(self) -> None:
+    def test_listed_session_id_cannot_be_used_as_a_cookie(self) -> None:
         self.name += " é/🧀"
         browser, other = self.login(), self.login()
         listed, = calls(browser, ["exists"], ["List", self.name])[1].keys() - {id_of(browser)}
@@ -107,9 +107,10 @@ class Repository(ShopCase):
                              [False, [], None])
         self.assertEqual(other.sees("cart"), (self.name, "3"))
 
-    def test_a_listed_session_gets_a_new_interval(self) -> None:
+    def test_listed_session_accepts_a_new_max_inactive_interval(self) -> None:
         browser, admin = self.login(), Browser(self.app)
-        self.place.call("BLPOP", "nothing", "0.01")  # the recorded access is now in the past
+        # Wait until the last access time is in the past.
+        self.place.call("BLPOP", "nothing", "0.01")
         before = time.time_ns() // 1_000_000
         calls(admin, ["IntervalOfOthers", self.name, 900])
         deadline = int(named(self.stored(browser)["fields"])[".pending"])
@@ -122,7 +123,7 @@ class Repository(ShopCase):
         wait_for(lambda: calls(admin, ["Count", self.name]) == [0])
         self.assertIsNone(browser.user)
 
-    def test_update_all_devices_holds_against_running_requests(self) -> None:
+    def test_update_all_devices_is_not_undone_by_running_requests(self) -> None:
         for late in ([["assignAgain", "cart"], ["assignAgain", "lang"], ["set", "count", 1]],
                      [["renew"]], [["login", self.name]], [["migrate"]], [["remove", CONTEXT]],
                      [["EndAll", self.name], ["renew"]]):
@@ -135,7 +136,7 @@ class Repository(ShopCase):
             self.assertEqual((status, browser.sees("cart", "lang", "flash")),
                              ([200], (user, [4], None, flash)), late)
 
-    def test_update_all_devices_reaches_the_calling_request(self) -> None:
+    def test_update_all_devices_is_visible_to_the_calling_request(self) -> None:
         browser, other = self.login(), self.login()
         self.assertEqual(calls(browser, ["set", "cart", "5"],
                                ["UpdateAll", self.name, {"cart": "4"}], ["get", "cart"]),
@@ -146,7 +147,7 @@ class Repository(ShopCase):
                     browser, ["UpdateAll", self.name, {"cart": "6", key: value}])[0])
         self.assertEqual([each.sees("cart") for each in (browser, other)], [(self.name, "4")] * 2)
 
-    def test_attributes_are_serialized_after_the_view_of_a_login(self) -> None:
+    def test_login_saves_attributes_changed_while_the_view_renders(self) -> None:
         for browser in (Browser(self.app), self.visitor()):
             self.assertEqual(browser.status("/login-with-view", user=self.name), 200)
             self.assertEqual(browser.sees("cart"), (self.name, ["gift"]))
@@ -157,7 +158,7 @@ class Repository(ShopCase):
         again = [["assignAgain", "cart"], ["assignAgain", CONTEXT], ["remove", "lang"]]
         self.assertEqual(self.sent_by(browser, "/calls", calls=json.dumps(again)), [b"SESSION.GET"])
 
-    def test_a_listed_session_can_be_expired_and_deleted(self) -> None:
+    def test_listed_session_can_be_expired_and_deleted(self) -> None:
         admin = Browser(self.app)
         for call in ("Expire", "Delete", "Backdate"):
             browser = self.login()
@@ -165,19 +166,19 @@ class Repository(ShopCase):
             self.assertEqual(calls(admin, [call, stub], ["Find", stub]), [None, None])
             self.assertIsNone(browser.user, call)
 
-    def test_a_listing_has_all_pages(self) -> None:
+    def test_session_listing_returns_all_pages(self) -> None:
         for _ in range(120):
             self.place.call("SESSION.CREATE", NAMESPACE, self.name)
         self.assertEqual(calls(Browser(self.app), ["Count", self.name], ["Count", ""]), [120, 0])
 
-    def test_odd_ids_and_handles_find_nothing(self) -> None:
+    def test_lookup_of_malformed_ids_and_handles_finds_nothing(self) -> None:
         browser = self.login()
         for odd in ("", "x", "listed-", "listed-" + "a" * 17, "listed-" + "a" * 19, "{é}" * 100):
             self.assertEqual(calls(browser, ["Find", odd], ["Delete", odd]), [None, None])
             self.assertIsNone(with_id(self.app, odd).user)
             self.assertEqual(browser.get("/end", handle=odd), {"ended": False})
 
-    def test_the_history_has_the_device(self) -> None:
+    def test_session_history_records_the_device(self) -> None:
         self.policy("history", 60)
         browser = Browser(self.app, "A" * 300)
         browser.get("/login", user=self.name)
@@ -186,7 +187,7 @@ class Repository(ShopCase):
         self.assertEqual([ended[key] for key in ("user", "agent", "ip", "reason")],
                          [self.name, "A" * 256, "127.0.0.1", "logout"])
 
-    def test_a_session_that_is_too_big_fails_and_stays_as_it_was(self) -> None:
+    def test_save_above_max_bytes_fails_and_leaves_the_session_unchanged(self) -> None:
         browser = self.login()
         self.policy("max-bytes", 3000)
         self.addCleanup(self.policy, "max-bytes", "1mb")

@@ -1,4 +1,4 @@
-"""Spring Security's form login, "remember me" and session limit."""
+"""Tests Spring Security's form login, "remember me" and session limit."""
 
 from apps import NAMESPACE, Browser
 from on_disk import wait_for
@@ -10,7 +10,7 @@ FAILED = "/sign-in?error"
 class Security(ShopCase):
     client = "lettuce+limit"
 
-    def test_a_third_login_expires_the_least_recently_used_session(self) -> None:
+    def test_session_limit_expires_the_least_recently_used_session(self) -> None:
         self.policy("quantum-ms", 0)
         first, second = self.login(), self.login()
         self.assertEqual(sign_in(first, self.name), "/", "the same browser is no third")
@@ -22,7 +22,7 @@ class Security(ShopCase):
         self.assertEqual([each.user for each in (first, second, third)],
                          [self.name, None, self.name])
 
-    def test_a_third_login_is_prevented_even_with_stable_listed_ids(self) -> None:
+    def test_session_limit_rejects_a_login_even_with_stable_listed_ids(self) -> None:
         app = self.other_app("jedis+limit+prevent",
                              settings={"cloakroom.session.stable-listed-ids": True})
         first, second, third = self.login(app), self.login(app), self.visitor(app)
@@ -34,7 +34,8 @@ class Security(ShopCase):
 
     def test_expire_now_ends_the_login_whatever_a_running_request_saves(self) -> None:
         browser = self.login()
-        self.place.call("SESSION.SET", id_of(browser), "DEL", 1, ".digest")  # as 0.4.0 stores it
+        # Version 0.4.0 stores sessions without a digest.
+        self.place.call("SESSION.SET", id_of(browser), "DEL", 1, ".digest")
         with browser.slow("/calls", calls='[["wait"], ["role", "ADMIN"], ["renew"]]'):
             calls(Browser(self.app), ["ExpireAll", self.name])
         self.assertIsNone(self.place.call("SESSION.GET", id_of(browser)))
@@ -47,10 +48,10 @@ class Security(ShopCase):
         self.assertEqual(sign_in(browser, self.name), "/")
         self.assertEqual((browser.sees("cart"), old.user), ((self.name, None), None))
 
-    def test_the_limit_costs_a_page_no_command(self) -> None:
+    def test_session_limit_adds_no_command_to_a_request(self) -> None:
         self.assertEqual(self.sent_by(self.login(), "/me"), [b"SESSION.GET"])
 
-    def test_a_refused_form_login_fails_and_keeps_the_anonymous_session(self) -> None:
+    def test_rejected_form_login_keeps_the_anonymous_session(self) -> None:
         self.policy("max", 1, "on-limit", "reject", "strict-login", "yes")
         for app in (self.app, self.other_app("lettuce+immediate")):
             self.name, blocked = self.place.new_user(), self.place.new_user()
@@ -65,7 +66,7 @@ class Security(ShopCase):
                                                       % error.encode()))
                     self.assertEqual(browser.sees("cart"), (None, cart))
 
-    def test_remember_me_does_not_get_a_blocked_user_to_a_controller(self) -> None:
+    def test_remember_me_rejects_a_blocked_user_before_the_controller_runs(self) -> None:
         for app, status in ((self.app, 403), (self.other_app("lettuce+immediate"), 200)):
             browser, user = Browser(app), self.place.new_user()
             sign_in(browser, user, "&remember-me=on")
@@ -75,7 +76,7 @@ class Security(ShopCase):
             found, body = browser.receive(browser.send("/me"))
             self.assertEqual((found, user.encode() in body), (status, False))
 
-    def test_a_login_can_migrate_the_session(self) -> None:
+    def test_login_supports_the_migrate_session_strategy(self) -> None:
         browser = self.login(self.other_app("lettuce+migrating"))
         old = browser.copy()
         sign_in(browser, self.name)

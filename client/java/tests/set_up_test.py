@@ -1,4 +1,4 @@
-"""Settings, connections, and the switch from Spring's Redis repositories."""
+"""Tests settings, connections, and the switch from Spring's Redis repositories."""
 
 import base64
 import pathlib
@@ -23,7 +23,7 @@ AS_SHOP = {"spring.data.redis.username": "shop", "spring.data.redis.password": "
 
 def use_all(case: unittest.TestCase, browser: Browser, user: str,
             place: Place | None = None) -> None:
-    """Causes each command of the store."""
+    """Makes the store send each of its commands."""
     browser.get("/set", key="cart", value="3")
     case.assertEqual(sign_in(browser, user), "/")
     with Stomp(browser) as socket:
@@ -44,7 +44,7 @@ def use_all(case: unittest.TestCase, browser: Browser, user: str,
 
 
 class Settings(ShopCase):
-    def test_the_start_fails_with_the_reason(self) -> None:
+    def test_startup_failure_names_its_cause(self) -> None:
         redis = self.enterContext(servers.redis())
         self.place.call(*ACCOUNT)
         for port, settings, reason in (
@@ -58,12 +58,12 @@ class Settings(ShopCase):
             with self.subTest(reason), self.assertRaisesRegex(Unexpected, reason):
                 start(port or self.place.port, settings=settings).close()
 
-    def test_a_server_that_is_away_does_not_stop_the_start(self) -> None:
+    def test_startup_succeeds_while_the_server_is_down(self) -> None:
         with self.place.crashed(self.name):
             app = self.other_app("jedis")
         self.assertEqual(self.login(app).user, self.name)
 
-    def test_springs_settings_and_beans_apply(self) -> None:
+    def test_spring_settings_and_beans_are_applied(self) -> None:
         app = self.other_app("lettuce+base64", settings={
             "spring.session.timeout": 90, "server.servlet.session.cookie.same-site": "strict"})
         browser = self.login(app)
@@ -72,8 +72,8 @@ class Settings(ShopCase):
         self.assertEqual(stored["deadline"] - stored["seen"], 90_000)
         self.assertTrue(base64.b64decode(named(stored["fields"])["cart"]).endswith(b"t\0\x013"))
 
-    def test_short_ids_and_a_narrow_account_work(self) -> None:
-        """Without `+subscribe`, the checks close the socket, and Jedis's pool stays usable."""
+    def test_short_ids_work_with_a_restricted_account(self) -> None:
+        """Without `+subscribe`, polling closes the socket, and Jedis's pool stays usable."""
         self.place.call(*ACCOUNT, "-subscribe")
         for client in ("lettuce", "jedis"):
             with self.subTest(client), start(
@@ -82,7 +82,7 @@ class Settings(ShopCase):
                         "cloakroom.session.check-every": "200ms"}) as app:
                 use_all(self, Browser(app), client)
 
-    def test_the_start_names_missing_rights_and_ignored_settings(self) -> None:
+    def test_startup_warns_about_missing_permissions_and_ignored_settings(self) -> None:
         ignored = {"spring.session.redis.cleanup-cron": "0 0 * * * *",
                    "spring.session.data.redis.configure-action": "notify-keyspace-events",
                    "spring.session.data.redis.namespace": "old", "spring.data.redis.database": 1}
@@ -102,13 +102,13 @@ class Settings(ShopCase):
         calls(admin, ["Expire", stub])
         self.assertIsNone(browser.user)
 
-    def test_each_client_works_in_the_protocol_that_is_not_its_default(self) -> None:
+    def test_lettuce_works_with_resp2_and_jedis_with_resp3(self) -> None:
         for client, is_resp3 in (("lettuce+resp2", False), ("jedis+resp3", True)):
             with self.subTest(client), start(self.place.port, f"{client}+sockets") as app:
                 use_all(self, Browser(app), client)
                 self.assertEqual(app.tap.last.get(b"HELLO", [])[1:2] == [b"3"], is_resp3)
 
-    def test_tls_works(self) -> None:
+    def test_tls_connection_serves_sessions(self) -> None:
         authority = Authority(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "ca"))
         port = servers.free_port()
         server = self.enterContext(servers.cloakroom(
@@ -124,7 +124,7 @@ class Settings(ShopCase):
 
 
 class Resets(ShopCase):
-    def test_a_command_is_repeated_once_after_a_reset(self) -> None:
+    def test_command_is_retried_once_after_a_connection_reset(self) -> None:
         for app in (self.app, self.other_app("jedis")):
             browser, replies = self.login(app), [RESET]
             with app.tap.calling(lambda _: replies.pop() if replies else None):
@@ -158,7 +158,7 @@ class Resets(ShopCase):
 
 
 class ClusterMode(unittest.TestCase):
-    def test_both_clients_follow_a_failover(self) -> None:
+    def test_failover_is_followed_by_lettuce_and_jedis(self) -> None:
         place = self.enterContext(Shards())
         place.call(*ACCOUNT)
         settings = AS_SHOP | {
@@ -176,9 +176,9 @@ class ClusterMode(unittest.TestCase):
 
 
 class TakeOver(ShopCase):
-    """Case 12 of tests/stores covers concurrent requests."""
+    """Migration from Spring's repositories. tests/stores covers concurrent requests."""
 
-    def test_from_the_default_repository_on_another_redis(self) -> None:
+    def test_migration_reads_the_default_repository_on_another_redis(self) -> None:
         redis = self.enterContext(servers.redis())
         names = {f"spring.session.{part}redis.namespace": "old" for part in ("", "data.")}
         old = self.enterContext(start(redis.port, "lettuce+unindexed+base64", "plain", names))
@@ -193,10 +193,11 @@ class TakeOver(ShopCase):
         self.addCleanup((admin := redis.connect()).close)
         self.assertEqual(admin.call("KEYS", "*"), [])
 
-    def test_a_listing_finds_the_sessions_of_the_old_index(self) -> None:
+    def test_session_listing_includes_unmigrated_sessions(self) -> None:
         old, app = self.other_app("lettuce", "plain"), self.other_app("lettuce", "move")
         browser, ended = self.login(old), self.login(old)
-        ended.copy().get("/logout")  # the indexed repository keeps its hash for five minutes
+        # RedisIndexedSessionRepository keeps an ended session's hash for five minutes.
+        ended.copy().get("/logout")
         self.assertIsNone(with_id(app, f"expires:{id_of(browser)}").user)
         stub, = calls(Browser(app), ["List", self.name])[0]
         calls(Browser(app), ["Delete", stub])
@@ -205,7 +206,7 @@ class TakeOver(ShopCase):
                          [])
         self.assertEqual(self.place.call("SESSION.LIST", NAMESPACE, self.name)[1], [])
 
-    def test_an_error_about_an_old_key_hides_its_id(self) -> None:
+    def test_migration_error_hides_the_session_id(self) -> None:
         app = self.other_app("lettuce", "move")
         for browser in (with_id(app, "an-id-that-has-not-migrated"), self.login(app)):
             secret, logged = id_of(browser), len(app.log())
@@ -250,10 +251,10 @@ class KeptKeys(ShopCase):
         fields = self.place.call("HGETALL", key)
         browser.copy().get("/logout")
         self.place.call("FLUSHDB")
-        self.place.call("HSET", key, *fields)  # as by a slow request of an old worker
+        self.place.call("HSET", key, *fields)  # Simulate a late write by an old worker.
         self.assertIsNone(browser.user)
 
-    def test_a_logout_of_other_devices_holds_for_old_workers(self) -> None:
+    def test_end_other_devices_also_applies_to_old_workers(self) -> None:
         old, app = self.old, self.app
         browser, other = self.login(old), self.login(old)
         browser.copy(app).get("/end-others")

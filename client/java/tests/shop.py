@@ -1,4 +1,4 @@
-"""What the tests of this folder share. They drive the application of tests/stores/spring."""
+"""Shared helpers for the Spring tests, which drive the application in tests/stores/spring."""
 
 import base64
 import http.client
@@ -19,7 +19,8 @@ CONTEXT = "SPRING_SECURITY_CONTEXT"
 
 def start(port: int, client: str = "lettuce", mode: str = "cloakroom",
           settings: dict[str, object] | None = None) -> App:
-    """`client` has the words that shop/Host.java knows, and `settings` are Spring's properties."""
+    """Starts the application. `client` lists options of shop/Host.java, and `settings` are Spring
+    properties."""
     return App(HERE / "spring", port, mode, client, kind="drop-in",
                more={name: str(value) for name, value in (settings or {}).items()})
 
@@ -35,12 +36,12 @@ def with_id(app: App, session_id: str) -> Browser:
 
 
 def calls(browser: Browser, *each: list[object]) -> list[typing.Any]:
-    """The results of calls that shop/Calls.java knows."""
+    """Runs calls that shop/Calls.java defines, and returns their results."""
     return browser.get("/calls", calls=json.dumps(each))
 
 
 def ends_of(app: App, session_id: str) -> list[list[str]]:
-    """Waits for the end of this id, and returns the kind and the cart of each such event."""
+    """Waits for a session's end events, and returns the type and the cart of each."""
     return wait_for(lambda: [each for each in Browser(app).get("/events", id=session_id)
                              if each[0] != "SessionCreatedEvent"])
 

@@ -1,4 +1,4 @@
-"""Spring Session's events, and the WebSockets that they close."""
+"""Tests Spring Session's events, and the WebSockets that they close."""
 
 import typing
 
@@ -23,8 +23,8 @@ class Stomp(WebSocket):
 
 
 class Sockets(ShopCase):
-    """The sockets are in another process than the logouts. It checks so rarely that only a message
-    can close them, unless a test starts one that checks often."""
+    """Sockets that are held by one process while another handles the logouts. By default the holder
+    polls so rarely that only a Pub/Sub message can close them."""
 
     holder_client = "lettuce"
 
@@ -47,7 +47,7 @@ class Sockets(ShopCase):
         browser.get("/logout")
         socket.await_close()
 
-    def test_each_end_closes_the_sockets_of_that_session_only(self) -> None:
+    def test_session_end_closes_only_the_sockets_of_that_session(self) -> None:
         app = self.holder()
         *_, bystander = self.connect(app)
         channel = f"__sessions__:{NAMESPACE}"
@@ -70,7 +70,7 @@ class Sockets(ShopCase):
         self.place.call("SESSION.REVOKEALL", NAMESPACE)
         self.assertEqual(self.events(app, bystander), ["Destroyed"])
 
-    def test_checks_make_up_for_lost_messages_and_an_error_closes_nothing(self) -> None:
+    def test_polling_recovers_lost_messages_and_closes_no_socket_on_errors(self) -> None:
         app = self.holder("50ms")
         with app.tap.without_subscribers():
             (browser, socket, session_id), (*_, bystander) = self.connect(app), self.connect(app)
@@ -79,7 +79,7 @@ class Sockets(ShopCase):
                 wait_for(lambda: not errors)
             browser.get("/logout")
             socket.await_close()
-        # The check for sockets and the one for listeners take turns, and either may find the end.
+        # Either the poll for sockets or the poll for listeners may detect the end first.
         self.assertIn(self.events(app, session_id), (["Destroyed"], ["Deleted"]))
         self.assertEqual(Browser(app).get("/events", id=bystander), [])
 
@@ -91,7 +91,7 @@ class SocketsWithJedis(Sockets):
 class Listeners(ShopCase):
     client = "lettuce+events"
 
-    def test_other_processes_hear_of_a_revocation(self) -> None:
+    def test_revocation_notifies_listeners_in_other_processes(self) -> None:
         self.name += ' "\\\n\x01é'
         app = self.other_app("jedis+events")
         wait_for(lambda: self.place.call("PUBSUB", "NUMSUB", f"__sessions__:{NAMESPACE}")[1] == 2)
@@ -105,7 +105,7 @@ class Listeners(ShopCase):
         self.assertEqual(ends_of(app, id_of(seen)), [["SessionDeletedEvent", "3"]])
         self.assertEqual(ends_of(app, listed), [["SessionDeletedEvent", "null"]])
 
-    def test_the_registry_in_memory_hears_of_an_end_without_the_channel(self) -> None:
+    def test_in_memory_registry_detects_an_ended_session_without_pubsub(self) -> None:
         app = self.other_app("lettuce+local-limit",
                              settings={"cloakroom.session.check-every": "200ms"})
         with app.tap.without_subscribers():
@@ -114,7 +114,7 @@ class Listeners(ShopCase):
             calls(browser, ["setInterval", 1])
             wait_for(lambda: sign_in(Browser(app), self.name) == "/")
 
-    def test_the_process_that_creates_or_deletes_a_session_tells_its_listeners(self) -> None:
+    def test_session_creation_and_deletion_notify_local_listeners(self) -> None:
         browser = self.visitor()
         session_id = id_of(browser)
         browser.get("/set", key="cart", value="4")

@@ -9,14 +9,14 @@ import java.util.Set;
 import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.data.redis.serializer.SerializationException;
 
-/** A session's attributes as objects, on top of its stored fields. */
+/** A session's deserialized attributes, backed by its stored fields. */
 final class Attributes {
   private final RedisSerializer<Object> serializer;
 
   /** The attributes that were deserialized or set, with null for one that was removed. */
   final Map<String, Object> values = new HashMap<>();
 
-  /** The names that were set or removed since Spring last saved the session. */
+  /** The attributes that were set or removed since Spring last saved the session. */
   final Set<String> assigned = new HashSet<>();
 
   /** The principal object of the security context as it was deserialized. */
@@ -51,7 +51,7 @@ final class Attributes {
     assigned.add(name);
   }
 
-  /** The attribute of this field is read from the stored bytes again. */
+  /** Drops a field's cached attribute, so that the next read deserializes the stored bytes. */
   void forget(String field) {
     values.remove(Stored.attributeOf(field));
     assigned.remove(Stored.attributeOf(field));
@@ -62,7 +62,7 @@ final class Attributes {
   }
 
   /**
-   * The fields that differ from the stored ones, with null for one to delete.
+   * Returns the fields that differ from the stored ones. A null value deletes its field.
    *
    * @param isEarly whether Spring has yet to save, so that a value need not be serializable yet
    */

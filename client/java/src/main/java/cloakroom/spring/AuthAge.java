@@ -7,7 +7,7 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
 
 /** The argument of AUTHAGE. Its text is the request's age at the moment when a command is sent. */
 record AuthAge(long beganNanos) {
-  /** Whether the server, or a node of the cluster, is too old for the option. */
+  /** Whether the server, or a node of the cluster, is too old for AUTHAGE. */
   static boolean isUnsupported(RuntimeException error) {
     return Commands.messageOf(error).matches("(?s)ERR (unknown option|.*AUTHAGE).*");
   }
@@ -17,7 +17,10 @@ record AuthAge(long beganNanos) {
     return Long.toString(millis());
   }
 
-  /** The argument of AUTHAT. A revocation in the request's first millisecond counts as earlier. */
+  /**
+   * Converts the request's age to an AUTHAT time. A revocation in the request's first millisecond
+   * counts as preceding the request.
+   */
   long toAuthAt(RedisConnectionFactory factory) {
     try (RedisConnection connection = factory.getConnection()) {
       long age = millis();
@@ -26,7 +29,8 @@ record AuthAge(long beganNanos) {
       if (!Records.isUnavailable(error)) {
         throw error;
       }
-      return System.currentTimeMillis() - millis() + 1; // the account may not run TIME
+      // Use the local clock, because the account is not allowed to run TIME.
+      return System.currentTimeMillis() - millis() + 1;
     }
   }
 

@@ -25,7 +25,7 @@ record Backend(
       boolean isOwn = visit.own != null && visit.own.stored().id().equals(stored.id());
       LongSupplier destroy = () -> records.destroy(stored.id());
       if (stored.isExpiredLogin()) {
-        destroy.getAsLong(); // its event was published by expireNow
+        destroy.getAsLong(); // expireNow has already published the session's event.
       } else {
         events.deleting(
             session, stored.handle(), isOwn ? () -> visit.endOwn(records, destroy) : destroy);

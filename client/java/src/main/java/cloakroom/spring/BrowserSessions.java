@@ -5,8 +5,9 @@ import org.springframework.session.Session;
 import org.springframework.session.SessionRepository;
 
 /**
- * The repository as Spring Session's filter sees it. Its ids come from browsers, so it knows no
- * listed ids. The filter asks for an id several times in a request, and the server is asked once.
+ * The repository view for Spring Session's filter. It rejects ids from session listings, because
+ * the filter's ids come from browsers. It reads a session only once per request, although the
+ * filter asks several times.
  */
 record BrowserSessions(Backend backend, CloakroomSessionRepository repository)
     implements SessionRepository<Session> {
@@ -50,7 +51,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository)
     var session = new CloakroomSession(backend, visit, stored);
     visit.own = visit.own == null ? session : visit.own;
     if (stored.fields().containsKey(Stored.PENDING)) {
-      session.save(); // otherwise its deadline could pass during this request
+      session.save(); // Save now, or the session's pending deadline could pass during this request.
     }
     return session;
   }

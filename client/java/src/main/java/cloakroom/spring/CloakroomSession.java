@@ -18,9 +18,9 @@ import org.springframework.session.Session;
 import org.springframework.session.events.SessionCreatedEvent;
 import org.springframework.util.Assert;
 
-/** A session with its unsaved changes. They go only to the session that was read. */
+/** A session with its unsaved changes, which are only ever saved to the session that was read. */
 final class CloakroomSession implements Session {
-  /** Only a live session is saved. The last two states result from its own request's calls. */
+  /** Only a LIVE session is saved. DELETED and REVOKED mean that its own request ended it. */
   enum State { LIVE, ENDED, DELETED, REVOKED }
 
   private final Backend backend;
@@ -33,7 +33,7 @@ final class CloakroomSession implements Session {
   private Duration interval;
   private Instant accessed;
 
-  /** What {@code PRINCIPAL_NAME_INDEX_NAME} returns if it is not set, as it does in a stub. */
+  /** The fallback for {@code PRINCIPAL_NAME_INDEX_NAME}, which stub sessions also report. */
   private String shownName;
 
   /** Whether this object has generated the id, so that nobody can have planted it. */
@@ -52,7 +52,7 @@ final class CloakroomSession implements Session {
     discardChanges();
   }
 
-  /** A session for a listing or an event. */
+  /** Creates a session for a listing or an event. */
   static CloakroomSession named(Backend backend, Stored stored, String name) {
     var session = new CloakroomSession(backend, Visit.current(), stored);
     session.shownName = name.isEmpty() ? null : name;
@@ -69,7 +69,7 @@ final class CloakroomSession implements Session {
     Assert.state(!isListed(), "A listed session cannot get a new id: only its browser can");
     id = backend.settings().ids().generate();
     hasFreshId = true;
-    if (state == State.REVOKED) { // as after a change of the password
+    if (state == State.REVOKED) { // The request revoked its own session, as a password change does.
       stored = Stored.unsaved(id, stored.fields());
       state = State.LIVE;
     }
@@ -113,7 +113,7 @@ final class CloakroomSession implements Session {
   public void setLastAccessedTime(Instant time) {
     accessed = time;
     isBackdated = !interval.isZero() && isExpired();
-    needsTouch = visit.own != this; // the read of a browser's session has extended it
+    needsTouch = visit.own != this; // Reading the browser's own session has already extended it.
     flush();
   }
 
@@ -149,12 +149,12 @@ final class CloakroomSession implements Session {
     return visit.own != this && ListedId.parse(stored.id()) != null;
   }
 
-  /** Whether the login was removed by handle, so that the server still lists the session. */
+  /** Whether a logout was saved by handle, so that the server still lists the session. */
   boolean hasPendingLogout() {
     return stored.fields().containsKey(Stored.PENDING) && resolveUser().isEmpty();
   }
 
-  /** Takes over fields that were changed on the server. */
+  /** Applies field changes that were already made on the server. */
   void accept(Map<String, byte[]> changes) {
     stored = stored.with(stored.id(), stored.fieldsAfter(changes));
     changes.keySet().forEach(attributes::forget);
@@ -166,7 +166,7 @@ final class CloakroomSession implements Session {
     }
   }
 
-  /** Saves a new user before Spring would. Spring's own save serializes the attributes again. */
+  /** Saves a login early. Spring's own save later serializes the attributes again. */
   void saveLogin() {
     if (!attributes.assigned.isEmpty() && !user(attributes.assigned).equals(stored.user())) {
       save(true);
@@ -198,11 +198,15 @@ final class CloakroomSession implements Session {
       handle(error);
     }
     if (state != State.LIVE) {
-      id = stored.id(); // the browser keeps its cookie, which another request may have renewed
+      // Leave the browser's cookie alone, because another request may have renewed it.
+      id = stored.id();
     }
   }
 
-  /** A logout still reaches a renewed session, and an anonymous one's login begins a new one. */
+  /**
+   * Saves a change of user after the session id has ended. A logout still ends the renewed session,
+   * and a login from an anonymous session starts a new one.
+   */
   private void saveUserOfEnded(boolean isEarly) {
     Stored read = stored;
     boolean hasUser = !user(attributes.assigned).isEmpty();
@@ -222,7 +226,10 @@ final class CloakroomSession implements Session {
     }
   }
 
-  /** Spring saves again on its way to the error page, which must not meet a refusal again. */
+  /**
+   * Handles a failed save. Spring saves again before it shows the error page, and that second save
+   * must not be rejected too.
+   */
   private void handle(DataAccessException error) {
     String message = Commands.messageOf(error);
     RuntimeException refusal;
@@ -255,7 +262,7 @@ final class CloakroomSession implements Session {
     Assert.isTrue(user.isEmpty() || user.equals(stored.user()),
         "A listed session cannot get another principal name: delete the session instead");
     if (changes.containsKey(Stored.INTERVAL)) {
-      // The user may have been active since the last access that this object knows.
+      // Count from now, because the user may have been active since the session was read.
       Instant deadline = Instant.now().plusSeconds(Records.secondsOf(interval));
       changes.put(Stored.PENDING, Stored.digits(deadline.toEpochMilli()));
     } else if (user.isEmpty() && !stored.fields().containsKey(Stored.PENDING)) {
@@ -274,7 +281,7 @@ final class CloakroomSession implements Session {
     return true;
   }
 
-  /** Returns false if the write is dropped. After an error, it can be repeated. */
+  /** Writes the changes, and returns false if they are dropped. Safe to retry after an error. */
   private boolean write(boolean isEarly) {
     Map<String, byte[]> changes = changes(isEarly);
     if (stored.fields().containsKey(Stored.PENDING)) {
@@ -283,7 +290,7 @@ final class CloakroomSession implements Session {
     }
     String user = user(changes.keySet());
     if (!user.isEmpty() && stored.isExpiredLogin() && !hasFreshId) {
-      changeSessionId(); // the expired id must never log in again
+      changeSessionId(); // The expired id must never log in again.
     }
     boolean isNew = stored.handle() == null;
     boolean relabels = isNew || !user.equals(stored.user());
@@ -318,7 +325,7 @@ final class CloakroomSession implements Session {
     markSaved(isEarly);
     if (isNew) {
       backend.events().publish(new SessionCreatedEvent(backend.events(), this));
-      return isEarly || write(false); // what the listeners have changed
+      return isEarly || write(false); // Save any changes that the event listeners made.
     }
     return true;
   }
@@ -331,8 +338,8 @@ final class CloakroomSession implements Session {
   }
 
   /**
-   * Keeps a copy of the session {@code read} from undoing what others have changed since. Fields
-   * that they have added go only to the same user.
+   * Merges concurrent changes into a copy of the session {@code read}, so that saving the copy does
+   * not undo them. Newly added fields are merged only if the user is the same.
    */
   private void catchUp(Map<String, byte[]> changes, Stored read, Stored last, String user) {
     if (last == null) {
@@ -354,7 +361,7 @@ final class CloakroomSession implements Session {
     boolean isNew = stored.handle() == null;
     boolean endsLogin = relabels && !stored.user().isEmpty();
     Map<String, byte[]> fields = stored.fieldsAfter(changes);
-    boolean replaces = isNew || endsLogin; // the data of two users never merge
+    boolean replaces = isNew || endsLogin; // Never merge the data of two users.
     List<Object> options = new ArrayList<>(Records.changing(replaces ? fields : changes));
     if (relabels || changes.containsKey(Stored.INTERVAL)) {
       options.add(List.of("IDLE", Records.secondsOf(interval)));
@@ -370,7 +377,7 @@ final class CloakroomSession implements Session {
     if (!renews || endsLogin) {
       options.add(isNew ? List.of() : List.of("IFHANDLE", handle));
       options.add(replaces ? "REPLACE" : List.of());
-      // A restart lets strict-login accept a login under an id that an earlier flush has stored.
+      // RESTART lets strict-login accept a login under an id that an earlier flush has stored.
       options.add(relabels && !isNew && hasFreshId ? "RESTART" : List.of());
       handle = backend.records().save(id, options);
     }
@@ -378,7 +385,8 @@ final class CloakroomSession implements Session {
       return false;
     }
     if (!isNew && !handle.equals(stored.handle())) {
-      backend.events().known().end(stored.handle()); // for Spring, the session goes on
+      // Publish no end event for the old handle: to Spring, this is still the same session.
+      backend.events().known().end(stored.handle());
     }
     stored = new Stored(id, handle, user, stored.version(), accessed, fields);
     backend.events().known().remember(stored);
@@ -395,7 +403,7 @@ final class CloakroomSession implements Session {
     return true;
   }
 
-  /** By field, with null for one to delete. */
+  /** Returns the unsaved changes by field name. A null value deletes its field. */
   private Map<String, byte[]> changes(boolean isEarly) {
     boolean isNew = stored.handle() == null;
     boolean savesReads = isNew || backend.settings().saveMode() != SaveMode.ON_SET_ATTRIBUTE;
@@ -410,7 +418,10 @@ final class CloakroomSession implements Session {
     return changes;
   }
 
-  /** The user after a change of these fields. Spring updates its index on the same attributes. */
+  /**
+   * Returns the session's user after the given fields change. Spring updates its principal index
+   * for the same attributes.
+   */
   private String user(Set<String> changed) {
     boolean mayDiffer = stored.handle() == null || changed.contains(Stored.PENDING);
     for (String name : List.of(Security.CONTEXT, PRINCIPAL_NAME_INDEX_NAME)) {
@@ -423,7 +434,7 @@ final class CloakroomSession implements Session {
     return onlyNameDiffers && hasUnstableName() ? stored.user() : user;
   }
 
-  /** A principal with the {@code toString} of Object has another name each time that it is read. */
+  /** Whether the principal's name differs on each read, as it does with {@code Object.toString}. */
   private boolean hasUnstableName() {
     Supplier<String> read = () -> new CloakroomSession(backend, visit, stored).resolveUser();
     return !read.get().equals(read.get());

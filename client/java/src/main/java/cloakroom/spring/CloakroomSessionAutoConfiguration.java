@@ -36,8 +36,8 @@ import org.springframework.session.data.redis.config.annotation.SpringSessionRed
 import org.springframework.util.Assert;
 
 /**
- * Takes the place of Spring Boot's session repository if {@code cloakroom.session.namespace} is
- * set. Boot 4 has moved its classes, so they are only named here.
+ * Replaces Spring Boot's session repository if {@code cloakroom.session.namespace} is set. Boot's
+ * classes are referenced by name, because Boot 4 has moved them.
  */
 @AutoConfiguration(beforeName = {
     ServletConfiguration.BOOT_3_SESSIONS,
@@ -75,7 +75,7 @@ public final class CloakroomSessionAutoConfiguration {
     checkServer();
   }
 
-  /** A server that is away may be back for the first request, so that is only logged. */
+  /** Checks the server at startup. An outage is only logged, as it may end before any request. */
   private void checkServer() {
     try {
       records.commands().inNamespace("LOAD", "startup-check");
@@ -95,7 +95,7 @@ public final class CloakroomSessionAutoConfiguration {
     }
   }
 
-  /** No session has this handle, so nothing changes. */
+  /** Probes SESSION.READ and SESSION.UPDATE with an unknown handle, which changes nothing. */
   private void checkListing() {
     try {
       records.commands().inNamespace("READ", "startup-check", "none");
@@ -108,7 +108,7 @@ public final class CloakroomSessionAutoConfiguration {
     }
   }
 
-  /** Filters and listeners may depend on the repository, so they are looked at last. */
+  /** Inspects filters and listeners last, because they may depend on the repository. */
   @Bean
   SmartInitializingSingleton cloakroomSessionSetUp(Backend backend) {
     return () -> {
@@ -173,7 +173,7 @@ public final class CloakroomSessionAutoConfiguration {
     return template;
   }
 
-  /** A property of Spring's Redis repositories, by its name in Boot 4 or in Boot 3. */
+  /** Reads a property of Spring's Redis repositories, by its name in Boot 4 or in Boot 3. */
   private <T> T redisProperty(String name, Class<T> type, T otherwise) {
     return binder.bind("spring.session.data.redis." + name, type)
         .orElseGet(() -> binder.bind("spring.session.redis." + name, type).orElse(otherwise));

@@ -14,7 +14,7 @@ import org.springframework.util.StringUtils;
  * The properties {@code cloakroom.session.*}.
  *
  * @param namespace the application's name on the server
- * @param takeOver the stage of the switch from Spring's Redis repositories
+ * @param takeOver the stage of the migration from Spring's Redis repositories
  * @param checkEvery how often the sessions of sockets and listeners are checked
  * @param stableListedIds whether a request's own session has a listed id too, or null to choose
  */

@@ -28,11 +28,14 @@ import org.springframework.util.StringUtils;
  * name. An error of the server or the connection is a {@code DataAccessException}.
  */
 public class CloakroomSessionRepository implements FindByIndexNameSessionRepository<Session> {
-  /** Reads the session of a cookie. An application may give that filter this repository. */
+  /**
+   * The Spring filter method that looks up a cookie's session. An application may pass this
+   * repository directly to that filter.
+   */
   private static final String COOKIE_LOOKUP = "org.springframework.session.web.http."
       + "SessionRepositoryFilter$SessionRepositoryRequestWrapper.getRequestedSession";
 
-  /** Recognizes a browser that logs in again only by its real id. */
+  /** Spring Security's session limit, which needs the real id to recognize a repeated login. */
   private static final String SESSION_LIMIT = "org.springframework.security.web.authentication."
       + "session.ConcurrentSessionControlAuthenticationStrategy.onAuthentication";
 
@@ -56,8 +59,8 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   }
 
   /**
-   * Stores the changes, and extends the session unless it is a listed one. They are dropped if the
-   * session has ended. A stub can only be expired, which ends it.
+   * Saves the changes, and extends the session unless it came from a listing. Changes to an ended
+   * session are dropped. A stub session only supports being expired, which ends it.
    *
    * @throws LoginRefusedException if the session may not get its new user
    */
@@ -74,7 +77,10 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     }
   }
 
-  /** Reads a session without extending it. A listed id is no secret, so it proves no login. */
+  /**
+   * Reads a session without extending it. An id from a listing is not secret, so it must not be
+   * used for authentication.
+   */
   @Override
   public Session findById(String id) {
     if (id == null) {
@@ -93,7 +99,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       return visit.isInFilters && !visit.listedUsers.contains(listed.user())
           ? stub.get() : orStubs(() -> read(listed, id, listed.user()), stub);
     }
-    // Spring Security's filter for concurrent sessions looks up the one that was just read.
+    // Spring Security's ConcurrentSessionFilter looks up the session that was just read.
     boolean isRead = visit.isInFilters && visit.own != null && !visit.deadIds.contains(id)
         && visit.own.stored().handle() != null && visit.own.stored().id().equals(id);
     Stored stored = isRead ? visit.own.stored() : records.peek(id);
@@ -159,7 +165,10 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     return session == null || session.hasPendingLogout() ? null : session;
   }
 
-  /** Each call asks the server anew, so that an upgrade or a new right needs no restart. */
+  /**
+   * Falls back to stub sessions if SESSION.READ is unavailable. Each call tries the command again,
+   * so that a server upgrade or a new permission needs no restart.
+   */
   private <T> T orStubs(Supplier<T> sessions, Supplier<T> stubs) {
     try {
       return sessions.get();
@@ -184,7 +193,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     return stub;
   }
 
-  /** Lists the user's sessions, the most recently used first. */
+  /** Lists the user's sessions, most recently used first. */
   public List<Device> devices(String user) {
     String handle = Visit.current().handleOf(userOf(user));
     backend.oldKeys().idsOf(user).forEach(this::findById);
@@ -250,11 +259,11 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     Visit.current().revokedUsers.add(userOf(user));
     String ownId = Visit.current().own == null ? null : Visit.current().own.stored().id();
     backend.oldKeys().idsOf(user).stream().filter(id -> !id.equals(ownId))
-        .forEach(backend.oldKeys()::delete); // for the workers that still read them
+        .forEach(backend.oldKeys()::delete); // Old workers still read the old keys.
     return count;
   }
 
-  /** Lists the user's ended sessions, the newest first. The namespace needs a history. */
+  /** Lists the user's ended sessions, newest first. The namespace needs a history. */
   public List<EndedDevice> endedDevices(String user) {
     Reply reply = records.commands().inNamespace("ENDED", userOf(user));
     return reply.list().stream().map(EndedDevice::of).toList();

@@ -18,8 +18,9 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
 import redis.clients.jedis.UnifiedJedis;
 
 /**
- * Sends the {@code SESSION.*} commands of one namespace. Each must be safe to repeat, because the
- * clients may do so too. A word is bytes, a list of words, or anything else as text.
+ * Sends the {@code SESSION.*} commands of one namespace. Each command must be idempotent, because
+ * Redis clients may resend it. An argument is a byte array, a nested list, or any other object,
+ * which is sent as text.
  */
 record Commands(RedisConnectionFactory factory, String namespace) {
   private static final Set<String> TEMPORARY =
@@ -27,7 +28,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   private static final Duration RETRY_FOR = Duration.ofSeconds(3);
   private static final Duration RETRY_AFTER = Duration.ofMillis(50);
 
-  /** The message of the server or the client. */
+  /** Returns the error message of the server or the Redis client. */
   static String messageOf(RuntimeException error) {
     return String.valueOf(NestedExceptionUtils.getMostSpecificCause(error).getMessage());
   }
@@ -37,7 +38,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     return messageOf(error).split(" ", 2)[0];
   }
 
-  /** Asks by name, because the application need not have the classes of both clients. */
+  /** Detects Jedis by class name, because it may be missing from the classpath. */
   static boolean isJedis(RedisConnection connection) {
     return connection.getNativeConnection().getClass().getName().contains(".jedis.");
   }
@@ -67,7 +68,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     }
   }
 
-  /** Negative if the command has no AUTHAGE. */
+  /** Returns the index of the AUTHAGE value, or -1 if the command has none. */
   static int indexOfAge(List<Object> args) {
     int at = args.size() - 1;
     while (at >= 0 && !(args.get(at) instanceof AuthAge)) {
@@ -101,8 +102,8 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   }
 
   /**
-   * Replaces an error that quotes its command, along with its causes. For an unknown session
-   * command, only Cloakroom redacts the arguments.
+   * Replaces an error that quotes its command, along with its causes, to hide session tokens.
+   * Servers other than Cloakroom echo the arguments of an unknown session command.
    */
   private static RuntimeException withoutTokens(
       RuntimeException error, String name, List<Object> args) {
@@ -141,7 +142,7 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     return args;
   }
 
-  /** Spring's {@code execute} would pick any node, even one that is down. */
+  /** Routes a command by its key. Spring's {@code execute} picks any node, even a failed one. */
   private static final class JedisCluster {
     static Object send(RedisConnection connection, String name, byte[][] args, int key) {
       var cluster = (UnifiedJedis) connection.getNativeConnection();

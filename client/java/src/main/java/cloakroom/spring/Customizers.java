@@ -23,8 +23,8 @@ import org.springframework.session.data.redis.RedisSessionRepository;
 import org.springframework.util.ClassUtils;
 
 /**
- * Applies the application's {@code SessionRepositoryCustomizer}s. Each gets one of Spring's Redis
- * repositories that is never started. These have no getters, so their fields are read.
+ * Applies the application's {@code SessionRepositoryCustomizer}s. They configure a Spring Redis
+ * repository that is never started. It has no getters, so its settings are read by reflection.
  */
 record Customizers(ApplicationContext context, RedisConnectionFactory factory) {
   private static final Log LOG = LogFactory.getLog(Customizers.class);

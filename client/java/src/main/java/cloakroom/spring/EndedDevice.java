@@ -4,7 +4,7 @@ import java.time.Instant;
 import java.util.Map;
 
 /**
- * A session in the namespace's history. The components that {@link Device} has mean the same.
+ * An ended session in the namespace's history. See {@link Device} for the shared components.
  *
  * @param reason logout, revoked, blocked, cap, reuse, idle or absolute
  * @param by the account that has revoked the session or blocked its user, or empty

@@ -33,7 +33,7 @@ final class ExpiredSessions {
     this.serializer = serializer;
   }
 
-  /** Only an application that handles expired sessions stores digests and looks for notices. */
+  /** Enables expiry notices, which only applications that handle expired sessions need. */
   void enable() {
     isEnabled = true;
   }
@@ -42,12 +42,12 @@ final class ExpiredSessions {
     return Records.privateId("expired:" + id);
   }
 
-  /** The fields that a user's session with this id needs. */
+  /** Returns the field with the id's digest, if expiry notices are enabled. */
   Map<String, byte[]> fieldsFor(String id) {
     return isEnabled ? Map.of(Stored.DIGEST, digestOf(id).getBytes(UTF_8)) : Map.of();
   }
 
-  /** Adds the digest to a session that has migrated, or got its id from an older store. */
+  /** Adds the id's digest to a session that has migrated, or that an older version created. */
   void prepare(Stored read) {
     Map<String, byte[]> fields = read.user().isEmpty() ? Map.of() : fieldsFor(read.id());
     if (!fields.isEmpty()
@@ -56,7 +56,10 @@ final class ExpiredSessions {
     }
   }
 
-  /** Any attribute might authenticate. Only the CSRF token stays, as its filter comes first. */
+  /**
+   * Stores an expiry notice. It omits the attributes, since any of them might authenticate, except
+   * for the CSRF token, because the CSRF filter runs first.
+   */
   void leaveNotice(Stored session, Duration life) {
     byte[] digest = session.fields().get(Stored.DIGEST);
     if (digest != null) {
@@ -70,7 +73,7 @@ final class ExpiredSessions {
     }
   }
 
-  /** The expired session of an id that the server does not know, or null. */
+  /** Turns the expiry notice for an unknown id into a session. Returns null if there is none. */
   Stored takeNotice(String id) {
     Reply notice = isEnabled ? records.commands().inNamespace("LOAD", digestOf(id)) : null;
     if (notice == null || notice.isNil()) {
@@ -92,12 +95,12 @@ final class ExpiredSessions {
     return bytes == null ? null : serializer.deserialize(bytes);
   }
 
-  /** A full server must stop neither a logout nor a page that only reads. */
+  /** Only logs a failed write: a full server must not break logouts or read-only pages. */
   private static void attempt(Runnable write) {
     try {
       write.run();
     } catch (DataAccessException error) {
-      LOG.warn("A browser may not learn of expireNow: " + Commands.messageOf(error));
+      LOG.warn("Cannot store data for a session expiry notice: " + Commands.messageOf(error));
     }
   }
 }

@@ -35,7 +35,7 @@ record IgnoredSettings(ApplicationContext context, Binder binder) {
     }
   }
 
-  /** The value {@code matching} asks for what the store does anyway. */
+  /** Warns about a property, unless it equals {@code matching}, the store's own behavior. */
   private void checkProperty(String name, String matching, String reason) {
     if (!binder.bind(name, String.class).orElse(matching).equalsIgnoreCase(matching)) {
       LOG.warn("Cloakroom ignores " + name + ": " + reason);

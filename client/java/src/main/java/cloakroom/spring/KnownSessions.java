@@ -41,18 +41,18 @@ final class KnownSessions {
 
   private final Map<String, Known> byHandle = new ConcurrentHashMap<>();
 
-  /** The latest handles whose end needs no further event. */
+  /** The handles of recently ended sessions, kept to prevent duplicate events. */
   private final Set<String> ended = new LinkedHashSet<>();
 
   private long bytes;
 
-  /** Null unless the application has listeners. */
+  /** The backend, which is null unless the application has session listeners. */
   private volatile Backend backend;
 
-  /** Whether the application listens for the ends of sessions. */
+  /** Whether the application has listeners for ended sessions. */
   static boolean areNeededBy(AbstractApplicationContext context) {
     var beans = context.getBeanFactory();
-    // Only its bean definition has the event type of a lambda.
+    // The event type of a lambda listener is only available from its bean definition.
     boolean hasBean = Stream.of(beans.getBeanNamesForType(ApplicationListener.class, true, false))
         .filter(beans::containsBeanDefinition)
         .map(name -> beans.getMergedBeanDefinition(name).getResolvableType())
@@ -65,7 +65,7 @@ final class KnownSessions {
             && beans.getBeanNamesForType(HttpSessionListener.class, true, false).length > 0);
   }
 
-  /** Many of Spring's own listeners accept every event. */
+  /** Whether a listener wants end events. Skips Spring's own, as many accept every event. */
   private static boolean hearsEnds(ApplicationListener<?> listener) {
     boolean isApplications = listener instanceof ApplicationListenerMethodAdapter
         || !listener.getClass().getName().matches("(org\\.springframework|cloakroom)\\..*");
@@ -82,7 +82,7 @@ final class KnownSessions {
     return backend != null;
   }
 
-  /** Beyond the memory limit, it keeps only users' sessions, and these without attributes. */
+  /** Caches a session. Above the memory limit, keeps only logged-in ones, without attributes. */
   void remember(Stored stored) {
     if (!isEnabled() || stored.isExpiredLogin()) {
       return;
@@ -136,7 +136,7 @@ final class KnownSessions {
     }
   }
 
-  /** The session for an event. */
+  /** Builds the ended session that an event passes to its listeners. */
   Session ended(Stored stored) {
     var session = CloakroomSession.named(backend, stored, stored.user());
     session.end(CloakroomSession.State.ENDED);

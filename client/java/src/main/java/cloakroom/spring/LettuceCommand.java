@@ -47,7 +47,7 @@ record LettuceCommand(String name) implements ProtocolKeyword {
         commands.dispatch(this, new Output(), words), timeoutMs, TimeUnit.MILLISECONDS);
   }
 
-  /** Lettuce queues and repeats commands while it reconnects, so an age is computed each time. */
+  /** Arguments that recompute AUTHAGE on each send, as Lettuce resends after a reconnect. */
   private static final class Words extends CommandArgs<byte[], byte[]> {
     private final List<Object> args;
     private final int key;

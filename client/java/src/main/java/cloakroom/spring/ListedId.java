@@ -8,19 +8,20 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The id of a listed session. The server has no real ids, so it names the user and the handle.
- * Pages show the end of an id, so that differs between sessions, and no id is shorter than a UUID.
+ * The id of a session in a listing. It encodes the user and the handle, because the server does not
+ * store real ids. Applications often display an id's suffix, so the suffix is unique and the id is
+ * at least as long as a UUID.
  */
 record ListedId(String user, String handle) {
   private static final String PREFIX = "listed-session-of-";
   private static final String USER = "(?<user>[\\w-]+)";
   private static final String HANDLE = "(?<handle>[\\w-]{16})";
 
-  /** The second form is that of version 0.4.0. */
+  /** The accepted id formats: the current one, and the one from version 0.4.0. */
   private static final List<Pattern> FORMS =
       List.of(Pattern.compile(PREFIX + USER + HANDLE), Pattern.compile("listed-" + HANDLE + USER));
 
-  /** Null for any other id. */
+  /** Parses an id from a listing. Returns null for any other id. */
   static ListedId parse(String id) {
     for (Pattern form : FORMS) {
       Matcher parts = form.matcher(id);

@@ -4,8 +4,8 @@ import org.springframework.http.HttpStatus;
 import org.springframework.web.bind.annotation.ResponseStatus;
 
 /**
- * The server has refused to give a session its user. The session is again as it was last stored.
- * This class itself is thrown under the policy {@code strict-login}.
+ * Thrown when the server rejects a login. The session reverts to its last stored state. The policy
+ * {@code strict-login} throws this class rather than a subclass.
  */
 @ResponseStatus(HttpStatus.FORBIDDEN)
 public class LoginRefusedException extends RuntimeException {

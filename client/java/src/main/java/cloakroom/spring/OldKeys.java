@@ -23,7 +23,7 @@ import org.springframework.session.MapSession;
 import org.springframework.session.Session;
 
 /**
- * The keys of Spring's two Redis repositories, during the switch.
+ * Migrates sessions from the keys of Spring's two Redis repositories.
  *
  * @param redis has string keys, and bytes as values
  * @param prefix their namespace, with a colon
@@ -34,10 +34,10 @@ record OldKeys(
   private static final Log LOG = LogFactory.getLog(OldKeys.class);
   private static final String ATTRIBUTE = "sessionAttr:";
 
-  /** Old workers extend a kept key, so its mark lives this much longer. */
+  /** How long a migration marker outlives the old key, which old workers may keep extending. */
   private static final Duration STAGE_MAX = Duration.ofDays(30);
 
-  /** The errors that a later attempt would meet again. */
+  /** The codes of permanent errors, for which retrying a migration is pointless. */
   private static final Set<String> REFUSALS =
       Set.of("REVOKED", "SESSLIMIT", "BLOCKED", "TOOBIG", "QUOTA");
 
@@ -46,8 +46,8 @@ record OldKeys(
   }
 
   /**
-   * Stores the session of an old key unless it has moved before, or its login has ended. Returns
-   * what the id has now, which another worker may have moved.
+   * Migrates an old key, unless it has migrated before or its login has ended. Returns the id's
+   * current session, which another worker may have migrated.
    */
   Stored move(Records records, String id, List<Object> meta) {
     try {
@@ -57,7 +57,7 @@ record OldKeys(
     }
   }
 
-  /** An error such as NOPERM quotes its key, which holds the id. So do its causes. */
+  /** Redacts the session id from an error and its causes. Errors such as NOPERM quote the key. */
   private static DataAccessException withoutId(DataAccessException error, String id) {
     String message = Commands.messageOf(error);
     return id.isEmpty() || !message.contains(id) ? error
@@ -89,7 +89,10 @@ record OldKeys(
     return moved;
   }
 
-  /** Workers with version 0.4.0 know only the key. The empty session outlasts FLUSHDB. */
+  /**
+   * Marks a session as migrated in two ways: with a key, which 0.4.0 workers check, and with an
+   * empty session, which survives FLUSHDB.
+   */
   private void mark(Records records, Session old) {
     Duration life = STAGE_MAX.plusSeconds(Records.secondsOf(old.getMaxInactiveInterval()));
     redis.opsForValue().set(markOf(old.getId()), Stored.digits(1), life);
@@ -102,7 +105,7 @@ record OldKeys(
         || !records.commands().inNamespace("LOAD", Records.privateId("moved:" + id)).isNil();
   }
 
-  /** "Log out everywhere" at any time since the session was created refuses it. */
+  /** Stores an old session, unless its user was logged out everywhere since its creation. */
   private void put(Records records, Session old, Map<String, byte[]> hash, List<Object> meta) {
     long createdMs = old.getCreationTime().toEpochMilli();
     Map<String, byte[]> fields = new HashMap<>(Map.of(Stored.CREATED, Stored.digits(createdMs),
@@ -116,7 +119,7 @@ record OldKeys(
         user.isEmpty() ? List.of() : List.of("USER", user, meta));
   }
 
-  /** The ids in the index of RedisIndexedSessionRepository. */
+  /** Returns a user's session ids from the index of RedisIndexedSessionRepository. */
   List<String> idsOf(String user) {
     return isOff() ? List.of() : redis.opsForSet().members(indexOf(user)).stream()
         .map(member -> String.valueOf(serializer.deserialize(member))).toList();
@@ -140,7 +143,10 @@ record OldKeys(
     }
   }
 
-  /** Null if the hash is missing, unreadable, or the rest of an old worker's late write. */
+  /**
+   * Decodes an old session. Returns null if the hash is missing, unreadable, or a fragment left by
+   * an old worker's late write.
+   */
   private Session sessionOf(String id, Map<String, byte[]> hash) {
     if (!hash.keySet().containsAll(
         List.of("creationTime", "lastAccessedTime", "maxInactiveInterval"))) {
@@ -152,7 +158,7 @@ record OldKeys(
       return session;
     } catch (SerializationException | ExpressionException | ClassCastException
         | IllegalArgumentException | NullPointerException | LinkageError error) {
-      // The message may quote the session's data.
+      // Log only the exception's class, because its message may quote session data.
       LOG.warn("An old session cannot migrate: reading it throws " + error.getClass().getName());
       return null;
     }
@@ -185,7 +191,7 @@ record OldKeys(
     return prefix + "index:" + PRINCIPAL_NAME_INDEX_NAME + ":" + user;
   }
 
-  /** Old workers can write a key again after a logout, so its mark is a key of its own. */
+  /** The migration marker has its own key, as old workers can rewrite a logged-out session. */
   private String markOf(String id) {
     return prefix + "moved:" + HexFormat.of().formatHex(Records.sha256(id));
   }

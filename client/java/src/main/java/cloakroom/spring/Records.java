@@ -15,12 +15,12 @@ import java.util.Map;
 import org.springframework.dao.DataAccessException;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
 
-/** The sessions of one namespace on the server. Nothing about a request is kept here. */
+/** The sessions of one namespace on the server. It keeps no per-request state. */
 record Records(Commands commands) {
   /** The longest timeout that the server accepts: ten years. */
   static final long SECONDS_MAX = 315_360_000;
 
-  /** Makes a short id as long as a token must be. */
+  /** The prefix that pads a short session id to the minimum token length. */
   private static final String PADDING = "short-spring-session-id:";
 
   static final int TOKEN_LENGTH_MIN = 22;
@@ -44,13 +44,13 @@ record Records(Commands commands) {
     }
   }
 
-  /** The server's user for a principal name, which can be any object's {@code toString}. */
+  /** Maps a principal name to a user, hashing a long one: it can be any {@code toString}. */
   static String userOf(String name) {
     return name.getBytes(UTF_8).length <= USER_BYTES_MAX
         ? name : "sha256:" + HexFormat.of().formatHex(sha256(name));
   }
 
-  /** An id for a record of the store's own. It is shorter than a token, so no cookie names it. */
+  /** Returns the id of an internal record. It is shorter than a token, so no cookie matches it. */
   static String privateId(String name) {
     return Base64.getUrlEncoder().encodeToString(sha256(name)).substring(0, TOKEN_LENGTH_MIN - 1);
   }
@@ -59,12 +59,12 @@ record Records(Commands commands) {
     return id.length() < TOKEN_LENGTH_MIN ? PADDING + id : id;
   }
 
-  /** The idle timeout. Spring's sessions with a negative interval never expire. */
+  /** Converts an interval to an idle timeout. In Spring, a negative interval never expires. */
   static long secondsOf(Duration interval) {
     return interval.isNegative() ? SECONDS_MAX : Math.min(interval.getSeconds(), SECONDS_MAX);
   }
 
-  /** The options that set fields, and delete those whose value is null. */
+  /** Builds the options that set fields, and delete those whose value is null. */
   static List<Object> changing(Map<String, byte[]> fields) {
     List<Object> deleted = new ArrayList<>();
     List<Object> pairs = new ArrayList<>();
@@ -88,7 +88,7 @@ record Records(Commands commands) {
     return peek(id, null);
   }
 
-  /** The same, with the result for a session that has another id by now. */
+  /** Reads a session without extending it. Returns {@code ifRenewed} if its id was replaced. */
   Stored peek(String id, Stored ifRenewed) {
     try {
       return parse(id, commands.onToken("GET", tokenOf(id), "NOTOUCH", "NOREUSE"));
@@ -135,22 +135,23 @@ record Records(Commands commands) {
     return stored;
   }
 
-  /** Reads a session again. Null if it has ended, or got another id or user. */
+  /** Reads a session again. Returns null if it has ended, or if its id or user has changed. */
   Stored reread(Stored read) {
     Stored now = peek(read.id());
     return now != null && now.handle().equals(read.handle()) && now.user().equals(read.user())
         ? now : null;
   }
 
-  /** Returns the handle, or null if a condition among the options does not hold. */
+  /** Saves a session. Returns its handle, or null if a condition in the options fails. */
   String save(String id, Object... options) {
     Reply reply = commands.inNamespace("SAVE", tokenOf(id), options);
     return reply.isNil() ? null : reply.list().get(1).text();
   }
 
   /**
-   * Moves the session that was read, and no later one, to a new id. Returns whether it was live.
-   * ROTATE takes no handle, but the version tells when the handle must be compared.
+   * Moves the session that was read to a new id, and returns whether it was live. A later session
+   * under the same id must not move. ROTATE takes no handle, so the handle is checked after each
+   * version conflict.
    */
   boolean rotate(Stored read, String id, List<Object> options) {
     for (int attempt = 1; read != null; attempt++) {
@@ -180,9 +181,10 @@ record Records(Commands commands) {
     return commands.inNamespace("REVOKE", user, options).number();
   }
 
-  /** The user's sessions, the most recently used first. */
+  /** The user's sessions, most recently used first. */
   List<Device> list(String user, String currentHandle) {
-    Map<String, Device> devices = new HashMap<>(); // a listing restarts when slots migrate
+    // Deduplicate by handle, because a listing restarts when slots migrate.
+    Map<String, Device> devices = new HashMap<>();
     String cursor = "0";
     do {
       List<Reply> page = commands.inNamespace("LIST", user, "CURSOR", cursor).list();

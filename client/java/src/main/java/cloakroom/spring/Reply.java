@@ -8,7 +8,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 
-/** A reply of either client, in RESP2 or RESP3: null, bytes, a Long, or a list of such values. */
+/** A reply from Lettuce or Jedis, in RESP2 or RESP3: null, bytes, a Long, or a list of these. */
 record Reply(Object value) {
   boolean isNil() {
     return value == null;
@@ -34,7 +34,7 @@ record Reply(Object value) {
     return ((List<?>) value).stream().map(Reply::new).toList();
   }
 
-  /** Names and values alternate, except that Jedis gives a RESP3 map as a list of entries. */
+  /** Converts alternating names and values, or Jedis's list of RESP3 entries, to a map. */
   Map<String, Reply> map() {
     Map<String, Reply> map = new HashMap<>();
     for (Iterator<?> items = ((List<?>) value).iterator(); items.hasNext(); ) {

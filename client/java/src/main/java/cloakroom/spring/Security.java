@@ -21,7 +21,10 @@ final class Security {
 
   private Security() {}
 
-  /** Its filters pass an AuthenticationException to their failure handler. */
+  /**
+   * Converts a rejected login to an AuthenticationException inside Spring Security's filters, which
+   * pass it to their failure handler.
+   */
   static RuntimeException fail(RuntimeException refusal, boolean isInFilters) {
     SecurityContextHolder.clearContext();
     if (!isInFilters) {
@@ -34,7 +37,7 @@ final class Security {
     return failure;
   }
 
-  /** Null unless the value is a context with a login. */
+  /** Returns the principal of a security context, or null if the value holds no login. */
   static Object principalOf(Object context) {
     Authentication login = loginOf(context);
     return login == null ? null : login.getPrincipal();

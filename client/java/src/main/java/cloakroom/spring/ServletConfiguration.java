@@ -38,7 +38,7 @@ import org.springframework.web.servlet.ModelAndView;
 import org.springframework.web.servlet.handler.MappedInterceptor;
 import org.springframework.web.socket.WebSocketSession;
 
-/** Spring Session's servlet filter, and what the store adds around it. */
+/** Configures Spring Session's servlet filter and the store's own filters. */
 @Configuration(proxyBeanMethods = false)
 @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
 class ServletConfiguration {
@@ -69,7 +69,7 @@ class ServletConfiguration {
     return new FilterRegistrationBean<Filter>(Visit::handOver);
   }
 
-  /** Spring's own set-up, except for the filter's view of the repository. */
+  /** Spring's standard configuration, except that the filter uses {@link BrowserSessions}. */
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnMissingBean(SessionRepositoryFilter.class)
   static class Sessions extends SpringHttpSessionConfiguration {
@@ -88,7 +88,7 @@ class ServletConfiguration {
     }
   }
 
-  /** Saves a controller's login while an {@code @ExceptionHandler} can still get its refusal. */
+  /** Saves a controller's login early, so that an {@code @ExceptionHandler} sees a rejection. */
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnClass(name = "org.springframework.web.servlet.HandlerInterceptor")
   static class Mvc {
@@ -113,14 +113,15 @@ class ServletConfiguration {
       return event -> {
         WebSocketSession socket = event.getWebSocketSession();
         String id = SessionRepositoryMessageInterceptor.getSessionId(socket.getAttributes());
-        if (id != null && socket.getPrincipal() != null) { // Spring closes no other sockets
+        // Spring only closes authenticated sockets, so others need no watch.
+        if (id != null && socket.getPrincipal() != null) {
           watcher.watch(id, socket::isOpen);
         }
       };
     }
   }
 
-  /** Does the work of Boot 4's module for sessions, which an application need not have. */
+  /** Replaces Spring Boot 4's optional session module if the application lacks it. */
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnMissingClass({BOOT_3_SESSIONS, BOOT_4_SESSIONS})
   static class WithoutBootsModule {

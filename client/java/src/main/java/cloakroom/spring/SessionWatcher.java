@@ -32,8 +32,8 @@ import org.springframework.session.events.SessionDestroyedEvent;
 import org.springframework.session.events.SessionExpiredEvent;
 
 /**
- * Publishes Spring Session's events. It learns of the end of a session from the session channel,
- * or else from a periodic check. One thread handles both, in order.
+ * Publishes Spring Session's events. Ended sessions are detected through the session channel, with
+ * a periodic check as the fallback. One thread handles both, in order.
  */
 public class SessionWatcher implements SmartLifecycle {
   private static final Log LOG = LogFactory.getLog(SessionWatcher.class);
@@ -45,7 +45,7 @@ public class SessionWatcher implements SmartLifecycle {
     THREADS.setDaemon(true);
   }
 
-  /** Quotes in a user's name are escaped, so the name cannot imitate a member. */
+  /** Matches an end event. Quotes in a user name are escaped, so it cannot fake a JSON key. */
   private static final Pattern END = Pattern.compile(
       "\"event\":\"end\".*?\"user\":\"((?:[^\"\\\\]++|\\\\.)*+)\""
       + ".*\"handle\":\"([\\w-]+)\".*\"reason\":\"(\\w+)\"", Pattern.DOTALL);
@@ -78,8 +78,8 @@ public class SessionWatcher implements SmartLifecycle {
   }
 
   /**
-   * Has this process publish a {@code SessionDestroyedEvent} with this id when the session ends,
-   * unless {@code isOpen} has become false. Spring Session's WebSockets are watched anyway.
+   * Publishes a {@code SessionDestroyedEvent} in this process when the given session ends, unless
+   * {@code isOpen} has become false. Spring Session's WebSockets are watched automatically.
    */
   public void watch(String sessionId, BooleanSupplier isOpen) {
     thread.execute(() -> {
@@ -94,13 +94,13 @@ public class SessionWatcher implements SmartLifecycle {
     return known;
   }
 
-  /** Runs a command that deletes the session, and publishes the event if its count is positive. */
+  /** Runs a delete command, and publishes an event if it deleted the session. */
   void deleting(Session given, String handle, LongSupplier command) {
     KnownSessions.Known last = known.get(handle);
     Session session = last == null || ListedId.parse(given.getId()) == null ? given
         : known.ended(given instanceof CloakroomSession read
             ? read.stored().with(last.stored().id(), read.stored().fields()) : last.stored());
-    // Without these two steps, the channel would cause a second event.
+    // Stop tracking the session first, or the channel's message would cause a duplicate event.
     Watch watch = watches.remove(session.getId());
     boolean isFirst = known.end(handle);
     long count;
@@ -118,7 +118,8 @@ public class SessionWatcher implements SmartLifecycle {
     if (count > 0 || watch != null) {
       publish(new SessionDeletedEvent(this, session));
     } else if (isFirst) {
-      known.restore(handle, last); // a check tells whether it has ended or has another id
+      // The next check finds out whether the session has ended or was renewed.
+      known.restore(handle, last);
     }
   }
 
@@ -144,7 +145,10 @@ public class SessionWatcher implements SmartLifecycle {
     }
   }
 
-  /** If the id lives on as {@code next}, only a login has ended, which is no event for Spring. */
+  /**
+   * Publishes a session's end, unless its id continues as {@code next}: Spring has no event for a
+   * logout that keeps the session.
+   */
   private void end(Stored stored, Stored next, boolean hasExpired) {
     if (!known.end(stored.handle())) {
       return;
@@ -171,7 +175,7 @@ public class SessionWatcher implements SmartLifecycle {
     Stored old = last.stored();
     Stored now = records.peek(old.id(), old);
     if (known.get(old.handle()) != last) {
-      return; // a request has used it meanwhile
+      return; // A request has used the session in the meantime.
     }
     boolean isRenewed = now == old;
     if (now != null && !isRenewed && now.handle().equals(old.handle())) {
@@ -234,7 +238,7 @@ public class SessionWatcher implements SmartLifecycle {
     return records.commands().inNamespace("CHECK", "PARTIAL", "USERS", pairs.size(), pairs).list();
   }
 
-  /** A subscription that has failed is made again by the next check. */
+  /** Subscribes to the session channel. The periodic check retries a failed subscription. */
   private void subscribe() {
     if (channelClosed.isDone()) {
       var channel = new SessionChannel(records.commands(),
@@ -248,7 +252,7 @@ public class SessionWatcher implements SmartLifecycle {
     }
   }
 
-  /** An error never means that a session has ended. The next check makes up for it. */
+  /** Runs a step and logs errors. An error never ends a session, and the next check retries. */
   private void attempt(Runnable step) {
     try {
       step.run();
@@ -280,7 +284,8 @@ public class SessionWatcher implements SmartLifecycle {
     });
     KnownSessions.Known last = known.get(handle);
     if (last != null) {
-      Stored old = last.stored(); // it may have logged in at another process
+      // Use the event's user, because the session may have logged in at another process.
+      Stored old = last.stored();
       end(new Stored(old.id(), handle, user, 0, old.seen(), old.fields()),
           reason.equals("logout") ? records.peek(old.id()) : null, hasExpired);
     } else if (known.isEnabled() && !known.hasEnded(handle)) {

@@ -9,12 +9,12 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * A session as it was last read or written. Each attribute is a field of its name. The store's own
- * fields begin with a dot, so an attribute that does gets a second one.
+ * A session as it was last read or written. Each attribute is stored in a field of the same name.
+ * Internal fields begin with a dot, so a leading dot in an attribute name is doubled.
  *
  * @param handle null until the session is stored
  * @param user empty for an anonymous session
- * @param version that of the read, so it is too low after a write
+ * @param version the version that was read, which is stale after a write
  */
 record Stored(
     String id, String handle, String user, long version, Instant seen, Map<String, byte[]> fields) {
@@ -26,11 +26,12 @@ record Stored(
 
   /**
    * Marks a logout or a new interval that was saved by handle, and that only the browser's next
-   * request can tell the server. Its value is the deadline for that request, in Unix milliseconds.
+   * request can apply on the server. Its value is the deadline for that request, in Unix
+   * milliseconds.
    */
   static final String PENDING = ".pending";
 
-  // The fields of ExpiredSessions.
+  // The internal fields that {@link ExpiredSessions} uses.
   static final String DIGEST = ".digest";
   static final String LOST_USER = ".lost-user";
   static final String LOST_CONTEXT = ".lost-context";
@@ -46,7 +47,7 @@ record Stored(
     return attribute.startsWith(".") ? "." + attribute : attribute;
   }
 
-  /** Null for a field that is no attribute. */
+  /** Returns the attribute name for a field, or null for an internal field. */
   static String attributeOf(String field) {
     return field.startsWith("..") ? field.substring(1) : field.startsWith(".") ? null : field;
   }
@@ -68,7 +69,7 @@ record Stored(
     return number(PENDING, Long.MAX_VALUE) <= System.currentTimeMillis();
   }
 
-  /** Whether this is what {@code expireNow} has left of a user's session. */
+  /** Whether this is the anonymous placeholder that {@code expireNow} leaves behind. */
   boolean isExpiredLogin() {
     return user.isEmpty() && fields.containsKey(LOST_USER);
   }
@@ -77,7 +78,7 @@ record Stored(
     return new Stored(id, handle, user, version, seen, fields);
   }
 
-  /** The fields after these changes, in which null deletes a field. */
+  /** Returns the fields with the changes applied. A null value deletes its field. */
   Map<String, byte[]> fieldsAfter(Map<String, byte[]> changes) {
     Map<String, byte[]> after = new HashMap<>(fields);
     changes.forEach((name, value) -> after.compute(name, (same, old) -> value));

@@ -14,7 +14,7 @@ import java.util.Set;
 import java.util.function.LongSupplier;
 import org.springframework.dao.DataAccessException;
 
-/** What the store knows about a request, through all its dispatches. */
+/** The store's state for one request, shared by all of its servlet dispatches. */
 final class Visit {
   private static final ThreadLocal<Visit> CURRENT = new ThreadLocal<>();
   private static final int AGENT_LENGTH_MAX = 256;
@@ -22,7 +22,7 @@ final class Visit {
   /** The session behind the request's HttpSession, or null. */
   CloakroomSession own;
 
-  /** Ids that have no session, or had the request's before it was renewed or deleted. */
+  /** Ids that are known to have no session, including those this request renewed or deleted. */
   final Set<String> deadIds = new HashSet<>();
 
   /** The users whom this request has logged out everywhere. */
@@ -31,10 +31,10 @@ final class Visit {
   /** The users whose sessions this request has listed. */
   final Set<String> listedUsers = new HashSet<>();
 
-  /** A session as a request knew it, and as the server had it when that request ended its login. */
+  /** An ended session in two versions: as the request read it, and as the server last had it. */
   record Ended(Stored read, Stored last) {}
 
-  /** The login that this request has ended, or null. It may copy its data into a new session. */
+  /** The login that this request ended, or null. Its data may be copied into a new session. */
   Ended ended;
 
   /** Whether somebody else had ended the request's login before the request did. */
@@ -46,13 +46,13 @@ final class Visit {
   private AuthAge age;
   private final List<Object> meta = new ArrayList<>();
 
-  /** The request of this thread. A call outside a request gets a visit of its own. */
+  /** Returns the state of this thread's request, or a fresh state outside of a request. */
   static Visit current() {
     Visit visit = CURRENT.get();
     return visit == null ? new Visit() : visit;
   }
 
-  /** The filter before Spring Session's. */
+  /** The servlet filter that sets up the request's state before Spring Session's filter runs. */
   static void enter(ServletRequest request, ServletResponse response, FilterChain chain)
       throws IOException, ServletException {
     Visit visit = (Visit) request.getAttribute(Visit.class.getName());
@@ -70,7 +70,10 @@ final class Visit {
     }
   }
 
-  /** The last filter. No controller runs for a login, as by "remember me", that will be refused. */
+  /**
+   * The last servlet filter. It saves a login made by a filter, such as "remember me", so that no
+   * controller runs if the login is rejected.
+   */
   static void handOver(ServletRequest request, ServletResponse response, FilterChain chain)
       throws IOException, ServletException {
     Visit visit = current();
@@ -103,22 +106,22 @@ final class Visit {
     }
   }
 
-  /** The option that describes the device. */
+  /** Returns the META option that describes the device. */
   List<Object> meta() {
     return Records.counted("META", meta);
   }
 
-  /** The option by which somebody else's "log out everywhere" wins over this request's login. */
+  /** Returns the AUTHAGE option, which lets a concurrent "log out everywhere" reject a login. */
   List<Object> authAge(String user) {
     return age == null || revokedUsers.contains(user) ? List.of() : List.of("AUTHAGE", age);
   }
 
-  /** The handle of the request's session if that is the user's, or else null. */
+  /** Returns the handle of the request's session, or null unless it belongs to the user. */
   String handleOf(String user) {
     return own != null && own.stored().user().equals(user) ? own.stored().handle() : null;
   }
 
-  /** Runs a command that ends the request's own session, and returns its count. */
+  /** Runs a command that ends the request's own session. Returns how many sessions it ended. */
   long endOwn(Records records, LongSupplier command) {
     Stored read = own.stored();
     boolean hasLogin = !read.user().isEmpty() && !own.wasEndedByItsRequest();
@@ -128,7 +131,7 @@ final class Visit {
       wasLive = last != null;
       ended = wasLive ? new Ended(read, last) : ended;
     } catch (DataAccessException unknown) {
-      // The logout must still be tried: the browser is about to lose its cookie.
+      // Attempt the logout despite the error, because the browser is about to lose its cookie.
     }
     long count = command.getAsLong();
     hasLostLogin |= hasLogin && !(wasLive && count > 0);
