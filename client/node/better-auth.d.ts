@@ -5,7 +5,7 @@ declare function cloakroom(options: cloakroom.Options): { id: 'cloakroom' };
 
 declare namespace cloakroom {
   export interface Options {
-    /** A function is called at the first use, and once for each process and namespace. */
+    /** A client, or a factory that is called on first use, once per process and namespace. */
     client: Client | (() => Client);
     namespace: string;
   }

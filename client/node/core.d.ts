@@ -7,19 +7,21 @@ export interface Client {
   sendCommand(...args: never[]): unknown;
 }
 
-/** A refusal by the server or the store. Connection errors have other classes. */
+/** An error reported by the server or the store. Connection errors have other classes. */
 export class CloakroomError extends Error {
   constructor(message: string, options?: { cause?: unknown });
-  /** The first word: `SESSLIMIT`, `BLOCKED`, `REVOKED`, `NOSESSION`, `NOCOOKIE`, `TAKEN`, ... */
+  /**
+   * The error code, such as `SESSLIMIT`, `BLOCKED`, `REVOKED`, `NOSESSION`, `NOCOOKIE` or `TAKEN`.
+   */
   code: string;
-  /** With `VERCONFLICT`: the present version. */
+  /** The current version, for a `VERCONFLICT` error. */
   version?: number;
-  /** With `TAKEN`: the unique field, and the id of the user who has the value. */
+  /** For a `TAKEN` error: the unique field, and the id of the user who holds the value. */
   field?: string;
   holder?: string;
 }
 
-/** A user's id. A number stands for its digits. */
+/** A user id. A number is converted to a decimal string. */
 export type Id = string | number;
 
 export interface Login {
@@ -31,29 +33,29 @@ export interface Login {
   seen: Date;
   /** Whether the browser has bound the session to its key. */
   bound: boolean;
-  /** With `recordAddresses`: where it was last used, the newest first. */
+  /** The session's recent client addresses, newest first. Needs `recordAddresses`. */
   addresses: { address: string; seen: Date }[];
 }
 
 export interface Device extends Login {
   /** Whether this is the session of the request. */
   current: boolean;
-  /** When it ends if nobody uses it. */
+  /** When the session expires if it stays idle. */
   deadline: Date;
 }
 
 export interface EndedLogin extends Login {
   user: string;
   reason: 'logout' | 'revoked' | 'blocked' | 'cap' | 'reuse' | 'idle' | 'absolute';
-  /** With `revoked` and `blocked`: the server's account that did it. */
+  /** The ACL account that ended the session, if the reason is `revoked` or `blocked`. */
   by: string;
   ended: Date;
 }
 
-/** What the list of devices shows. Empty values are left out. */
+/** Metadata shown in the device list. Empty values are omitted. */
 export type Meta = Record<string, string | null | undefined>;
 
-/** JSON values. Declare your keys in `declare module 'cloakroom-session/core'`. */
+/** Session data, as JSON values. Declare your keys in `declare module 'cloakroom-session/core'`. */
 export interface SessionData {
   [key: string]: any;
 }
@@ -61,16 +63,16 @@ export interface SessionData {
 /** A cookie to set. After a logout, `value` is empty and `maxAge` is 0, which deletes it. */
 export interface Cookie {
   value: string;
-  /** Seconds. Undefined if the cookie lasts until the browser closes. */
+  /** The cookie's lifetime in seconds, or undefined if it lasts until the browser closes. */
   maxAge: number | undefined;
 }
 
 export interface BindingOptions {
   /** Admits requests without a valid device cookie. The server still counts and audits them. */
   reportOnly?: boolean;
-  /** The seconds that a device cookie lasts. Default: 600. */
+  /** The device cookie's lifetime in seconds. Default: 600. */
   maxAge?: number;
-  /** Where the store answers proofs, below its mount path. Default: `/.cloakroom/device`. */
+  /** The endpoint for device proofs, below the mount path. Default: `/.cloakroom/device`. */
   path?: string;
   /** The device cookie's name. Default: that of the session cookie, plus `.device`. */
   cookie?: string;
@@ -81,7 +83,7 @@ export interface BindingOptions {
 export interface DeviceOptions {
   /** Binds logins to a key in the browser, so that a copy of the cookies soon stops working. */
   bindToDevice?: boolean | BindingOptions;
-  /** Passes the `ip` of `meta` with each read, for `addresses` in the list of devices. */
+  /** Records `meta.ip` on each read, so that the device list shows recent `addresses`. */
   recordAddresses?: boolean;
 }
 
@@ -89,26 +91,33 @@ export interface SessionsOptions extends WatchOptions, Pick<DeviceOptions, 'reco
   client: Client;
   namespace: string;
   /**
-   * Seconds that an unused session and its cookie last. Without it, the namespace's policy decides
-   * for the session, and the cookie lasts 14 days, or with null until the browser closes.
+   * The idle timeout of the session and its cookie, in seconds. If it is unset, the namespace's
+   * policy sets the session's timeout and the cookie lasts 14 days. With null, the policy applies
+   * too, and the cookie lasts until the browser closes.
    */
   maxAge?: number | null;
-  /** Finds the user in the data, so that changing them is a login or logout. */
+  /** Extracts the user from the session data, so that a data change can log in or out. */
   user?: (data: SessionData) => Id | null | undefined;
   /** How long a user's old id works after `renew`, for requests under way. Default: 10000. */
   graceMs?: number;
-  /** The default is `console.warn`. */
+  /** Receives warnings. Default: `console.warn`. */
   warn?: (message: string) => void;
 }
 
 export interface OpenOptions {
-  /** Stored whenever the session gets an id. */
+  /** Device metadata, which is stored whenever the session gets a new id. */
   meta?: Meta | (() => Meta);
-  /** For a handshake: it does not extend the session, counts as no reuse, and sets no cookie. */
+  /**
+   * Marks a socket handshake, which neither extends the session, counts as token reuse, nor sets a
+   * cookie.
+   */
   socket?: boolean;
-  /** For the `sessions` of an adapter with `bindToDevice`. Without it, a bound session is refused. */
+  /**
+   * The request's device cookie. With an adapter's `bindToDevice`, a bound session is refused
+   * without it.
+   */
   deviceCookie?: string | null;
-  /** If it returns false, calls that need a new cookie fail with `NOCOOKIE`. */
+  /** Whether a cookie can still be set. If not, calls that need one fail with `NOCOOKIE`. */
   canSetCookie?: () => boolean;
   /** Receives each new cookie at once, even from a call that fails. */
   onCookie?: (cookie: Cookie) => void;
@@ -124,18 +133,18 @@ export class Sessions {
   endDevice(user: Id, handle: string): Promise<boolean>;
   /** Logs the user out everywhere. Resolves to the number of ended sessions. */
   endAllDevices(user: Id): Promise<number>;
-  /** Sets and removes keys in all of the user's sessions. Resolves to their number. */
+  /** Sets and removes keys in all of the user's sessions. Resolves to the session count. */
   updateAllDevices(user: Id, set: Partial<SessionData>, remove?: readonly string[]): Promise<number>;
-  /** The user's ended logins, the newest first. Needs the policy `history`. */
+  /** The user's ended logins, newest first. Needs the policy `history`. */
   endedDevices(user: Id): Promise<EndedLogin[]>;
-  /** Calls `onEnd` once when a stream of this login must close. Only logins are watched. */
+  /** Calls `onEnd` once when the session's stream must close. Ignores anonymous sessions. */
   watch(session: Session, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
   /** Closes a socket when the session's login ends. */
   closeWith(socket: Closable, session: Session): Promise<Watch>;
   /** Keeps Socket.IO from recovering the events of ended sessions. */
   guard(io: SocketIoServer): void;
 
-  // The names of version 0.3.0.
+  // Aliases for the method names of version 0.3.0.
   endAll(user: Id): Promise<number>;
   ended(user: Id): Promise<EndedLogin[]>;
 }
@@ -143,15 +152,17 @@ export class Sessions {
 type Callback = (error?: any) => void;
 
 /**
- * One request's session. Calls run in order. A failed write resets `data` to what is stored. Keys of
- * `data` that are no member's name are also properties of the session.
+ * One request's session. Calls run in order. A failed write resets `data` to what is stored. The
+ * keys of `data` are also properties of the session, unless they clash with a member.
  */
 export interface Session extends SessionData {
   /** The secret in the cookie. Null until the session is stored. */
   readonly id: string | null;
-  /** As `id`, but a new session gets one, and is stored even if it is empty. */
+  /**
+   * The session id. Reading it assigns one to a new session, which is then stored even if empty.
+   */
   readonly sessionId: string;
-  /** Null if anonymous. An assignment is a login or logout, which the next write stores. */
+  /** The user id, or null if anonymous. Assigning it logs in or out at the next write. */
   get user(): string | null;
   set user(user: Id | null | undefined);
   data: SessionData;
@@ -179,18 +190,20 @@ export interface Session extends SessionData {
   devices(): Promise<Device[]>;
   /** Logs out one of the user's devices. Resolves to whether it was logged in. */
   endDevice(handle: string): Promise<boolean>;
-  /** Logs out the user's other devices. Resolves to their number. */
+  /** Logs out the user's other devices. Resolves to the number of ended sessions. */
   endOtherDevices(): Promise<number>;
   /** Logs out everywhere, including here. Resolves to the number of ended sessions. */
   endAllDevices(): Promise<number>;
-  /** Sets and removes keys in all of the user's sessions, and in `data`. Resolves to their number. */
+  /**
+   * Sets and removes keys in `data` and all of the user's sessions. Resolves to the session count.
+   */
   updateAllDevices(set: Partial<SessionData>, remove?: readonly string[]): Promise<number>;
-  /** How the login of the request's cookie has ended. Needs the policy `history`. */
+  /** Why the session of the request's cookie ended. Needs the policy `history`. */
   whyEnded(): Promise<EndedLogin | null>;
-  /** The user's ended logins, the newest first. Needs the policy `history`. */
+  /** The user's ended logins, newest first. Needs the policy `history`. */
   endedDevices(): Promise<EndedLogin[]>;
 
-  // As in @fastify/session.
+  // Methods for compatibility with @fastify/session.
   get(key: string): any;
   set(key: string, value: unknown): void;
   isModified(): boolean;
@@ -198,11 +211,11 @@ export interface Session extends SessionData {
   save(callback?: Callback): Promise<void>;
   reload(callback?: Callback): Promise<void>;
   destroy(callback?: Callback): Promise<void>;
-  /** Continues with a new id and only these keys. Without `user` among them, it is a logout. */
+  /** Replaces the session id and keeps only `keys`. Logs out unless they include `user`. */
   regenerate(keys?: string[], callback?: Callback): Promise<void>;
   regenerate(callback: Callback): Promise<void>;
 
-  // The names of version 0.3.0.
+  // Aliases for the method names of version 0.3.0.
   endOthers(): Promise<number>;
   endAll(): Promise<number>;
   why(): Promise<EndedLogin | null>;
@@ -210,26 +223,29 @@ export interface Session extends SessionData {
 }
 
 export interface CookieOptions {
-  /** Default: `sid`. */
+  /** The cookie's name. Default: `sid`. */
   name?: string;
-  /** Default: `/`. */
+  /** The cookie's path. Default: `/`. */
   path?: string;
   domain?: string;
-  /** Default: true. */
+  /** Hides the cookie from scripts. Default: true. */
   httpOnly?: boolean;
-  /** Default: `lax`. */
+  /** The SameSite attribute. Default: `lax`. */
   sameSite?: 'lax' | 'strict' | 'none' | 'Lax' | 'Strict' | 'None';
-  /** Default: whether the request came over HTTPS, directly or through a proxy. */
+  /** The Secure attribute. By default it is set for HTTPS requests, also behind a proxy. */
   secure?: boolean;
-  /** For a site that other sites embed. It implies `secure`. */
+  /** Sets the Partitioned attribute, for sites that are embedded in others. Implies `secure`. */
   partitioned?: boolean;
 }
 
 /** The options of the adapters for Fastify, Hono and Fetch. */
 export interface AdapterOptions<Request> extends SessionsOptions, DeviceOptions {
   cookie?: CookieOptions;
-  /** The default has `agent` and `ip`. */
+  /** Returns metadata for the device list. Default: `agent` and `ip`. */
   meta?(request: Request): Meta;
-  /** Requests that need no store. Their session is empty, and fails with `SKIPPED` if it is used. */
+  /**
+   * Selects requests that bypass the store. Their session is empty, and its calls fail with
+   * `SKIPPED`.
+   */
   skip?(request: Request): unknown;
 }

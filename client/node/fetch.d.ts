@@ -1,6 +1,6 @@
 import type { AdapterOptions, Session, Sessions } from './core.js';
 
-/** Makes the wrapper. Call it once for each process. */
+/** Creates the session wrapper for Fetch handlers. Call it once per process. */
 declare function cloakroom(options: cloakroom.Options): cloakroom.WithSession;
 
 declare namespace cloakroom {

@@ -18,11 +18,11 @@ declare global {
 }
 
 export interface TakeOver {
-  /** When the first worker got this store. It must be the same in all workers, at each start. */
+  /** When the first worker switched to this store. Use the same constant in all workers. */
   since: Date | number;
-  /** Leaves the keys to workers that still have connect-redis. */
+  /** Keeps the old keys for workers that still use connect-redis. */
   keep?: boolean;
-  /** As given to connect-redis. The defaults are this store's client, `sess:` and `JSON`. */
+  /** The old connect-redis options. The defaults are this store's client, `sess:` and `JSON`. */
   client?: Client;
   prefix?: string;
   serializer?: {
@@ -34,19 +34,19 @@ export interface TakeOver {
 export interface StoreOptions extends WatchOptions, DeviceOptions {
   client: Client;
   namespace: string;
-  /** Who is logged in, if anybody. The default finds the user of Passport. */
+  /** Returns the logged-in user, if any. The default reads Passport's user. */
   user?: (session: Partial<SessionData>) => Id | null | undefined;
-  /** What the list of devices shows. The default has `agent` and `ip`. */
+  /** Returns metadata for the device list. Default: `agent` and `ip`. */
   meta?(req: Request): Record<string, string | undefined>;
   /** How long a user's old id works after `regenerate`, for requests under way. Default: 10000. */
   graceMs?: number;
-  /** The default is `console.warn`. */
+  /** Receives warnings. Default: `console.warn`. */
   warn?: (message: string) => void;
-  /** Takes over the sessions of connect-redis. */
+  /** Migrates existing connect-redis sessions. */
   takeOver?: TakeOver;
 }
 
-/** A request, for the user who is logged in, or the id of any user. */
+/** Identifies a user, either by a logged-in request or by id. */
 export type Who = IncomingMessage | Id;
 
 export class CloakroomStore extends Store {
@@ -59,26 +59,28 @@ export class CloakroomStore extends Store {
   length(callback?: (error: unknown, length?: number) => void): Promise<number>;
   clear(callback?: (error?: unknown) => void): Promise<void>;
 
-  /** As `session({ store, ...options })`. `bindToDevice` and `recordAddresses` need it. */
+  /**
+   * Replaces `session({ store, ...options })`. Required for `bindToDevice` and `recordAddresses`.
+   */
   middleware(options: Omit<SessionOptions, 'store'>): RequestHandler;
-  /** Adds to an integer of the session, and loses nothing of what other requests add. */
+  /** Atomically adds to an integer in the session, so that no concurrent increment is lost. */
   increment(req: IncomingMessage, key: string, by?: number): Promise<number>;
-  /** After a password check of the user who is logged in: a new id, and a new absolute end. */
+  /** Replaces the session id and restarts the absolute timeout. Call it after a password check. */
   reauth(req: IncomingMessage): Promise<void>;
   /** The user's sessions. An anonymous session has none. */
   devices(who: Who): Promise<Device[]>;
-  /** Logs out one device. Tells whether it was logged in. */
+  /** Logs out one device. Resolves to whether it was logged in. */
   endDevice(who: Who, handle: string): Promise<boolean>;
-  /** Logs out all other devices. Tells how many. */
+  /** Logs out all other devices. Resolves to the number of ended sessions. */
   endOtherDevices(req: IncomingMessage): Promise<number>;
-  /** Logs out everywhere. Tells how many sessions have ended. */
+  /** Logs the user out everywhere. Resolves to the number of ended sessions. */
   endAllDevices(who: Who): Promise<number>;
-  /** Sets and removes keys in all of the user's sessions. Tells in how many. */
+  /** Sets and removes keys in all of the user's sessions. Resolves to the session count. */
   updateAllDevices(who: Who, set: Record<string, unknown>,
     remove?: readonly string[]): Promise<number>;
-  /** How the login of the request's cookie has ended. Needs the policy `history`. */
+  /** Why the session of the request's cookie ended. Needs the policy `history`. */
   whyEnded(req: IncomingMessage): Promise<EndedLogin | null>;
-  /** The user's ended logins, the newest first. Needs the policy `history`. */
+  /** The user's ended logins, newest first. Needs the policy `history`. */
   endedDevices(who: Who): Promise<EndedLogin[]>;
   /** Calls `onEnd` once when the request's stream must close. Only logins are watched. */
   watch(req: IncomingMessage, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
@@ -90,7 +92,7 @@ export class CloakroomStore extends Store {
   /** Keeps Socket.IO from extending sessions, and from recovering the events of ended ones. */
   guard(io: SocketIoServer): void;
 
-  // The names of version 0.3.0.
+  // Aliases for the method names of version 0.3.0.
   endOthers(req: IncomingMessage): Promise<number>;
   endAll(who: Who): Promise<number>;
   why(req: IncomingMessage): Promise<EndedLogin | null>;
@@ -100,11 +102,14 @@ export class CloakroomStore extends Store {
 export interface DropInOptions {
   client: Client;
   namespace: string;
-  /** Labels a session with its user, for the calls for devices and for session limits. */
+  /** Returns a session's user, which enables the device methods and session limits. */
   user?: (session: any) => string | number | null | undefined;
-  /** What the list of devices shows. The default has `agent` and `ip`. */
+  /** Returns metadata for the device list. Default: `agent` and `ip`. */
   meta?(req: any): Record<string, string | undefined>;
-  /** As in connect-redis: the seconds for a cookie without `expires`, or a function for all. */
+  /**
+   * As in connect-redis: the TTL in seconds if the cookie has no `expires`, or a function that
+   * returns the TTL of every session.
+   */
   ttl?: number | ((session: SessionData) => number);
   disableTTL?: boolean;
   disableTouch?: boolean;
@@ -112,21 +117,21 @@ export interface DropInOptions {
   /** The default of `takeOver.prefix`. Otherwise it is ignored with a warning, like `scanCount`. */
   prefix?: string;
   scanCount?: number;
-  /** The default is `console.warn`. */
+  /** Receives warnings. Default: `console.warn`. */
   warn?: (message: string) => void;
-  /** Takes over the sessions of connect-redis. */
+  /** Migrates existing connect-redis sessions. */
   takeOver?: TakeOver;
 }
 
-/** A request of Express or Fastify, for the user of its session, or the id of any user. */
+/** Identifies a user, either by a logged-in Express or Fastify request or by id. */
 export type DropInWho = { headers: object } | Id;
 
-/** A store for existing applications. Ids, cookies and lifetimes stay the framework's. */
+/** A store for existing applications. The framework still controls ids, cookies and lifetimes. */
 export class DropInStore extends Store {
   constructor(options: DropInOptions);
   get(sid: string, callback?: (error: any, session?: any) => void): Promise<any>;
   set(sid: string, session: any, callback?: (error?: any) => void): Promise<null>;
-  /** For @fastify/session. Fails with the code `ENOENT` unless the session has this generation. */
+  /** Saves for @fastify/session. Fails with `ENOENT` unless the session has this generation. */
   compareAndSet(sid: string, generation: string, session: any,
     callback?: (error?: any) => void): Promise<null>;
   touch(sid: string, session: any, callback?: (error?: any) => void): Promise<null>;
@@ -134,7 +139,7 @@ export class DropInStore extends Store {
   length(callback?: (error: any, length?: number) => void): Promise<number>;
   clear(callback?: (error?: any) => void): Promise<null>;
 
-  /** These six are as in CloakroomStore, and need the option `user`. */
+  /** The device methods work as in CloakroomStore, and need the option `user`. */
   devices(who: DropInWho): Promise<Device[]>;
   endDevice(who: DropInWho, handle: string): Promise<boolean>;
   endOtherDevices(req: { headers: object }): Promise<number>;
@@ -143,7 +148,7 @@ export class DropInStore extends Store {
     remove?: readonly string[]): Promise<number>;
   endedDevices(who: DropInWho): Promise<EndedLogin[]>;
 
-  // The names of version 0.3.0.
+  // Aliases for the method names of version 0.3.0.
   endOthers(req: { headers: object }): Promise<number>;
   endAll(who: DropInWho): Promise<number>;
   ended(who: DropInWho): Promise<EndedLogin[]>;
@@ -166,23 +171,26 @@ export interface User {
 }
 
 export interface FoundUser extends User {
-  /** The server's time of the read, in unix milliseconds. */
+  /** The server's time of the read, in Unix milliseconds. */
   at: number;
 }
 
 export class Users {
   constructor(client: Client, namespace: string);
-  /** Fails with `EXISTS` or `TAKEN`. */
+  /** Creates a user. Fails with `EXISTS` or `TAKEN` if the id or a unique value is in use. */
   create(id: Id, fields: Fields): Promise<void>;
   get(id: Id, options?: { fields?: string[] }): Promise<FoundUser | null>;
   find(field: string, value: string, options?: { fields?: string[] }): Promise<FoundUser | null>;
-  /** Null deletes a field. Tells the new version, or fails with `NOUSER`, `TAKEN`, `VERCONFLICT`. */
+  /**
+   * Updates a user's fields; null deletes one. Resolves to the new version, or fails with `NOUSER`,
+   * `TAKEN` or `VERCONFLICT`.
+   */
   set(id: Id, fields: Record<string, string | number | null>,
     options?: { ifVersion?: number }): Promise<number>;
-  /** Also ends the user's sessions. Tells whether there was such a user. */
+  /** Deletes a user and ends their sessions. Resolves to whether the user existed. */
   delete(id: Id): Promise<boolean>;
   count(): Promise<number>;
-  /** `match` has a glob for each field, of which any must match. */
+  /** Iterates over users. `match` maps fields to globs, of which at least one must match. */
   scan(options?: { count?: number; fields?: string[]; match?: Record<string, string> }):
     AsyncGenerator<User>;
   repair(id: Id): Promise<void>;
@@ -191,17 +199,17 @@ export class Users {
 export type FriendState = 'none' | 'sent' | 'received' | 'friends';
 
 export interface FriendPage {
-  /** For the next page. Null after the last. */
+  /** The cursor of the next page, or null after the last page. */
   cursor: string | null;
   friends: { id: string; since: Date }[];
 }
 
 export class Friends {
   constructor(client: Client, namespace: string);
-  /** Tells the new state, or null if it is as before. */
+  /** Adds a friendship or request. Resolves to the new state, or null if it is unchanged. */
   add(a: Id, b: Id,
     options?: { ask?: boolean; nx?: boolean; since?: Date | number }): Promise<FriendState | null>;
-  /** Tells the state before, or null if that was `none`. */
+  /** Removes a friendship or request. Resolves to the previous state, or null if it was `none`. */
   remove(a: Id, b: Id): Promise<FriendState | null>;
   check(a: Id, others: Id[]): Promise<FriendState[]>;
   list(a: Id, options?: { state?: Exclude<FriendState, 'none'>; cursor?: string | null;
@@ -209,7 +217,7 @@ export class Friends {
   count(a: Id): Promise<{ friends: number; sent: number; received: number }>;
   /** Removes all friendships and requests of `a`, however many. */
   clear(a: Id): Promise<void>;
-  /** The users who have friends or requests. They can repeat. */
+  /** Iterates over the users who have friends or requests. A user may appear more than once. */
   scan(options?: { count?: number }): AsyncGenerator<string>;
   repair(a: Id, b: Id): Promise<void>;
 }

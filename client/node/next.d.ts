@@ -1,12 +1,15 @@
 import type { NextFetchEvent, NextRequest } from 'next/server';
 import type { AdapterOptions, Client, Session, SessionData, Sessions } from './core.js';
 
-/** Creates the calls for the App Router. Export them from one module, such as `lib/session.ts`. */
+/**
+ * Creates the session functions for the App Router. Export them from one module, such as
+ * `lib/session.ts`.
+ */
 declare function cloakroom(options: cloakroom.Options): cloakroom.Adapter;
 
 declare namespace cloakroom {
   export interface Options extends Omit<AdapterOptions<{ headers: Headers }>, 'client' | 'skip'> {
-    /** A function is called at the first use, once for each process and namespace. */
+    /** A client, or a factory that is called on first use, once per process and namespace. */
     client: Client | (() => Client);
   }
 
@@ -17,7 +20,7 @@ declare namespace cloakroom {
     readonly wrongDevice: boolean;
   }
 
-  /** Returns nothing to pass the request on. */
+  /** A handler for `proxy.ts`. It returns nothing to pass the request on. */
   export type ProxyHandler = (
     request: NextRequest,
     event: NextFetchEvent,
@@ -32,7 +35,7 @@ declare namespace cloakroom {
     createProxy(
       handler?: ProxyHandler,
     ): (request: NextRequest, event: NextFetchEvent) => Promise<Response>;
-    /** The calls for any user, such as `endAllDevices`. */
+    /** The methods that act on any user, such as `endAllDevices`. */
     sessions: Sessions;
   }
 

@@ -15,7 +15,7 @@ export interface WatchOptions {
 }
 
 export interface Watch {
-  /** Set once the socket has to close. */
+  /** Why the socket must close, or undefined while it may stay open. */
   readonly reason?: CloseReason;
   /** Restarts the session's idle time, and tells whether that has succeeded. Never rejects. */
   touch(): Promise<boolean>;
@@ -28,7 +28,7 @@ export type Closable =
   | { conn: unknown; disconnect(close?: boolean): unknown }
   | { close(code?: number, reason?: string): void };
 
-/** A server of Socket.IO. */
+/** A Socket.IO server. */
 export interface SocketIoServer {
   of(name: string): unknown;
 }

@@ -10,7 +10,7 @@ export function start(): string;
 /** Empties the worker's server, including blocks and policies: `beforeEach(reset)`. */
 export function reset(): Promise<void>;
 
-/** Makes everything on the worker's server older. The application's clock stays as it is. */
+/** Advances the clock of the worker's server. The application's clock is unaffected. */
 export function advance(milliseconds: number): Promise<void>;
 
 export interface LoginOptions {

@@ -3,10 +3,12 @@ const { nextTick } = require('./clock');
 
 /** @typedef {(error?: any, value?: any) => void} Callback */
 
-/** Serves callers with a callback and callers that await.
- * @param {Promise<any>} promise @param {Callback} [callback] */
+/**
+ * Delivers a promise's result both to a callback and to a caller that awaits it.
+ * @param {Promise<any>} promise @param {Callback} [callback]
+ */
 function answer(promise, callback) {
-  // On a tick of its own, so that what the callback throws does not reject a promise.
+  // Run the callback on its own tick, so that an exception in it does not reject a promise.
   const called = promise.then((value) => {
     if (callback) nextTick(callback, null, value);
     return value;

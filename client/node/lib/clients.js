@@ -1,4 +1,4 @@
-// What differs between node-redis and ioredis, and between their kinds of clients.
+// Hides the differences between node-redis and ioredis, and between their client types.
 'use strict';
 const { withRealImmediate } = require('./clock');
 const { close, withSpare } = require('./spare');
@@ -19,8 +19,10 @@ const SAFE_TO_RESEND =
 // because the objects of node-redis 6 lose a field named __proto__.
 const plain = { typeMapping: { ['%'.charCodeAt(0)]: Array } };
 
-/** Whether the server has sent the error. Class names do not tell, because minifiers change them.
- * @param {any} error */
+/**
+ * Whether an error is a server reply. Class names are unreliable, as minifiers change them.
+ * @param {any} error
+ */
 const isErrorReply = (error) => /^[A-Z]{3,}( |$)/.test(error?.message) && !error.syscall;
 
 /** @param {any} client */
@@ -30,8 +32,9 @@ const isIoredis = (client) => typeof client.call === 'function';
 const promising = (client) => (client.options?.legacyMode ? client.v4 : client);
 
 /**
- * After a reconnect, ioredis writes all unanswered commands, even those that have timed out. No
- * option turns that off for one command, so this one fails and writes a PING in its place.
+ * Keeps ioredis from resending a command. After a reconnect it resends all unanswered commands,
+ * even timed-out ones. No option disables that per command, so the command fails and a PING is sent
+ * in its place.
  * @param {any} client @param {any} command
  */
 function sendAtMostOnce(client, command) {
@@ -46,7 +49,7 @@ function sendAtMostOnce(client, command) {
     return toWritable.call(command, socket);
   };
   const reply = client.sendCommand(command);
-  const { reject } = command; // a cluster client follows redirections here
+  const { reject } = command; // Cluster clients follow redirections in `reject`.
   command.reject = (/** @type {Error} */ error) => {
     if (isErrorReply(error)) mayWrite = true;
     reject.call(command, error);
@@ -58,27 +61,32 @@ function sendAtMostOnce(client, command) {
 function ioredisSend(client, words) {
   const sendCommand = (/** @type {any} */ command) => (SAFE_TO_RESEND.test(command.name)
     ? client.sendCommand(command) : sendAtMostOnce(client, command));
-  // On this stand-in, `call` hands over the command object, which a pipeline would hide.
+  // Run `call` on a stub client to capture the command object, which a pipeline would hide.
   const { keyPrefix, showFriendlyErrorStack } = client.options;
   return client.call.apply({ options: { keyPrefix, showFriendlyErrorStack }, sendCommand }, words);
 }
 
-/** Sends with a client that has one server. @param {any} client @param {string[]} words
- * @returns {Promise<any>} */
+/**
+ * Sends a command through a single-server client.
+ * @param {any} client @param {string[]} words
+ * @returns {Promise<any>}
+ */
 const sendToNode = (client, words) => (isIoredis(client) ? ioredisSend(client, words)
   : withRealImmediate(() => promising(client).sendCommand(words, plain)));
 
-/** False once the client neither has nor seeks a connection. @param {any} client */
+/** Whether the client is connected or trying to connect. @param {any} client */
 const isOpen = (client) => (isIoredis(client) ? client.status !== 'end' : client.isOpen !== false);
 
-/** False if a command might wait in the client's queue. @param {any} client */
+/** Whether the client can send a command at once, without queueing it. @param {any} client */
 function isReady(client) {
   const created = typeof client === 'function' ? client() : client;
   return created.isReady ?? (created.status ?? 'ready') === 'ready';
 }
 
-/** A copy of a client that has one server. It neither reconnects nor keeps the process alive.
- * @param {any} client */
+/**
+ * Duplicates a single-server client. The copy neither reconnects nor keeps the process alive.
+ * @param {any} client
+ */
 function duplicateNode(client) {
   if (isIoredis(client)) {
     const copy = client.duplicate({
@@ -97,8 +105,10 @@ function duplicateNode(client) {
   return copy;
 }
 
-/** As `duplicateNode`, for any kind of client. In a cluster it picks a random primary.
- * @param {any} client */
+/**
+ * Duplicates any kind of client as a single connection. In a cluster, picks a random primary.
+ * @param {any} client
+ */
 async function duplicate(client) {
   const pick = (/** @type {any[]} */ nodes) => nodes[Math.floor(Math.random() * nodes.length)];
   if (client.isCluster) return duplicateNode(pick(client.nodes('master')));
@@ -149,7 +159,8 @@ function nodeRedisDriver(client) {
       },
     };
   }
-  if (!client.duplicate) return { send: (_, words) => sendToNode(client, words) }; // a pool
+  // Only connection pools lack `duplicate`.
+  if (!client.duplicate) return { send: (_, words) => sendToNode(client, words) };
   const driver = withSpare(client, {
     send: sendToNode,
     isOpen,
@@ -179,7 +190,7 @@ function driverOf(client) {
   return isIoredis(client) ? ioredisDriver(client) : nodeRedisDriver(client);
 }
 
-/** @type {Map<string, unknown>} by namespace */
+/** The lazily created clients, by namespace. @type {Map<string, unknown>} */
 const created = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session clients')]
   ??= new Map();
 

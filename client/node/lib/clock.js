@@ -10,10 +10,10 @@ const { setTimeout: sleep } = require('node:timers/promises');
 const { nextTick } = process;
 const isDateReal = /^function now\(\) {\s*\[native/.test(Function.toString.call(Date.now));
 
-/** @type {() => number} unix milliseconds */
+/** The real time in Unix milliseconds. @type {() => number} */
 const realNow = isDateReal ? Date.now : require('node:vm').runInNewContext('Date.now');
 
-/** Milliseconds, for durations. */
+/** A monotonic clock in milliseconds, for measuring durations. */
 const monotonicNow = performance.now.bind(performance);
 
 /** node-redis writes a command in the global `setImmediate`, and a fake one may never run.

@@ -10,7 +10,10 @@ const { isErrorReply } = require('./clients');
 const { clearTimeout, setTimeout } = require('./clock');
 
 /** @import { Driver } from './clients' */
-/** @typedef {(reply: any) => boolean | undefined} Recognize undefined if the reply does not tell */
+/**
+ * @typedef {(reply: any) => boolean | undefined} Recognize Whether a reply belongs to its command,
+ *     or undefined if that is unknown.
+ */
 /**
  * @typedef {object} Call
  * @property {(error: unknown) => void} reject
@@ -18,7 +21,7 @@ const { clearTimeout, setTimeout } = require('./clock');
  * @property {boolean} [needsEcho] the reply looks like that of another command
  */
 
-// How long a reply waits for those of later commands before an ECHO is sent.
+// How long an unconfirmed reply waits for later replies before an ECHO checks the order.
 const ECHO_AFTER_MS = 5;
 
 class Connection {
@@ -64,7 +67,7 @@ class Connection {
     if (isRecognized || isLast) deliver();
     else this.#unconfirmed.add(Object.assign(call, { deliver, needsEcho: isRecognized === false }));
     if (!this.#unconfirmed.size) return;
-    // Replies to the application's own commands can make up for a missing one in this count.
+    // A reply to one of the application's own commands can mask a missing reply.
     if (isLast) this.#confirm([...this.#unconfirmed].filter((each) => !each.needsEcho));
     if (!this.#echoTimer) this.#echoTimer = setTimeout(() => this.#echo(), ECHO_AFTER_MS);
   }
@@ -80,11 +83,11 @@ class Connection {
     if (!calls.length) return;
     const nonce = randomUUID();
     this.send(undefined, ['ECHO', nonce], (reply) => {
-      // An account that may not use ECHO gets an error that names the command.
+      // If ECHO is not permitted, the error names the command, which also confirms the order.
       if (reply === nonce || /'echo'/i.test(reply?.message)) this.#confirm(calls);
       else this.#reset(new Error('a reply from the server is missing'));
       return true;
-    }).catch(() => {}); // #fail has rejected the calls
+    }).catch(() => {}); // #fail has already rejected the calls.
   }
 
   /** @param {Call} call @param {any} error */

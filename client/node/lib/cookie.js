@@ -1,17 +1,20 @@
-// A cookie in the headers Cookie and Set-Cookie.
+// Parses the Cookie header and formats Set-Cookie headers.
 'use strict';
 
 /** @import * as api from '../core' */
 
 const COOKIE_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
-const ATTRIBUTE_VALUE = /^[!-:<-~]*$/; // printable ASCII without a semicolon
+const ATTRIBUTE_VALUE = /^[!-:<-~]*$/; // Matches printable ASCII except for the semicolon.
 /** @type {Record<string, string | undefined>} */
 const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None' };
 
 class CookieFormat {
   #pattern;
   #attributes;
-  /** @type {boolean | undefined} undefined if it depends on the request */
+  /**
+   * The Secure attribute, or undefined if it depends on the request.
+   * @type {boolean | undefined}
+   */
   #secure;
 
   /** @param {api.CookieOptions} [options] */

@@ -1,5 +1,5 @@
-// The options bindToDevice and recordAddresses. The server does the protocol of Device Bound
-// Session Credentials, so this only translates between its commands and HTTP.
+// Implements the options bindToDevice and recordAddresses. The server runs the Device Bound Session
+// Credentials protocol, so this file only translates between its commands and HTTP.
 'use strict';
 const { realNow } = require('./clock');
 const { COOKIE_NAME, CookieFormat } = require('./cookie');
@@ -22,10 +22,10 @@ const { CloakroomError, hasCode, option, record } = require('./link');
 
 const COOKIE_SECONDS_MAX = 400 * 86400;
 const PATH = /^(\/\.?[\w~-][\w.~-]*)+$/;
-// Chromium drops a registration that has any other pattern.
+// The host patterns that Chromium accepts. It drops a registration with any other.
 const HOST_PATTERN = /^(\*|(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*|\[[0-9a-f:]+\])$/;
 const FAILED_REFRESH = /(^|,)\s*(unreachable|server_error|quota_exceeded)\b/;
-const WAIT_SECONDS_MAX = 600; // Chromium tries to refresh again within this time
+const WAIT_SECONDS_MAX = 600; // Chromium retries a failed refresh within this time.
 const WAIT_COOKIE_SECONDS = 86400;
 
 /** @param {api.DeviceOptions} options */
@@ -52,7 +52,9 @@ function settingsOf({ bindToDevice = false }) {
   return { reportOnly, maxAge, path, cookie, allowedRefreshInitiators: initiators };
 }
 
-/** What a request adds to its one SESSION.GET. @param {api.DeviceOptions} options
+/**
+ * Returns a function that builds the device options for a request's SESSION.GET.
+ * @param {api.DeviceOptions} options
  * @returns {(deviceCookie: string | null | undefined, meta: () => api.Meta | undefined) => Word[]}
  */
 function deviceCheck(options) {
@@ -68,8 +70,10 @@ function deviceCheck(options) {
   ];
 }
 
-/** An option that is ignored would look like a protection.
- * @param {string} subject @param {any} options */
+/**
+ * Rejects unsupported device options, because ignoring them would give a false sense of security.
+ * @param {string} subject @param {any} options
+ */
 function refuseDeviceOptions(subject, options, names = ['bindToDevice', 'recordAddresses']) {
   const name = names.find((each) => options[each]);
   if (!name) return;
@@ -77,11 +81,13 @@ function refuseDeviceOptions(subject, options, names = ['bindToDevice', 'recordA
     + 'adapter for Fastify, Hono, Next.js or Fetch');
 }
 
-/** @param {string} name of the session cookie */
+/** Returns the guest cookie's name. @param {string} name of the session cookie */
 const guestNameOf = (name) => `${name}.guest`;
 
-/** Where proofs go. Forged headers change only the sender's own response.
- * @param {Http} http @param {string} setting the option `path` */
+/**
+ * Locates the endpoint for device proofs. Forged headers affect only the sender's response.
+ * @param {Http} http @param {string} setting the option `path`
+ */
 function locate({ url, mount, header }, setting) {
   const [, path, query] = /^(?:\w+:\/\/[^/]*)?([^?]*)(.*)/.exec(url) ?? [];
   const depth = mount?.().split('/').filter(Boolean).length ?? 0;
@@ -89,10 +95,11 @@ function locate({ url, mount, header }, setting) {
   const local = setting.includes(`${base}/`) ? setting : base + setting;
   const forwarded = header('x-forwarded-prefix')?.replace(/\/$/, '') ?? '';
   const prefix = PATH.test(forwarded) && !local.startsWith(`${forwarded}/`) ? forwarded : '';
-  // A proxy may have removed the start of the setting. Version 0.4.0 always added the base.
+  // A proxy may strip a prefix of the configured path. Version 0.4.0 always prepended the mount
+  // path.
   const isProof = path === local || path === base + setting || (setting.endsWith(path)
     && Boolean(header('secure-session-response') ?? header('sec-secure-session-id')));
-  // The base is the client's text, and goes into a quoted header.
+  // Escape the path, because it comes from the client and goes into a quoted header.
   const endpoint = (prefix + local).replace(/[^!-~]|["\\]/gu, encodeURI);
   return { isProof, query, endpoint, site: prefix + base };
 }
@@ -109,8 +116,11 @@ class Binding {
   #guestFormat;
   #waitFormat;
 
-  /** @param {import('./core/sessions').Options & api.DeviceOptions} options with `bindToDevice`
-   * @param {api.CookieOptions} [sessionCookie] */
+  /**
+   * Sets up device binding for one session cookie.
+   * @param {import('./core/sessions').Options & api.DeviceOptions} options with `bindToDevice`
+   * @param {api.CookieOptions} [sessionCookie]
+   */
   constructor(options, { name = 'sid', path, domain, sameSite, partitioned } = {}) {
     const settings = /** @type {Required<api.BindingOptions>} */ (settingsOf(options));
     const { cookie = `${name}.device` } = settings;
@@ -144,7 +154,7 @@ class Binding {
       if (hasCode(error, 'BADPROOF')) return { status: 401, headers: {} };
       if (hasCode(error, 'RATELIMIT')) return { status: 429, headers: {} };
       this.#warn(`cloakroom-session: a device's proof could not be checked: ${error}`);
-      return { status: 503, headers: {} }; // after a 4xx, the browser would discard its key
+      return { status: 503, headers: {} }; // After a 4xx status, the browser would discard its key.
     }).then((made) => ({ ...made, headers: { ...made.headers, 'cache-control': 'no-store' } }));
   }
 
@@ -156,11 +166,11 @@ class Binding {
     const reply = /^[\w-]+$/.test(id) && await this.#sessions.inNamespace('PROVE', ...words);
     const format = this.#format;
     const known = http.header('sec-secure-session-id');
-    // A refresh in the background may overlap a new login, whose key a 401 would remove.
+    // A background refresh may overlap a new login, and a 401 would delete the new device key.
     const isBackground = known !== undefined && format.parse(http.header('cookie'));
     if (!reply) return { status: isBackground ? 503 : 401, headers: {} };
     const { challenge, cookie: value, max_age: maxAge } = record(reply);
-    // All logins at a site use one name, so a browser replaces its earlier binding.
+    // All logins at a site use one binding name, so a browser replaces its earlier binding.
     const name = (known ?? `${http.header('host') ?? ''}${site}/${this.#namespace}/${format.name}`)
       .replace(/[^\w./-]/g, '');
     if (challenge) {
@@ -182,13 +192,16 @@ class Binding {
     };
   }
 
-  /** The binding's part in any other request. @param {Http} http */
+  /** Creates the device-binding state for an ordinary request. @param {Http} http */
   begin(http) {
-    const mount = http.mount?.() ?? ''; // routers change it later
+    const mount = http.mount?.() ?? ''; // Read the mount path now: routers change it later.
     const [cookie, guestCookie, waitingSince] = [this.#format, this.#guestFormat, this.#waitFormat]
       .map((format) => format.parse(http.header('cookie')));
     const hasFailedRefresh = FAILED_REFRESH.test(http.header('secure-session-skipped') ?? '');
-    /** @type {Map<unknown, Header>} by subject */
+    /**
+     * The response headers to add: one per cookie, and the registration offer.
+     * @type {Map<unknown, Header>}
+     */
     const headers = new Map();
     const setCookie = (/** @type {CookieFormat} */ format, value = '', maxAge = 0) => (
       headers.set(format, ['set-cookie', format.serialize({ value, maxAge })]));
@@ -211,11 +224,13 @@ class Binding {
       sessionName: this.#sessionName,
       cookie,
       guestCookie: this.#reportOnly ? undefined : guestCookie,
-      /** Whether the request's session belongs under the guest cookie. */
+      /** Whether the session id is sent in the guest cookie instead of the session cookie. */
       isGuest: false,
-      /** The session with which the request goes on.
+      /**
+       * Chooses between the session cookie's session and a guest session.
        * @param {import('./core/session').Session} found for its session cookie
-       * @param {string | undefined} guestId @param {import('./core/sessions').Purpose} [purpose] */
+       * @param {string | undefined} guestId @param {import('./core/sessions').Purpose} [purpose]
+       */
       async choose(found, guestId, purpose) {
         const { refusedId, sessions } = found;
         if (!refusedId && (found.id || found.replaced || !guestId)) return found;
@@ -224,7 +239,7 @@ class Binding {
         device.isGuest = true;
         return Object.assign(await sessions.openGuest(guestId, purpose), { refusedId });
       },
-      /** After a login or logout, the session belongs under the session cookie. */
+      /** Switches from the guest cookie back to the session cookie after a login or logout. */
       endGuest: () => {
         device.isGuest = false;
         if (guestCookie !== undefined) setCookie(this.#guestFormat);
@@ -246,7 +261,7 @@ class Binding {
           this.#warn(`cloakroom-session: a login is not bound to its device: ${error}`);
         }
       },
-      /** Without its device cookie, a browser asks for a new one or learns of the logout. */
+      /** Deletes the device cookie, so that the browser refreshes it or learns of the logout. */
       deleteCookie: () => {
         headers.delete('offer');
         if (cookie !== undefined) setCookie(this.#format);

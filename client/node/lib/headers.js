@@ -21,7 +21,10 @@ const CACHE_DIRECTIVE = /[^\s,"](?:[^,"]|"[^"]*")*/g;
 const directivesOf = (cacheControl) => (String(cacheControl ?? '').match(CACHE_DIRECTIVE) ?? [])
   .map((directive) => directive.trim());
 
-/** @param {unknown} value of Cache-Control or of an override */
+/**
+ * Whether a cache header forbids shared caching.
+ * @param {unknown} value of Cache-Control or of an override
+ */
 const forbidsSharing = (value) => directivesOf(value).some((each) => FORBIDDING.test(each));
 
 /** Whether `isShared` may depend on this header. @param {string} name in lower case */
@@ -56,8 +59,10 @@ const headersOf = (res) => ({
   delete: (name) => res.removeHeader(name),
 });
 
-/** Adds headers when the others leave, so that no later hook can drop them or make them public.
- * @param {import('node:http').ServerResponse} res @param {() => Header[]} headers */
+/**
+ * Adds headers at `writeHead`, so that no later hook can drop them or make them cacheable.
+ * @param {import('node:http').ServerResponse} res @param {() => Header[]} headers
+ */
 function addAtWriteHead(res, headers) {
   const { writeHead } = res;
   res.writeHead = (/** @type {any[]} */ ...args) => {
@@ -77,7 +82,10 @@ function addAtWriteHead(res, headers) {
  * @param {string} method @param {string} [accept] */
 const isEventStream = (method, accept) => method === 'GET' && accept === 'text/event-stream';
 
-/** Whether a response says that it is a stream. Its body does not tell. @param {Headers} headers */
+/**
+ * Whether a response's headers mark it as a stream, which its body cannot show.
+ * @param {Headers} headers
+ */
 const isStreamed = (headers) => headers.has('transfer-encoding')
   || /event-stream|ndjson|jsonl/.test(headers.get('content-type') ?? '');
 

@@ -1,4 +1,4 @@
-// Session ids. That of a user has the slot of the user's name, so one shard has all the devices.
+// Session ids. A user's ids hash to the user's slot, so one shard holds all of their sessions.
 'use strict';
 const { randomBytes } = require('node:crypto');
 
@@ -21,7 +21,10 @@ const crc16 = (text) => Buffer.from(text).reduce(step, 0);
 /** @param {string} name */
 const slotOf = (name) => crc16(/^[^{]*\{([^}]+)\}/.exec(name)?.[1] ?? name) & SLOT_MASK;
 
-/** 192 random bits. Three more letters set the slot to that of `home`. @param {string} [home] */
+/**
+ * Generates an id of 192 random bits. Three more characters put it in the slot of `home`.
+ * @param {string} [home]
+ */
 function newId(home) {
   for (;;) {
     const id = PREFIX + randomBytes(24).toString('base64url');
@@ -41,17 +44,26 @@ function newId(home) {
   }
 }
 
-/** Whether `newId` has made it, so that connect-redis cannot have it. @param {string} id */
+/**
+ * Whether `newId` generated the id, in which case connect-redis cannot have a key for it.
+ * @param {string} id
+ */
 const isOwnId = (id) => id.startsWith(PREFIX) && (id.length === 35 || id.length === 38);
 
-/** The server takes no token below 22 characters, but connect-redis did. @param {string} id */
+/**
+ * Pads an id to the server's minimum of 22 characters. connect-redis allowed shorter ids.
+ * @param {string} id
+ */
 const tokenOf = (id) => id.padEnd(22, '.');
 
-/** A cookie's value for a session that has one of two ids. @param {string} next
- * @param {string} old */
+/**
+ * Builds a two-id cookie value, for when it is unknown which id is valid.
+ * @param {string} next
+ * @param {string} old
+ */
 const eitherId = (next, old) => `${next}~${old}`;
 
-/** The ids in a cookie's value, the newest first. @param {string} cookie */
+/** The ids in a cookie's value, newest first. @param {string} cookie */
 const idsOf = (cookie) => /^(cr_[\w-]{32,35})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
 
 module.exports = { eitherId, idsOf, isOwnId, newId, slotOf, tokenOf };

@@ -1,4 +1,4 @@
-// Commands and replies, the same with each Redis client and with RESP2 and RESP3.
+// A uniform way to send commands and read replies with any Redis client, in RESP2 or RESP3.
 'use strict';
 const { driverOf, isErrorReply } = require('./clients');
 const { Connection } = require('./connection');
@@ -19,7 +19,10 @@ class CloakroomError extends Error {
     if (code === 'VERCONFLICT') this.version = Number(detail);
   }
 
-  /** A bundler can load several copies of this class. @param {any} value */
+  /**
+   * Matches errors by name, because a bundler can load several copies of this class.
+   * @param {any} value
+   */
   static [Symbol.hasInstance](value) {
     return (this === CloakroomError && value?.name === 'CloakroomError')
       || Function.prototype[Symbol.hasInstance].call(this, value);
@@ -34,8 +37,10 @@ function hasCode(error, ...codes) {
 /** @param {any} error */
 const isUnknownCommand = (error) => /^ERR unknown command/i.test(error?.message);
 
-/** Tells Redis from an older Cloakroom, which knows SESSION.GET and only misses its arguments.
- * @param {Connection} connection @param {string} name of the command that the server lacks */
+/**
+ * Explains an unknown command. Unlike Redis, an older Cloakroom still knows SESSION.GET.
+ * @param {Connection} connection @param {string} name of the command that the server lacks
+ */
 async function explainUnknown(connection, name) {
   const isOther = name === 'SESSION.GET'
     || await connection.send(undefined, ['SESSION.GET']).then(() => false, isUnknownCommand);
@@ -44,7 +49,10 @@ async function explainUnknown(connection, name) {
     + "Start cloakroom-server and give the store's client its address";
 }
 
-/** @type {WeakMap<object, Connection>} shared by all copies of this file */
+/**
+ * The connection of each client, shared by all loaded copies of this file.
+ * @type {WeakMap<object, Connection>}
+ */
 const connections = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session connections')]
   ??= new WeakMap();
 
@@ -83,10 +91,16 @@ function record(reply) {
 /** @param {string} name @param {Word | null | undefined} value */
 const option = (name, value) => (value === undefined || value === null ? [] : [name, value]);
 
-/** As in `DEL 2 a b`. @param {string} name @param {(Word | Word[])[]} [items] */
+/**
+ * Builds an option with a counted list, such as `DEL 2 a b`.
+ * @param {string} name @param {(Word | Word[])[]} [items]
+ */
 const counted = (name, items) => (items ? [name, items.length, ...items.flat()] : []);
 
-/** The items of all pages. @param {(cursor: string) => Promise<[string, any[]]>} page */
+/**
+ * Yields the items of all pages of a cursor-based command.
+ * @param {(cursor: string) => Promise<[string, any[]]>} page
+ */
 async function* pages(page) {
   let cursor = '0';
   do {

@@ -1,4 +1,4 @@
-// The names that the calls for devices had up to version 0.3.0.
+// The names of the device methods up to version 0.3.0.
 'use strict';
 
 const OLDER_NAMES = {

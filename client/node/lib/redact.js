@@ -1,4 +1,4 @@
-// Applications log errors, so an error must not hold what would let a reader take over a session.
+// Removes session secrets from errors, because applications log them.
 'use strict';
 
 const TOKEN_LENGTH_MIN = 22;
@@ -6,7 +6,8 @@ const BEFORE_SECRET = ['TO', 'CURRENT', 'EXCEPT', 'DEVICE', 'PROOF'];
 
 /** @param {string | undefined} key @param {string[]} words */
 function secretsOf(key, words) {
-  if (!words[0].includes('.')) return key ? [key] : []; // a key of connect-redis ends in an id
+  // A connect-redis key contains the session id.
+  if (!words[0].includes('.')) return key ? [key] : [];
   if (!words[0].startsWith('SESSION.')) return [];
   return words.filter((word, at) => (
     word.length >= TOKEN_LENGTH_MIN && (word === key || BEFORE_SECRET.includes(words[at - 1]))));
@@ -19,7 +20,7 @@ function redact(error, key, words) {
   const errors = new Set([error]);
   for (const each of errors) {
     if (typeof each?.message !== 'string') continue;
-    // ioredis attaches the arguments, and its parser the bytes that it has received.
+    // ioredis attaches the command's arguments and the received bytes to its errors.
     delete each.command?.args;
     delete each.buffer;
     const { message, stack } = each;

@@ -1,5 +1,5 @@
-// A connection that has timed out is not used again. Closing the application's would fail or repeat
-// its own commands, so the package goes on with a duplicate of the client.
+// A connection that has timed out is not used again. Closing the application's connection would
+// fail or repeat its own commands, so the package goes on with a duplicate of the client.
 'use strict';
 const { setImmediate, sleep } = require('./clock');
 
@@ -22,7 +22,7 @@ const RECONNECT_PAUSE_MS = 100;
 async function close(client) {
   try {
     await (client.destroy ? client.destroy() : client.disconnect());
-  } catch { /* it was closed already */ }
+  } catch { /* The client was already closed. */ }
 }
 
 /** @param {any} client @param {Library} library
@@ -47,7 +47,7 @@ function withSpare(client, library) {
     if (only !== client) close(only);
   }
 
-  /** If a reply is missing and not just late, the application's commands get each other's. */
+  /** Reconnects if a reply was lost, or the application's commands would get the wrong replies. */
   async function checkOrder() {
     const first = send(client, ['ECHO', 'first']);
     send(client, ['ECHO', 'second']).catch(() => {});
@@ -78,7 +78,7 @@ function withSpare(client, library) {
     },
     timeoutMs,
     send(_, words) {
-      // A closed client fails in the library's own way.
+      // Let a closed client fail with its library's usual error.
       if (!isOpen(client)) return Promise.resolve().then(() => send(client, words));
       const slot = current;
       if (!slot.connecting && !(slot.client && isOpen(slot.client))) {

@@ -1,4 +1,4 @@
-// ID.*, USER.* and FRIEND.*. index.d.ts describes the calls.
+// Wrappers for the ID.*, USER.* and FRIEND.* commands, documented in index.d.ts.
 'use strict';
 const { asOwnRevocation } = require('./core/scope');
 const { counted, hasCode, option, pages, record, sender } = require('./link');
@@ -45,7 +45,7 @@ function userOf(reply) {
 }
 
 /**
- * Splits `TAKEN field holder`. Both may have spaces, so the written names tell where.
+ * Parses `TAKEN field holder`. Both parts may contain spaces, so it matches the written fields.
  * @param {object} written
  */
 const nameHolder = (written) => (/** @type {unknown} */ error) => {
@@ -75,8 +75,10 @@ class Table {
       [`${this.#family}.${name}`, this.#namespace, ...words]);
   }
 
-  /** As `call`, for a command that logs a user out everywhere.
-   * @param {string} name @param {Word} user */
+  /**
+   * Sends a command that logs a user out everywhere, and records it as the caller's own.
+   * @param {string} name @param {Word} user
+   */
   revoking(name, user) {
     return asOwnRevocation(this.call(name, user), this.#namespace, String(user));
   }

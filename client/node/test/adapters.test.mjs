@@ -1,4 +1,4 @@
-// What the adapters for Fastify, Hono and Fetch add to the core: cookies, errors and streams.
+// Tests what the adapters for Fastify, Hono and Fetch add to the core: cookies, errors and streams.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { get } from 'node:http';
@@ -15,7 +15,7 @@ import { connect } from './server.js';
 
 const host = '127.0.0.1';
 
-// Each serves `route(session, framework's object)`, which returns a Response.
+// Each framework serves `route(session, context)`, which returns a Response.
 const fastify = (name) => async (options, route) => {
   const app = (await import(name)).default().register(plugin, options);
   app.setErrorHandler(async (error) => error.code ?? error.name);
@@ -80,7 +80,7 @@ const me = ({ user, data }) => new Response(`${user} ${JSON.stringify(data)}`);
 const login = (session) => session.login('ana').then(() => me(session));
 
 for (const [name, listen] of Object.entries(FRAMEWORKS)) {
-  test(`${name}: the cookie has safe defaults, and joins the route's cookies`, async (t) => {
+  test(`${name}: the cookie has safe defaults, and keeps the route's cookies`, async (t) => {
     const visit = await start(t, listen);
     const { cookies } = await visit(async (session) => {
       await Promise.all([session.login('ana'), session.renew(), session.commit()]);
@@ -116,7 +116,7 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     }
   });
 
-  test(`${name}: no shared cache gets the cookie, and it is renewed in 400 days`, async (t) => {
+  test(`${name}: the cookie is never cached, and is renewed within 400 days`, async (t) => {
     const visit = await start(t, listen, { maxAge: 5 * 365 * 86400 });
     const shared = { 'cache-control': 'public, max-age=60', 'cdn-cache-control': 'max-age=9' };
     const caching = async (route) => {
@@ -137,7 +137,7 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     assert.deepEqual(await caching(me), [1, 'no-cache, private', 'no-store']);
   });
 
-  test(`${name}: a change and a logout after the headers are stored`, async (t) => {
+  test(`${name}: changes and logouts are saved after the headers are sent`, async (t) => {
     const visit = await start(t, listen, { user: (data) => data.userId });
     await visit((session) => me(Object.assign(session, { userId: 'ana' })));
     await visit((session) => new Response(new ReadableStream({
@@ -205,7 +205,7 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     assert.equal((await visit(me)).body, 'ana {"n":1}');
   });
 
-  test(`${name}: a watched stream ends with its login`, async (t) => {
+  test(`${name}: a watched stream closes at logout`, async (t) => {
     const visit = await start(t, listen);
     const { body } = await visit(async (session, context) => {
       const stream = new PassThrough();
@@ -219,7 +219,7 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
 
   if (!name.startsWith('Fastify')) continue;
 
-  test(`${name}: a WebSocket closes with its login`, async (t) => {
+  test(`${name}: a WebSocket closes at logout`, async (t) => {
     const visit = await start(t, listen);
     const { headers } = await visit(login);
     const { body } = await visit(async (session, { server: { server, sessions } }) => {

@@ -1,4 +1,4 @@
-// The plugin for Better Auth, beside the same application with its sessions in the database.
+// Compares the Better Auth plugin with the same application using database sessions.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
@@ -10,12 +10,12 @@ import { admin, bearer, jwt, multiSession, twoFactor } from 'better-auth/plugins
 import { cloakroom } from 'cloakroom-session/better-auth';
 import { connect } from './server.js';
 
-globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18
+globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const ORIGIN = 'http://127.0.0.1';
 const USERS = ['ana', 'bob', 'root'];
 const DAY_MS = 86400000;
 
-/** Without a client, the sessions are in the database. */
+/** Creates a Better Auth application. Without a client, it keeps sessions in its database. */
 async function application(client, { plugins = [], ...options } = {}) {
   const tables = { user: [], session: [], account: [], verification: [], twoFactor: [] };
   for (const name of plugins.flatMap(({ schema }) => Object.keys(schema))) tables[name] = [];
@@ -76,13 +76,13 @@ async function application(client, { plugins = [], ...options } = {}) {
 const nth = (list, n) => list[n % list.length] ?? {};
 const byAge = (sessions) => sessions.sort((a, b) => a.createdAt?.localeCompare(b.createdAt));
 
-/** Some calls lack the login, and are refused. */
+/** Runs a step as admin. One call in four skips the login, to test rejections. */
 const asAdmin = (step) => async (call, user, n) => {
   if (n % 4) await call.login('root');
   return step(call, user, n);
 };
 
-// Each takes a browser, a user and a number.
+// The steps of the random test. Each takes a browser, a user and a random number.
 const STEPS = [
   ...Array(4).fill((call, user, n) => call.login(user, { rememberMe: n % 3 > 0 })),
   (call) => call('/sign-out', {}),
@@ -112,11 +112,11 @@ const STEPS = [
   }),
 ];
 
-/** Leaves out what is random. SQL has null where the memory adapter has nothing. */
+/** Normalizes results: drops random ids, and treats SQL's null as a missing value. */
 const comparable = (value) => JSON.parse(JSON.stringify(value, (key, each) => (
   ['id', 'token'].includes(key) ? typeof each : each ?? undefined)));
 
-test('random calls give the same results as with database sessions', async (t) => {
+test('Better Auth: random calls give the same results as database sessions', async (t) => {
   let seed = Number(process.env.CLOAKROOM_SIM_SEED ?? 1);
   const draw = (count) => (seed = (seed * 48271) % 2147483647) % count;
   const apps = [await application(), await application(await connect(t))];
@@ -125,7 +125,7 @@ test('random calls give the same results as with database sessions', async (t) =
   const succeeded = new Set();
   for (let i = 0; i < 200; i++) {
     const [at, step, user, n] = [draw(3), STEPS[draw(STEPS.length)], USERS[draw(3)], draw(60)];
-    t.mock.timers.tick(n ? 1 : DAY_MS); // after a day, Better Auth extends a session
+    t.mock.timers.tick(n ? 1 : DAY_MS); // After a day, Better Auth extends a session.
     const [usual, ours] = await Promise.all(browsers.map(async (all, side) => {
       const result = await step(all[at], user, n);
       delete result.body?.user?.createdAt;
@@ -142,7 +142,7 @@ test('random calls give the same results as with database sessions', async (t) =
   assert.deepEqual(apps[1].tables.session, []);
 });
 
-test('concurrent logins are all listed, and all revoked', async (t) => {
+test('Better Auth: concurrent logins are all listed, and all revoked', async (t) => {
   const { browser } = await application(await connect(t));
   const [own, ...others] = Array.from({ length: 11 }, (_, n) => browser(`device ${n}`));
   await Promise.all([own, ...others].map((call) => call.login('ana')));
@@ -152,7 +152,7 @@ test('concurrent logins are all listed, and all revoked', async (t) => {
   for (const call of others) assert.equal(await call.session(), undefined);
 });
 
-test('a late refresh does not undo a sign-out', async (t) => {
+test('Better Auth: a late refresh does not undo a sign-out', async (t) => {
   let beforeUpdate = () => {};
   const { browser } = await application(await connect(t), {
     session: { updateAge: 0 },
@@ -166,7 +166,7 @@ test('a late refresh does not undo a sign-out', async (t) => {
   assert.deepEqual(await asBearer(), { status: 200, body: null });
 });
 
-test("a listed token logs nobody in, and only its user's request can end it", async (t) => {
+test("Better Auth: a listed token cannot log in, and only its owner can revoke it", async (t) => {
   const { browser } = await application(await connect(t));
   const [ana, bob, stranger] = ['a', 'b', 'c'].map(browser);
   await Promise.all([ana.login('ana'), bob.login('bob')]);
@@ -181,7 +181,7 @@ test("a listed token logs nobody in, and only its user's request can end it", as
   assert.equal(await ana.session(), undefined);
 });
 
-test('a session limit evicts a device, or refuses the login with a code', async (t) => {
+test('session limit: a login evicts a device or fails with an error code', async (t) => {
   const client = await connect(t);
   const [first, second] = ['a', 'b'].map((await application(client)).browser);
   await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1']);
@@ -193,7 +193,7 @@ test('a session limit evicts a device, or refuses the login with a code', async 
   assert.equal((await second.session()).userId, 'ana');
 });
 
-test('a block ends the sessions of a user, and refuses the login with a code', async (t) => {
+test('SESSION.BLOCK ends a user\'s sessions, and logins fail with an error code', async (t) => {
   const client = await connect(t);
   const ana = (await application(client)).browser('a');
   await ana.login('ana');
@@ -206,7 +206,7 @@ test('a block ends the sessions of a user, and refuses the login with a code', a
   assert.equal((await ana.session()).userId, 'ana');
 });
 
-test('the passing sessions of the two-factor plugin do not count toward the limit', async (t) => {
+test('session limit: temporary two-factor sessions do not count', async (t) => {
   const client = await connect(t);
   const { browser } = await application(client);
   for (const [user, onLimit] of [['ana', 'evict'], ['bob', 'reject']]) {
@@ -221,7 +221,7 @@ test('the passing sessions of the two-factor plugin do not count toward the limi
   }
 });
 
-test('a trusted device counts toward the limit only while it is trusted', async (t) => {
+test('session limit: a password login counts only while its device is trusted', async (t) => {
   const client = await connect(t);
   const { browser, tables } = await application(client);
   await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1']);
@@ -239,7 +239,7 @@ test('a trusted device counts toward the limit only while it is trusted', async 
   assert.equal((await laptop.session()).userId, 'ana');
 });
 
-test("a deleted user's sessions end when a new user gets the id", async (t) => {
+test("Better Auth: a deleted user's sessions end when the user id is reused", async (t) => {
   const client = await connect(t);
   const { browser, tables } = await application(client);
   for (const [user, max] of [['ana', '0'], ['bob', '1']]) {
@@ -253,7 +253,7 @@ test("a deleted user's sessions end when a new user gets the id", async (t) => {
   }
 });
 
-test("a session lasts until its expiresAt, and the server's lists show no secret", async (t) => {
+test("Better Auth: sessions last until expiresAt, and listings show no secrets", async (t) => {
   const client = await connect(t);
   const { auth, browser } = await application(client);
   const { token } = (await browser('Tablet').login('ana')).body;
@@ -270,7 +270,7 @@ test("a session lasts until its expiresAt, and the server's lists show no secret
 
 const is = (field, value, operator, connector) => ({ field, value, operator, connector });
 
-test('updates of other sessions have the same effect as in the database', async (t) => {
+test('Better Auth: updating other sessions works as with database sessions', async (t) => {
   const outcomes = [];
   for (const { auth, browser } of [await application(), await application(await connect(t))]) {
     const { adapter, internalAdapter } = await auth.$context;
@@ -298,7 +298,7 @@ test('updates of other sessions have the same effect as in the database', async 
   assert.deepEqual(outcomes[1], outcomes[0]);
 });
 
-test('an update can shorten another session, but not extend it or change its user', async (t) => {
+test('updateMany can shorten a session, but not extend it or change its user', async (t) => {
   const { auth, browser } = await application(await connect(t));
   const [{ adapter }, ana] = [await auth.$context, browser('a')];
   await ana.login('ana', { rememberMe: false });
@@ -312,7 +312,7 @@ test('an update can shorten another session, but not extend it or change its use
   assert.deepEqual([theme, expiresAt], ['light', sooner.toISOString()]);
 });
 
-test('a session limit does not count a shortened session after its end', async (t) => {
+test('session limit: a shortened session does not count once it has expired', async (t) => {
   const client = await connect(t);
   const { auth, browser } = await application(client);
   await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1', 'on-limit', 'reject']);
@@ -325,7 +325,7 @@ test('a session limit does not count a shortened session after its end', async (
   assert.equal((await browser('b').login('ana')).status, 200);
 });
 
-test('conditions treat NULL as SQL does', async (t) => {
+test('Better Auth: query conditions treat NULL as SQL does', async (t) => {
   const { auth, browser } = await application(await connect(t));
   const [{ adapter }, root] = [await auth.$context, browser('a')];
   await root.login('root');
@@ -341,7 +341,7 @@ test('conditions treat NULL as SQL does', async (t) => {
   }
 });
 
-test("an impersonation does not count toward the customer's limit", async (t) => {
+test("session limit: impersonation sessions do not count", async (t) => {
   const client = await connect(t);
   const { browser } = await application(client);
   for (const [userId, onLimit] of [['ana', 'evict'], ['bob', 'reject']]) {
@@ -398,7 +398,7 @@ for (const generateId of ['uuid', 'serial']) {
   });
 }
 
-test('secondaryStorage is refused', async (t) => {
+test('Better Auth: the option secondaryStorage is rejected', async (t) => {
   const secondaryStorage = { get() {}, set() {}, delete() {} };
   await assert.rejects(application(await connect(t), { secondaryStorage }), /secondaryStorage/);
 });

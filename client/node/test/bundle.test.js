@@ -1,4 +1,4 @@
-// The package in minified bundles, where classes have other names.
+// Tests the package in minified bundles, where classes have other names.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
@@ -15,7 +15,7 @@ function bundle(expression) {
   return [loaded.exports, Object.keys(metafile.inputs)];
 }
 
-test("the server's errors are recognized with minified clients", async (t) => {
+test("bundling: server errors are recognized with minified clients", async (t) => {
   const { host, port } = (await connect(t)).options.socket;
   const [[{ CloakroomStore, Users }, redis, IoRedis]] =
     bundle("[require('..'), require('redis-5'), require('ioredis-5')]");
@@ -34,7 +34,7 @@ test("the server's errors are recognized with minified clients", async (t) => {
   }
 });
 
-test('the core needs no other package', async (t) => {
+test('bundling: the core needs no other package', async (t) => {
   const [{ Sessions }, files] = bundle("require('../core')");
   assert.deepEqual(files.filter((file) => /node_modules|express/.test(file)), []);
   const sessions = new Sessions({ client: await connect(t), namespace: 'shop' });

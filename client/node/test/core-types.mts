@@ -1,4 +1,4 @@
-// Only tsc reads this: the types of the core and its adapters.
+// Type tests for the core and its adapters. tsc checks this file, but nothing runs it.
 import { betterAuth } from 'better-auth';
 import authPlugin from 'cloakroom-session/better-auth';
 import { type Cookie, Sessions } from 'cloakroom-session/core';
@@ -20,9 +20,9 @@ const options = { client: createClient(), namespace: 'shop' };
 const session = await new Sessions(options).open(undefined, { meta: { agent: null } });
 await session.login(7, { maxAge: 60 });
 (await session.commit()) satisfies Cookie | undefined;
-// @ts-expect-error: a declared key has its type
+// @ts-expect-error: a declared key only accepts its declared type
 session.data.cart = 1;
-// @ts-expect-error: a user is an id
+// @ts-expect-error: the user must be an id, not an object
 session.user = { name: 'ana' };
 session.cart = ['tea'];
 
@@ -40,11 +40,11 @@ await wrapper(options)(new Request('/'), ({ user }) => new Response(user), { ip:
 const hono = new Hono();
 hono.use(middleware({ ...options, meta: (c) => ({ ip: c.req.header('x-real-ip') }) }));
 hono.get('/', (c) => c.json([c.get('session').user, c.var.session.data.cart?.length]));
-// @ts-expect-error: no such value
+// @ts-expect-error: 'loose' is not a sameSite value
 namedMiddleware({ ...options, cookie: { sameSite: 'loose' } });
 
 process.env.CLOAKROOM_URL = start();
 await reset();
 await hono.request('/', { headers: { cookie: await login(hono, 7, { data: { cart: [] } }) } });
-// @ts-expect-error: it takes milliseconds
+// @ts-expect-error: advance takes milliseconds
 await advance('30m');

@@ -1,4 +1,4 @@
-// cloakroom-session/core, as an application without a framework uses it.
+// Tests cloakroom-session/core, as an application without a framework uses it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Sessions } from 'cloakroom-session/core';
@@ -29,7 +29,7 @@ test('commit returns a cookie only when it has changed', async (t) => {
   assert.deepEqual(await sees(cookie.value), [null, {}]);
 });
 
-test('no unknown cookie is adopted or causes an error', async (t) => {
+test('open ignores unknown and malformed cookies', async (t) => {
   const { sessions } = await start(t);
   for (const value of [null, '', 'a', 'a'.repeat(35), 'a'.repeat(5000), 'ã\r\n'.repeat(9)]) {
     const session = await sessions.open(value);
@@ -39,7 +39,7 @@ test('no unknown cookie is adopted or causes an error', async (t) => {
   }
 });
 
-test('mistakes are refused', async (t) => {
+test('session methods reject invalid arguments and assignments', async (t) => {
   const { ana } = await start(t);
   for (const user of [undefined, null, '', {}]) await assert.rejects(ana.login(user), TypeError);
   for (const maxAge of [0, 1.5, '60']) await assert.rejects(ana.login(1, { maxAge }), TypeError);
@@ -49,7 +49,7 @@ test('mistakes are refused', async (t) => {
   assert.deepEqual([ana.user, ana.data], ['ana', { cart: [1] }]);
 });
 
-test("a login gets none of another user's data or lifetime", async (t) => {
+test("login inherits neither the data nor the lifetime of another user", async (t) => {
   const { sessions, ana: session, sees } = await start(t);
   for (const leave of [() => {}, () => session.logout(), () => session.endAll()]) {
     await session.login('ana', { maxAge: 60 * DAY });
@@ -62,7 +62,7 @@ test("a login gets none of another user's data or lifetime", async (t) => {
   }
 });
 
-test('without maxAge the policy sets the lifetime', async (t) => {
+test('login without maxAge uses the policy\'s idle timeout', async (t) => {
   const { ana } = await start(t);
   const [usual, remembered] = [[undefined, 14 * DAY, 1800], [DAY, DAY, DAY]];
   for (const [maxAge, cookieAge, idle] of
@@ -74,7 +74,7 @@ test('without maxAge the policy sets the lifetime', async (t) => {
   }
 });
 
-test('an old cookie gains no rights', async (t) => {
+test('renew and reauth give the old cookie no new privileges', async (t) => {
   const { sessions, ana, cookie, sees } = await start(t);
   const socket = await sessions.open(ana.id, { canSetCookie: () => false });
   socket.data.verified = true;
@@ -88,7 +88,7 @@ test('an old cookie gains no rights', async (t) => {
   for (const { value } of [cookie, renewed]) assert.deepEqual(await sees(value), [null, {}]);
 });
 
-test('writes to an ended session fail, and only a login begins another', async (t) => {
+test('writes to an ended session fail, and only a login starts a new session', async (t) => {
   const { sessions, ana, sees } = await start(t);
   assert.equal(await sessions.endAll('ana'), 1);
   for (const call of ['commit', 'renew', 'reauth', 'increment']) {
@@ -100,21 +100,21 @@ test('writes to an ended session fail, and only a login begins another', async (
   assert.equal((await sees((await ana.commit()).value))[0], 'ana');
 });
 
-test('calls that overlap run in order', async (t) => {
+test('concurrent calls on a session run in order', async (t) => {
   const { ana, sees } = await start(t);
   const results = await Promise.all(
     [ana.login('bob'), ana.increment('n'), ana.renew(), ana.increment('n'), ana.commit()]);
   assert.deepEqual(await sees(results.at(-1).value), ['bob', { n: 2 }]);
 });
 
-test('a failed login that has replaced the id still yields the cookie', async (t) => {
+test('commit returns the new cookie if a failed login has replaced the id', async (t) => {
   const { proxy, ana, sees } = await start(t);
   proxy.spoil('SESSION.ROTATE', refuse('NOREPLICAS too few'));
   await assert.rejects(ana.login('ana'), { code: 'NOREPLICAS' });
   assert.equal((await sees((await ana.commit()).value))[0], 'ana');
 });
 
-test('a cookie in use is extended, unless its id has been replaced', async (t) => {
+test('commit extends an aging cookie, unless its id has been replaced', async (t) => {
   const { sessions, ana, cookie } = await start(t);
   let now = Date.now();
   t.mock.method(Date, 'now', () => now);
@@ -128,7 +128,7 @@ test('a cookie in use is extended, unless its id has been replaced', async (t) =
   assert.equal(await slow.commit(), undefined);
 });
 
-test('the older names of the calls for devices still work', async (t) => {
+test('device methods still work under their 0.3.0 names', async (t) => {
   const { sessions, ana } = await start(t);
   assert.deepEqual([await ana.why(), await ana.ended()], [null, []]);
   assert.deepEqual([await ana.endOthers(), await sessions.endAll('ana')], [0, 1]);

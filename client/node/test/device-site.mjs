@@ -18,7 +18,7 @@ import { call, login, put, read, renew } from './site.js';
 const host = '127.0.0.1';
 const PAGE = '/pages/:n';
 
-// What a page can do. It gets Express's `req`, or the adapters' `session`.
+// The test pages. Each receives Express's `req` or an adapter's `session`.
 const EXPRESS_PAGES = {
   show: (req) => [req.user ?? null, read(req).cart ?? null, Boolean(req.wrongDevice)],
   login,
@@ -59,7 +59,7 @@ const ADAPTER_PAGES = {
     }],
 };
 
-// Each serves `run(n, request or session)` below `mount`, and refuses every POST of its own.
+// Each framework serves `run(n, request or session)` below `mount`, and rejects other POSTs.
 const express = (name) => async ({ middleware, cookie, ...options }, run, mount) => {
   const store = new CloakroomStore(options);
   const passport = new Passport();
@@ -135,7 +135,7 @@ class Browser {
     return Object.entries(this.jar).map((pair) => pair.join('=')).join('; ');
   }
 
-  /** Another machine with the session cookie, and with this device cookie. */
+  /** Returns another browser with a copy of the session cookie and the given device cookie. */
   copy(deviceCookie) {
     const jar = { sid: this.jar.sid, ...(deviceCookie && { 'sid.device': deviceCookie }) };
     return Object.assign(new Browser(this.#site), { jar });
@@ -189,7 +189,7 @@ class Browser {
       { 'sec-secure-session-id': `"${id}"`, ...this.#sign(challenge) });
   }
 
-  /** Also passes the time in which requests need no device cookie yet. */
+  /** Binds the session, and skips the initial period in which no device cookie is required. */
   async bind() {
     await this.register();
     await this.refresh();

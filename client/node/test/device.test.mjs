@@ -1,4 +1,4 @@
-// The options bindToDevice and recordAddresses, in each framework.
+// Tests the options bindToDevice and recordAddresses, in each framework.
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
@@ -23,7 +23,7 @@ const DELETION = `sid.device=; Max-Age=0; ${ATTRIBUTES}`;
 const from = (address) => ({ 'x-forwarded-for': address });
 
 for (const name of Object.keys(FRAMEWORKS)) {
-  test(`${name}: a login is offered a binding once, and a page takes one command`, async (t) => {
+  test(`${name}: binding is offered once per login, and a page takes one command`, async (t) => {
     const { browser, pages, commandsOf } = await start(t, name, { recordAddresses: true });
     const ana = browser();
     assert.equal((await ana.open(pages.put({ cart: 'tea' }))).offer, undefined);
@@ -46,7 +46,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.equal((await ana.send('POST', '/pages/0')).status, 418);
   });
 
-  test(`${name}: a copy of the cookies gets no user, key or session cookie`, async (t) => {
+  test(`${name}: stolen cookies cannot open or rebind a bound session`, async (t) => {
     const { owner, pages } = await start(t, name,
       { middleware: { saveUninitialized: true, rolling: true, resave: true } });
     const ana = await owner();
@@ -69,7 +69,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.deepEqual(await ana.run(pages.show), ADMITTED);
   });
 
-  test(`${name}: each logout ends the binding, also that of a copy`, async (t) => {
+  test(`${name}: logout ends a bound session, even with copied cookies`, async (t) => {
     const { owner, pages } = await start(t, name);
     for (const page of pages.logouts) {
       for (const who of ['owner', 'copy', 'guest']) {
@@ -91,7 +91,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     }
   });
 
-  test(`${name}: an owner without a key logs in through a guest session`, async (t) => {
+  test(`${name}: login after a lost device key works through a guest session`, async (t) => {
     const { owner, pages, client } = await start(t, name);
     await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1', 'on-limit', 'reject']);
     const revoke = () => client.sendCommand(['SESSION.REVOKE', 'shop', 'ana', 'ALL']);
@@ -115,7 +115,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     }
   });
 
-  test(`${name}: a failed refresh is an outage, for a limited time`, async (t) => {
+  test(`${name}: a failed cookie refresh counts as an outage for a limited time`, async (t) => {
     const { owner, pages, client } = await start(t, name);
     const skipped = { 'secure-session-skipped': 'server_error;session_identifier="shop"' };
     const bound = await owner();
@@ -131,7 +131,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.deepEqual([await ana.run(pages.show), ana.jar], [ADMITTED, bound.jar]);
   });
 
-  test(`${name}: switching users keeps the new key`, async (t) => {
+  test(`${name}: switching users keeps the new device key`, async (t) => {
     const { owner, pages } = await start(t, name);
     const browser = await owner();
     const kept = `sid.device=${browser.jar['sid.device']}; Max-Age=600; ${ATTRIBUTES}`;
@@ -159,7 +159,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     }
   });
 
-  test(`${name}: a login on a refused request leaves the other session alone`, async (t) => {
+  test(`${name}: login from the wrong device leaves the bound session intact`, async (t) => {
     const { owner, pages } = await start(t, name);
     const ana = await owner();
     const afterRegenerate = async (subject) => {
@@ -199,7 +199,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.ok(!sent.includes('PUT'), String(sent));
   });
 
-  test(`${name}: report-only admits a copy, which the server counts`, async (t) => {
+  test(`${name}: reportOnly admits and counts requests with copied cookies`, async (t) => {
     const { owner, pages, client } = await start(t, name, { bindToDevice: { reportOnly: true } });
     const ana = await owner();
     assert.deepEqual(await ana.copy().run(pages.show, from('10.0.0.9')), ADMITTED);
@@ -207,7 +207,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.deepEqual((await ana.run(pages.devices))[0].addresses, []);
   });
 
-  test(`${name}: a failing store gives 503, and no proof is sent twice`, async (t) => {
+  test(`${name}: a device proof gets 503 on store errors, and is never resent`, async (t) => {
     const { owner, browser, pages, proxy, warnings, commandsOf } = await start(t, name);
     const ana = await owner();
     for (const [fault, expected] of [[refuse('RATELIMIT wait'), 429], [refuse('UNCERTAIN x'), 503],
@@ -252,7 +252,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.deepEqual(await ana.copy().run(pages.show), REFUSED);
   });
 
-  test(`${name}: bad options fail at the start`, async (t) => {
+  test(`${name}: invalid binding options fail at startup`, async (t) => {
     const client = await connect(t);
     for (const [options, message] of [[{ bindToDevice: 'yes' }, /bindToDevice must/],
       [{ recordAddresses: 1 }, /recordAddresses must/],
@@ -266,7 +266,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     }
   });
 
-  test(`${name}: addresses are listed without a binding too`, async (t) => {
+  test(`${name}: recordAddresses works without device binding`, async (t) => {
     const { browser, pages } = await start(t, name, { bindToDevice: false, recordAddresses: true });
     const ana = browser();
     assert.equal((await ana.open(pages.login('ana'), from('10.0.0.1'))).offer, undefined);
@@ -276,7 +276,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
   });
 
   if (name.startsWith('Express')) continue;
-  test(`${name}: a handshake is checked, and a later read is not`, async (t) => {
+  test(`${name}: binding is checked at the handshake, but not on later reads`, async (t) => {
     const { owner, pages } = await start(t, name);
     const ana = await owner();
     for (const headers of [{ upgrade: 'websocket' }, { accept: 'text/event-stream' }]) {
@@ -291,7 +291,8 @@ for (const name of Object.keys(FRAMEWORKS)) {
   });
 }
 
-// Each returns a function that connects with a cookie, and resolves to the socket's request.
+// Each socket library returns a function that connects with a cookie, and resolves to the socket's
+// request.
 const socketIo = (transport) => (t, { server, stack, store, port }, cookies) => {
   const sockets = new Server(server);
   for (const middleware of stack) sockets.engine.use(middleware);
@@ -320,7 +321,7 @@ function ws(t, { server, stack, store, port }) {
 
 for (const [name, serve] of Object.entries(
   { ws, 'Socket.IO': socketIo('websocket'), 'Socket.IO with polling': socketIo('polling') })) {
-  test(`${name}: a handshake is checked, and a later read is not`, async (t) => {
+  test(`${name}: binding is checked at the handshake, but not on later reads`, async (t) => {
     const site = await start(t, 'Express 5', { middleware: { saveUninitialized: true } });
     const cookies = [];
     const open = serve(t, site, cookies);
@@ -380,7 +381,7 @@ test("Express: store.get checks a token in Socket.IO's `auth`", async (t) => {
     resolve(store.get(handshake.auth.token))))), null);
 });
 
-test('Express: a refused id is not taken over from connect-redis', async (t) => {
+test('Express: an id that fails the device check is not migrated again', async (t) => {
   const { browser, pages, client, commandsOf } = await start(t, 'Express 5',
     { takeOver: { since: 1 } });
   const [ana, id] = [browser(), 'an-id-from-connect-redis'];
@@ -394,7 +395,7 @@ test('Express: a refused id is not taken over from connect-redis', async (t) => 
     assert.deepEqual(await ana.copy().run(pages.show), REFUSED))), ['GET']);
 });
 
-test("Express: the device cookie follows a function's cookie options", async (t) => {
+test("Express: the device cookie uses cookie options given as a function", async (t) => {
   const { owner } = await start(t, 'Express 5',
     { middleware: { cookie: () => ({ sameSite: true }) } });
   assert.match((await owner()).binding.credentials[0].attributes, /SameSite=Strict/);
@@ -411,7 +412,7 @@ test('Express: a login that is saved after the headers is reported as unbound', 
 });
 
 for (const kind of Object.keys(CLIENTS)) {
-  test(`${kind} binds a session and lists it, also after its end`, async (t) => {
+  test(`device binding shows in active and ended sessions with ${kind}`, async (t) => {
     const { owner, pages, store, client } = await start(t, 'Express 5',
       { kind, recordAddresses: true });
     const words = ['SESSION.POLICY', 'shop', 'SET', 'history', '1d'];
@@ -426,7 +427,7 @@ for (const kind of Object.keys(CLIENTS)) {
   });
 }
 
-test('what would ignore the options refuses them', async (t) => {
+test('device options are rejected wherever they would have no effect', async (t) => {
   const base = { client: await connect(t), namespace: 'shop' };
   for (const name of ['bindToDevice', 'recordAddresses']) {
     const options = { ...base, [name]: true };

@@ -1,4 +1,4 @@
-// The drop-in store in what tests/stores does not reach: calls by id, lifetimes, and Fastify.
+// Drop-in store tests beyond those in tests/stores: calls by id, lifetimes, and Fastify.
 'use strict';
 const assert = require('node:assert/strict');
 const { AsyncResource } = require('node:async_hooks');
@@ -14,7 +14,7 @@ const { call, codeOf, login, put, read, renew, site, user } = require('./site');
 const LONG_ID = 'an-id-of-the-framework-0123456789';
 const dropIn = (client, options) => new DropInStore({ client, namespace: 'shop', ...options });
 
-/** A seeded choice among the arguments. */
+/** Returns a seeded function that picks one of its arguments at random. */
 function chooser(seed) {
   return (...items) => {
     seed = (seed * 1103515245 + 12345) % 2 ** 31;
@@ -22,7 +22,7 @@ function chooser(seed) {
   };
 }
 
-test('calls by id give what connect-redis gives, in each of two namespaces', async (t) => {
+test('DropInStore: calls by id match connect-redis in two namespaces', async (t) => {
   const client = await connect(t);
   const pairs = ['shop', 'wiki'].map((namespace) => [dropIn(client, { namespace, user }),
     new RedisStore({ client, prefix: `${namespace}:` })]);
@@ -50,7 +50,7 @@ test('calls by id give what connect-redis gives, in each of two namespaces', asy
   }
 });
 
-test('lifetimes and serializers are those of connect-redis', async (t) => {
+test('DropInStore: lifetimes and serializers match connect-redis', async (t) => {
   const client = await connect(t);
   const send = (...words) => sender(client)(undefined, words);
   const ending = (days) => ({ cookie: { expires: new Date(Date.now() + days * 86400e3) } });
@@ -72,7 +72,7 @@ test('lifetimes and serializers are those of connect-redis', async (t) => {
 });
 
 for (const kind of Object.keys(CLIENTS)) {
-  test(`writes merge, and a late one reaches no later session, with ${kind}`, async (t) => {
+  test(`DropInStore merges writes and drops those to an ended session with ${kind}`, async (t) => {
     const store = dropIn(await connect(t, kind), { user });
     await store.set('id', { userId: 'ana' });
     const [one, other, late] = await Promise.all([1, 2, 3].map(() => store.get('id')));
@@ -87,7 +87,7 @@ for (const kind of Object.keys(CLIENTS)) {
   });
 }
 
-test('a copy of a session replaces it, but undoes no logout', async (t) => {
+test('DropInStore: saving a copy replaces the session, but cannot undo a logout', async (t) => {
   const store = dropIn(await connect(t), { user: (session) => session.data.sub });
   await store.set('id', { data: { sub: 'ana' }, gone: 1 });
   const { data } = await store.get('id');
@@ -99,7 +99,7 @@ test('a copy of a session replaces it, but undoes no logout', async (t) => {
   await assert.rejects(store.endAll({ headers: {} }), /no session of this store/);
 });
 
-test('the data of two users never merge', async (t) => {
+test('DropInStore: the data of two users never merge', async (t) => {
   const store = dropIn(await connect(t), { user });
   for (const [first, last] of [[{}, { userId: 'bob' }], [{ userId: 'root' }, { userId: 'bob' }],
     [{ userId: 'root' }, { userId: null }]]) {
@@ -111,7 +111,7 @@ test('the data of two users never merge', async (t) => {
   }
 });
 
-test('a record moves with the time that it has left, unless it was cleared', async (t) => {
+test('takeOver keeps a session\'s remaining TTL, and skips cleared sessions', async (t) => {
   const client = await connect(t);
   const send = (...words) => sender(client)(undefined, words);
   const store = dropIn(client, { ttl: 1, takeOver: { since: 1 } });
@@ -124,7 +124,7 @@ test('a record moves with the time that it has left, unless it was cleared', asy
   assert.equal(await store.get('later'), null);
 });
 
-test('a request that has destroyed a record can store it again', async (t) => {
+test('DropInStore: a request can save a session again after destroying it', async (t) => {
   const { store, after } = await site(t, { Store: DropInStore, user });
   await store.set('id', { userId: 'ana' });
   await after(async () => {
@@ -135,7 +135,7 @@ test('a request that has destroyed a record can store it again', async (t) => {
   assert.equal((await store.devices('ana')).length, 2);
 });
 
-test('a user of another type is an error that stores nothing', async (t) => {
+test('DropInStore rejects a user id of the wrong type and stores nothing', async (t) => {
   const store = dropIn(await connect(t), { user });
   for (const userId of [false, 1.5, { id: 1 }]) {
     await assert.rejects(store.set('id', { userId }), /must give a string, an integer or null/);
@@ -144,7 +144,7 @@ test('a user of another type is an error that stores nothing', async (t) => {
   await assert.rejects(dropIn(await connect(t)).endAll('ana'), /need the option `user`/);
 });
 
-test('a mistake in the options is an error', async (t) => {
+test('DropInStore rejects invalid options', async (t) => {
   const client = await connect(t);
   assert.throws(() => dropIn(client, { user: 'userId' }), /`user` must be a function/);
   assert.throws(() => dropIn(client, { meta: {} }), /`meta` must be a function/);
@@ -153,7 +153,7 @@ test('a mistake in the options is an error', async (t) => {
   await assert.rejects(dropIn(client, { user: misspelled }).set('id', { userId: 1 }), /sesion/);
 });
 
-test('each option of connect-redis applies or is named in a warning', async (t) => {
+test('DropInStore applies each connect-redis option or warns about it', async (t) => {
   const [client, named] = [await connect(t), []];
   const warn = (message) => named.push(/`(\w+)`/.exec(message)[1]);
   const usual = Object.entries(new RedisStore({ client })).filter(([name]) => name[0] !== '_');
@@ -173,7 +173,7 @@ test("the README's option `user` takes Passport's objects and ids", async (t) =>
 const DAY_MS = 86400000;
 const TEST_MODE = ['--test-mode', 'yes'];
 
-test('a request that begins shortly before the idle timeout keeps its login', async (t) => {
+test('idle timeout: a request just before expiry stays logged in', async (t) => {
   const proxy = new FaultProxy();
   const { after, send } = await site(t, { Store: DropInStore, user,
     link: { proxy, args: TEST_MODE }, middleware: { cookie: { maxAge: 8 * DAY_MS } } });
@@ -203,7 +203,7 @@ test('with disableTouch, a running request extends a session that is about to en
   assert.deepEqual(await ana.run(read), { userId: 'ana', paid: 1 });
 });
 
-test('a stale `expires` in the data ends no session', async (t) => {
+test('DropInStore: a stale cookie.expires does not end the session', async (t) => {
   const { after, store } = await site(t, { Store: DropInStore, user });
   const ana = await after(put({ userId: 'ana' }));
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
@@ -220,7 +220,7 @@ test('a stale `expires` in the data ends no session', async (t) => {
   assert.deepEqual(await ana.run(read), {});
 });
 
-test('the managed store finds a short id', async (t) => {
+test('CloakroomStore reads a short id that DropInStore has saved', async (t) => {
   const client = await connect(t);
   await dropIn(client, { user }).set('short', { cookie: {}, userId: 'ana' });
   const managed = new CloakroomStore({ client, namespace: 'shop', user });
@@ -236,7 +236,7 @@ test('a save after endAllDevices(req) does not log in again', async (t) => {
   assert.deepEqual(await left.run(read), {});
 });
 
-test('a reload or a new id undoes no logout, also without a user', async (t) => {
+test('reload and regenerate cannot undo a logout, even without the option user', async (t) => {
   const { store, after, browser } = await site(t, { Store: DropInStore });
   const reload = async (req) => {
     await after(() => store.set(req.sessionID, { cookie: {} }));
@@ -258,7 +258,7 @@ test('a reload or a new id undoes no logout, also without a user', async (t) => 
   }
 });
 
-test('a request whose login has ended cannot impersonate another user', async (t) => {
+test('impersonation is dropped if the request\'s own login has ended', async (t) => {
   const { store, after } = await site(t, { Store: DropInStore, user });
   const ana = await after(put({ userId: 'ana' }), async (req) => {
     await after(() => store.endAll('ana'));
@@ -268,7 +268,7 @@ test('a request whose login has ended cannot impersonate another user', async (t
   assert.deepEqual(await ana.run(read), {});
 });
 
-test('a logout holds against a login that the request has read only later', async (t) => {
+test('logout is not undone by a request that read the login midway', async (t) => {
   const { store, after, browser } = await site(t, { Store: DropInStore, user });
   const ana = await after(put({ cart: 1 }));
   await ana.run(async (req) => {
@@ -280,7 +280,7 @@ test('a logout holds against a login that the request has read only later', asyn
   assert.deepEqual(await ana.run(read), { cart: 1 });
 });
 
-test('a socket that reloads its session writes to the present login', async (t) => {
+test('reload lets a socket write to the current login', async (t) => {
   const { after, stack: [sessions] } = await site(t, { Store: DropInStore, user });
   const ana = await after(put({ userId: 'ana' }));
   const socket = { url: '/', headers: { cookie: ana.cookie } };
@@ -292,7 +292,7 @@ test('a socket that reloads its session writes to the present login', async (t) 
   assert.deepEqual(await ana.run(read), {});
 });
 
-/** Each request runs the page that the browser gives it. */
+/** Starts a Fastify site that runs whichever page function a test browser passes. */
 async function fastifySite(t, store, maxAge = 60000) {
   const [app, pages] = [require('fastify')(), []];
   app.register(require('@fastify/cookie'));
@@ -320,7 +320,7 @@ const data = ({ session }) => (
   { ...session, cookie: undefined, __fastifySessionMetadata: undefined });
 const set = (key, value) => ({ session }) => void (session[key] = value);
 
-test('Fastify answers as with its memory store, also to overlapping requests', async (t) => {
+test('Fastify behaves as with its memory store, even for overlapping requests', async (t) => {
   const client = await connect(t);
   // By default, the memory store keeps the request's object, with changes that were never saved.
   const copies = Object.assign(new Map(), { set(id, session) {
@@ -350,7 +350,7 @@ test('Fastify answers as with its memory store, also to overlapping requests', a
   }
 });
 
-test('a running request of Fastify extends a session that is about to end', async (t) => {
+test('Fastify: a running request extends a session that is about to expire', async (t) => {
   const proxy = new FaultProxy();
   const client = await connect(t, undefined, { proxy, args: TEST_MODE });
   const advance = () => client.sendCommand(['TEST.ADVANCE', String(5 * DAY_MS)]);
@@ -364,7 +364,7 @@ test('a running request of Fastify extends a session that is about to end', asyn
   assert.deepEqual((await ana.run(data))[2], [{ userId: 'ana', paid: 1 }]);
 });
 
-test('updateAllDevices outlasts the saves and renewals of Fastify', async (t) => {
+test('updateAllDevices is not undone by Fastify\'s saves and renewals', async (t) => {
   const store = dropIn(await connect(t), { user });
   const browser = await fastifySite(t, store);
   for (const step of [({ session }) => session.save(),
@@ -399,7 +399,7 @@ test('SESSION.READ does not reveal the id of a Fastify session', async (t) => {
   assert.ok(id && reply.includes('userId') && !reply.includes(id), reply);
 });
 
-test('Fastify merges within a generation, and has devices under strict-login', async (t) => {
+test('Fastify merges concurrent saves and lists devices under strict-login', async (t) => {
   const client = await connect(t);
   await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'strict-login', 'yes']);
   const store = dropIn(client, { user });
@@ -429,7 +429,7 @@ test('Fastify merges within a generation, and has devices under strict-login', a
 });
 
 // A pool of connections calls back in the context of the request that has opened it.
-test('Fastify logs in and out in the context of an earlier request', async (t) => {
+test('Fastify: login and logout work in an earlier request\'s async context', async (t) => {
   const store = dropIn(await connect(t), { user });
   const ana = (await fastifySite(t, store))();
   let pool;

@@ -1,4 +1,4 @@
-// What errors say, and what they must not hold.
+// Tests that error messages are clear and contain no secrets.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');

@@ -59,7 +59,7 @@ const ROUTES = [
   (request, reply) => reply.flash('info'),
 ];
 
-test('the session behaves as that of @fastify/session', options, async (t) => {
+test('Fastify adapter: the session behaves like @fastify/session', options, async (t) => {
   const [usual, ours] = await Promise.all([true, false].map(async (isUsual) => {
     const visit = (await start(t, isUsual)).browser();
     const results = [];
@@ -69,7 +69,7 @@ test('the session behaves as that of @fastify/session', options, async (t) => {
   assert.deepEqual(ours, usual);
 });
 
-test("Passport's logins are devices, and its logout is final", options, async (t) => {
+test("Passport: logins appear in the device list, and logouts are final", options, async (t) => {
   const { app, browser } = await start(t);
   const visit = browser();
   await visit(put({ cart: 1 }));
@@ -100,7 +100,7 @@ test('a CSRF token works only with its session', options, async (t) => {
   assert.deepEqual([await post(visit), await post(browser())], ['done', 403]);
 });
 
-test('sessionId is the id that the cookie gets', options, async (t) => {
+test('sessionId returns the id that is later sent in the cookie', options, async (t) => {
   const visit = (await start(t)).browser();
   const id = await visit(({ session }) => session.sessionId);
   assert.equal(await visit(({ session }) => session.id), id);

@@ -1,4 +1,4 @@
-// Replies that are cut or never come, with each client and its default retries.
+// Tests truncated and missing replies, with each client and its default retries.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
@@ -12,7 +12,7 @@ const ANA = { cart: 1, passport: { user: 'ana' } };
 const patiently = (step) => step().catch((error) => (
   /timed out/.test(error.message) ? patiently(step) : Promise.reject(error)));
 
-/** A command of the application. */
+/** Sends a command as the application would, bypassing the store. */
 const own = (client, ...words) => (client.call ? client.call(...words)
   : (client.options.legacyMode ? client.v4 : client).sendCommand(words));
 
@@ -22,7 +22,7 @@ async function faultySite(t, { timeout, ...options } = {}) {
 }
 
 for (const kind of Object.keys(CLIENTS)) {
-  test(`after a cut reply, each write has had its effect once with ${kind}`, async (t) => {
+  test(`truncated replies: each write takes effect exactly once with ${kind}`, async (t) => {
     const { proxy, store, client, browser, after } = await faultySite(t, { kind });
     const ana = browser();
     const steps = [['PUT', put({ cart: 1 })], ['ROTATE', login('ana')], ['ROTATE', renew],
@@ -55,7 +55,7 @@ for (const kind of Object.keys(CLIENTS)) {
     }
   });
 
-  test(`no part of a cut reply reaches the next request with ${kind}`, async (t) => {
+  test(`truncated replies never leak into the next request with ${kind}`, async (t) => {
     const { proxy, after } = await faultySite(t, { kind });
     const [ana, bob] = [await after(put({ cart: 1 }), login('ana')), await after(login('bob'))];
     for (const length of [-3, -12, 15]) {
@@ -65,7 +65,7 @@ for (const kind of Object.keys(CLIENTS)) {
     }
   });
 
-  test(`a missing reply gives nobody the next one with ${kind}`, async (t) => {
+  test(`lost replies never give a request another's reply with ${kind}`, async (t) => {
     const { proxy, client, after } = await faultySite(t, { kind });
     const reconnected = new Promise((resolve) => client.once('ready', resolve));
     const ana = await after(put({ cart: 1 }), login('ana'));
@@ -105,7 +105,7 @@ for (const kind of Object.keys(CLIENTS)) {
   });
 }
 
-test('pages that read at the same time send one command each', async (t) => {
+test('concurrent read-only requests send one command each', async (t) => {
   const { proxy, after } = await faultySite(t, { middleware: { resave: true, rolling: true } });
   const all = await Promise.all([...'abcdefgh'].map((name) => after(login(name))));
   await all[0].run(read);
@@ -114,7 +114,7 @@ test('pages that read at the same time send one command each', async (t) => {
   assert.deepEqual(proxy.commands, all.map(() => 'SESSION.GET'));
 });
 
-test('a login that has happened despite its error sends its cookie', async (t) => {
+test('login sends its cookie if it took effect despite an error', async (t) => {
   const { proxy, after } = await faultySite(t);
   const ana = await after(put({ cart: 1 }));
   proxy.spoil('SESSION.ROTATE', refuse('NOREPLICAS too few'));
@@ -122,7 +122,7 @@ test('a login that has happened despite its error sends its cookie', async (t) =
   assert.deepEqual(await ana.run(read), ANA);
 });
 
-test("a failed read is no logout with unset: 'destroy'", async (t) => {
+test("unset: 'destroy' does not treat a failed read as a logout", async (t) => {
   const proxy = new FaultProxy();
   const { after } = await site(t, { link: { proxy }, middleware: { unset: 'destroy' } });
   const ana = await after(put({ cart: 1 }));
@@ -130,7 +130,7 @@ test("a failed read is no logout with unset: 'destroy'", async (t) => {
   assert.deepEqual([await ana.run(read), await ana.run(read)], ['LOADING', { cart: 1 }]);
 });
 
-test('a failure that no callback receives fails the response', async (t) => {
+test('save and destroy without a callback fail the response on errors', async (t) => {
   const { proxy, after } = await faultySite(t, { middleware: { unset: 'destroy' } });
   for (const [name, method] of [['DESTROY', 'destroy'], ['SET', 'save']]) {
     const ana = await after(login('ana'));
@@ -142,7 +142,7 @@ test('a failure that no callback receives fails the response', async (t) => {
   await assert.rejects(ana.open((req) => { req.session = null; }));
 });
 
-test('the cookie outlasts an outage at a login or renewal', { concurrency: true }, (t) => (
+test('login and renewal keep a valid cookie through an outage', { concurrency: true }, (t) => (
   Promise.all([[false, true], [false, false], [true, true]].map(([isRenewal, hasRun]) => (
     t.test(`${isRenewal ? 'renewal' : 'login'}, ${hasRun ? 'run' : 'not run'}`, async (sub) => {
       const { client, browser, after } = await site(sub, { graceMs: 0 });

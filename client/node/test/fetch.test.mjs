@@ -1,4 +1,4 @@
-// The values that frameworks throw through the Fetch wrapper in place of a response.
+// Tests the values that frameworks throw through the Fetch wrapper in place of a response.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { cloakroom } from 'cloakroom-session/fetch';
@@ -6,7 +6,7 @@ import { connect } from './server.js';
 
 const ofNext = (digest) => Object.assign(new Error(), { digest });
 
-test('Fetch: redirect() and notFound() keep a new cookie, and otherwise pass', async (t) => {
+test('Fetch: redirect() and notFound() keep a new cookie, or else are rethrown', async (t) => {
   const withSession = cloakroom({ client: await connect(t), namespace: 'shop' });
   for (const [thrown, status, location] of [
     [ofNext('NEXT_REDIRECT;replace;/a;b?c=%20€;307;'), 307, '/a;b?c=%20%E2%82%AC'],

@@ -1,4 +1,4 @@
-// The login of cloakroom-session/testing with each store, and the stores under fake timers.
+// Tests the login of cloakroom-session/testing with each store, and the stores under fake timers.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import fastifyCookie from '@fastify/cookie';
@@ -20,7 +20,7 @@ import { createClient } from 'redis-5';
 import request from 'supertest';
 import { PROGRAM } from './server.js';
 
-globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18
+globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 Object.assign(process.env, { CLOAKROOM_SERVER: PROGRAM, CLOAKROOM_TEST_URLS: '' });
 const client = await createClient({ url: start() }).connect();
 after(() => client.destroy());
@@ -48,7 +48,10 @@ async function fastifySite(app, user, key) {
   return [app, user, async (headers) => (await app.inject({ url: '/', headers })).body];
 }
 
-/** Each gives the arguments of `login`, and a page that shows the user. Sessions last 100 days. */
+/**
+ * Each site returns the arguments of `login` and a page that shows the user. Sessions last 100
+ * days.
+ */
 const SITES = {
   'the managed store': () => expressSite(express,
     session({ ...settings, store: new CloakroomStore(forStores) })),
@@ -93,7 +96,7 @@ for (const [name, make] of Object.entries(SITES)) {
     assert.equal(await page({ cookie }), '');
   });
 
-  test(`fake timers in the past refuse no login and end no session with ${name}`, async (t) => {
+  test(`fake timers set in the past break neither logins nor sessions with ${name}`, async (t) => {
     await reset();
     const [app, user, page] = await make();
     await login(app, user);
@@ -104,13 +107,13 @@ for (const [name, make] of Object.entries(SITES)) {
     const cookie = await login(app, user);
     for (const [days, wanted] of [[2, 'ana'], [97, 'ana'], [102, '']]) {
       await advance(days * DAY_MS);
-      if (wanted) t.mock.timers.tick(days * DAY_MS); // Better Auth refreshes after a day
+      if (wanted) t.mock.timers.tick(days * DAY_MS); // Better Auth refreshes a session after a day.
       assert.deepEqual(await Promise.all([page({ cookie }), page({ cookie })]), [wanted, wanted]);
     }
   });
 }
 
-test('login takes data, a name and properties of the request', async () => {
+test('login accepts session data, a cookie name and request properties', async () => {
   await reset();
   const { sessions } = wrapper(common);
   const [name, id] = (await login(sessions, 7, { name: 'n', data: { cart: 1 } })).split('=');

@@ -32,8 +32,10 @@ const VARIANTS = {
   'jest-commonjs': { ...JEST, command: /npx jest.*/, type: 'commonjs' },
 };
 
-/** Writes the page's files. Its three tests become 60, in five files, so that a worker takes a
- * second one. The last file fakes all timers, with a clock in the past. */
+/**
+ * Writes the guide's example files. Its three tests are repeated to make 60 in five files, so that
+ * workers are reused. The last file fakes all timers, with a clock in the past.
+ */
 export function write(project, variant) {
   const { command, edit, fake, flags = '', type = 'module' } = VARIANTS[variant];
   const page = readPage();

@@ -1,4 +1,4 @@
-// Sessions of connect-redis that cannot or must not migrate, with both stores.
+// Tests sessions of connect-redis that cannot or must not migrate, with both stores.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
@@ -9,7 +9,7 @@ const { site, user } = require('./site');
 const ANA = '{"cookie":{},"userId":"ana"}';
 
 for (const [Store, write] of [[CloakroomStore, 'SESSION.PUT'], [DropInStore, 'SESSION.SAVE']]) {
-  test(`takeOver of ${Store.name} gives up an impossible session with a warning`, async (t) => {
+  test(`takeOver of ${Store.name} warns about a session that cannot migrate`, async (t) => {
     const [proxy, warnings] = [new FaultProxy(), []];
     const { store, send } = await site(t,
       { Store, user, takeOver: { since: 1 }, link: { proxy }, warn: (m) => warnings.push(m) });
@@ -36,7 +36,7 @@ for (const [Store, write] of [[CloakroomStore, 'SESSION.PUT'], [DropInStore, 'SE
     await store.endDevice('ana', (await store.devices('ana'))[0].handle);
     for (const command of [['FLUSHDB'], ['SESSION.REVOKEALL', 'shop']]) {
       await send(...command);
-      await send('SET', 'sess:id', ANA); // by a worker with connect-redis
+      await send('SET', 'sess:id', ANA); // Simulate a write by a connect-redis worker.
       assert.equal(await store.get('id'), null, command[0]);
     }
   });

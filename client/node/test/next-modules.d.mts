@@ -1,5 +1,5 @@
-// What the adapter uses of Next.js, which is too large to install for the type check.
-// tests/stores/next checks an application against the real types.
+// Types for the parts of Next.js that the adapter uses. Next.js is too large to install for the
+// type check. tests/stores/next checks an application against the real types.
 declare module 'next/cache' {
   export function io(): Promise<void>;
 }

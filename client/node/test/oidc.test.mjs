@@ -10,7 +10,7 @@ import { Hono } from 'hono';
 import { SignJWT, UnsecuredJWT, exportJWK, generateKeyPair } from 'jose';
 import { connect } from './server.js';
 
-globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18
+globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const EVENT = 'http://schemas.openid.net/event/backchannel-logout';
 const recipe = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
   .match(/### OIDC.*?```js\n(.*?)```/s)[1].replace("'jose'", `'${import.meta.resolve('jose')}'`);
@@ -45,7 +45,7 @@ async function start(t) {
       await later.renew();
       cookies.set(sid, later.id);
     },
-    /** Resolves to the status, and the sids that are still logged in. */
+    /** Posts a logout token. Resolves to the status and the sids that are still logged in. */
     async post(token) {
       const body = new URLSearchParams({ logout_token: await token });
       const { status } = await app.request('/', { method: 'POST', body });
@@ -56,7 +56,7 @@ async function start(t) {
   };
 }
 
-test('a logout token ends the sessions that it names, once', async (t) => {
+test('OIDC logout: a token ends the sessions that it names, and works only once', async (t) => {
   const { login, post } = await start(t);
   for (const sid of 'abcd') await login('ana', sid);
   await login('bob', 'x');
@@ -70,7 +70,7 @@ test('a logout token ends the sessions that it names, once', async (t) => {
   assert.equal(await post(everywhere), '200 xe');
 });
 
-test('an invalid token ends nothing', async (t) => {
+test('OIDC logout: an invalid token ends no session', async (t) => {
   const { login, post } = await start(t);
   const sub = 'ana';
   await login(sub, 'a');

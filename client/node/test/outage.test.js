@@ -1,4 +1,4 @@
-// The README's set-ups, in a burst and with a server that is down or hangs.
+// Tests the README's setups under a burst of requests, and with a server that is down or hangs.
 'use strict';
 const assert = require('node:assert/strict');
 const { spawn } = require('node:child_process');
@@ -47,7 +47,7 @@ async function application(t, code, storePort) {
 const skip = parseInt(process.versions.node) < 20 && 'the current clients need Node 20';
 describe("the README's set-up", { skip, concurrency: true, timeout: 180000 }, () => {
   for (const [name, code] of Object.entries(SET_UPS)) {
-    test(`survives a server that is down at the start and later with ${name}`, async (t) => {
+    test(`the store recovers from an outage at startup or later with ${name}`, async (t) => {
       const port = await freePort();
       const app = await application(t, code, port);
       assert.equal(await app.login(), 500);
@@ -61,7 +61,7 @@ describe("the README's set-up", { skip, concurrency: true, timeout: 180000 }, ()
       assert.deepEqual(await app.burst(200), [200]);
     });
 
-    test(`survives a server that hangs at the start and later with ${name}`, async (t) => {
+    test(`the store recovers from a hung server at startup or later with ${name}`, async (t) => {
       const { server, port } = await serve(t);
       server.kill('SIGSTOP');
       const app = await application(t, code.replace('5000', '500'), port);
@@ -74,7 +74,7 @@ describe("the README's set-up", { skip, concurrency: true, timeout: 180000 }, ()
       await app.recover();
     });
 
-    test(`serves a command that comes before the connection with ${name}`, async (t) => {
+    test(`the store accepts a command before it has connected with ${name}`, async (t) => {
       const { url } = await serve(t);
       const early = code.replace('app.listen(3000)', 'process.exit(await store.length())');
       const child = spawn(process.execPath, ['--input-type=module', '-e', early],

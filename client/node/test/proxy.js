@@ -1,14 +1,14 @@
-// A proxy in front of the server that spoils the reply to one command.
+// A proxy in front of the server that corrupts the reply to one command.
 'use strict';
 const { once } = require('node:events');
 const net = require('node:net');
 
 class FaultProxy {
-  /** The names of all commands so far. */
+  /** The names of all commands that the proxy has seen. */
   commands = [];
   #plan;
 
-  /** `fault(socket, reply)` runs in place of sending the next reply to `name`. Resolves then. */
+  /** Runs `fault(socket, reply)` instead of forwarding the next reply to `name`, then resolves. */
   spoil(name, fault) {
     return new Promise((resolve) => { this.#plan = { name, fault, resolve }; });
   }

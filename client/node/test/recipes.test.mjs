@@ -33,7 +33,7 @@ async function until(condition) {
   while (!await condition()) await sleep(5);
 }
 
-/** Ana is logged in, and a reused token would end her session. */
+/** Starts a site where Ana is logged in and token reuse would end her session. */
 async function start(t, options) {
   const proxy = new FaultProxy();
   const made = await site(t, { link: { proxy }, ...options });
@@ -68,13 +68,13 @@ async function misbehave(t, { server, proxy }, path, cookie) {
   third.destroy();
 }
 
-/** Confirms the password. The browser gets the new cookie only after `meanwhile`. */
+/** Reauthenticates. The browser gets the new cookie only after `meanwhile` has run. */
 const reauth = ({ store, ana }, meanwhile) => ana.run(async (req) => {
   await store.reauth(req);
   await meanwhile();
 });
 
-test('ws: clients reset, stall and reconnect', async (t) => {
+test('ws: the recipe handles clients that reset, stall and reconnect', async (t) => {
   const made = await start(t);
   const { ana, server, url, store, deadline } = made;
   const wss = new WebSocketServer({ noServer: true });
@@ -97,7 +97,7 @@ test('ws: clients reset, stall and reconnect', async (t) => {
   await until(() => !wss.clients.size);
 });
 
-test("the store's calls by id reach a socket's session after renewals", async (t) => {
+test("store calls by id still find a socket's session after renewals", async (t) => {
   const { names, url, store, ana } = await start(t, { graceMs: 1 });
   const wss = new WebSocketServer({ noServer: true });
   run('ws', { ...names, wss });
@@ -110,7 +110,7 @@ test("the store's calls by id reach a socket's session after renewals", async (t
   assert.deepEqual(await store.devices('ana'), []);
 });
 
-test("a stream's logout follows a renewal, and no shared cache gets a cookie", async (t) => {
+test("logout from a stream works after a renewal, and cookies are never cached", async (t) => {
   const { store, ana, browser } = await start(t, { graceMs: 1 });
   await ana.run((req, res) => renew(req).then(() => void res.set('cache-control', 'public')));
   assert.equal(ana.headers.get('cache-control'), 'private');
@@ -151,7 +151,7 @@ async function startSocketIo(t, transport, options) {
 }
 
 for (const transport of ['websocket', 'polling']) {
-  test(`Socket.IO with ${transport}: clients reset, idle and reconnect`, async (t) => {
+  test(`Socket.IO with ${transport} handles clients that reset, idle and reconnect`, async (t) => {
     const made = await startSocketIo(t, transport, { pingInterval: 5 });
     const { ana, io, deadline, extraHeaders } = made;
     const before = await deadline();
@@ -174,7 +174,8 @@ for (const transport of ['websocket', 'polling']) {
 test('Socket.IO recovers missed events only while the login lasts', async (t) => {
   const { io, open, store, after, extraHeaders } =
     await startSocketIo(t, 'websocket', { connectionStateRecovery: {} });
-  const [main, chat] = [open({ reconnection: false }), io.of('/chat')]; // `/chat` has no closeWith
+  // The `/chat` namespace does not call closeWith.
+  const [main, chat] = [open({ reconnection: false }), io.of('/chat')];
   const [socket, heard] = [main.io.socket('/chat').on('news', (text) => heard.push(text)), []];
   const [served] = await once(chat, 'connection');
   served.data = {};
@@ -206,7 +207,7 @@ test('Socket.IO sends nothing to a client that joins after its logout', async (t
   assert.equal(await Promise.race([next(socket, 'news'), next(socket, 'session:close')]), 'ended');
 });
 
-test('graphql-ws: a subscription comes back after a password check', async (t) => {
+test('graphql-ws: a subscription resumes after reauthentication', async (t) => {
   const made = await start(t);
   const { ana, store } = made;
   const [ticks, closes] = [new EventEmitter(), []];
@@ -215,7 +216,7 @@ test('graphql-ws: a subscription comes back after a password check', async (t) =
     yield { user: 'ana' };
     await once(ticks, 'never');
   };
-  t.mock.method(console, 'error', () => {}); // graphql-ws reports the invalid frame
+  t.mock.method(console, 'error', () => {}); // Silence graphql-ws's report of the invalid frame.
   run('graphql-ws', { ...made.names, useServer, schema, WebSocketServer });
   await misbehave(t, made, '/', ana.cookie);
   const client = createClient({
@@ -236,7 +237,7 @@ test('graphql-ws: a subscription comes back after a password check', async (t) =
   assert.deepEqual([...new Set(closes)], [4403, 4401]);
 });
 
-test('server-sent events: a stalled stream ends, and an early reconnect is no reuse', async (t) => {
+test('server-sent events: stalled streams end, and reconnecting is not token reuse', async (t) => {
   const made = await start(t);
   const { ana, deadline } = made;
   const [app, news] = [express(), new EventEmitter()];

@@ -1,4 +1,4 @@
-// Logins, ids and responses, with both versions of Express.
+// Tests logins, ids and responses, with both versions of Express.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
@@ -21,7 +21,7 @@ function both(name, check, options) {
   }
 }
 
-both('a response and its session stay as they were at its end', async ({ browser, after }) => {
+both('res.end freezes the response and its session', async ({ browser, after }) => {
   for (const each of [browser(), await after(put({ failures: 0 }))]) {
     let late;
     const body = await each.run((req, res) => {
@@ -50,7 +50,7 @@ for (const passport of ['passport', 'passport-0.5']) {
   }, { passport });
 }
 
-both('an id in its grace gains nothing from the renewal', async ({ browser, after }) => {
+both('grace period: the old id sees no data from the renewal', async ({ browser, after }) => {
   const before = { ...ANA, role: 'guest', needsCode: true };
   const ana = await after(put(before));
   const old = browser(ana.cookie);
@@ -61,7 +61,7 @@ both('an id in its grace gains nothing from the renewal', async ({ browser, afte
   assert.deepEqual(await ana.run(read), { ...ANA, role: 'admin', sudo: true, cart: 1 });
 });
 
-both("a renewal hides its changes despite a worker's clock", async ({ browser, after, send }) => {
+both("renewal hides its changes despite clock skew", async ({ browser, after, send }) => {
   const ana = await after(login('ana'));
   const old = browser(ana.cookie);
   await ana.run(inTurn(renew, put({ sudo: true })));
@@ -70,7 +70,7 @@ both("a renewal hides its changes despite a worker's clock", async ({ browser, a
   assert.deepEqual(await old.run(read), ANA);
 }, { graceMs: 600000 });
 
-both('an id in its grace does not regain what it has lost', async ({ browser, after }) => {
+both('grace period: an old id never regains a removed role', async ({ browser, after }) => {
   const ana = await after(put({ ...ANA, role: 'admin' }));
   const old = [];
   for (const role of ['guest', 'guest', 'cook', 'owner']) {
@@ -81,7 +81,7 @@ both('an id in its grace does not regain what it has lost', async ({ browser, af
     ['admin', 'guest', 'guest', 'cook']);
 }, { graceMs: 600000 });
 
-both('a write drops only the values of expired renewals', async ({ browser, after, send }) => {
+both('save removes only expired grace-period data', async ({ browser, after, send }) => {
   const ana = await after(login('ana'));
   const expire = () => send('SESSION.SET', ana.id, 'FIELDS', 1, UNDO, '[{"until":1}]');
   await expire();
@@ -93,7 +93,7 @@ both('a write drops only the values of expired renewals', async ({ browser, afte
   assert.ok(!(await send('SESSION.GET', ana.id, 'BRIEF')).includes(UNDO));
 }, { graceMs: 600000 });
 
-both('a second factor gives nothing to a concurrent renewal', async ({ store, browser, after }) => {
+both('reauth grants nothing to a concurrent renewal', async ({ store, browser, after }) => {
   for (const announce of [login('ana'), (req) => store.reauth(req)]) {
     const ana = await after(login('ana'));
     const other = browser(ana.cookie);
@@ -129,7 +129,7 @@ both('generate replaces the id', async ({ store, after }) => {
   assert.deepEqual([await store.get(id), await each.run(read)], [null, { admin: true }]);
 });
 
-both('a login follows any end of the session in the same request', async ({ store, after }) => {
+both('login works after the same request has ended its session', async ({ store, after }) => {
   const ana = await after(login('ana'));
   for (const end of [() => store.endAll('ana'), () => store.clear(), (req) => store.endAll(req),
     (req) => store.destroy(req.sessionID), (req) => call(req, 'logout')]) {
@@ -139,12 +139,12 @@ both('a login follows any end of the session in the same request', async ({ stor
   assert.equal(await ana.run(inTurn(() => store.endAll('ana'), renew)), 'NOSESSION');
 });
 
-both('a destroyed session still names its user for endAll', async ({ store, after }) => {
+both('endAll still finds the user after session.destroy', async ({ store, after }) => {
   const [ana] = [await after(login('ana')), await after(login('ana'))];
   assert.equal(await ana.run((r) => call(r.session, 'destroy').then(() => store.endAll(r))), 1);
 });
 
-both('the id that a page sees is that of the cookie', async ({ after }) => {
+both('the session id that a page sees matches the cookie', async ({ after }) => {
   for (const start of [read, put({ cart: 1 }), login('bob')]) {
     for (const [first, last] of [[login('ana'), read], [put(ANA), read], [renew, put(ANA)],
       [renew, put({ a: 1 })], [(req) => call(req.session, 'regenerate'), read]]) {
@@ -165,12 +165,12 @@ both('regenerate has replaced the id when it calls back', async ({ store, after 
   }
 }, { graceMs: 0 });
 
-both('a login without a session stores nothing', async ({ store, after }) => {
+both('login with session: false stores nothing', async ({ store, after }) => {
   const api = await after((req) => call(req, 'login', 'ana', { session: false }));
   assert.deepEqual([api.cookie, await store.length()], ['', 0]);
 });
 
-both('a request that removes its id does not save', async ({ store, after }) => {
+both('unsetting req.sessionID prevents the save', async ({ store, after }) => {
   await after(inTurn(put({ cart: 1 }), (req) => { req.sessionID = undefined; }));
   assert.equal(await store.length(), 0);
 });
@@ -186,7 +186,7 @@ both('a stream can write and log out, but gets no new id', async ({ after }) => 
   assert.deepEqual(await ana.run(read), {});
 });
 
-both('a refused login loses nothing', async ({ after, send }) => {
+both('session limit: a rejected login keeps the previous session', async ({ after, send }) => {
   await send('SESSION.POLICY', 'shop', 'SET', 'max', 1, 'on-limit', 'reject');
   await after(login('ana'));
   for (const data of [{ cart: 1 }, { passport: { user: 'bob' } }]) {
@@ -201,7 +201,7 @@ both('a refused login loses nothing', async ({ after, send }) => {
   }
 });
 
-both('calls that overlap run in order', async ({ store, after }) => {
+both('concurrent store calls in one request run in order', async ({ store, after }) => {
   const ana = await after((req) => Promise.all([1, 2, 3].map((n) => store.increment(req, 'n', n))),
     (req) => {
       store.increment(req, 'n');
@@ -213,7 +213,7 @@ both('calls that overlap run in order', async ({ store, after }) => {
   assert.equal(await store.length(), 0);
 });
 
-both('only a login has an absolute end within reach', async ({ after, send }) => {
+both('the absolute timeout applies only to logged-in sessions', async ({ after, send }) => {
   const each = await after(put({ cart: 1 }));
   const days = async () => (record(await send('SESSION.GET', each.id)).abs - Date.now()) / 864e5;
   assert.ok(await days() > 3000);
@@ -223,7 +223,7 @@ both('only a login has an absolute end within reach', async ({ after, send }) =>
   assert.ok(await days() > 3000);
 });
 
-both('the option user may throw for a visitor', async ({ store, after }) => {
+both('the option user may throw for an anonymous session', async ({ store, after }) => {
   const ana = await after(read, put({ cart: 1 }), flush, put({ me: { id: { toJSON: () => 7 } } }));
   assert.deepEqual(await ana.run(read), { cart: 1, me: { id: 7 } });
   assert.equal((await store.devices(7)).length, 1);

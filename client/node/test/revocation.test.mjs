@@ -1,4 +1,4 @@
-// Whose "log out everywhere" refuses a login, where tests/stores has no application.
+// Tests which logins "log out everywhere" rejects, in setups that tests/stores does not cover.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -20,7 +20,7 @@ import { Hono } from 'hono';
 import { connect } from './server.js';
 import { user } from './site.js';
 
-globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18
+globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const secret = 'made up for the tests, and long enough';
 
 async function listen(t, server) {
@@ -29,7 +29,7 @@ async function listen(t, server) {
   return async () => (await fetch(`http://127.0.0.1:${server.address().port}`)).text();
 }
 
-// Each returns a request that waits for `check()`, and then logs ana in.
+// Each site returns a request that waits for `check()`, and then logs ana in.
 const SITES = {
   'a middleware before the sessions': (options, check, t) => listen(t, createServer(express()
     .set('env', 'test').use((req, res, next) => check().then(() => next()))
@@ -96,7 +96,7 @@ for (const [name, make] of Object.entries(SITES)) {
       return (await sessions.devices('ana')).length;
     };
     const endAll = () => sessions.endAllDevices('ana');
-    // The age leaves out the command's way to the server, so a slow machine needs a longer overlap.
+    // The request's age excludes network time, so a slow machine needs a longer overlap.
     let ms = 20;
     while (await overlap(ms, { other: endAll })) assert.ok((ms *= 4) < 6000, 'the login stands');
     assert.equal(await overlap(ms, { own: endAll }), 1);

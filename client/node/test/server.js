@@ -12,8 +12,10 @@ const BUILD = process.env.CLOAKROOM_BUILD ?? path.join(__dirname, '../../../buil
 const PROGRAM = path.resolve(BUILD, 'cloakroom-server');
 const host = '127.0.0.1';
 
-/** The probe closes a connection first. Its TIME_WAIT keeps the kernel from giving the port to
- * another test, while a server with SO_REUSEADDR can still listen on it. */
+/**
+ * Finds a free port. The probe leaves a connection in TIME_WAIT, which keeps the kernel from giving
+ * the port to another test, while a server with SO_REUSEADDR can still listen on it.
+ */
 async function freePort() {
   const probe = net.createServer((socket) => socket.destroy()).listen(0, host);
   await once(probe, 'listening');
@@ -48,7 +50,7 @@ const CLIENTS = {
     && { 'node-redis 6': nodeRedis('redis'), 'ioredis 6': ioredis('ioredis') }),
 };
 
-/** Starts a server. When the test `t` ends, it calls `close` and ends too. */
+/** Starts a server. When the test ends, calls `close` and stops the server. */
 async function serve(t, { program = PROGRAM, port, args = [], close } = {}) {
   port ??= await freePort();
   const folder = mkdtempSync(path.join(tmpdir(), 'cloakroom-node-'));
@@ -70,7 +72,7 @@ async function serve(t, { program = PROGRAM, port, args = [], close } = {}) {
   return { server, port, url: `redis://${host}:${port}` };
 }
 
-/** Returns a client of a new server, through `proxy` if given. All end with the test `t`. */
+/** Starts a server for the duration of a test. Returns a client, through `proxy` if given. */
 async function connect(t, kind = 'node-redis 5', { proxy, timeout, ...options } = {}) {
   let close = () => {};
   const { port } = await serve(t, { ...options, close: () => close() });

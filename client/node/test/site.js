@@ -1,4 +1,4 @@
-// An Express site that runs whatever page a browser names, and some such pages.
+// An Express site that runs any page function that a test passes, and some common pages.
 'use strict';
 const { once } = require('node:events');
 const { promisify } = require('node:util');

@@ -18,7 +18,7 @@ async function measure(t, { sockets, logouts, seconds }) {
     browsers.send({ url, cookie });
     await once(browsers, 'message');
   }
-  await sleep(seconds * 500); // V8 collects the garbage of the logins
+  await sleep(seconds * 500); // Let V8 collect the garbage from the logins.
   const before = process.cpuUsage();
   await sleep(seconds * 1000);
   const { user, system } = process.cpuUsage(before);

@@ -1,4 +1,4 @@
-// The session of a WebSocket, which can set no cookie.
+// Tests the session of a WebSocket, which can set no cookie.
 'use strict';
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
@@ -40,7 +40,8 @@ const handshake = (t, { stack }) => async ({ cookie }) => {
   return req;
 };
 
-// Each returns a function that connects a browser, and resolves to the request of its socket.
+// Each library returns a function that connects a browser, and resolves to the request of its
+// socket.
 const LIBRARIES = {
   ws, 'Socket.IO': socketIo('websocket'), 'Socket.IO with polling': socketIo('polling'),
   'a handshake': handshake,
@@ -71,7 +72,7 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
     await assert.rejects(call(req.session, 'reload'));
   });
 
-  test(`what needs a cookie fails and loses nothing, with ${name}`, async (t) => {
+  test(`socket calls that need a cookie fail without losing data, with ${name}`, async (t) => {
     const { store, browser, after, connect } = await socketSite(t);
     const visitor = await after(put({ cart: 1 }));
     const save = (data) => (req) => call(Object.assign(req.session, data), 'save');
@@ -85,7 +86,7 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
     assert.equal(await store.length(), 1);
   });
 
-  test(`each kind of logout has happened when it returns, with ${name}`, async (t) => {
+  test(`logout from a socket takes effect before it returns, with ${name}`, async (t) => {
     const { store, after, connect } = await socketSite(t);
     for (const logout of [(req) => call(req.session, 'regenerate'), (req) => call(req, 'logout'),
       (req) => call(req.session, 'destroy'), (req) => store.endAll(req)]) {

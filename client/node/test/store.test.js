@@ -1,4 +1,4 @@
-// What the cases of tests/stores leave out: other clients, the old Passport, and the odd corners.
+// Tests what tests/stores leaves out: other clients, Passport 0.5, and edge cases.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
@@ -10,7 +10,7 @@ const { CLIENTS, connect } = require('./server');
 const { call, put, read, renew, site, user } = require('./site');
 
 for (const kind of Object.keys(CLIENTS)) {
-  test(`the life of a login with ${kind}`, async (t) => {
+  test(`login, device listing and logout work with ${kind}`, async (t) => {
     const { store, browser, send } = await site(t, { kind });
     await send('SESSION.POLICY', 'shop', 'SET', 'history', 60, 'anon-abs', 5);
     const [phone, tablet] = [browser(), browser()];
@@ -31,7 +31,7 @@ for (const kind of Object.keys(CLIENTS)) {
     assert.equal(await call(store, 'length'), 0);
   });
 
-  test(`a handshake with a superseded id gains nothing with ${kind}`, async (t) => {
+  test(`handshakes with a superseded id see no newer data with ${kind}`, async (t) => {
     const client = await connect(t, kind);
     const sessions = new Sessions({ client, namespace: 'shop', graceMs: 600000 });
     const ana = await sessions.open();
@@ -42,7 +42,7 @@ for (const kind of Object.keys(CLIENTS)) {
     assert.deepEqual({ ...await sessions.open(old, { socket: true }) }, { user: 'ana' });
   });
 
-  test(`a kept key with ${kind}`, async (t) => {
+  test(`takeOver with keep migrates a session and keeps its key with ${kind}`, async (t) => {
     const takeOver = { since: Date.now(), keep: true, prefix: 'old:' };
     const { store, send } = await site(t, { kind, takeOver, user });
     const old = { cookie: { originalMaxAge: 5000 }, userId: 1 };
@@ -57,7 +57,7 @@ for (const kind of Object.keys(CLIENTS)) {
   });
 }
 
-test("a takeover follows the client's keyPrefix", async (t) => {
+test("takeOver respects the client's keyPrefix", async (t) => {
   for (const kind of ['ioredis 5', 'node-redis 6'].filter((each) => each in CLIENTS)) {
     const client = (await connect(t, kind)).duplicate({ keyPrefix: 'app:', lazyConnect: true });
     await client.connect();
@@ -67,7 +67,7 @@ test("a takeover follows the client's keyPrefix", async (t) => {
   }
 });
 
-test('the old Passport neither renews nor saves', async (t) => {
+test('login replaces the id with Passport 0.5, which neither renews nor saves', async (t) => {
   const { store, browser, send } = await site(t, { passport: 'passport-0.5' });
   await send('SESSION.POLICY', 'shop', 'SET', 'strict-login', 'yes');
   const ana = browser();
@@ -90,7 +90,7 @@ test('the old Passport neither renews nor saves', async (t) => {
   assert.equal((await store.devices('ana')).length, 1);
 });
 
-test('a refusal replaces the response, also without an explicit save', async (t) => {
+test('session limit: a rejected login fails the response, even without a save', async (t) => {
   const { browser, send } = await site(t, { user });
   await send('SESSION.POLICY', 'shop', 'SET', 'max', 1, 'on-limit', 'reject');
   await browser().run(put({ userId: 1 }));
@@ -111,7 +111,7 @@ test('a refusal replaces the response, also without an explicit save', async (t)
   assert.deepEqual(await visitor.run(read), { cart: 1, flash: 'SESSLIMIT' });
 });
 
-test('a login needs headers that are still to be sent', async (t) => {
+test('login fails after the headers are sent', async (t) => {
   const { browser } = await site(t, { user });
   const ana = browser();
   await ana.run(put({ cart: 1 }));
@@ -140,7 +140,7 @@ test('regenerate ends the old session, whatever follows', async (t) => {
   }
 });
 
-test('after regenerate, the id of an unset session does not lead to the old data', async (t) => {
+test('regenerate hides the old data even if req.session is then unset', async (t) => {
   const { store, browser } = await site(t, { user });
   const ana = browser();
   await ana.run(put({ userId: 1, secret: 2 }));
@@ -151,7 +151,7 @@ test('after regenerate, the id of an unset session does not lead to the old data
   }), [null]);
 });
 
-test('an id in its grace writes, and is not sent to the browser again', async (t) => {
+test('grace period: the old id can write, but is never sent to the browser again', async (t) => {
   const { store, browser } = await site(t, { user, middleware: { rolling: true } });
   const ana = browser();
   await ana.run(put({ userId: 1 }));
@@ -168,7 +168,7 @@ test('an id in its grace writes, and is not sent to the browser again', async (t
   assert.deepEqual(await store.devices(1), []);
 });
 
-test('a visitor has no grace, and a user none if it is turned off', async (t) => {
+test('grace period: old ids end at once if anonymous or if graceMs is 0', async (t) => {
   const { browser } = await site(t, { user, graceMs: 0 });
   for (const data of [{ cart: 1 }, { userId: 1 }]) {
     const ana = browser();
@@ -179,7 +179,7 @@ test('a visitor has no grace, and a user none if it is turned off', async (t) =>
   }
 });
 
-test('a field that names a user counts for nothing without the login', async (t) => {
+test('a user id in the session data is ignored unless that user has logged in', async (t) => {
   const { browser, send } = await site(t, { user });
   const ana = browser();
   await ana.run(put({ cart: 1 }));
@@ -187,7 +187,7 @@ test('a field that names a user counts for nothing without the login', async (t)
   assert.deepEqual(await ana.run(read), { cart: 1 });
 });
 
-test('reauth starts the login anew on the same device, and undoes no logout', async (t) => {
+test('reauth restarts the login on the same device, and cannot undo a logout', async (t) => {
   const { store, browser, send } = await site(t);
   const device = async () => record((await send('SESSION.LIST', 'shop', 'ana'))[1][0]);
   const ana = browser();
@@ -204,7 +204,7 @@ test('reauth starts the login anew on the same device, and undoes no logout', as
   assert.deepEqual([code, await store.devices('ana')], ['NOSESSION', []]);
 });
 
-test('the options and methods of express-session', async (t) => {
+test('CloakroomStore supports the options and methods of express-session', async (t) => {
   const middleware = { resave: true, saveUninitialized: true, unset: 'destroy' };
   const { store, browser } = await site(t, { user, middleware });
   const ana = browser();
@@ -225,7 +225,7 @@ test('the options and methods of express-session', async (t) => {
   assert.equal(await call(store, 'length'), 0);
 });
 
-test("an id has its user's slot", async (t) => {
+test("newId generates an id in the user's slot", async (t) => {
   const client = await connect(t);
   for (const name of ['ana', '7', 'São', 'a{b}c', '{}{b}', 'a{b', '{{b}}']) {
     const { 1: token } = await client.sendCommand(['SESSION.CREATE', 'shop', name]);
@@ -234,7 +234,7 @@ test("an id has its user's slot", async (t) => {
   assert.equal(slotOf('ana'), 14585);
 });
 
-test('wrong options are refused at once', () => {
+test('CloakroomStore rejects invalid options', () => {
   const client = { sendCommand() {} };
   assert.throws(() => new CloakroomStore({ namespace: 'shop' }), /client/);
   assert.throws(() => new CloakroomStore({ client }), /namespace/);

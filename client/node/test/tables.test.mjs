@@ -10,7 +10,7 @@ async function all(items) {
 }
 
 for (const kind of Object.keys(CLIENTS)) {
-  test(`ids with ${kind}`, async (t) => {
+  test(`Ids generates sequence numbers, blocks and UUIDs with ${kind}`, async (t) => {
     const ids = new Ids(await connect(t, kind));
     assert.equal(await ids.next('a'), 1);
     assert.deepEqual(await ids.block('a', 10), { first: 2, last: 11 });
@@ -20,7 +20,7 @@ for (const kind of Object.keys(CLIENTS)) {
     await assert.rejects(ids.block('a', 0), CloakroomError);
   });
 
-  test(`users with ${kind}`, async (t) => {
+  test(`Users stores records and enforces unique fields with ${kind}`, async (t) => {
     const users = new Users(await connect(t, kind), 'shop');
     await users.create('a b', { email: 'Ana@example.org', 'unique:x y': 7, city: 'São Paulo' });
     await assert.rejects(users.create('a b', {}), { code: 'EXISTS' });
@@ -47,7 +47,7 @@ for (const kind of Object.keys(CLIENTS)) {
     assert.equal((await all(users.scan({ match: { a: '4?' } }))).length, 10);
   });
 
-  test(`friendships with ${kind}`, async (t) => {
+  test(`Friends manages requests and friendships with ${kind}`, async (t) => {
     const friends = new Friends(await connect(t, kind), 'shop');
     assert.equal(await friends.add(1, 2, { ask: true }), 'sent');
     assert.equal(await friends.add(2, 1, { nx: true }), null);

@@ -1,4 +1,4 @@
-// The servers of cloakroom-session/testing, and the application of its guide.
+// Tests the servers of cloakroom-session/testing, and the application of its guide.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,7 +22,7 @@ const WORKER = `
 
 const firstLine = async ({ stdout }) => String(await once(stdout, 'data')).trim();
 
-/** Resolves to the URL or the error that a new worker gets. It lives until the test ends. */
+/** Starts a worker for the duration of the test, and resolves to its server URL or error. */
 function startWorker(t, env) {
   const worker = new Worker(WORKER, { eval: true, stdout: true, env });
   t.after(() => worker.terminate());
@@ -44,13 +44,13 @@ test('start: the server ends with a killed process or thread', { timeout: 60000 
   await assertEndsServer(await started, () => started.worker.terminate());
 });
 
-test('start explains a program that is missing or fails', async (t) => {
+test('start explains a missing or failing server binary', async (t) => {
   assert.match(await startWorker(t, { PATH: PACKAGE }), /Install the package cloakroom-server/);
   assert.match(await startWorker(t, { CLOAKROOM_SERVER: process.execPath }),
     /has not started in test mode.*bad option/);
 });
 
-test('start empties no server that is not in test mode', async (t) => {
+test('start never empties a server that is not in test mode', async (t) => {
   for (const [program, error] of [[PROGRAM, /not in test mode/], ['redis-server', /not a Cloak/]]) {
     const client = await connect(t, undefined, { program });
     await client.set('kept', '1');
@@ -84,7 +84,7 @@ test('start gives each URL to one worker, and explains bad URLs', async (t) => {
   assert.equal(await claim(both, { VITEST_POOL_ID: '2' }), b);
 });
 
-test('reset and advance explain a wrong call', async () => {
+test('reset and advance explain incorrect use', async () => {
   await assert.rejects(reset(), /call start\(\) first/);
   for (const wrong of [-1, '5', NaN]) await assert.rejects(advance(wrong), /milliseconds/);
 });

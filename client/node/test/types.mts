@@ -1,4 +1,4 @@
-// Only tsc reads this: what an application writes must pass, and mistakes must not.
+// Type tests for tsc: correct application code must compile, and mistakes must not.
 import type { IncomingMessage } from 'node:http';
 import { CloakroomError, CloakroomStore, DropInStore, Friends, Users } from 'cloakroom-session';
 import express, { type Request } from 'express';
@@ -46,7 +46,7 @@ const found = await store.get('id');
 if (found) await store.touch('id', { ...found, userId: await store.length() });
 await new Users(new Redis(), 'shop').set(1, { city: null })
   .catch((error) => error instanceof CloakroomError && error.holder);
-// @ts-expect-error: no such list
+// @ts-expect-error: the state 'none' cannot be listed
 await new Friends(createClient5(), 'shop').list(1, { state: 'none' });
-// @ts-expect-error: a client is no URL
+// @ts-expect-error: the client must be an object, not a URL
 new CloakroomStore({ client: 'redis://', namespace: 'shop' });

@@ -1,4 +1,4 @@
-// updateAllDevices in the stores for Express, and in the core, which the adapters share.
+// Tests updateAllDevices in the stores for Express, and in the core, which the adapters share.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
@@ -27,7 +27,7 @@ for (const Store of [CloakroomStore, DropInStore]) {
     assert.equal(await demote(store, 'nobody'), 0);
   });
 
-  test(`updateAllDevices of ${Store.name} outlasts the writes of a running request`, async (t) => {
+  test(`updateAllDevices of ${Store.name} is not undone by a running request`, async (t) => {
     const { client, store, after, browser } = await site(t, { Store, user: ofPassport });
     const worker = new Store({ client, namespace: 'shop', user: ofPassport });
     const steps = [read, renew, login('ana'), (req) => renew(req).then(() => renew(req)),
@@ -71,7 +71,7 @@ for (const Store of [CloakroomStore, DropInStore]) {
   });
 }
 
-test('updateAllDevices outlasts a copy that is saved to the drop-in store', async (t) => {
+test('updateAllDevices is not undone by saving a stale copy to DropInStore', async (t) => {
   const client = await connect(t);
   const store = new DropInStore({ client, namespace: 'shop', user: ofPassport });
   await store.set('id', { passport, ...ADMIN });
@@ -81,7 +81,7 @@ test('updateAllDevices outlasts a copy that is saved to the drop-in store', asyn
   assert.deepEqual(await store.get('id'), { passport, ...GUEST, cart: 1 });
 });
 
-test('updateAllDevices fails for a session that is stored whole', async (t) => {
+test('updateAllDevices fails for a session that is stored as a single value', async (t) => {
   const client = await connect(t);
   for (const serializer of [
     { stringify: (data) => btoa(JSON.stringify(data)), parse: (text) => JSON.parse(atob(text)) },
@@ -105,7 +105,7 @@ async function core(t, kind) {
   return { client, sessions, admin, dataOf: async (id) => (await sessions.open(id)).data };
 }
 
-test('updateAllDevices of the core outlasts the writes of requests and sockets', async (t) => {
+test('updateAllDevices of the core is not undone by requests or sockets', async (t) => {
   const { sessions, admin, dataOf } = await core(t);
   const copyOver = (keys) => async (session) => {
     const before = { ...session };
@@ -133,7 +133,7 @@ test('updateAllDevices of the core outlasts the writes of requests and sockets',
 });
 
 for (const kind of ['node-redis 5', 'node-redis 5 with RESP3', 'ioredis 5']) {
-  test(`updateAllDevices reaches old ids, which gain nothing else, with ${kind}`, async (t) => {
+  test(`updateAllDevices shows superseded ids only its own changes, with ${kind}`, async (t) => {
     const { sessions, admin, dataOf } = await core(t, kind);
     const session = await admin();
     const old = session.id;

@@ -1,4 +1,4 @@
-// What is particular to Node when a logout closes sockets. tests/stores/sockets.py has the rest.
+// Node-specific tests of closing sockets at logout. tests/stores/sockets.py has the shared ones.
 'use strict';
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
@@ -56,7 +56,7 @@ async function assertWatches(client) {
 }
 
 for (const kind of Object.keys(CLIENTS)) {
-  test(`a watch works with ${kind}`, async (t) => assertWatches(await connect(t, kind)));
+  test(`watch detects logouts with ${kind}`, async (t) => assertWatches(await connect(t, kind)));
 }
 
 const COMPOSITE_CLIENTS = {
@@ -66,7 +66,7 @@ const COMPOSITE_CLIENTS = {
 };
 
 for (const [kind, create] of Object.entries(COMPOSITE_CLIENTS)) {
-  test(`a watch works with ${kind}`, async (t) => {
+  test(`watch detects an ended session with ${kind}`, async (t) => {
     const args = ['--cluster-enabled', 'yes', '--cluster-port', await freePort()];
     const node = await connect(t, undefined, { args });
     await node.sendCommand(['CLUSTER', 'CREATE']);
@@ -78,7 +78,7 @@ for (const [kind, create] of Object.entries(COMPOSITE_CLIENTS)) {
   });
 }
 
-test('more sessions than one check can name all end', async (t) => {
+test('watch handles more sessions than fit in one SESSION.CHECK', async (t) => {
   const { open, send } = watching(await connect(t), { checkEvery: 100 });
   const all = await Promise.all(Array.from({ length: 1100 }, (_, n) => open(`user${n}`)));
   await send('FLUSHALL');
@@ -86,7 +86,7 @@ test('more sessions than one check can name all end', async (t) => {
   await subscribers(send, 0);
 });
 
-test('checks alone suffice if the account may not subscribe', async (t) => {
+test('watch falls back to polling if the account may not subscribe', async (t) => {
   const warnings = [];
   const warn = (text) => warnings.push(text);
   const { open, send } = watching(await connect(t), { checkEvery: 20, warn });
@@ -98,7 +98,7 @@ test('checks alone suffice if the account may not subscribe', async (t) => {
   assert.match(warnings.join(), /NOPERM/);
 });
 
-test('an opening outlasts a failover, but not an outage', async (t) => {
+test('watch can start during a failover, but not during an outage', async (t) => {
   const proxy = new FaultProxy();
   const client = await connect(t, undefined, { proxy });
   proxy.spoil('SESSION.GET', refuse('UNCERTAIN the primary is lost'));
@@ -107,7 +107,7 @@ test('an opening outlasts a failover, but not an outage', async (t) => {
   assert.equal(await (await watching(client, { maxOutage: 1 }).open('bob')).reason, 'unavailable');
 });
 
-test('a server of version 0.2.0 causes a warning, and no logout', async (t) => {
+test('watch warns about a 0.2.0 server instead of reporting a logout', async (t) => {
   const [proxy, warnings] = [new FaultProxy(), []];
   const client = await connect(t, undefined, { proxy });
   const { open } = watching(client, { warn: (text) => warnings.push(text) });
@@ -116,7 +116,7 @@ test('a server of version 0.2.0 causes a warning, and no logout', async (t) => {
   assert.match(warnings.join(), /refuses/);
 });
 
-test('a callback that throws does not keep other sockets open', async (t) => {
+test('watch: a callback that throws does not keep other sockets open', async (t) => {
   const warnings = [];
   const { watcher, open } = watching(await connect(t), { warn: (text) => warnings.push(text) });
   const { session } = await open('ana');
@@ -125,7 +125,7 @@ test('a callback that throws does not keep other sockets open', async (t) => {
   await until(() => warnings.length === 2);
 });
 
-test('wrong arguments are refused', async (t) => {
+test('watch and closeWith reject invalid arguments', async (t) => {
   const { store, client } = await site(t);
   assert.throws(() => new CloakroomStore({ client, namespace: 'a', checkEvery: 0 }), RangeError);
   assert.throws(() => store.closeWith({}), /request/);
@@ -133,7 +133,7 @@ test('wrong arguments are refused', async (t) => {
   await assert.rejects(store.watch({}, () => {}), /no session/);
 });
 
-test('a stream ends with its session, and its watch ends with the stream', async (t) => {
+test('watch closes a stream at logout, and stops when the stream closes', async (t) => {
   const { store, after, send } = await site(t, { checkEvery: 20 });
   const stream = async (req, res) => {
     await store.watch(req, (reason) => res.end(reason));
@@ -150,7 +150,7 @@ test('a stream ends with its session, and its watch ends with the stream', async
   assert.equal(await response.text(), 'ended');
 });
 
-test('a ws client that ignores the close is not heard', async (t) => {
+test('closeWith drops messages from a ws client that ignores the close', async (t) => {
   const { store, server, stack, url, after } = await site(t);
   const client = new WebSocket(url, { headers: { cookie: (await after(login('ana'))).cookie } });
   t.after(() => client.terminate());
@@ -199,7 +199,7 @@ for (const transport of ['websocket', 'polling']) {
   });
 }
 
-test('a namespace that is joined after a renewal does not use the old token', async (t) => {
+test('Socket.IO: joining a namespace after a renewal does not reuse the old token', async (t) => {
   const { store, send, ana, socket } = await socketIo(t, 'websocket');
   await send('SESSION.POLICY', 'shop', 'SET', 'on-reuse', 'revoke');
   await ana.run(renew);
@@ -217,6 +217,6 @@ test("connection state recovery does not give an old cookie the user's socket", 
   assert.deepEqual([socket.connected, socket.recovered], [false, false]);
 });
 
-test('the benchmark runs', async (t) => {
+test('the socket benchmark runs with a tiny input', async (t) => {
   assert.equal((await measure(t, { sockets: 4, logouts: 2, seconds: 0 })).delays.length, 2);
 });

@@ -8,7 +8,7 @@ const { matcher, unsupported, valuesOf } = require('./where');
 /** @import { Clause } from './where' */
 /** @typedef {Record<string, any> & {where?: Clause[]}} Query */
 
-/** The users, if a query asks for all their sessions. @param {Query} query */
+/** Returns the user ids if a query filters only by user. @param {Query} query */
 const usersOf = ({ where }) => where?.length === 1 && valuesOf(where, 'userId');
 
 /** @param {Promise<number>[]} counts */
@@ -21,15 +21,20 @@ const selected = (row, names) => (
 /** @param {any} user */
 const sinceOf = (user) => user?.createdAt && String(Number(new Date(user.createdAt)));
 
-/** The body of the response to a refused login, by the server's code.
- * @type {Record<string, {code: string, message: string} | undefined>} */
+/**
+ * The response body for a rejected login, by the server's error code.
+ * @type {Record<string, {code: string, message: string} | undefined>}
+ */
 const REFUSALS = {
   SESSLIMIT: { code: 'SESSION_LIMIT', message: 'You are logged in on too many devices' },
   BLOCKED: { code: 'USER_BLOCKED', message: 'Your account is blocked' },
   REVOKED: { code: 'LOGIN_REVOKED', message: 'You were logged out everywhere. Log in again' },
 };
 
-/** Better Auth knows its errors by their name. @param {any} error @returns {never} */
+/**
+ * Converts a rejected login to an APIError, which Better Auth recognizes by name.
+ * @param {any} error @returns {never}
+ */
 function explainRefusal(error) {
   const body = error instanceof CloakroomError && REFUSALS[error.code];
   if (!body) throw error;
@@ -42,7 +47,10 @@ class SessionModel {
   #rows;
   /** @type {WeakSet<object>} */
   #adapters = new WeakSet();
-  /** @type {Map<string, Promise<Row[]>>} in flight, and shared by concurrent deletions */
+  /**
+   * The session listings in flight, which concurrent deletions share.
+   * @type {Map<string, Promise<Row[]>>}
+   */
   #listings = new Map();
 
   /** @param {Rows} rows */
@@ -50,8 +58,10 @@ class SessionModel {
     this.#rows = rows;
   }
 
-  /** Changes the adapter in place, because Better Auth keeps its schema checks by its identity.
-   * @param {any} adapter */
+  /**
+   * Patches the adapter in place, because Better Auth ties its schema checks to that object.
+   * @param {any} adapter
+   */
   takeOver(adapter) {
     if (this.#adapters.has(adapter)) return adapter;
     this.#adapters.add(adapter);
@@ -75,8 +85,10 @@ class SessionModel {
       adapter.findOne({ model: 'user', where: [{ field: 'id', value }] }));
     const remove = async (/** @type {Row[]} */ found) => (
       (await Promise.all(found.map((row) => rows.delete(row)))).filter(Boolean).length);
-    /** Leaves out the sessions of deleted users. Those whose user id has been reused are ended.
-     * @param {Query} query @param {boolean} [takesReferences] @returns {Promise<Row[]>} */
+    /**
+     * Finds sessions, omitting those of deleted users. Ends sessions whose user id has been reused.
+     * @param {Query} query @param {boolean} [takesReferences] @returns {Promise<Row[]>}
+     */
     const find = async (query, takesReferences) => {
       const found = await this.#find(query, takesReferences);
       const ids = [...new Set(found.map(({ userId }) => userId))];
@@ -98,7 +110,8 @@ class SessionModel {
         const bound = { ...data, [USER_SINCE]: sinceOf(await findUser(data.userId)) };
         const retry = async (/** @type {unknown} */ error) => {
           if (!hasCode(error, 'SESSLIMIT')) throw error;
-          // `find` ends outdated rows. A row that was shortened without its token outlives its end.
+          // `find` ends outdated sessions. Remove expired ones too: the server keeps a session past
+          // its `expiresAt` if that was shortened without the token.
           const found = await find({ where: [{ field: 'userId', value: data.userId }] });
           await remove(found.filter(hasExpired));
           return rows.create(bound);
@@ -111,7 +124,8 @@ class SessionModel {
       },
       findMany: async (query) => {
         const { sortBy, offset = 0, limit = Infinity, join } = query;
-        // Better Auth reads a row in this way before it deletes it. A login has the join.
+        // Accept references only without a join: Better Auth joins when it authenticates, but not
+        // when it reads a row to delete it.
         const found = await find(query, !join);
         const sign = sortBy?.direction === 'desc' ? -1 : 1;
         const isAfter = (/** @type {Row} */ a, /** @type {Row} */ b) => (
@@ -138,7 +152,7 @@ class SessionModel {
     };
   }
 
-  /** Resolves to the changed rows. @param {Query} query */
+  /** Updates the matching sessions, and resolves to the changed rows. @param {Query} query */
   async #update({ where: given = [], update }) {
     const where = await this.#tokensAsIds(given);
     const found = await this.#find({ where }, true);
@@ -164,7 +178,10 @@ class SessionModel {
     }));
   }
 
-  /** @param {Query} query @param {boolean} takesReferences in place of tokens */
+  /**
+   * Finds the sessions that match a query.
+   * @param {Query} query @param {boolean} takesReferences accepts references as tokens
+   */
   async #find(query, takesReferences = false) {
     const where = await this.#tokensAsIds(query.where ?? []);
     const matches = matcher(where);

@@ -1,5 +1,5 @@
-// The plugin for Better Auth. It takes the model `session` from the database adapter, and lets the
-// routes that revoke sessions understand the references in lists.
+// The Better Auth plugin. It takes over the `session` model from the database adapter, and lets the
+// revocation routes accept the references that session lists contain in place of tokens.
 'use strict';
 const { unescape } = require('node:querystring');
 const { lazyClient } = require('../clients');
@@ -13,9 +13,12 @@ const { Rows, SCOPE, UNLIMITED, parseReference } = require('./rows');
 
 const REVOKING_PATHS = ['/revoke-session', '/revoke-other-sessions', '/admin/revoke-user-session'];
 
-/** For one request, lets `findSession` take a reference, but only after the caller's own session
- * has been found. These routes recognize that session by its token, so it gets its reference too.
- * @param {any} context Better Auth's, for this request */
+/**
+ * For one request, lets `findSession` take a reference, but only after the caller's own session has
+ * been found. The revocation routes recognize that session by its token, so it gets its reference
+ * too.
+ * @param {any} context Better Auth's, for this request
+ */
 function acceptReferences(context) {
   const { internalAdapter: internal } = context;
   const referToOwn = () => {
@@ -39,7 +42,10 @@ function acceptReferences(context) {
   };
 }
 
-/** Signing out needs no login, and a session's id is no secret. @param {any} context */
+/**
+ * Keeps sign-out from accepting a session reference, which is public and proves no login.
+ * @param {any} context
+ */
 function ignoreReferences(context) {
   const { internalAdapter: internal } = context;
   context.internalAdapter = {
@@ -65,9 +71,11 @@ async function isTrusted(internal, cookies, user) {
   return false;
 }
 
-/** The two-factor plugin replaces the caller's session, and creates one for a moment after the
- * password. Neither is another device, so neither may evict one or be refused.
- * @param {any} context @param {any} request */
+/**
+ * Exempts the two-factor plugin's sessions from the session limit. The plugin replaces the caller's
+ * session, and creates a temporary one after the password check. Neither is a new device.
+ * @param {any} context @param {any} request
+ */
 function exemptFromLimit(context, { path, headers }) {
   const { internalAdapter: internal } = context;
   const isExempt = async (/** @type {string} */ user) => (path.startsWith('/two-factor/')
@@ -82,11 +90,14 @@ function exemptFromLimit(context, { path, headers }) {
   };
 }
 
-/** Ties the logins and revocations of a request to its scope, also without node:http.
- * @param {any} context */
+/**
+ * Runs a request's logins and revocations in its scope, even without node:http.
+ * @param {any} context
+ */
 function enterRequest(context) {
   const outer = currentScope();
-  const revoked = outer && (outer.revoked ??= new Map()); // a hook may call another endpoint
+  // Share the outer request's revocations, because a hook may call another endpoint.
+  const revoked = outer && (outer.revoked ??= new Map());
   const scope = runningScope() ?? { ...newScope(), revoked };
   const calls = Object.entries(context.internalAdapter);
   const internal = Object.fromEntries(calls.map(([name, call]) => (
@@ -99,9 +110,12 @@ function enterRequest(context) {
   };
 }
 
-/** Makes plain text of the columns that hold a session's id, as the OAuth provider's do. As foreign
- * keys they would need a row, and have the type of the database's ids. The adapter and the
- * migrations share these objects. @param {Record<string, {fields: Record<string, any>}>} tables */
+/**
+ * Turns columns that reference a session, such as the OAuth provider's, into plain text. A foreign
+ * key would need a session row and the database's id type. The adapter and the migrations share
+ * these schema objects.
+ * @param {Record<string, {fields: Record<string, any>}>} tables
+ */
 function dropForeignKeys(tables) {
   for (const column of Object.values(tables).flatMap(({ fields }) => Object.values(fields))) {
     if (column.references?.model === 'session') delete column.references;

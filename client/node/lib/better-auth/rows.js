@@ -1,5 +1,6 @@
-// The rows of Better Auth's model `session` as sessions. Lists return only meta, so the columns are
-// meta too, except for those that Better Auth never returns: they are fields.
+// Stores the rows of Better Auth's `session` model as sessions. Columns are stored as metadata,
+// because listings return nothing else. Columns that Better Auth never returns are stored as
+// fields.
 //
 // The server keeps no tokens. So a row's id is a reference, which names its user and handle, and a
 // row in a list has that reference as its token.
@@ -14,15 +15,18 @@ const { CloakroomError, counted, hasCode, pages, record, text } = require('../li
 
 const SECONDS_MAX = 315360000;
 const DERIVED = ['id', 'token', 'userId'];
-/** @type {Record<string, string | undefined>} the plain text that lists of devices show */
+/**
+ * Maps columns to the plain-text metadata that device lists show.
+ * @type {Record<string, string | undefined>}
+ */
 const DEVICE_META = { userAgent: 'agent', ipAddress: 'ip' };
 const REFERENCE = /^ref~([\w-]{16})([\w-]+)$/;
 const TOKEN = /^[\w-]{35,38}$/;
-/** A key of a row: the `createdAt` of its user, whose id the database may reuse. */
+/** The row property that holds the user's `createdAt`, to detect a reused user id. */
 const USER_SINCE = Symbol('user since');
-/** A key of the data of a new row, which then does not count toward the session limit. */
+/** The property that exempts a new row from the session limit. */
 const UNLIMITED = Symbol('unlimited');
-/** A key of the data of a new row: the scope of the request that logs in. */
+/** The property of a new row that holds the scope of the login request. */
 const SCOPE = Symbol('scope');
 
 /** @param {string} user @param {string} handle */
@@ -34,7 +38,10 @@ function parseReference(value) {
   return handle ? { handle, user: Buffer.from(user, 'base64url').toString() } : undefined;
 }
 
-/** @param {Date} expiresAt @param {number} since unix milliseconds */
+/**
+ * Converts an expiry time to a timeout in seconds.
+ * @param {Date} expiresAt @param {number} since unix milliseconds
+ */
 const secondsUntil = (expiresAt, since) => (
   Math.min(Math.max(Math.ceil((Number(new Date(expiresAt)) - since) / 1000), 1), SECONDS_MAX));
 
@@ -64,7 +71,10 @@ class Rows {
     this.#columns = Object.entries(columns).filter(([name]) => !DERIVED.includes(name));
   }
 
-  /** The token is new, because it must be in the slot of the user. @param {Row} data */
+  /**
+   * Creates a session with a new token, because the token must hash to the user's slot.
+   * @param {Row} data
+   */
   async create(data) {
     const user = text(data.userId);
     const values = await this.#encode(data, (value, { required, defaultValue }) => (
@@ -73,7 +83,7 @@ class Rows {
     let token = newId(user);
     const limit = data[UNLIMITED] || data.impersonatedBy ? [0, 'EVICT'] : await this.#limitOf(user);
     const login = data[SCOPE] && { user, scope: data[SCOPE] };
-    if (limit) { // only CREATE has this option, and only PUT can be retried
+    if (limit) { // Only CREATE accepts MAX. PUT is preferred otherwise, because it can be retried.
       ({ token } = record(
         await this.#sessions.issue('CREATE', [user, 'MAX', ...limit, ...values], login)));
     } else {
@@ -84,19 +94,22 @@ class Rows {
     return row;
   }
 
-  /** While a user is impersonated, the limit under which only their own devices count. Otherwise,
-   * or if the server does not tell, the policy applies as it is. @param {string} user */
+  /**
+   * Returns a session limit that leaves out a user's impersonation sessions. Returns undefined, so
+   * that the policy applies, if there are none or the server refuses the query.
+   * @param {string} user
+   */
   async #limitOf(user) {
     if (!this.#columns.some(([name]) => name === 'impersonatedBy')) return undefined;
     try {
-      /** @type {[string, unknown[]]} the most recently used come first */
+      /** The user's sessions, most recently used first. @type {[string, unknown[]]} */
       const [, listed] = await this.#sessions.inNamespace('LIST', user);
       const ownRanks = listed.flatMap((reply, at) => (
         JSON.parse(record(record(reply).meta)['auth.impersonatedBy'] ?? 'null') ? [] : at + 1));
       if (ownRanks.length === listed.length) return undefined;
       const policy = record(await this.#sessions.inNamespace('POLICY'));
       const max = Number(policy.max);
-      // The server evicts from this rank on, so a device over the limit is among the evicted.
+      // The server evicts sessions from this position on, including any device over the limit.
       const rank = ownRanks[max - 1] ?? max + listed.length - ownRanks.length;
       return max ? [rank, policy['on-limit']] : undefined;
     } catch (error) {
@@ -105,13 +118,16 @@ class Rows {
     }
   }
 
-  /** Resolves to the changed row, or to undefined if it has ended.
-   * @param {string} token @param {Row} changes */
+  /**
+   * Updates a session. Resolves to the changed row, or undefined if the session has ended.
+   * @param {string} token @param {Row} changes
+   */
   async update(token, changes) {
     const found = await this.#read(token);
     if (!found) return undefined;
     const values = await this.#encodeChanges(changes);
-    const created = Date.now() - (realNow() - found.created); // by the clock that made `expiresAt`
+    // Convert to the application's clock, which produced `expiresAt`.
+    const created = Date.now() - (realNow() - found.created);
     const end = changes.expiresAt ? ['ABS', secondsUntil(changes.expiresAt, created)] : [];
     try {
       await this.#sessions.onToken('SET', token, ...values, ...end);
@@ -123,8 +139,10 @@ class Rows {
     return row ?? (hasExpired(changes) ? { ...await this.#decode(found, token), ...changes } : row);
   }
 
-  /** As `update`, for a row without its token. It is changed only while it `matches`.
-   * @param {Row} listed @param {Row} changes @param {(row: Row) => boolean} matches */
+  /**
+   * Updates a row from a listing, which has no token, provided that it still `matches`.
+   * @param {Row} listed @param {Row} changes @param {(row: Row) => boolean} matches
+   */
   async updateListed({ id }, changes, matches) {
     const values = await this.#encodeChanges(changes);
     for (;;) {
@@ -142,7 +160,7 @@ class Rows {
     }
   }
 
-  /** Whether the changes need no look at each row. @param {Row} changes */
+  /** Whether the changes can be applied in bulk, without checking each row. @param {Row} changes */
   suitsAll(changes) {
     return [...DERIVED, 'expiresAt'].every((name) => changes[name] === undefined);
   }
@@ -153,8 +171,10 @@ class Rows {
     return text(user) ? this.#sessions.updateDevices(text(user), 'ALL', ...values) : 0;
   }
 
-  /** Reads listed rows in full if lists lack one of these columns.
-   * @param {Row[]} rows @param {string[]} names */
+  /**
+   * Reads each listed session in full if a required column is missing from listings.
+   * @param {Row[]} rows @param {string[]} names
+   */
   async withColumns(rows, names) {
     const isNeeded = this.#columns.some(([name, { returned }]) => (
       returned === false && names.includes(name)));
@@ -164,7 +184,7 @@ class Rows {
     return (await Promise.all(reads)).flatMap((row) => row ?? []);
   }
 
-  /** Resolves to whether the row was there. @param {Row} row */
+  /** Deletes a session, and resolves to whether it existed. @param {Row} row */
   async delete({ id, token }) {
     const { user = '', handle = '' } = parseReference(id) ?? {};
     return token === id ? this.#sessions.endDevice(user, handle) : this.#sessions.destroy(token);
@@ -175,7 +195,7 @@ class Rows {
     return this.#sessions.endAll(text(user));
   }
 
-  /** @param {unknown} token a reference finds nothing */
+  /** Finds a session by its token. @param {unknown} token a reference finds nothing */
   async withToken(token) {
     const found = await this.#read(token);
     return found && this.#decode(found, String(token));
@@ -193,7 +213,7 @@ class Rows {
 
   /** @param {string} name @param {string[]} words @param {string} [user] */
   async #list(name, words, user) {
-    /** @type {Map<string, Row>} pages can repeat a session */
+    /** The rows by id, because a session can appear on several pages. @type {Map<string, Row>} */
     const rows = new Map();
     const page = (/** @type {string} */ cursor) => (
       this.#sessions.inNamespace(name, ...words, 'CURSOR', cursor, 'COUNT', 1000));
@@ -223,8 +243,10 @@ class Rows {
       value === undefined ? valueOf(onUpdate) : value));
   }
 
-  /** The options META and FIELDS.
-   * @param {Row} row @param {(value: any, column: any) => any} complete adds default values */
+  /**
+   * Encodes a row as the META and FIELDS options.
+   * @param {Row} row @param {(value: any, column: any) => any} complete adds default values
+   */
   async #encode(row, complete) {
     /** @type {[string[][], string[][]]} */
     const [meta, fields] = [[], []];
@@ -240,8 +262,10 @@ class Rows {
     return [...counted('META', meta), ...counted('FIELDS', fields)];
   }
 
-  /** Undefined for a session that another store has made.
-   * @param {any} found @param {string} [token] @returns {Promise<Row | undefined>} */
+  /**
+   * Decodes a session into a row. Returns undefined if another store created it.
+   * @param {any} found @param {string} [token] @returns {Promise<Row | undefined>}
+   */
   async #decode({ user, handle, meta, fields }, token) {
     const stored = { ...record(meta), ...record(fields) };
     if (!user || !stored['auth.expiresAt']) return undefined;

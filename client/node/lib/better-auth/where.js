@@ -43,8 +43,10 @@ function testOf({ field, value, operator = 'eq', mode }) {
   return (row) => row[field] !== null && holds(plain(row[field], mode), plain(value, mode));
 }
 
-/** A row must meet one of the clauses with OR, and all others.
- * @param {Clause[]} where @returns {(row: Row) => boolean} */
+/**
+ * Builds a predicate: a row must match one of the OR clauses and all other clauses.
+ * @param {Clause[]} where @returns {(row: Row) => boolean}
+ */
 function matcher(where) {
   const any = where.filter(({ connector }) => connector === 'OR').map(testOf);
   const all = where.filter(({ connector }) => connector !== 'OR').map(testOf);

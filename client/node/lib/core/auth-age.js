@@ -9,8 +9,8 @@ const { revokedAt } = require('./scope');
 /** @import { Send, Word } from '../link' */
 /** @typedef {{user: string, scope: import('./scope').Scope}} Login */
 
-const ASK_AGAIN_MS = 60000; // whether an older server has been upgraded
-// Both sides round to milliseconds, and a revocation wins a tie.
+const ASK_AGAIN_MS = 60000; // How often to check whether an old server has been upgraded.
+// Client and server both round to milliseconds, and a revocation wins a tie with a login.
 const ROUNDING_MS = 2;
 
 class AuthAge {
@@ -28,7 +28,7 @@ class AuthAge {
 
   /** @param {Login} login @param {boolean} isRetry @param {Parameters<Send>} command */
   async send({ user, scope }, isRetry, ...[key, words, recognize]) {
-    // The age must include the wait for a connection. Any reply ends that wait.
+    // Wait for the connection with a PING, so that the request's age includes that wait.
     if (isRetry || !isReady(this.#client)) {
       await this.#send(key, ['PING']).catch((error) => {
         if (!(error instanceof CloakroomError)) throw error;
@@ -44,7 +44,8 @@ class AuthAge {
         this.#isUnknownUntil = monotonicNow() + ASK_AGAIN_MS;
       }
     }
-    // TIME may come from another node, so it cannot order the login after its own revocation.
+    // Omit AUTHAT after the request's own revocation: TIME may come from another node, so it cannot
+    // order the two.
     if (start > scope.start) return send([]);
     const age = monotonicNow() - start;
     // Without TIME, only the drop-in store relies on this machine's clock.
@@ -52,7 +53,10 @@ class AuthAge {
     return send(option('AUTHAT', now && Math.floor(now - age) + ROUNDING_MS));
   }
 
-  /** Unix milliseconds, unless the account may not ask. @param {Word | undefined} key */
+  /**
+   * Returns the server's time in Unix milliseconds, or undefined if TIME is not allowed.
+   * @param {Word | undefined} key
+   */
   #serverTime(key) {
     return this.#send(key, ['TIME']).then(([seconds, micros]) => seconds * 1000 + micros / 1000,
       (error) => (hasCode(error, 'NOPERM') ? undefined : Promise.reject(error)));

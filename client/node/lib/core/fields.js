@@ -1,4 +1,4 @@
-// A session as the server has it: one field of JSON for each top-level key, and hidden fields.
+// The stored form of a session: one JSON field per top-level key, plus hidden fields.
 'use strict';
 const { realNow } = require('../clock');
 const { isOwnId } = require('../ids');
@@ -10,23 +10,24 @@ const { State, liveState } = require('./state');
 /** @typedef {Record<string, any>} Data */
 /**
  * @typedef {object} Undo
- * @property {string} tag of the id that the renewal has made
- * @property {number} until unix milliseconds, after the end of the grace
+ * @property {string} tag identifies the id that the renewal created
+ * @property {number} until when the grace period is over, in Unix milliseconds
  * @property {[string, string | null][]} fields names and earlier values
  */
 
-// Four letters of the session's newest id. Any other id that reaches the session is in its grace.
+// The field with four characters of the session's newest id. Any other id that opens the session is
+// in its grace period.
 const NEWEST = '.newest';
-// What the requests of recent renewals have overwritten: Undo[], the oldest first. An id in its
-// grace sees these values, so it gains none of the rights that came with a newer id. Version 0.2.0
-// would show a field of any other name to the application.
+// The field with the values that recent renewals overwrote, as Undo[], oldest first. An id in its
+// grace period sees these values, so it gains no privileges from a newer id. Version 0.2.0 would
+// expose a field of any other name to the application.
 const UNDO = '__proto__';
 const RESERVED = [NEWEST, UNDO];
-// The lifetime of the cookie, in the core and its adapters.
+// The field in which the core and its adapters store the cookie's lifetime.
 const LIFETIME = '.lifetime';
-// The only field of a record that its keys cannot restore, such as an array or an encrypted text.
+// The single field of a record that cannot be split by key, such as an array or encrypted text.
 const WHOLE = '.text';
-const OLD_IDS_MAX = 8; // that the server remembers
+const OLD_IDS_MAX = 8; // How many replaced ids the server remembers per session.
 
 /** @param {string} id */
 const tagOf = (id) => JSON.stringify(id.slice(3, 7));
@@ -63,10 +64,12 @@ const parseUndo = (undo = '[]') => JSON.parse(undo);
 /** @param {string} [undo] */
 const liveUndo = (undo) => parseUndo(undo).filter(({ until }) => until > realNow());
 
-/** Takes back what renewals after this id have changed.
- * @param {Fields} fields @param {string} id */
+/**
+ * Reverts the field changes of all renewals that came after the given id.
+ * @param {Fields} fields @param {string} id
+ */
 function undoLater(fields, id) {
-  // The server still accepts the id, so the last renewal's entries hold whatever our clock says.
+  // The server still accepts the old id, so hide the last renewal even if it looks expired locally.
   const all = parseUndo(fields.get(UNDO));
   const entries = all.at(-1)?.tag === fields.get(NEWEST) ? all : liveUndo(fields.get(UNDO));
   const later = entries.slice(entries.findIndex(({ tag }) => tag === tagOf(id)) + 1);
@@ -103,8 +106,11 @@ function changedNames(from, to) {
   return names;
 }
 
-/** A changed copy. @template T @param {Map<string, T>} fields
- * @param {Map<string, T | undefined>} changes */
+/**
+ * Returns a copy of the fields with the changes applied.
+ * @template T @param {Map<string, T>} fields
+ * @param {Map<string, T | undefined>} changes
+ */
 function withChanges(fields, changes) {
   const changed = new Map(fields);
   for (const [name, value] of changes) {
@@ -114,8 +120,10 @@ function withChanges(fields, changes) {
   return changed;
 }
 
-/** The value of UNDO with which old ids see these changes, or undefined if they do already.
- * @param {string | undefined} undo @param {Changes} changes */
+/**
+ * Returns an UNDO value that shows the changes to old ids, or undefined if none is needed.
+ * @param {string | undefined} undo @param {Changes} changes
+ */
 function undoWith(undo, changes) {
   const entries = parseUndo(undo);
   const outdated = entries.flatMap(({ fields }) => fields)
@@ -125,7 +133,7 @@ function undoWith(undo, changes) {
 }
 
 /**
- * The value of UNDO after a write that ids older than `tag` must not see.
+ * Builds the UNDO value that hides a write from ids older than `tag`.
  * @param {{undo?: string, fields: Fields}} before @param {string[]} names that the write changes
  * @param {string} tag @param {number} until
  */
@@ -139,7 +147,10 @@ function nextUndo({ undo, fields: from }, names, tag, until) {
   return JSON.stringify([...entries, { tag, until, fields: [...fields] }].slice(-OLD_IDS_MAX));
 }
 
-/** The options `DEL` and `FIELDS`. @param {(string | undefined)[][]} changes names and values */
+/**
+ * Builds the options `DEL` and `FIELDS`.
+ * @param {(string | undefined)[][]} changes names and values
+ */
 function changeOptions(changes) {
   const deleted = changes.filter(([, json]) => json === undefined).map(([name]) => String(name));
   const written = /** @type {string[][]} */ (changes.filter(([, json]) => json !== undefined));

@@ -7,11 +7,14 @@ const { WHOLE, changedNames, withChanges } = require('./fields');
 
 class MissedChanges {
   #user = '';
-  /** @type {Map<string, {known?: string, current?: string}>} by field */
+  /** The missed changes, by field name. @type {Map<string, {known?: string, current?: string}>} */
   #changes = new Map();
 
-  /** @param {{user: string, fields: Fields}} known to the request
-   * @param {{user: string, fields: Fields}} [current] the same session on the server */
+  /**
+   * Records how the server's session differs from the request's copy.
+   * @param {{user: string, fields: Fields}} known to the request
+   * @param {{user: string, fields: Fields}} [current] the same session on the server
+   */
   note(known, current) {
     if (!known.user || known.user !== current?.user || current.fields.has(WHOLE)) return;
     if (known.user !== this.#user) this.forget();
@@ -22,13 +25,19 @@ class MissedChanges {
     }
   }
 
-  /** @param {Iterable<string>} names of fields whose current values the request has learned */
+  /**
+   * Drops missed changes.
+   * @param {Iterable<string>} names of fields whose current values the request has learned
+   */
   forget(names = this.#changes.keys()) {
     for (const name of names) this.#changes.delete(name);
   }
 
-  /** The fields to send in place of the request's. @param {string} user @param {Fields} fields
-   * @param {Fields} [stored] what the request has stored for this login, unless that is new */
+  /**
+   * Returns the request's fields, with stale values replaced by the changes that it missed.
+   * @param {string} user @param {Fields} fields
+   * @param {Fields} [stored] what the request has stored for this login, unless that is new
+   */
   applyTo(user, fields, stored) {
     if (user !== this.#user) return fields;
     const outdated = [...this.#changes].filter(([name, { known }]) => fields.get(name) === known

@@ -6,7 +6,7 @@ const { channel } = require('node:diagnostics_channel');
 const { monotonicNow } = require('../clock');
 
 /**
- * @typedef {object} Scope Its times are those of `monotonicNow`.
+ * @typedef {object} Scope A request's context. Times come from `monotonicNow`.
  * @property {number} start
  * @property {Map<string, number>} [revoked] when it last revoked each namespace or user
  * @property {Scope} [outer] whose revocations count as its own
@@ -16,7 +16,7 @@ const { monotonicNow } = require('../clock');
  */
 
 const SCOPE = Symbol.for('cloakroom-session scope');
-const REVOCATIONS_MAX = 10000; // that one scope remembers
+const REVOCATIONS_MAX = 10000; // How many revocations one scope remembers.
 
 const requests = channel('http.server.request.start');
 /** Bundlers and Jest load this file many times, and all copies get the same channel.
@@ -33,19 +33,22 @@ const scopeOf = (req, res) => (req[SCOPE] ??= { start: monotonicNow(), req, res 
 
 const currentScope = () => context.getStore();
 
-/** Pools and timers can carry the context of a request beyond its end. */
+/** Returns the scope of a running request. Pools and timers can keep a finished one alive. */
 function runningScope() {
   const scope = currentScope();
   return scope?.res && !scope.res.headersSent ? scope : undefined;
 }
 
-/** For a caller that shows no request. Outside of requests, all code counts as one caller. */
+/** Returns the scope for a call without a request. All code outside of requests is one caller. */
 const callerScope = () => runningScope() ?? newScope(currentScope() ?? outside);
 
 /** @template T @param {Scope} scope @param {() => T} work */
 const runIn = (scope, work) => context.run(scope, work);
 
-/** As `runIn`, for the rest of the caller's work. @param {Scope} scope */
+/**
+ * Makes `scope` the current scope for the rest of the caller's asynchronous work.
+ * @param {Scope} scope
+ */
 function enterScope(scope) {
   if (currentScope() !== scope) context.enterWith(scope);
   return scope;
@@ -59,9 +62,12 @@ function trackRequests() {
     context.enterWith(scopeOf(request, response))));
 }
 
-/** Notes a revocation for the caller's later logins. After an error it may have taken effect too.
+/**
+ * Records the caller's own revocation, so that it does not reject the caller's later logins. A
+ * failed revocation is recorded too, because it may have taken effect.
  * @template T @param {Promise<T>} revoking @param {string} namespace
- * @param {string} user empty for all @param {Scope} scope */
+ * @param {string} user empty for all @param {Scope} scope
+ */
 function asOwnRevocation(revoking, namespace, user, scope = currentScope() ?? outside) {
   return revoking.finally(() => {
     const [revoked, key] = [scope.revoked ??= new Map(), `${namespace}\0${user}`];

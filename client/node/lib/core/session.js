@@ -17,23 +17,29 @@ const {
 /** @import { Sessions } from './sessions' */
 /** @import { Stored } from './state' */
 
-const CLOCK_SKEW_MS = 60000; // between workers
+const CLOCK_SKEW_MS = 60000; // The tolerated clock difference between workers.
 const COOKIE_IN_TRANSIT_MS = 30000;
 
 class Session {
-  /** @type {() => import('../../core').Meta} what the list of devices shows */
+  /** Returns the metadata for the device list. @type {() => import('../../core').Meta} */
   meta = () => ({});
-  /** Whether the next commit must write the meta. */
+  /** Whether the next commit must write the device metadata. */
   lacksMeta = false;
-  /** Up to when an id that this request has renewed may be in its grace; else 0. */
+  /** The latest end of the grace period after this request's renewal, or 0 without a renewal. */
   graceUntil = 0;
-  /** Whether a socket or a stream holds the session, and so outlives its id. */
+  /** Whether a socket or stream holds the session, and may keep it past an id renewal. */
   isHeld = false;
-  /** @type {{id: string, agoMs: number} | undefined} a cookie's id that a newer one has replaced */
+  /**
+   * The cookie's id, if a newer id has replaced it.
+   * @type {{id: string, agoMs: number} | undefined}
+   */
   replaced;
-  /** @type {import('../device').Device | undefined} learns of logins and logouts */
+  /**
+   * The device binding, which is notified of logins and logouts.
+   * @type {import('../device').Device | undefined}
+   */
   device;
-  /** @type {import('./scope').Scope | undefined} of the request, which a login needs */
+  /** The request's scope, which a login needs. @type {import('./scope').Scope | undefined} */
   scope;
   /** The id of the request's cookie, if that is bound to another device. */
   refusedId = '';
@@ -43,11 +49,11 @@ class Session {
   constructor(sessions, stored = nothing()) {
     this.sessions = sessions;
     this.stored = stored;
-    /** What `commit`, `login`, `logout` and `renew` store. */
+    /** The data that `commit`, `login`, `logout` and `renew` store. */
     this.data = decode(stored.fields);
   }
 
-  /** Makes this the session of a request. @param {import('./scope').Scope} scope */
+  /** Attaches this session to a request's scope. @param {import('./scope').Scope} scope */
   join(scope) {
     this.scope = scope;
     scope.session = this;
@@ -85,9 +91,11 @@ class Session {
     return Number(this.replaced?.agoMs) < COOKIE_IN_TRANSIT_MS;
   }
 
-  /** Makes this the session of a socket, and asks the server for its login. Fails with REPLACED if
-   * the id no longer reaches it.
-   * @param {...string} options @returns {Promise<Record<string, any>>} empty if it has ended */
+  /**
+   * Marks the session as held by a socket, and fetches its login. Fails with REPLACED if the id no
+   * longer opens the session.
+   * @param {...string} options @returns {Promise<Record<string, any>>} empty if it has ended
+   */
   async hold(id = this.id, ...options) {
     this.isHeld = true;
     const found = record(await this.sessions.follow('GET', id, 'NODATA', 'NOTOUCH', ...options));
@@ -95,21 +103,21 @@ class Session {
     return found;
   }
 
-  /** Makes this the session of a socket. Asks for the handle only if that is needed. */
+  /** Marks the session as held by a socket, and returns its handle, fetching it if needed. */
   async holdHandle() {
     this.isHeld = true;
     if (this.user && !this.stored.handle) await this.hold();
     return this.stored.handle;
   }
 
-  /** Lets the server count the cookie as reuse, once the request is known to be no socket. */
+  /** Reports a replaced cookie as token reuse, once the request is known not to be a socket. */
   async reportReuse() {
     const id = this.replaced?.id;
     this.replaced = undefined;
     if (id) await this.sessions.read(id);
   }
 
-  /** Reads the session again. Fails with NOSESSION if it has ended or is out of reach. */
+  /** Reads the session again. Fails with NOSESSION if the id no longer opens it. */
   async reload() {
     const stored = await this.read();
     if (!stored) throw new CloakroomError('NOSESSION the session has ended');
@@ -118,16 +126,20 @@ class Session {
     this.missed.forget();
   }
 
-  /** Looks for the changes of others, before the data may be copied to another session. Resolves to
-   * whether the login lasts. */
+  /**
+   * Records concurrent changes before the data are copied to another session. Resolves to whether
+   * the user is still logged in.
+   */
   async noteMissed() {
     const found = this.user ? await this.read('socket') : undefined;
     this.missed.note(this.stored, found);
     return found?.user === this.user;
   }
 
-  /** Adopts changes that the server has already.
-   * @param {Changes} changes @param {...Data} copies of the data, which get them too */
+  /**
+   * Applies changes that are already stored on the server.
+   * @param {Changes} changes @param {...Data} copies of the data, which get them too
+   */
   adopt(changes, ...copies) {
     this.stored.fields = withChanges(this.stored.fields, changes);
     this.missed.forget(changes.keys());
@@ -139,7 +151,7 @@ class Session {
     return changedNames(this.stored.fields, encode(data));
   }
 
-  /** A copy of what is stored. */
+  /** Returns a copy of the stored session data. */
   storedData() {
     return decode(this.stored.fields);
   }
@@ -153,7 +165,7 @@ class Session {
   /** Stores the changes. Fails with NOSESSION if the session has ended.
    * @param {string} [id] for a session that has none */
   async commit(id) {
-    // A refused request that cannot set the guest cookie stores nothing.
+    // A request from the wrong device stores nothing unless it can set the guest cookie.
     if (this.isRefused && !this.id && (!this.device || (this.isHeld && !id))) {
       return void (this.stored.fields = encode(this.data));
     }
@@ -171,7 +183,7 @@ class Session {
     try {
       await this.#login(user, id, options);
     } catch (error) {
-      // The session whose key the browser has lost must not keep its owner out.
+      // A bound session whose key was lost must not lock its owner out via the session limit.
       const { refusedId, sessions } = this;
       const mayBeInTheWay = refusedId && hasCode(error, 'SESSLIMIT');
       if (!mayBeInTheWay || await sessions.userOf(refusedId) !== user) throw error;
@@ -182,7 +194,8 @@ class Session {
         this.refusedId = '';
         this.device?.endGuest();
       }
-      if (this.id === id) await this.device?.offer(id); // a login can stand despite an error
+      // The login may have succeeded despite an error.
+      if (this.id === id) await this.device?.offer(id);
     }
   }
 
@@ -190,14 +203,15 @@ class Session {
   async #login(user, id, options) {
     if (this.id && (!this.user || this.user === user)) {
       const rotation = update(this, user, id, ['USER', user, ...options]);
-      // This may be no password check, so it must not trade a bound session for an unbound one.
+      // A login may come without a password check, so never replace a bound session with an unbound
+      // one.
       if (this.user && this.device?.cookie) return void await rotation;
       if (await this.#ifLive(rotation)) return;
       await this.noteMissed();
-      // An id in its grace cannot log in, and its session must not stay as a second device.
+      // A superseded id cannot log in. End its session, or it would remain as a second device.
       if (this.user) await this.end();
     }
-    // Another user's session ends last, so that a refused login leaves it alone.
+    // End the previous user's session last, so that a rejected login leaves it intact.
     const replaced = this.user && this.user !== user && this.id;
     try {
       await this.#create(user, id);
@@ -206,7 +220,7 @@ class Session {
     }
   }
 
-  /** As `login` for the present user, but fails with NOSESSION if the session has ended. */
+  /** Logs the current user in again. Fails with NOSESSION if the session has ended. */
   reauth(id = newId(this.user)) {
     return update(this, this.user, id, ['USER', this.user]);
   }
@@ -217,15 +231,18 @@ class Session {
     await this.logOutDevice();
     if (await this.#ifLive(update(this, '', this.id, ['LOGOUT']))) return;
     const found = await this.read();
-    if (found && !found.user) { // by another request, or by this command before it was repeated
+    // Another request, or an earlier attempt of this command, has already logged out.
+    if (found && !found.user) {
       this.stored = { ...found, fields: this.stored.fields };
       return this.commit();
     }
-    await this.end(); // also reaches a session that was renewed meanwhile
+    await this.end(); // Ends the session even if it was renewed meanwhile.
     Object.assign(this.stored, { user: '', fields: encode(this.data) });
   }
 
-  /** Replaces the id, unless another request has just done so. A user's old id has a grace. */
+  /**
+   * Replaces the id, unless another request has just done so. A user's old id gets a grace period.
+   */
   async renew(id = newId(this.user || this.id)) {
     if (!this.id) return this.commit(id);
     const grace = this.user ? this.sessions.graceMs : 0;
@@ -248,7 +265,7 @@ class Session {
     return this.discard();
   }
 
-  /** The part of a logout that concerns a binding. It ends a refused session. */
+  /** Deletes the device cookie at logout, and ends a session that failed the device check. */
   async logOutDevice() {
     this.device?.deleteCookie();
     if (this.refusedId) await this.sessions.destroy(this.refusedId, this.isHeld);
@@ -256,7 +273,7 @@ class Session {
     this.device?.endGuest();
   }
 
-  /** As `destroy`, but it is no logout of a refused session. */
+  /** Ends the session, but unlike `destroy` keeps one that failed the device check. */
   async discard() {
     const wasLive = Boolean(this.id) && await this.end();
     this.stored = nothing();
@@ -264,7 +281,7 @@ class Session {
     return wasLive;
   }
 
-  /** Restarts the idle time. @param {string} id */
+  /** Restarts the session's idle timeout. @param {string} id */
   async touch(id = this.id) {
     await this.onToken('TOUCH', id, ...option('IDLE', secondsOf(this) || undefined));
   }
@@ -294,13 +311,15 @@ class Session {
     return value;
   }
 
-  /** Finds out whether the browser may get this id. A failure only withholds the cookie. */
+  /** Checks that the id is still the newest. If the check fails, no cookie is sent. */
   confirmId() {
     return checkNewest(this).catch(() => { this.stored.state = State.SUPERSEDED; });
   }
 
-  /** Stores a session of another library, unless that was done before.
-   * @param {string} user @param {string} id @param {number} authAt */
+  /**
+   * Migrates a session from another library, unless it has already migrated.
+   * @param {string} user @param {string} id @param {number} authAt
+   */
   async takeOver(user, id, authAt) {
     try {
       await put(this, user, id, ['AUTHAT', authAt]);
@@ -315,24 +334,30 @@ class Session {
     return this.sessions[this.isHeld ? 'follow' : 'onToken'](name, id, ...words);
   }
 
-  /** @param {import('./sessions').Purpose} purpose unless a socket holds the session */
+  /**
+   * Reads the stored session, if its id still opens it.
+   * @param {import('./sessions').Purpose} purpose unless a socket holds the session
+   */
   async read(purpose = 'page') {
     return this.sessions.read(this.id, this.isHeld ? 'reload' : purpose).catch((error) => (
       hasCode(error, 'REPLACED') ? undefined : Promise.reject(error)));
   }
 
-  /** As `destroy`, but this object keeps the id and the data. */
+  /** Ends the session on the server, but keeps the id and the data in this object. */
   async end() {
     const { id, user, isHeld } = this;
     if (await this.sessions.destroy(id, isHeld)) return true;
     if (!isHeld) return false;
-    // Without a handle, this fails if the session lives on under an id that is out of reach.
+    // Fetching the handle fails if the session continues under an id that cannot be followed.
     if (!this.stored.handle) await this.hold(id);
     const { handle } = this.stored;
     return handle && user ? this.sessions.logOutHandle(user, handle) : false;
   }
 
-  /** Whether a write has found the session. @param {Promise<void>} write */
+  /**
+   * Waits for a write, and resolves to false if the session had ended.
+   * @param {Promise<void>} write
+   */
   #ifLive(write) {
     return write.then(() => true, (error) => (
       hasCode(error, 'NOSESSION') ? false : Promise.reject(error)));
@@ -342,7 +367,7 @@ class Session {
   async #create(user, id) {
     const leftMs = await put(this, user, id, metaOption(this));
     await outlastCookie(this, leftMs);
-    await this.commit(); // sends nothing, unless the id existed with other data
+    await this.commit(); // The commit sends nothing, unless the id already had other data.
   }
 }
 

@@ -1,4 +1,4 @@
-// The sessions of one namespace, without a framework. Nothing about a request is kept here.
+// The sessions of one namespace, without a framework. It keeps no per-request state.
 'use strict';
 const { monotonicNow, sleep } = require('../clock');
 const { idsOf, tokenOf } = require('../ids');
@@ -62,7 +62,10 @@ function endedOf(reply) {
   return { ...loginOf(reply, 'ended'), user, reason, by };
 }
 
-/** Says what READ and UPDATE need. @param {unknown} cause @returns {never} */
+/**
+ * Explains which version or permissions SESSION.READ and SESSION.UPDATE need.
+ * @param {unknown} cause @returns {never}
+ */
 function explainUnavailable(cause) {
   const isUnavailable = cause instanceof CloakroomError
     && /^NOPERM|unknown command|needs version/.test(cause.message);
@@ -76,7 +79,7 @@ class Sessions {
   #send;
   #namespace;
   #authAge;
-  /** @type {Options['warn']} unset after the warning */
+  /** The warning callback, which is cleared after its first use. @type {Options['warn']} */
   #warn;
   #lacksSocketOptionsUntil = 0;
 
@@ -93,14 +96,16 @@ class Sessions {
     trackRequests();
   }
 
-  /** An empty session. It gets its id when it is stored. */
+  /** Returns an empty session. It gets its id when it is stored. */
   blank() {
     return new Session(this);
   }
 
-  /** The session of a cookie. An unknown id gives a blank one.
+  /**
+   * Opens the session of a cookie. An unknown id yields an empty session.
    * @param {string} [cookie] @param {Purpose} [purpose]
-   * @param {() => Word[]} [check] the options of GET that describe the request's device */
+   * @param {() => Word[]} [check] the options of GET that describe the request's device
+   */
   async open(cookie, purpose, check) {
     let stored;
     /** @type {Session['replaced']} */
@@ -119,23 +124,30 @@ class Sessions {
     return session;
   }
 
-  /** As `open`, for the cookie of a guest session. It never opens a user's session.
-   * @param {string} [cookie] @param {Purpose} [purpose] */
+  /**
+   * Opens the session of a guest cookie, but never a logged-in session.
+   * @param {string} [cookie] @param {Purpose} [purpose]
+   */
   async openGuest(cookie, purpose) {
     const session = await this.open(cookie, purpose, () => ['DEVICE', '']);
     return session.id && !session.user ? session : this.blank();
   }
 
-  /** The user of an id, whatever the device. @param {string} id
-   * @returns {Promise<string | undefined>} */
+  /**
+   * Returns the user of a session id, without checking the device binding.
+   * @param {string} id
+   * @returns {Promise<string | undefined>}
+   */
   async userOf(id) {
     const reply = await this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE')
       .catch((error) => (hasCode(error, 'REPLACED') ? null : Promise.reject(error)));
     return record(reply).user;
   }
 
-  /** Unless it is for a page, fails with REPLACED if the session has another id by now.
-   * @param {string} id @param {Purpose} purpose @param {Word[]} check */
+  /**
+   * Reads a session. Except for page requests, fails with REPLACED if the id was replaced.
+   * @param {string} id @param {Purpose} purpose @param {Word[]} check
+   */
   read(id, purpose = 'page', check = []) {
     const token = tokenOf(id);
     const options = READ_OPTIONS[purpose];
@@ -154,7 +166,7 @@ class Sessions {
     });
   }
 
-  /** Resolves to whether the id had a session. @param {string} id */
+  /** Ends a session, and resolves to whether it existed. @param {string} id */
   async destroy(id, isHeld = false) {
     await this.retire?.(id);
     return Number(await (isHeld ? this.follow('DESTROY', id) : this.onToken('DESTROY', id))) > 0;
@@ -178,7 +190,10 @@ class Sessions {
     return reply ? record(reply) : undefined;
   }
 
-  /** Resolves to the number of changed sessions. @param {string} user @param {...Word} words */
+  /**
+   * Sends SESSION.UPDATE, and resolves to the number of changed sessions.
+   * @param {string} user @param {...Word} words
+   */
   updateDevices(user, ...words) {
     return this.inNamespace('UPDATE', user, ...words).then(Number, explainUnavailable);
   }
@@ -188,18 +203,24 @@ class Sessions {
     return user !== '' && Number(await this.inNamespace('REVOKE', user, 'HANDLE', 1, handle)) > 0;
   }
 
-  /** As `endDevice`, for an ordinary logout, which does not wait for fsync.
-   * @param {string} user @param {string} handle */
+  /**
+   * Logs out one session by its handle. Unlike `endDevice`, it does not wait for fsync.
+   * @param {string} user @param {string} handle
+   */
   logOutHandle(user, handle) {
     return this.#orOnOlderServer(
       async () => Number(await this.inNamespace('REVOKE', user, 'HANDLE', 1, handle, 'NOSYNC')) > 0,
       () => this.endDevice(user, handle));
   }
 
-  /** @param {string} user @param {string} [exceptId] @param {Scope} [scope] of the caller */
+  /**
+   * Logs the user out everywhere.
+   * @param {string} user @param {string} [exceptId] @param {Scope} [scope] of the caller
+   */
   async endAll(user, exceptId, scope) {
     if (!user) return 0;
-    // After a call by name, the request still has its data, and a login copies them.
+    // If the call names the request's own user, a later login copies the request's data, so record
+    // concurrent changes first.
     const own = scope ? undefined : currentScope()?.session;
     if (own?.user === user) await own.noteMissed();
     const except = option('EXCEPT', exceptId && tokenOf(exceptId));
@@ -212,8 +233,10 @@ class Sessions {
     await asOwnRevocation(this.inNamespace('REVOKEALL'), this.#namespace, '', scope);
   }
 
-  /** As `endAll`, for a socket, whose id may be outdated.
-   * @param {string} user @param {string} handle @param {string} id */
+  /**
+   * Ends all of the user's sessions but one. Takes a handle, as a socket's id may be outdated.
+   * @param {string} user @param {string} handle @param {string} id
+   */
   endAllButHandle(user, handle, id) {
     return this.#orOnOlderServer(
       () => this.inNamespace('REVOKE', user, 'ALL', 'EXCEPTHANDLE', handle).then(Number),
@@ -241,20 +264,29 @@ class Sessions {
     this.#warn = undefined;
   }
 
-  /** A command that begins with the namespace. @param {string} name @param {...Word} words */
+  /**
+   * Sends a command whose first argument is the namespace.
+   * @param {string} name @param {...Word} words
+   */
   inNamespace(name, ...words) {
     return this.#call(name, words[0], [this.#namespace, ...words]);
   }
 
-  /** A command that may log a user in. @param {'CREATE' | 'PUT' | 'ROTATE'} name
-   * @param {Word[]} words without the namespace @param {Login} [login] */
+  /**
+   * Sends a command that may log a user in.
+   * @param {'CREATE' | 'PUT' | 'ROTATE'} name
+   * @param {Word[]} words without the namespace @param {Login} [login]
+   */
   issue(name, words, login) {
     const all = name === 'ROTATE' ? [...words, 'NS', this.#namespace] : [this.#namespace, ...words];
     return this.#call(name, words[0], all, undefined, login);
   }
 
-  /** LOAD or SAVE, whose replies begin with the id. @param {string} name @param {string} id
-   * @param {Word[]} words @param {Login} [login] */
+  /**
+   * Sends SESSION.LOAD or SESSION.SAVE, whose replies begin with the session id.
+   * @param {string} name @param {string} id
+   * @param {Word[]} words @param {Login} [login]
+   */
   onId(name, id, words = [], login = undefined) {
     return this.#call(name, id, [this.#namespace, id, ...words], (reply) => {
       if (!Array.isArray(reply)) return undefined;
@@ -262,22 +294,30 @@ class Sessions {
     }, login);
   }
 
-  /** A command that begins with a token. @param {string} name @param {string} id
-   * @param {...Word} words */
+  /**
+   * Sends a command whose first argument is a token.
+   * @param {string} name @param {string} id
+   * @param {...Word} words
+   */
   onToken(name, id, ...words) {
     const token = tokenOf(id);
     return this.#call(name, token, [token, ...words, 'NS', this.#namespace]);
   }
 
-  /** As `onToken`, for a socket: the id also works after renewals, and never counts as reuse.
-   * @param {string} name @param {string} id @param {...Word} words */
+  /**
+   * Sends a socket's command with FOLLOW, so that a renewed id works and is not counted as reuse.
+   * @param {string} name @param {string} id @param {...Word} words
+   */
   follow(name, id, ...words) {
     return this.#orOnOlderServer(
       () => this.onToken(name, id, ...words, 'FOLLOW'), () => this.onToken(name, id, ...words));
   }
 
-  /** @template T @param {() => Promise<T>} call with an option for sockets
-   * @param {() => Promise<T>} fallback */
+  /**
+   * Runs `call`, or `fallback` if the server is too old for it.
+   * @template T @param {() => Promise<T>} call with an option for sockets
+   * @param {() => Promise<T>} fallback
+   */
   #orOnOlderServer(call, fallback) {
     if (monotonicNow() < this.#lacksSocketOptionsUntil) return fallback();
     return call().catch((error) => {

@@ -2,7 +2,7 @@
 'use strict';
 
 const State = Object.freeze({
-  /** Not stored yet. */
+  /** The session is not stored yet. */
   NEW: 'new',
   ANONYMOUS: 'anonymous',
   LOGGED_IN: 'logged_in',

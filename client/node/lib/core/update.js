@@ -71,9 +71,11 @@ async function* sessionsOf(sessions, user) {
   }
 }
 
-/** Encodes the values, and fails unless they suit this session.
+/**
+ * Encodes the new values, and throws if they cannot be applied to the session.
  * @param {Format} format @param {string} user @param {Map<string, unknown>} values
- * @param {Fields} [fields] missing if the user has no session @returns {Promise<Changes>} */
+ * @param {Fields} [fields] missing if the user has no session @returns {Promise<Changes>}
+ */
 async function changesFor({ userOf, codec = { encode, decode } }, user, values, fields) {
   if (fields?.has(WHOLE)) throw storedWhole();
   for (const name of HIDDEN) fields?.delete(name);
@@ -92,9 +94,11 @@ async function changesFor({ userOf, codec = { encode, decode } }, user, values, 
   return new Map([...values.keys()].map((name) => [name, encoded.get(name)]));
 }
 
-/** Gives the changes to the old ids of a session, which see earlier values during their grace.
+/**
+ * Applies the changes to the earlier values that superseded ids see in their grace period.
  * @param {Sessions} sessions @param {Record<string, any> | undefined} found
- * @param {Changes} changes */
+ * @param {Changes} changes
+ */
 async function updateOldIds(sessions, found, changes) {
   while (found) {
     const { user, handle, version, fields } = found;
@@ -132,8 +136,10 @@ async function updateAll(sessions, format, user, set = {}, remove = []) {
   return { count, changes };
 }
 
-/** Shows the changes to the request that has made them.
- * @param {Data} data @param {Changes} changes @param {Data} updated has the decoded values */
+/**
+ * Applies the changes to the calling request's own data.
+ * @param {Data} data @param {Changes} changes @param {Data} updated has the decoded values
+ */
 function showChanges(data, changes, updated) {
   for (const [key, json] of changes) {
     if (json === undefined) delete data[key];

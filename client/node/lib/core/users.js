@@ -1,12 +1,15 @@
-// Finds out whom the data of a session name as its user.
+// Determines a session's user from its data.
 'use strict';
 const { text } = require('../link');
 
 /** @import { Data } from './fields' */
 /** @import { Session } from './session' */
-/** @typedef {(data: Data) => string} UserOf empty for an anonymous session */
+/**
+ * @typedef {(data: Data) => string} UserOf Returns the user id, which is empty for an anonymous
+ *     session
+ */
 
-/** The id in what Passport's serializer has returned. @param {any} user */
+/** Extracts the user id from the result of Passport's serializer. @param {any} user */
 function passportId(user) {
   if (typeof user !== 'object' || user === null) return user;
   const id = user.id ?? user._id ?? user.sub ?? user.username ?? user.email;
@@ -38,8 +41,10 @@ function userFinder(find) {
   };
 }
 
-/** The keys without which `data` name nobody but `user`.
- * @param {Data} data @param {UserOf} userOf @param {string} user */
+/**
+ * Returns the keys of `data` that identify someone other than `user`.
+ * @param {Data} data @param {UserOf} userOf @param {string} user
+ */
 function keysOfOtherUser(data, userOf, user) {
   const namesOther = (/** @type {Data} */ part) => ![user, ''].includes(userOf(part));
   if (!namesOther(data)) return [];
@@ -64,7 +69,7 @@ function userOrNobody(find, data) {
 }
 
 /**
- * The first of `keys` whose change gives the store or Passport another user.
+ * Returns the first of `keys` whose change would switch the user of the store or Passport.
  * @param {((data: Data) => unknown) | undefined} userOf @param {string} user @param {string[]} keys
  * @param {Data | undefined} before without it, a key that `userOf` reads must name `user`
  * @param {Data} after

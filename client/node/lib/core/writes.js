@@ -1,4 +1,4 @@
-// The commands that store a request's session. Each leaves what it has learned in `session.stored`.
+// The commands that save a request's session. Each updates `session.stored` from its reply.
 'use strict';
 const { realNow } = require('../clock');
 const { isOwnId, tokenOf } = require('../ids');
@@ -15,14 +15,17 @@ const { State, liveState } = require('./state');
 
 const SECONDS_MAX = 315360000;
 const UNDO_CONFLICTS_MAX = 8;
-// After these errors, a command has had no effect.
+// The error codes which guarantee that a command had no effect.
 const REFUSALS = ['NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED', 'QUOTA', 'TOOBIG', 'EXISTS'];
 
 /** @param {Session} session @param {string} user */
 const loginOf = ({ scope }, user) => (user && scope ? { user, scope } : undefined);
 
-/** @param {Session} session @param {string} user @param {string} id @param {Word[]} options
- * @returns {Promise<number>} the milliseconds that the session has left, or 0 if unknown */
+/**
+ * Creates the session on the server.
+ * @param {Session} session @param {string} user @param {string} id @param {Word[]} options
+ * @returns {Promise<number>} the milliseconds that the session has left, or 0 if unknown
+ */
 async function put(session, user, id, options) {
   const fields = encode(session.data);
   const sent = session.missed.applyTo(user, fields);
@@ -41,8 +44,10 @@ async function put(session, user, id, options) {
   return deadline - began;
 }
 
-/** Stores the changes in one command, with which the session gets this user and id.
- * @param {Session} session @param {string} user @param {string} id @param {Word[]} options */
+/**
+ * Saves the changes, the user and the id in one command.
+ * @param {Session} session @param {string} user @param {string} id @param {Word[]} options
+ */
 async function update(session, user, id, options) {
   const old = session.stored;
   const isRotation = id !== old.id;
@@ -72,7 +77,8 @@ async function update(session, user, id, options) {
     .catch((error) => (isRotation ? recover(session, id, error) : Promise.reject(error)));
   const { version, deadline = began } = isRotation ? record(reply) : { version: reply };
   const unconfirmedId = isRotation ? undefined : old.unconfirmedId;
-  const staleState = isLoginOrLogout ? State.ENDED : State.SUPERSEDED; // a logout ends the grace
+  // A logout ends the grace period.
+  const staleState = isLoginOrLogout ? State.ENDED : State.SUPERSEDED;
   session.stored = {
     state: session.isStale && !isRotation ? staleState : liveState(user, unconfirmedId),
     id, user, version: Number(version), fields, newest: newestIn(old), undo, unconfirmedId,
@@ -85,8 +91,8 @@ async function update(session, user, id, options) {
 }
 
 /**
- * UNDO holds copies of stored values, which `updateAllDevices` may have changed. So it is written
- * only to the version from which it was made, unless the session is too busy for that.
+ * Writes changes along with UNDO. That field holds copies of values which `updateAllDevices` may
+ * change, so the write is conditional on the version, unless it conflicts too often.
  * @param {Session} session @param {Command} command
  * @param {(string | undefined)[][]} changes
  * @param {(base: Stored) => string | undefined} undoAfter
@@ -106,13 +112,14 @@ async function writeWithUndo(session, command, changes, undoAfter) {
     const found = await session.read('socket');
     session.missed.note(session.stored, found);
     if (found?.user === session.user) base = found;
-    else triesLeft = 0; // the write reports that the login has ended
+    else triesLeft = 0; // The next write will report that the login has ended.
   }
 }
 
 /**
- * A session that has had a logout demands a version, and refuses one from before the logout.
- * Other sessions get no version, so that writes to different fields do not conflict.
+ * Sends a write, adding IFVER only on demand. After a logout, the server requires a version and
+ * rejects one from before the logout. Other writes omit it, so that changes to different fields do
+ * not conflict.
  * @param {Session} session @param {Command} command @param {Word[]} words
  */
 function write(session, command, words) {
@@ -129,8 +136,10 @@ function failWrite(session, cause) {
   throw new CloakroomError('NOSESSION the session has ended', { cause });
 }
 
-/** A command can fail although it has made its id, as with NOREPLICAS. The browser needs that id.
- * @param {Session} session @param {string} id @param {unknown} error @returns {Promise<never>} */
+/**
+ * Recovers the new id for the browser if a command failed after taking effect, as with NOREPLICAS.
+ * @param {Session} session @param {string} id @param {unknown} error @returns {Promise<never>}
+ */
 async function recover(session, id, error) {
   if (!hasCode(error, ...REFUSALS)) {
     const state = session.isStale ? session.stored.state : State.UNKNOWN;
@@ -140,8 +149,11 @@ async function recover(session, id, error) {
   throw error;
 }
 
-/** The version protects the entry of a concurrent renewal. A later write tries again.
- * @param {Session} session */
+/**
+ * Deletes an expired UNDO field. IFVER protects a concurrent renewal's entry, and a later write
+ * retries after a conflict.
+ * @param {Session} session
+ */
 async function dropExpiredUndo(session) {
   const { id, undo, version } = session.stored;
   if (!undo || liveUndo(undo).length) return;
@@ -166,18 +178,22 @@ function secondsOf(session, data = session.data) {
   return Math.min(session.sessions.lifetime?.(data) ?? 0, SECONDS_MAX);
 }
 
-/** A page that only reads can prolong the cookie, but cannot move the absolute end. So an
- * anonymous session gets the latest possible one.
- * @param {Session} session @param {string} user @param {boolean} withIdle */
+/**
+ * Builds the timeout options. A read-only page can extend the cookie but not the absolute timeout,
+ * so an anonymous session gets the maximum.
+ * @param {Session} session @param {string} user @param {boolean} withIdle
+ */
 function lifetimeOptions(session, user, withIdle) {
   const seconds = secondsOf(session);
   if (!seconds) return [];
   return [...(withIdle ? ['IDLE', seconds] : []), ...(user ? [] : ['ABS', SECONDS_MAX])];
 }
 
-/** Moves the absolute end of a login if it comes before that of the cookie.
+/**
+ * Extends a login's absolute timeout if it would expire before the cookie.
  * @param {Session} session
- * @param {number} leftMs by our clock, if known. In doubt the server's clock decides. */
+ * @param {number} leftMs by our clock, if known. In doubt the server's clock decides.
+ */
 async function outlastCookie(session, leftMs = 0) {
   const seconds = secondsOf(session);
   if (!seconds || leftMs >= seconds * 1000) return;

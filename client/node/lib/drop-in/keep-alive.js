@@ -1,5 +1,5 @@
 // Keeps a session from expiring while a request prepares its response. With plain keys, the
-// request's write would create the session again, but here that is a late write.
+// request's write would create the session again, but Cloakroom drops writes to an ended session.
 'use strict';
 const { clearTimeout, monotonicNow, realNow, setTimeout } = require('../clock');
 const { record } = require('../link');
@@ -11,6 +11,7 @@ const QUIET_MS_MAX = 5000;
 const REQUEST_MS_MAX = 3600000;
 
 /**
+ * Extends the session periodically until the response is sent.
  * @param {import('./records').Records} records @param {import('./records').Read} read
  * @param {import('node:http').ServerResponse | undefined} res
  * @param {boolean} touches whether a page that only reads extends the session
@@ -28,7 +29,8 @@ function keepAlive({ sessions, followsCookie }, read, res, touches) {
       Math.max(ms, QUICK_REQUEST_MS)).unref();
   };
 
-  // It takes the place of a quick request's touch. The request's own commands report an outage.
+  // Extends the session, so that a quick request needs no touch. Errors are ignored, because the
+  // request's own commands report an outage.
   function extend() {
     read.quietUntil = monotonicNow() + Math.min(idleMs / 20, QUIET_MS_MAX);
     sessions.onId('SAVE', keyOf(id), ['IFHANDLE', String(handle)])
@@ -40,7 +42,7 @@ function keepAlive({ sessions, followsCookie }, read, res, touches) {
     .then((reply) => reply && !res.headersSent
       && later(extend, record(reply).deadline - realNow() - MARGIN_MS), () => {});
 
-  if (quietUntil > read.time) later(extend, idleMs / 2); // it was extended a moment ago
+  if (quietUntil > read.time) later(extend, idleMs / 2); // The session was just extended.
   else if (touches) extend();
   else if (expires && followsCookie) later(extend, expires - Date.now() - MARGIN_MS);
   else later(askDeadline, 0);

@@ -1,4 +1,4 @@
-// Finds the read and the request behind a call of the store, which names neither.
+// Traces a store call back to its request and its earlier read. The store API passes neither.
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
 const { currentScope, newScope, runningScope, scopeOf } = require('../core/scope');
@@ -16,21 +16,33 @@ const isObject = (value) => typeof value === 'object' && value !== null;
 /** @param {any} session @returns {any[]} */
 const hiddenIn = (session) => Object.getOwnPropertySymbols(session ?? {}).map((at) => session[at]);
 
-/** The framework's request, if this is its session. @param {any} session @returns {any} */
+/**
+ * Returns the framework's request that owns a session object, if any.
+ * @param {any} session @returns {any}
+ */
 const reqOf = (session) => [session?.req, ...hiddenIn(session)].find((value) => value?.headers);
 
-/** A caller outside of requests began with its read. @param {Read} [read] */
+/**
+ * Returns the request's scope. Outside of requests, the scope starts when the session was read.
+ * @param {Read} [read]
+ */
 const scopeFor = (read) => runningScope() ?? (read && { start: read.time, outer: currentScope() });
 
 class Origins {
   #records;
-  /** @type {WeakMap<object, Read>} by session object */
+  /** The read that produced each session object. @type {WeakMap<object, Read>} */
   #reads = new WeakMap();
-  /** @type {WeakMap<object, Read>} by each object among the values that `get` has returned */
+  /**
+   * The read that produced each object inside a session, to recognize shallow copies.
+   * @type {WeakMap<object, Read>}
+   */
   #parts = new WeakMap();
-  /** @type {WeakMap<object, Request>} by the framework's request */
+  /** The store's state for each framework request. @type {WeakMap<object, Request>} */
   #requests = new WeakMap();
-  /** @type {AsyncLocalStorage<Request>} for calls that have only an id or a user */
+  /**
+   * The current request, for calls that pass only an id or a user.
+   * @type {AsyncLocalStorage<Request>}
+   */
   #running = new AsyncLocalStorage();
 
   /** @param {Records} records */
@@ -43,14 +55,20 @@ class Origins {
     this.#reads.set(session, read);
   }
 
-  /** Ties what `get` returns, and each object in it. @param {any} session @param {Read} read */
+  /**
+   * Associates a session, and each object in it, with the read that produced it.
+   * @param {any} session @param {Read} read
+   */
   tieWithParts(session, read) {
     if (!isObject(session)) return;
     this.tie(session, read);
     for (const value of Object.values(session)) if (isObject(value)) this.#parts.set(value, read);
   }
 
-  /** The read from which a session stems, itself or as a copy. @param {any} session */
+  /**
+   * Returns the read that produced a session object, or the object that it was copied from.
+   * @param {any} session
+   */
   sourceOf(session) {
     const read = this.#reads.get(session);
     if (read || !isObject(session) || reqOf(session)) return { read, isCopy: false };
@@ -58,7 +76,10 @@ class Origins {
     return { read: part, isCopy: part !== undefined };
   }
 
-  /** Begins or continues a request of express-session. @param {any} req */
+  /**
+   * Returns the store's state for an express-session request, creating it if needed.
+   * @param {any} req
+   */
   enter(req, scope = scopeOf(req, req.res)) {
     const request = this.#requests.get(req) ?? new Request(this.#records, scope, req);
     this.#requests.set(req, request);
@@ -66,8 +87,10 @@ class Origins {
     return request;
   }
 
-  /** Gives a request of express-session its session. On a socket, each reload begins a request.
-   * @param {any} req @param {Read} read */
+  /**
+   * Records the session of an express-session request. Each socket reload counts as a new request.
+   * @param {any} req @param {Read} read
+   */
   load(req, read) {
     const isSocket = req.upgrade || !req.socket || req.res?.writableEnded;
     if (isSocket) this.#requests.delete(req);
@@ -77,8 +100,11 @@ class Origins {
     return request.remember(read);
   }
 
-  /** Begins a request of Fastify. @param {any} session as `get` returns it @param {Read} read
-   * @param {() => void} next */
+  /**
+   * Runs the rest of a Fastify request with the store's state for it.
+   * @param {any} session as `get` returns it @param {Read} read
+   * @param {() => void} next
+   */
   run(session, read, next) {
     const request = new Request(this.#records, scopeFor(read));
     request.lastUser = request.remember(read).user;
@@ -86,8 +112,11 @@ class Origins {
     this.#running.run(request, next);
   }
 
-  /** The request that a call belongs to, or else one for this call alone. @param {any} [session]
-   * @returns {Request} */
+  /**
+   * Returns the request that a store call belongs to, or a temporary one if there is none.
+   * @param {any} [session]
+   * @returns {Request}
+   */
   requestOf(session) {
     const req = reqOf(session);
     const running = this.#running.getStore();
@@ -101,7 +130,7 @@ class Origins {
     return request;
   }
 
-  /** The request that revokes sessions, in either framework. @param {any} [req] */
+  /** Returns the Express or Fastify request that is revoking sessions. @param {any} [req] */
   revoker(req) {
     if (req?.session) return this.requestOf(req.session);
     return this.#requests.get(req) ?? this.#running.getStore() ?? this.requestOf();

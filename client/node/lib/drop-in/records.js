@@ -1,5 +1,5 @@
-// The sessions of one namespace by id, in the fields of the managed store. Nothing about a request
-// is kept here.
+// Reads and writes one namespace's sessions by id, in the managed store's field format. It keeps no
+// per-request state.
 'use strict';
 const { monotonicNow } = require('../clock');
 const { NEWEST, UNDO, WHOLE, changeOptions, changedNames, encode } = require('../core/fields');
@@ -45,11 +45,14 @@ function fieldsOf(text) {
   try {
     const fields = encode(JSON.parse(text));
     if (textOf(fields) === text && !/\p{Cs}/u.test([...fields.keys()].join())) return fields;
-  } catch { /* it is no JSON object */ }
+  } catch { /* The text is not a JSON object. */ }
   return new Map([[WHOLE, JSON.stringify(text)]]);
 }
 
-/** The managed store pads short ids with dots. Other ids must not meet those. @param {string} id */
+/**
+ * Maps an id to a token that cannot collide with a short id that was padded with dots.
+ * @param {string} id
+ */
 const keyOf = (id) => (id.endsWith('.') ? id + tokenOf('') : tokenOf(id));
 
 let serial = 0;
@@ -58,8 +61,10 @@ let serial = 0;
 const nothing = (id) => (
   { id, user: '', fields: new Map(), time: monotonicNow(), serial: ++serial });
 
-/** The options that give these fields to the session of `read`, and to no later one.
- * @param {Read} read @param {Fields} fields @param {boolean} [replaces] @returns {Word[]} */
+/**
+ * Builds the options that write `fields` to the session that was read, never to a successor.
+ * @param {Read} read @param {Fields} fields @param {boolean} [replaces] @returns {Word[]}
+ */
 function changesTo({ handle, fields: old }, fields, replaces) {
   const condition = option('IFHANDLE', handle);
   if (replaces) return [...condition, 'REPLACE', ...changeOptions([...fields])];
@@ -89,21 +94,28 @@ class Records {
     this.followsCookie = typeof options.ttl !== 'function';
   }
 
-  /** A session's first generation is its id, which SESSION.READ must not reveal. It is left out,
-   * and @fastify/session takes the id for a missing one.
-   * @param {any} session @param {string} [id] */
+  /**
+   * Encodes a session. Its first generation equals its id, which SESSION.READ must not reveal, so
+   * that value is omitted. @fastify/session then falls back to the id.
+   * @param {any} session @param {string} [id]
+   */
   encode(session, id) {
     const holdsId = this.hasUser && id && generationOf(session) === id;
     return fieldsOf(this.#serializer.stringify(holdsId ? { ...session, [METADATA]: {} } : session));
   }
 
-  /** @param {Fields} fields @returns {any} a promise, if the serializer returns one */
+  /**
+   * Decodes a session's fields.
+   * @param {Fields} fields @returns {any} a promise, if the serializer returns one
+   */
   decode(fields) {
     return this.#serializer.parse(textOf(fields));
   }
 
-  /** In seconds, as connect-redis chooses it.
-   * @param {any} session @param {number} [storedExpires] of the session from which it stems */
+  /**
+   * Returns the session's TTL in seconds, by the same rules as connect-redis.
+   * @param {any} session @param {number} [storedExpires] of the session from which it stems
+   */
   lifetime(session, storedExpires) {
     const { ttl, disableTTL, disableTouch } = this.#options;
     const { expires, originalMaxAge } = session?.cookie ?? {};
@@ -118,7 +130,7 @@ class Records {
     return disableTTL ? SECONDS_MAX : Math.min(Math.ceil(seconds), SECONDS_MAX);
   }
 
-  /** Empty for an anonymous session. @param {Fields} fields */
+  /** Returns the session's user, or an empty string if it is anonymous. @param {Fields} fields */
   async userOf(fields) {
     const find = this.#options.user;
     const user = (find && fields.size ? callUser(find, await this.decode(fields)) : null) ?? '';
@@ -141,15 +153,19 @@ class Records {
       const label = labelOf(await this.userOf(fields));
       return [...label, 'AUTHAT', oldKeys.since, ...changesTo(nothing(id), fields)];
     }, (words) => this.#move(oldKeys, id, words));
-    const moved = await this.find(id); // also without a key: other workers move it, too
+    // Read again even without an old key, because another worker may have migrated it.
+    const moved = await this.find(id);
     if (hadKey && !moved.handle) await oldKeys.delete(id);
     return moved;
   }
 
-  /** Stores the session of an old key, with the time that it has left.
-   * @param {OldKeys} oldKeys @param {string} id @param {Word[]} words */
+  /**
+   * Migrates an old key with its remaining TTL.
+   * @param {OldKeys} oldKeys @param {string} id @param {Word[]} words
+   */
   async #move(oldKeys, id, words) {
-    // A logout deletes the old key first. While that is there, a tombstone is another namespace's.
+    // A logout deletes the old key first. So if the key still exists, any tombstone for the id
+    // belongs to another namespace.
     for (const condition of [['NX'], []]) {
       const idle = Math.min(await oldKeys.secondsLeft(id), SECONDS_MAX);
       if (!idle || await this.save(id, idle, [...condition, ...words])) return;
@@ -157,9 +173,12 @@ class Records {
     }
   }
 
-  /** @param {string} id @param {number} idle @param {Word[]} options
+  /**
+   * Sends SESSION.SAVE.
+   * @param {string} id @param {number} idle @param {Word[]} options
    * @param {import('../core/auth-age').Login} [login]
-   * @returns {Promise<string | undefined>} the handle, unless a condition does not hold */
+   * @returns {Promise<string | undefined>} the handle, unless a condition does not hold
+   */
   async save(id, idle, options, login) {
     return (await this.sessions.onId('SAVE', keyOf(id), ['IDLE', idle, ...options], login))?.[1];
   }

@@ -26,21 +26,30 @@ class Request {
   #lost = [];
   /** @type {Set<string | undefined>} the handles of the sessions that this request has destroyed */
   #destroyed = new Set();
-  /** For whom the request stands after it has destroyed its session. */
+  /** The request's user, kept after the request has destroyed its session. */
   lastUser = '';
-  /** @type {number | undefined} of the cookie that it has loaded, and may copy to a new id */
+  /**
+   * The expiry time of the loaded cookie, which the request may copy to a new id.
+   * @type {number | undefined}
+   */
   expires;
   missed = new MissedChanges();
 
-  /** @param {Records} records @param {import('../core/scope').Scope} [scope]
-   * @param {any} [req] of express-session */
+  /**
+   * Creates the state of one request.
+   * @param {Records} records @param {import('../core/scope').Scope} [scope]
+   * @param {any} [req] of express-session
+   */
   constructor(records, scope, req) {
     this.#records = records;
     this.scope = scope;
     this.req = req;
   }
 
-  /** Keeps the earlier read of the id if its session has ended. @param {Read} read */
+  /**
+   * Records a read, but keeps an earlier read of the same id if that session has ended.
+   * @param {Read} read
+   */
   remember(read) {
     const earlier = this.reads.get(read.id);
     if (earlier?.handle && earlier.handle !== read.handle && !earlier.isRevoked) return earlier;
@@ -49,8 +58,11 @@ class Request {
     return read;
   }
 
-  /** The read to which a write of the id refers. @param {string} id
-   * @param {Read} [source] that of the object which is written */
+  /**
+   * Returns the earlier read on which a write to the id is based.
+   * @param {string} id
+   * @param {Read} [source] the read that produced the written object
+   */
   baseOf(id, source) {
     const own = this.reads.get(id);
     if (source?.id !== id || this.hasForgotten(source)) return own;
@@ -64,7 +76,7 @@ class Request {
   }
 
   /**
-   * Without a read, it replaces the session. Otherwise it updates `read`.
+   * Writes the changes since `read`, or replaces the whole session if there was no read.
    * @param {string} id @param {Read | undefined} read @param {Write} write
    * @returns {Promise<Read | undefined>} nothing if the write is dropped
    */
@@ -79,9 +91,13 @@ class Request {
       || (user !== base.user && user !== await records.userOf(base.fields)));
     const endsLogin = relabels && base.user !== '';
     const replaces = !read || restarts || (write.isCopy && !base.user) || endsLogin;
-    if (restarts && base.user) await this.#hasEnded(base); // notes the missed changes
+    // The check also records concurrent changes.
+    if (restarts && base.user) await this.#hasEnded(base);
     const sent = this.missed.applyTo(user, fields, relabels ? undefined : base.fields);
-    /** @type {Word[]} No browser has had the id of a new session, so strict-login may allow it. */
+    /**
+     * RESTART lets strict-login accept a new session, whose id no browser has seen.
+     * @type {Word[]}
+     */
     const label = restarts || (relabels && base.isNew) ? ['RESTART'] : [];
     if (relabels) label.push(...labelOf(user), ...(user ? write.meta() : []));
     const login = relabels && user && this.scope ? { user, scope: this.scope } : undefined;
@@ -91,7 +107,7 @@ class Request {
     let handle;
     try {
       handle = await save(replaces);
-      // The data of two users never merge, and another one may have logged in meanwhile.
+      // Replace the data instead of merging, because another user may have logged in meanwhile.
       if (relabels && !replaces) handle ??= await save(true);
     } catch (error) {
       if (!hasCode(error, 'REVOKED')) throw error;
@@ -121,6 +137,7 @@ class Request {
   }
 
   /**
+   * Runs a revocation, and records which of the request's own sessions it ended.
    * @template T
    * @param {string} user @param {() => Promise<T>} revoke ends sessions
    */
@@ -134,8 +151,10 @@ class Request {
     return result;
   }
 
-  /** Whether the session has ended since it was read. Otherwise its changes are noted.
-   * @param {Read} read */
+  /**
+   * Whether the session has ended since it was read. If not, records its concurrent changes.
+   * @param {Read} read
+   */
   async #hasEnded(read) {
     if (read.handle === undefined) return false;
     const current = await this.#records.find(read.id);
@@ -148,10 +167,12 @@ class Request {
     return this.#lost.includes(read) || (!read.isRevoked && this.#hasEnded(read));
   }
 
-  /** Whether `base` would get the login of a lost session, as after `regenerate`. The
-   * request's own login may also lead to another user, whom it impersonates. Without the option
-   * `user`, any key may be a login.
-   * @param {Read} base @param {string} user @param {Write} write */
+  /**
+   * Whether a write would carry a login that someone else ended into a new session, as after
+   * `regenerate`. That includes impersonating another user. Without the option `user`, any key may
+   * hold a login.
+   * @param {Read} base @param {string} user @param {Write} write
+   */
   async #continuesEndedLogin(base, user, { fields, isOwn }) {
     for (const old of [...this.#lost, ...this.reads.values()]) {
       const oldUser = user && (old.user || await this.#records.userOf(old.fields));

@@ -20,7 +20,7 @@ const { METADATA, Records, generationOf, keyOf, nothing } = require('./records')
 /** @import { Read } from './records' */
 /** @import { Request, Write } from './request' */
 
-/** @type {any} A site with Fastify need not have express-session. */
+/** The base class. A Fastify site may not have express-session installed. @type {any} */
 let Store = EventEmitter;
 try {
   ({ Store } = /** @type {any} */ (require('express-session')));
@@ -30,7 +30,10 @@ try {
 
 const OPTIONS = ['client', 'namespace', 'user', 'meta', 'warn', 'takeOver', 'ttl', 'disableTTL',
   'disableTouch', 'serializer', 'bindToDevice', 'recordAddresses'];
-/** @type {Record<string, string | undefined>} the other options of connect-redis */
+/**
+ * The connect-redis options that have no effect, each with the reason.
+ * @type {Record<string, string | undefined>}
+ */
 const IGNORED = {
   prefix: 'sessions are not keys, so give each application its own `namespace`',
   scanCount: '`length` and `clear` need no scan',
@@ -51,7 +54,7 @@ class DropInStore extends Store {
   #options;
   #records;
   #origins;
-  /** @type {Map<string, Promise<unknown>>} by id: the last write that is under way */
+  /** The latest pending write for each session id. @type {Map<string, Promise<unknown>>} */
   #writing = new Map();
   /** @type {((req: any) => void) | undefined} */
   #generate;
@@ -108,7 +111,7 @@ class DropInStore extends Store {
     const id = String(sid);
     const isExpected = (/** @type {Read=} */ read) => this.#hasGeneration(read, expected);
     return answer(this.#save(id, session, async (request, known, write) => {
-      // A new generation is a new session, so a handle never outlives its generation.
+      // A new @fastify/session generation starts a new session, with a new handle.
       const restarts = (generationOf(session) ?? id) !== expected;
       const read = await isExpected(known) ? known : await this.#records.load(id);
       if (await isExpected(read)) {
@@ -162,8 +165,10 @@ class DropInStore extends Store {
     return answer(clearing(), callback);
   }
 
-  /** express-session assigns this, and calls it for a request without a session.
-   * @param {(req: any) => void} generate */
+  /**
+   * express-session assigns this function, and calls it for a request without a session.
+   * @param {(req: any) => void} generate
+   */
   set generate(generate) {
     this.#generate = generate;
   }
@@ -188,7 +193,7 @@ class DropInStore extends Store {
   createSession(req, data) {
     const { read } = this.#origins.sourceOf(data);
     const session = super.createSession(req, data);
-    // `load` has no real request.
+    // `store.load` passes a fake request without headers.
     const own = read && req.headers && this.#origins.load(req, read);
     if (read) this.#origins.tie(session, own || read);
     if (own) this.#keepAlive(own, req.res ?? runningScope()?.res, !this.#options.disableTouch);
@@ -282,7 +287,7 @@ class DropInStore extends Store {
     const req = reqOf(session);
     const meta = () => counted('META', /** @type {string[][]} */ (
       Object.entries(req ? (this.#options.meta ?? defaultMeta)(req) : {}).filter(([, v]) => v)));
-    // An id that a worker with 0.4.0 has stored stays, because that worker needs it to merge.
+    // Keep an id that a 0.4.0 worker stored in the metadata: that worker needs it to merge changes.
     const keepsId = request.reads.get(id)?.fields.get(METADATA)?.includes(JSON.stringify(id));
     const fields = this.#records.encode(session, keepsId ? undefined : id);
     const write = { fields, idle, meta, isOwn: Boolean(req), isCopy };
@@ -300,8 +305,10 @@ class DropInStore extends Store {
     return this.#inTurn(id, () => request.destroy([id], () => this.#records.destroy(id)));
   }
 
-  /** Writes of one id take effect in the order of their calls, also if nobody waits for them.
-   * @param {string} id @param {() => Promise<null>} write */
+  /**
+   * Runs the writes for one id in call order, even if the caller does not await them.
+   * @param {string} id @param {() => Promise<null>} write
+   */
   #inTurn(id, write) {
     const result = this.#writing.get(id)?.then(write) ?? write();
     const done = result.catch(() => {}).then(() => {

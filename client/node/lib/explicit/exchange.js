@@ -42,8 +42,10 @@ function exchangesFor(options) {
     const isSkipped = Boolean(options.skip && await options.skip(request));
     let setCookie = '';
     let isFinished = false;
-    /** What the response needs, even if it is an error page.
-     * @returns {import('../headers').Header[]} */
+    /**
+     * Returns the headers that the response needs, even if it is an error page.
+     * @returns {import('../headers').Header[]}
+     */
     const added = (areFinal = true) => {
       const headers = device && !isWebSocket ? device.headers(areFinal) : [];
       return setCookie ? [['set-cookie', setCookie], ...headers] : headers;
@@ -62,7 +64,8 @@ function exchangesFor(options) {
       canSetCookie: () => !isFinished && !isWebSocket && !raw?.headersSent
         && (http.canSetCookie?.() ?? true),
       onCookie(cookie) {
-        // These headers need no trusted proxy: a forged one only restricts the sender's own cookie.
+        // Forwarding headers need no trusted proxy: a forged one only restricts the sender's own
+        // cookie.
         const isProxiedHttps = /^https\b/i.test(header('x-forwarded-proto') ?? '')
           || /^[^,]*\bproto="?https\b/i.test(header('forwarded') ?? '');
         setCookie = (device?.isGuest ? guestFormat : format)
@@ -77,15 +80,17 @@ function exchangesFor(options) {
     };
     raw?.once('close', () => {
       if (!raw.headersSent || raw.chunkedEncoding === false) return;
-      saveLate().catch((error) => warn(`cloakroom-session: a stream's change is lost: ${error}`));
+      saveLate().catch((error) => warn(`cloakroom-session: save after stream failed: ${error}`));
     });
 
     return {
       session,
       /** Runs the application's part of the request. @template T @param {() => T} work */
       run: (work) => runIn(scope, work),
-      /** Has a streamed response store the session's changes before each chunk.
-       * @param {Response} response */
+      /**
+       * Wraps a streamed response so that session changes are saved before each chunk.
+       * @param {Response} response
+       */
       savingLate: (response) => (!response.body || !isStreamed(response.headers) ? response
         : new Response(response.body.pipeThrough(new TransformStream({
           transform: (chunk, out) => saveLate().then(() => out.enqueue(chunk)), flush: saveLate,
@@ -99,7 +104,7 @@ function exchangesFor(options) {
           ? session.commit({ extendCookie: !isShared(headers()) }) : undefined;
         isFinished = true;
         return saving?.catch((error) => {
-          if (!hasCode(error, 'NOSESSION')) throw error; // changes to an ended session are dropped
+          if (!hasCode(error, 'NOSESSION')) throw error; // Changes to an ended session are dropped.
         });
       },
     };

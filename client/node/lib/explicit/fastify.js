@@ -11,7 +11,8 @@ const { exchangesFor } = require('./exchange');
 /**
  * Makes a reply count as sent while it waits for the store. Otherwise, after an async hook that
  * sends a refusal without `return reply`, Fastify would go on to the route.
- * @param {FastifyReply} reply @param {Promise<unknown>} saving @returns {() => void} undoes it
+ * @param {FastifyReply} reply @param {Promise<unknown>} saving @returns {() => void} releases the
+ *     reply
  */
 function hold(reply, saving) {
   const { statusCode } = reply;
@@ -69,7 +70,7 @@ async function cloakroom(app, options) {
     }).catch(done);
   });
   if (binding) {
-    // A scope's hooks run only for its routes, whose paths lack the scope's prefix.
+    // A Fastify scope's hooks run only for its own routes, so register the path without the prefix.
     const { path } = binding;
     const prefix = app.prefix.replace(/\/$/, '');
     const at = path.indexOf(`${prefix}/`);
@@ -79,7 +80,8 @@ async function cloakroom(app, options) {
   }
 
   app.addHook('onSend', (request, reply, payload, done) => {
-    const exchange = exchanges.get(request); // none if an earlier hook has replied, or open failed
+    // The exchange is missing if an earlier hook replied or the session failed to open.
+    const exchange = exchanges.get(request);
     const saving = exchange?.finish(() => reply.getHeaders());
     const release = saving && hold(reply, saving);
     const proceed = (/** @type {Error | null} */ error) => {
@@ -94,7 +96,7 @@ async function cloakroom(app, options) {
   });
 }
 
-// What fastify-plugin would set: the hooks apply to the scope that registers the plugin.
+// Set the same flags as fastify-plugin, so that the hooks apply to the registering scope.
 Object.assign(cloakroom, {
   [Symbol.for('skip-override')]: true,
   [Symbol.for('plugin-meta')]: { name: 'cloakroom-session' },

@@ -6,8 +6,10 @@ const { exchangesFor } = require('./exchange');
 
 /** @import * as api from '../../fetch' */
 
-/** A copy, because the handler's response may be immutable, or be shared by all requests.
- * @param {Response} response @param {import('../headers').Header[]} headers */
+/**
+ * Adds headers to a copy of the response, because the original may be immutable or shared.
+ * @param {Response} response @param {import('../headers').Header[]} headers
+ */
 function withHeaders(response, headers) {
   if (!headers.length) return response;
   const copy = new Response(response.body, response);
@@ -55,7 +57,7 @@ function cloakroom(options) {
     try {
       exchange = await open(request, http);
     } catch (error) {
-      // The framework's error page would lack the cookie that limits the wait.
+      // Reply here: the framework's error page would lack the cookie that limits the refresh wait.
       if (!hasCode(error, 'REFRESHPENDING')) throw error;
       const headers = { 'cache-control': 'no-store' };
       return withHeaders(new Response(error.message, { status: 503, headers }), added());
@@ -70,7 +72,7 @@ function cloakroom(options) {
       }
       if (response?.headers) return withHeaders(savingLate(response), added());
       if (setsCookie()) throw new TypeError('the handler must return a Response for the cookie');
-      return /** @type {Response} */ (response); // Bun's handlers return nothing after an upgrade
+      return /** @type {Response} */ (response); // Bun's handlers return nothing after an upgrade.
     };
 
     const { id } = session;
@@ -80,14 +82,15 @@ function cloakroom(options) {
         if (thrown instanceof Response) return respond(thrown);
         const meant = responseFor(thrown);
         const response = meant && await respond(meant);
-        if (response && added().length) return response; // the framework's own would lack these
+        // The framework's own response would lack the session's headers.
+        if (response && added().length) return response;
         if (session.id) await finish(() => ({}))?.catch(() => {});
         throw thrown;
       });
     } catch (error) {
       // The framework's error page would lack the cookie, and the browser would lose its session.
       if (!setsCookie() || !session.id || session.id === id) throw error;
-      warn(`cloakroom-session: a request with a new id has failed: ${Object(error).stack}`);
+      warn(`cloakroom-session: request failed after a session id change: ${Object(error).stack}`);
       return withHeaders(new Response('Internal Server Error', { status: 500 }), added());
     }
   }

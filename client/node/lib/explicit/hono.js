@@ -30,7 +30,8 @@ function cloakroom(options) {
       mount: () => /^(.*)\/\*$/.exec(c.req.routePath)?.[1] ?? '',
       header: (name) => c.req.header(name),
       isHttps: () => c.req.url.startsWith('https:'),
-      ip: () => c.env?.incoming?.socket?.remoteAddress, // @hono/node-server sets these bindings
+      // @hono/node-server provides `incoming` and `outgoing`.
+      ip: () => c.env?.incoming?.socket?.remoteAddress,
       raw: c.env?.outgoing,
       onAdded: (given) => { added = given; },
     };

@@ -2,11 +2,14 @@
 'use strict';
 const { LIFETIME } = require('../core/fields');
 
-/** @typedef {{maxAge?: number, sentAt: number}} Lifetime seconds, and unix milliseconds */
+/**
+ * @typedef {{maxAge?: number, sentAt: number}} Lifetime `maxAge` is in seconds, and `sentAt` in
+ *     Unix milliseconds.
+ */
 
-// Without a chosen maxAge, this is the cookie's, and the policy decides how long the session lasts.
+// The cookie's lifetime if maxAge is unset. The policy then sets the session's lifetime.
 const DEFAULT_COOKIE_AGE = 14 * 86400;
-const BROWSER_AGE_MAX = 400 * 86400; // whatever Max-Age says (RFC 6265bis)
+const BROWSER_AGE_MAX = 400 * 86400; // Browsers cap Max-Age at 400 days (RFC 6265bis).
 
 /** @param {import('../core/fields').Data} data @returns {number | undefined} */
 const maxAgeOf = (data) => data[LIFETIME]?.maxAge;

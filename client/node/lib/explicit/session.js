@@ -18,7 +18,10 @@ const { LIFETIME, checkMaxAge, cookieAgeOf, isAging, startingNow } = require('./
 /** @import { Device } from '../device' */
 /** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device, scope?: Scope}} Options */
 
-/** `session.user` is the login, and no key of the data. @param {UserOf} [userOf] */
+/**
+ * Reserves the key `user`, because `session.user` is the login and not part of the data.
+ * @param {UserOf} [userOf]
+ */
 const formatOf = (userOf) => ({ userOf, reserved: ['user'] });
 
 class Session {
@@ -27,25 +30,31 @@ class Session {
   #options;
   /** The cookie value that the browser has or has been promised. Empty without a session. */
   #value;
-  /** @type {api.Cookie | undefined} what the next `commit` returns */
+  /** The cookie that the next `commit` returns. @type {api.Cookie | undefined} */
   #newCookie;
   /** @type {Promise<unknown>} */
   #lastCall = Promise.resolve();
   #pendingCalls = 0;
-  /** @type {string | undefined} a login or logout by assignment, until the next write stores it */
+  /**
+   * The value assigned to `user`, until the next write saves that login or logout.
+   * @type {string | undefined}
+   */
   #assignedUser;
-  /** @type {string | undefined} the id that `sessionId` has shown for a session that has none */
+  /**
+   * The id that `sessionId` returned for a session that is not stored yet.
+   * @type {string | undefined}
+   */
   #nextId;
-  /** Whether the stored data name the user, so that a change of them can be a logout. */
+  /** Whether the user comes from the stored data, so that a data change can be a logout. */
   #isNamedByData;
-  /** Whether `regenerate` has kept the user, who logs in again by being assigned once more. */
+  /** Whether `regenerate` kept the user. Assigning the same user then counts as a new login. */
   #isRegenerated = false;
-  /** The user whose session `regenerate` has found ended by somebody else. */
+  /** The user whose session had already been ended elsewhere when `regenerate` ran. */
   #loggedOutUser = '';
-  /** Whether the logout of `regenerate` waits for the next write, which may be a login instead. */
+  /** Whether `regenerate` has deferred its logout to the next write, which may be a login. */
   #isLeaving = false;
   #wasRefused;
-  /** The id that stays in the session cookie while the request is refused. */
+  /** The id that stays in the session cookie while the request fails the device check. */
   #refusedId;
   /** @type {Data} */
   data = {};
@@ -117,7 +126,7 @@ class Session {
       return this.#pendingCalls > 0 || Boolean(this.#newCookie) || this.#isCookieOutdated()
         || this.#isCookieAging() || this.isModified();
     } catch {
-      return true; // `commit` reports the value that is not JSON
+      return true; // `commit` will report the value that cannot be serialized as JSON.
     }
   }
 
@@ -169,7 +178,7 @@ class Session {
     });
   }
 
-  /** @param {string[]} keys to keep */
+  /** Replaces the session id, and drops all data except `keys`. @param {string[]} keys to keep */
   regenerate(keys = []) {
     return this.#write(async (canSetCookie) => {
       const { user } = this.#core;
@@ -184,7 +193,7 @@ class Session {
         return;
       }
       const isLive = canSetCookie && await this.#core.noteMissed();
-      // A login may follow. It must keep the binding, and must leave a refused session alone.
+      // A login may follow, which must keep the device binding and not end a refused session.
       const { isRefused } = this.#core;
       if (isRefused ? canSetCookie || keys.length : isLive && this.#options.device) {
         this.#revert();
@@ -280,12 +289,14 @@ class Session {
     return this.#asUser([], (user) => this.#sessions.ended(user));
   }
 
-  /** Runs a call for the user, after a login that so far is only an assignment.
-   * @template T @param {T} otherwise @param {(user: string) => Promise<T>} call */
+  /**
+   * Runs a call for the session's user, after saving any pending change of user.
+   * @template T @param {T} otherwise @param {(user: string) => Promise<T>} call
+   */
   async #asUser(otherwise, call) {
     if (this.#changesUser()) await this.save();
     return this.#enqueue(async () => {
-      // A socket's write can fail although its login lasts.
+      // A socket's write can fail while its user is still logged in.
       const user = this.#core.isHeld ? this.#core.user : this.user;
       return user ? call(user) : otherwise;
     });
@@ -310,13 +321,13 @@ class Session {
       this.#core.isHeld ||= !canSetCookie;
       try {
         const result = await call(canSetCookie);
-        // A cookie with two ids is replaced by the valid one, unless that has a successor by now.
+        // Replace a two-id cookie with the valid id, unless that id has been renewed since.
         const isSettling = canSetCookie && this.#isCookieOutdated()
           && this.id && idsOf(this.#value).includes(this.#core.cookie);
         if (isSettling) await this.#core.confirmId();
         return result;
       } catch (error) {
-        // Rights that were meant for a new id must not reach the old one with a later commit.
+        // Revert, so that a later commit cannot give the old id privileges meant for a new one.
         this.#revert();
         throw error;
       } finally {
@@ -356,7 +367,9 @@ class Session {
     return this.#core.data[LIFETIME];
   }
 
-  /** The user that an assignment has chosen, to `user` or to the data. Undefined without one. */
+  /**
+   * Returns the unsaved user assigned through `user` or the data, or undefined if there is none.
+   */
   #pendingUser() {
     if (this.#assignedUser !== undefined) return this.#assignedUser;
     const named = this.#options.userOf?.(this.data);
@@ -371,7 +384,7 @@ class Session {
   /** @param {string} user @param {number | null} [maxAge] @param {api.Meta} [meta]
    * @param {string} [id] */
   async #login(user, maxAge, meta, id) {
-    // A second login would keep the idle time that the first one has set.
+    // Pass the policy's idle timeout, or a repeated login would keep that of the first.
     const idle = !maxAge && this.#core.user === user && this.#lifetime?.maxAge
       ? record(await this.#sessions.inNamespace('POLICY')).idle : undefined;
     const staged = this.#stageFor(user, meta);
@@ -384,7 +397,10 @@ class Session {
     if (staged.user || staged.isRefused) await staged.logout();
   }
 
-  /** As `#stage`, for a login or logout. @param {string} user @param {api.Meta} [meta] */
+  /**
+   * Prepares the core's session for a login or logout.
+   * @param {string} user @param {api.Meta} [meta]
+   */
   #stageFor(user, meta) {
     const { userOf } = this.#options;
     for (const key of userOf ? keysOfOtherUser(this.data, userOf, user) : []) delete this.data[key];
@@ -419,7 +435,7 @@ class Session {
       await this.#logOut();
     } else {
       if (!canSetCookie) throw noCookie('a login');
-      // This may be a renewal by hand, which must not undo a logout.
+      // Assigning the same user after `regenerate` may be a renewal, which must not undo a logout.
       if (user === this.#loggedOutUser) throw new CloakroomError('NOSESSION the session has ended');
       const isAtHome = id && slotOf(id) === slotOf(user);
       await this.#login(user, this.#options.maxAge, undefined, isAtHome ? id : undefined);

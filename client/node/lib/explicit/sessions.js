@@ -14,7 +14,7 @@ const { Session, formatOf } = require('./session');
 
 /** @import * as api from '../../core' */
 
-// Cookies are not signed, so a browser can send anything. Other values are treated as unknown ids.
+// The format of a valid cookie. Cookies are unsigned, so anything else counts as an unknown id.
 const COOKIE_VALUE = /^[\w.~-]{22,256}$/;
 
 /** @param {string | null} [value] */
@@ -26,7 +26,10 @@ class Sessions {
   #maxAge;
   #userOf;
   #sockets;
-  /** @type {string | undefined} an adapter's, for the logins of tests */
+  /**
+   * The adapter's cookie name, which the testing module's `login` needs.
+   * @type {string | undefined}
+   */
   cookieName;
 
   /** @param {api.SessionsOptions & api.DeviceOptions} options

@@ -1,4 +1,4 @@
-// What the data of express-session mean: above all, the cookie's lifetime.
+// Interprets express-session's data, mainly the cookie's lifetime.
 'use strict';
 
 /** @import { Data } from '../core/fields' */
@@ -29,10 +29,13 @@ function storable(data) {
   return { ...data, cookie };
 }
 
-/** A deep copy, as the next request will see it. @param {Data} data @returns {Data} */
+/**
+ * Returns a deep copy of the session data, as the next request will see them.
+ * @param {Data} data @returns {Data}
+ */
 const snapshot = (data) => JSON.parse(JSON.stringify(storable(data)));
 
-/** Adds what `storable` leaves out. @param {Data} data */
+/** Restores the cookie's `expires`, which is not stored. @param {Data} data */
 function withExpiry(data) {
   const ms = (data.cookie ??= {}).originalMaxAge;
   data.cookie.expires = typeof ms === 'number' ? new Date(Date.now() + ms) : null;

@@ -7,7 +7,10 @@
 class HeldIds {
   /** @type {Map<string, WeakRef<Session>>} */
   #sessions = new Map();
-  /** @type {WeakMap<object, Session>} an entry lasts as long as any request that holds it */
+  /**
+   * Keeps each held session alive for as long as a request refers to it.
+   * @type {WeakMap<object, Session>}
+   */
   #owners = new WeakMap();
   #collected = new FinalizationRegistry((/** @type {string} */ id) => {
     if (!this.get(id)) this.#sessions.delete(id);

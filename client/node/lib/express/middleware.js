@@ -20,11 +20,17 @@ const { isPoll } = require('./sockets');
  * @property {boolean} [isOnlyGuest] the request has no session cookie
  */
 
-/** @type {Record<string, string | undefined>} Binding needs HTTPS, where `auto` means None. */
+/**
+ * Maps express-session's `sameSite` values. Binding needs HTTPS, where `auto` means None.
+ * @type {Record<string, string | undefined>}
+ */
 const SAME_SITE = { true: 'strict', auto: 'none' };
 
-/** @param {api.StoreOptions} options @param {string} name @param {any} cookie its options
- * @returns {(req: any) => Binding | undefined} */
+/**
+ * Returns a function that finds the device binding for a request.
+ * @param {api.StoreOptions} options @param {string} name @param {any} cookie its options
+ * @returns {(req: any) => Binding | undefined}
+ */
 function bindingFinder(options, name, cookie = {}) {
   if (!options.bindToDevice) return () => undefined;
   const make = (/** @type {any} */ given) => new Binding(options, {
@@ -36,8 +42,10 @@ function bindingFinder(options, name, cookie = {}) {
   return () => binding;
 }
 
-/** Has express-session verify a cookie's signature, and catches the id that it would load.
- * @param {any} req @param {string} name @param {unknown} secret @returns {string | undefined} */
+/**
+ * Lets express-session verify a cookie's signature, and captures the id that it would load.
+ * @param {any} req @param {string} name @param {unknown} secret @returns {string | undefined}
+ */
 function signedId(req, name, secret) {
   let id;
   const store = { on() {}, get(/** @type {string} */ sid) { id = sid; } };
@@ -65,12 +73,14 @@ function showingRequests(site, options, sessionOptions, middleware) {
     site.presented = new PresentedTokens((req) => (
       check((site.devices.get(req) ?? bindingOf(req)?.begin(httpOf(req)))?.cookie, () => ({}))));
   }
-  /** It has the name of express-session's, by which a test's `login` finds it.
-   * @param {any} req @param {any} res @param {Callback} next */
+  /**
+   * Named like express-session's middleware, so that the testing module's `login` finds it.
+   * @param {any} req @param {any} res @param {Callback} next
+   */
   return function session(req, res, next) {
     const binding = bindingOf(req);
     const http = httpOf(req);
-    // A long poll can end after the browser has got a newer device cookie.
+    // A long poll can end after the browser has received a newer device cookie.
     const canRespond = Boolean(res.writeHead) && !req.upgrade && !isPoll(req);
     const answering = canRespond && binding?.answer(http);
     if (answering) {
@@ -96,7 +106,7 @@ function showingRequests(site, options, sessionOptions, middleware) {
     };
     try {
       return middleware(req, res, (/** @type {unknown} */ error) => {
-        restore(); // without a cookie, the application runs synchronously
+        restore(); // Without a cookie, the application runs synchronously.
         next(error);
       });
     } finally {

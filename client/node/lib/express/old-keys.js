@@ -1,4 +1,4 @@
-// The keys of connect-redis, during the switch.
+// Migrates sessions from the keys of connect-redis.
 'use strict';
 const { createHash } = require('node:crypto');
 const { isIoredis } = require('../clients');
@@ -7,19 +7,24 @@ const { hasCode, sender } = require('../link');
 
 /** @import * as api from '../../index' */
 
-// Workers with connect-redis prolong a kept key, so its mark lives longer by this.
+// How long a migration marker outlives the old key, which old workers may keep extending.
 const STAGE_SECONDS = 30 * 86400;
 const SECONDS_MAX = 315360000;
 
-/** Whether the server would refuse the session at a later request too. @param {unknown} error */
+/**
+ * Whether an error is permanent, so that retrying the migration is pointless.
+ * @param {unknown} error
+ */
 const isFinal = (error) => (
   hasCode(error, 'TOOBIG', 'QUOTA', 'SESSLIMIT', 'BLOCKED', 'USERMISMATCH', 'WRONGTYPE')
   || (hasCode(error, 'ERR') && /^ERR (user has|FIELDS)/.test(error.message)));
 
-/** The mark of a key that has moved. Those workers can write the key again, also after a logout, so
- * nothing deletes the mark. It is stored twice. An empty session outlasts FLUSHDB and the eviction
- * of keys. A key outlasts the eviction of sessions, and version 0.4.0 reads it.
- * @param {string} key */
+/**
+ * Returns the name of a key's migration marker. It is never deleted, because old workers can
+ * rewrite the key, even after a logout. It is stored twice: an empty session survives FLUSHDB and
+ * key eviction, while a plain key survives session eviction and is read by version 0.4.0.
+ * @param {string} key
+ */
 const markOf = (key) => `cloakroom:moved:${createHash('sha256').update(key).digest('hex')}`;
 
 class OldKeys {
@@ -71,7 +76,8 @@ class OldKeys {
         data = await this.#serializer.parse(String(text));
         converted = await convert(data);
       } catch (error) {
-        // The key stays, because the fault may be in the options. A parser's error quotes the data.
+        // Keep the old key, since the options may be wrong. Hide parser errors, which quote the
+        // data.
         this.#giveUp(data === undefined ? 'it cannot be decoded' : error);
         return false;
       }
@@ -88,7 +94,10 @@ class OldKeys {
       + `gets a new one: ${reason}`);
   }
 
-  /** No store accepts a cookie with this id, which has a space. @param {string} key */
+  /**
+   * Returns the marker session's id. It contains a space, so no store accepts it as a cookie.
+   * @param {string} key
+   */
   #markId(key) {
     return `${this.#namespace} ${markOf(key)}`;
   }
@@ -99,8 +108,10 @@ class OldKeys {
       ?? await this.#sessions.onToken('GET', this.#markId(key), 'NODATA'));
   }
 
-  /** The seconds that a key has left: Infinity without an end, and 0 if it has moved or is gone.
-   * @param {string} id */
+  /**
+   * Returns an old key's TTL in seconds: Infinity if it has none, 0 if it is migrated or gone.
+   * @param {string} id
+   */
   async secondsLeft(id) {
     const key = this.#prefix + id;
     const left = Number(await this.#call('ttl', key));
@@ -108,7 +119,10 @@ class OldKeys {
     return left < 0 ? Infinity : Math.max(left, 1);
   }
 
-  /** @param {string} key @param {number} maxAge of the cookie, in milliseconds */
+  /**
+   * Marks an old key as migrated.
+   * @param {string} key @param {number} maxAge of the cookie, in milliseconds
+   */
   async #mark(key, maxAge) {
     const left = Number(await this.#call('ttl', key));
     const seconds = left === -1 ? SECONDS_MAX

@@ -12,14 +12,20 @@ const { visitOf } = require('./request');
 
 const connections = channel('net.server.socket');
 
-/** Gives a socket's handshake and messages a scope. @param {any} req @param {any} socket */
+/**
+ * Runs a socket's handshake and messages in the upgrade request's scope.
+ * @param {any} req @param {any} socket
+ */
 function onUpgrade(req, socket) {
   const scope = enterScope(scopeOf(req));
   const { emit } = socket;
   socket.emit = (/** @type {unknown[]} */ ...args) => runIn(scope, () => emit.apply(socket, args));
 }
 
-/** A server without a listener treats an upgrade as a page. @param {any} message */
+/**
+ * Hooks into upgrades, unless the server has no listener and treats them as plain requests.
+ * @param {any} message
+ */
 function onConnection({ socket: { server } }) {
   const listeners = server?.listeners('upgrade') ?? [];
   if (listeners.length && !listeners.includes(onUpgrade)) {
@@ -27,8 +33,10 @@ function onConnection({ socket: { server } }) {
   }
 }
 
-/** The parsed body as text. Undefined if the application has read more than that shows.
- * @param {any} req */
+/**
+ * Returns the parsed body as text, or undefined if the application may have read raw data.
+ * @param {any} req
+ */
 function bodyOf({ body, headers, upgrade, readableDidRead }) {
   if (upgrade || typeof body === 'string' || ArrayBuffer.isView(body)) return undefined;
   try {
@@ -40,7 +48,7 @@ function bodyOf({ body, headers, upgrade, readableDidRead }) {
   }
 }
 
-/** Without the escapes of URLs and of JSON, which may be nested. @param {string} text */
+/** Decodes URL and JSON escapes, which may be nested. @param {string} text */
 const unescaped = (text) => unescape(unescape(text))
   .replace(/(?<!\\)\\+u([0-9a-f]{4})/gi, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
 
@@ -67,10 +75,13 @@ function presents(req, ids) {
 
 class PresentedTokens {
   #checkOf;
-  /** @type {WeakMap<object, Map<string, string>>} by request: the ids that passed, with users */
+  /**
+   * The ids that passed the device check in each request, with their users.
+   * @type {WeakMap<object, Map<string, string>>}
+   */
   #admitted = new WeakMap();
 
-  /** @param {(req: any) => Word[]} checkOf the options of GET that describe its device */
+  /** @param {(req: any) => Word[]} checkOf builds a request's device options for GET */
   constructor(checkOf) {
     this.#checkOf = checkOf;
     connections.unsubscribe(onConnection);

@@ -22,7 +22,7 @@ const coreOf = (data) => data[CORE];
 /** @param {any} data @param {core.Session | undefined} value */
 const setCore = (data, value) => Object.defineProperty(data, CORE, { value, configurable: true });
 
-/** Unlike in its base class, a login can replace the id. */
+/** A session whose id, unlike in express-session, can change at login. */
 class RequestSession extends Session {
   get id() {
     return visitOf(this.req).id;
@@ -39,7 +39,8 @@ class RequestSession extends Session {
   reload(callback) {
     const { req } = this;
     const { core } = visitOf(req);
-    if (core.isRefused && !core.id) nextTick(callback); // it has stored nothing
+    // A refused request has no stored session to reload.
+    if (core.isRefused && !core.id) nextTick(callback);
     else visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
     return this;
   }
@@ -59,7 +60,7 @@ class RequestSession extends Session {
 
 /** Sets `req.session`. @param {any} req @param {any} data @param {core.Session} from */
 function attachSession(req, data, from) {
-  // The constructor would fix the id.
+  // Bypass the constructor, which would make the id read-only.
   const session = Object.create(RequestSession.prototype, { req: { value: req } });
   for (const key of Object.keys(data)) if (!(key in session)) session[key] = data[key];
   req.session = setCore(session, from);

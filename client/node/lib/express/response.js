@@ -27,7 +27,10 @@ const SEALED = {
   write: () => false,
 };
 
-/** @param {any} object @param {object} values @returns {() => void} undoes it */
+/**
+ * Overrides properties of an object.
+ * @param {any} object @param {object} values @returns {() => void} restores them
+ */
 function override(object, values) {
   const names = Object.keys(values);
   const own = names.map((name) => Object.getOwnPropertyDescriptor(object, name));
@@ -36,8 +39,11 @@ function override(object, values) {
     own[at] ? Object.defineProperty(object, name, own[at]) : delete object[name]));
 }
 
-/** Express closes the socket if a route throws after its response, as with a second `res.send`.
- * The response and its cookie must leave first. @param {any} res */
+/**
+ * Express closes the socket if a route throws after its response, as with a second `res.send`. The
+ * response and its cookie must be sent before that.
+ * @param {any} res
+ */
 function postponeClose(res) {
   const { socket } = res;
   const close = socket.destroy.bind(socket);
@@ -51,10 +57,14 @@ function postponeClose(res) {
   });
 }
 
-/** @param {any} res @returns {() => void} undoes it */
+/**
+ * Makes a response behave as if it had been sent.
+ * @param {any} res @returns {() => void} unseals it
+ */
 function seal(res) {
   const { statusCode, statusMessage } = res;
-  const holdsHeaders = !res.headersSent && !res.stream && res.socket?.destroy; // not with HTTP/2
+  // Only HTTP/2 responses have `res.stream`.
+  const holdsHeaders = !res.headersSent && !res.stream && res.socket?.destroy;
   const overrides = [override(res, SEALED), ...(holdsHeaders ? [postponeClose(res)] : [])];
   return () => {
     for (const undo of overrides) undo();
@@ -81,8 +91,11 @@ function responseOf(req) {
   return req.res ?? (req.socket?._httpMessage?.req === req ? req.socket._httpMessage : undefined);
 }
 
-/** Never for a request without a response, such as Socket.IO's `handshake`. A plain HTTP/2 request
- * has only its stream. @param {any} req @param {any} res */
+/**
+ * Whether a cookie can still be set. Socket.IO's `handshake` has no response, and a plain HTTP/2
+ * request has only its stream.
+ * @param {any} req @param {any} res
+ */
 const canSetCookie = (req, res = req.stream) => Boolean(res) && !res.headersSent;
 
 /** express-session sets its signed cookie within `writeHead`: always under the same name, and also
@@ -131,7 +144,7 @@ function saveBeforeSending(req, res, visit) {
     saving.finally(seal(res))
       .then(send, (error) => (isErrorPage ? send() : Promise.reject(error)))
       .catch((error) => {
-        if (state === 'ended') res.destroy(); // express-session does not end a response twice
+        if (state === 'ended') res.destroy(); // express-session does not end a response twice.
         else state = 'failed';
         replaceWithError(res, error, next);
       });

@@ -1,5 +1,5 @@
-// Tells the requests of sockets from those of pages. express-session reads a session without
-// showing the request to the store, so only a wrapper of the middleware can announce one in time.
+// Distinguishes socket requests from page requests. express-session does not pass the request to
+// the store, so only a wrapper around the middleware can identify a socket before the read.
 'use strict';
 const { CloakroomError } = require('../link');
 const { visitOf } = require('./request');
@@ -36,14 +36,14 @@ function forSockets(site, middleware) {
     let hasProceeded = false;
     const proceed = (/** @type {unknown} */ error) => {
       hasProceeded = true;
-      // A client of Socket.IO retries after this error, but not after the application's refusal.
+      // A Socket.IO client retries after a middleware error, but not if the application rejects it.
       const isEarly = req._query && !isPoll(req) && visitOf(req)?.core.awaitsCookie;
       next(error ?? (isEarly ? new CloakroomError('REPLACED the cookie is outdated') : undefined));
     };
     try {
       return readFor(site, 'socket', () => middleware(req, res, (error) => (
         readFor(site, undefined, () => proceed(error)))));
-    } catch (error) { // express-session throws at an invalid URL, and no router catches that
+    } catch (error) { // express-session throws on an invalid URL, and no router catches the error.
       if (hasProceeded) throw error;
       return proceed(error);
     }

@@ -38,15 +38,18 @@ class CloakroomStore extends expressSession.Store {
   #oldKeys;
   /** @type {Site} */
   #site;
-  /** @type {import('../core/session').Session | undefined} set only while `get` reports no session.
-   * express-session then calls `generate`, which is the first to see the request. */
+  /**
+   * The result of a failed lookup, set only while `get` reports no session. express-session then
+   * calls `generate`, which is the first to see the request.
+   * @type {import('../core/session').Session | undefined}
+   */
   #missed;
   #isMakingMiddleware = false;
 
   /** @param {api.StoreOptions} options */
   constructor(options) {
     super();
-    deviceCheck(options); // refuses bad options
+    deviceCheck(options); // Validates the device options.
     this.#options = options;
     this.#sessions = new Sessions({
       ...options, lifetime: secondsOf, retire: (id) => this.#oldKeys?.delete(id),
@@ -87,8 +90,10 @@ class CloakroomStore extends expressSession.Store {
     }
   }
 
-  /** express-session assigns this, and calls it for a request without a session.
-   * @param {(req: any) => void} generate */
+  /**
+   * express-session assigns this function, and calls it for a request without a session.
+   * @param {(req: any) => void} generate
+   */
   set generate(generate) {
     const { bindToDevice, recordAddresses } = this.#options;
     if ((bindToDevice || recordAddresses) && !this.#isMakingMiddleware) {
@@ -135,7 +140,8 @@ class CloakroomStore extends expressSession.Store {
     /** @type {import('../core/session').Session | undefined} */
     let missed;
     const { opening } = this.#site;
-    const isOwn = opening || purpose === 'page' || purpose === 'reload'; // the two of a reload
+    // `session.reload` reads with the purpose 'page' or 'reload'.
+    const isOwn = opening || purpose === 'page' || purpose === 'reload';
     const found = isOwn ? this.#open(sid, purpose, opening) : this.#openById(sid, purpose);
     const reading = found.then((core) => {
       if (core.replaced || (opening && core.isRefused)) missed = core;
@@ -157,8 +163,10 @@ class CloakroomStore extends expressSession.Store {
     }));
   }
 
-  /** For an id that the application may have taken from its request.
-   * @param {string} id @param {Purpose} [purpose] */
+  /**
+   * Opens a session by id, with a device check if the id may have come from the request.
+   * @param {string} id @param {Purpose} [purpose]
+   */
   #openById(id, purpose) {
     const { presented } = this.#site;
     return presented ? presented.open(this.#sessions, id, (check) => (
@@ -186,7 +194,7 @@ class CloakroomStore extends expressSession.Store {
       const moving = Object.assign(this.#sessions.blank(), { data });
       if (!isExpired(data)) await moving.takeOver(user, id, oldKeys.since);
     });
-    // Also without a key, because other workers move it too.
+    // Read again even without an old key, because another worker may have migrated it.
     const core = await this.#sessions.open(id, 'page', check);
     if (core.id) core.lacksMeta = hadKey;
     else if (hadKey) await oldKeys.delete(id);
@@ -274,7 +282,7 @@ class CloakroomStore extends expressSession.Store {
     const visit = this.#visit(who);
     await visit.saveUser();
     const { core } = visit;
-    // After `req.session.destroy()`, the request still stands for its user.
+    // After `req.session.destroy()`, the request still identifies its former user.
     return who.session ? { user: core.user, core } : { user: visit.lastUser };
   }
 

@@ -38,20 +38,29 @@ class Visit {
   #isSocket;
   /** Whether the cookie has two ids. The response replaces them by the valid one. */
   #hasTwoIds;
-  /** @type {Promise<unknown> | undefined} the last step, until it is done */
+  /** The last queued step, until it completes. @type {Promise<unknown> | undefined} */
   #pending;
   /** @type {Set<Data>} the data of the writes that wait for their turn */
   #queued = new Set();
   /** @type {unknown} an error that no callback has received */
   #unreported;
-  /** @type {string | undefined} an id that is not stored yet, but has been shown and so is final */
+  /**
+   * A new id that is not stored yet, but is final because the application has seen it.
+   * @type {string | undefined}
+   */
   #nextId;
-  /** @type {string | undefined} the id of a new session, unless a login comes before it is shown */
+  /**
+   * The provisional id of a new session. A login replaces it if nobody has read it yet.
+   * @type {string | undefined}
+   */
   #draftId;
-  /** @type {string | undefined} for express-session's read of the id before the application runs.
-   * It sends a cookie if the id differs later. */
+  /**
+   * The id that express-session reads before the application runs. It sends a cookie if the id
+   * differs later.
+   * @type {string | undefined}
+   */
   #firstId;
-  /** @type {string | undefined} the new id that has left with the headers */
+  /** The new id that was sent in the response headers. @type {string | undefined} */
   #sentId;
   /** @type {Write['event']} */
   #event;
@@ -60,7 +69,7 @@ class Visit {
   lastUser = '';
   /** Whether the request has called Passport's logout, perhaps without a login. */
   #hasLoggedOut = false;
-  /** @type {{id: unknown} | undefined} overrides `req.sessionID` */
+  /** An override for `req.sessionID`. @type {{id: unknown} | undefined} */
   assigned;
   /** @type {any} Passport's session manager */
   passport;
@@ -77,7 +86,7 @@ class Visit {
     this.#res = responseOf(req);
     this.#isSocket = isSocket(req, this.#res);
     this.device = site.devices.get(req);
-    /** The id in the session cookie, also if the request has a guest session. */
+    /** The id in the session cookie, even if the request has a guest session. */
     this.ownId = this.device?.isGuest ? req.sessionID : this.cookieId;
     this.scope = enterScope(scopeOf(req, this.#res));
     core.join(this.scope);
@@ -86,7 +95,7 @@ class Visit {
     if (this.#res) saveBeforeSending(req, this.#res, this);
   }
 
-  /** Goes on with a session that was loaded. @param {Session} core @param {Data} data */
+  /** Switches the request to a newly loaded session. @param {Session} core @param {Data} data */
   load(core, data) {
     core.graceUntil = this.core.graceUntil;
     core.isHeld = this.core.isHeld;
@@ -101,7 +110,7 @@ class Visit {
     return attachSession(this.#req, data, core);
   }
 
-  /** Begins the session of a request that has brought none. */
+  /** Starts a new session for a request that has none. */
   begin() {
     this.clear();
     this.#isRegenerated = false;
@@ -109,13 +118,14 @@ class Visit {
     this.#settleKind();
   }
 
-  /** Makes up for the fact that the session was read before the request was known. */
+  /** Applies the rules for sockets or pages, as the request's kind was unknown during the read. */
   #settleKind() {
     const { core } = this;
     const keepsCookie = core.replaced || this.device?.isGuest;
-    // A long poll can end after the browser has got a newer cookie, so it must set none.
+    // A long poll can end after the browser has received a newer cookie, so it must set none.
     if (isPoll(this.#req) || (this.#isSocket && keepsCookie)) this.assigned = { id: undefined };
-    else if (this.#isSocket) core.holdHandle().catch(() => {}); // a logout asks again
+    else if (this.#isSocket) core.holdHandle().catch(() => {});
+    // If fetching the handle fails, a logout fetches it again.
     else if (core.replaced && !isEventStream(this.#req.method, this.#req.headers?.accept)) {
       this.#enqueue(() => core.reportReuse()).catch(() => {});
     }
@@ -143,7 +153,7 @@ class Visit {
     const first = this.#firstId;
     this.#firstId = undefined;
     if (first) return first;
-    // Between `regenerate` and the next save, the old data lie under an id that nobody may see.
+    // Between `regenerate` and the next save, the new id still holds the old data, so hide it.
     const isHidden = this.#isRegenerated && ![this.cookieId, this.#sentId].includes(this.core.id);
     if (this.core.id && !this.#req.session && !isHidden) return this.core.id;
     return this.#chooseId(this.#isRegenerated && !this.core.isStale) ?? this.core.id;
@@ -165,11 +175,11 @@ class Visit {
     const { session } = this.#req;
     try {
       if (this.site.userOf(session) === this.core.user) return this.core.user;
-    } catch { /* an id such as MongoDB's is a string only in the snapshot */ }
+    } catch { /* An id such as MongoDB's ObjectId only becomes a string in the snapshot. */ }
     try {
       return this.site.userOf(snapshot(session));
     } catch {
-      return this.core.user; // the save reports the error
+      return this.core.user; // Saving the session will report the error.
     }
   }
 
@@ -182,15 +192,20 @@ class Visit {
     return session === this.#req.session ? this.#chooseId() ?? this.core.id : session.id;
   }
 
-  /** @param {any} session @param {(id: string) => void} load express-session's way to reload */
+  /**
+   * Reloads the session after all pending steps.
+   * @param {any} session @param {(id: string) => void} load express-session's way to reload
+   */
   async reload(session, load) {
     await this.#pending;
     const id = (!this.#isRegenerated && coreOf(session)?.id) || session.id;
     readFor(this.site, this.core.isHeld ? 'reload' : 'page', () => load(id));
   }
 
-  /** Runs the steps of a request in order, also if it does not wait for each.
-   * @template T @param {() => Promise<T>} step */
+  /**
+   * Runs a request's steps in order, even if the application does not await them.
+   * @template T @param {() => Promise<T>} step
+   */
   #enqueue(step) {
     this.core.isHeld ||= Boolean(this.#res?.headersSent);
     this.core.device = this.device;
@@ -204,7 +219,7 @@ class Visit {
     return result;
   }
 
-  /** The callback for calls that have none. @type {Callback} */
+  /** The default callback, which fails the response or logs a socket's error. @type {Callback} */
   failResponse = (error) => {
     if (!error) return;
     if (this.#isSocket) this.site.warn(`cloakroom-session: a socket's call has failed: ${error}`);
@@ -268,7 +283,7 @@ class Visit {
     });
   }
 
-  /** Takes back what is not stored, so that an error page can use the session. */
+  /** Reverts unsaved changes, so that an error page can use the session. */
   #rollBack() {
     const { session } = this.#req;
     const { cookie, ...data } = withExpiry(this.core.storedData());
@@ -284,12 +299,13 @@ class Visit {
   /** Replaces the id at once. The stored data stay until the next save, which may keep the user. */
   async regenerate() {
     const isInTime = this.#canSetCookie();
-    // Without a new cookie it can only be a logout: on a socket, or the second half of Passport's.
+    // Without a new cookie, `regenerate` can only be a logout: on a socket, or as part of
+    // Passport's.
     const isStream = this.#res && !this.#res.writableEnded;
     const mayLogOut = this.core.user ? !isStream : this.#hasLoggedOut || this.lastUser !== '';
     if (!isInTime && this.core.id && !mayLogOut) throw noCookie('a new session');
     this.clear();
-    if (this.#event) return; // within `req.login`, whose one command also replaces the id
+    if (this.#event) return; // Inside `req.login`, the login command replaces the id.
     if (this.core.isRefused && !isInTime) return;
     await this.#enqueue(async () => {
       try {
@@ -302,7 +318,10 @@ class Visit {
     });
   }
 
-  /** @param {(done: Callback) => void} logIn Passport's part, which saves only from version 0.6 */
+  /**
+   * Runs and saves a Passport login.
+   * @param {(done: Callback) => void} logIn Passport's part, which saves only from version 0.6
+   */
   async login(logIn) {
     if (!this.#canSetCookie()) throw noCookie('a login');
     this.#event = 'login';
@@ -315,7 +334,7 @@ class Visit {
     if (this.#event) await this.save();
   }
 
-  /** The data of a refused request name no user, so they cannot show Passport's logout. */
+  /** Records Passport's logout, which a refused request's data cannot show: they have no user. */
   announceLogout() {
     this.#hasLoggedOut = true;
     if (this.core.isRefused) this.#enqueue(() => this.core.logOutDevice()).catch(this.failResponse);
@@ -347,8 +366,10 @@ class Visit {
     return (await Promise.all([counting, saving]))[0];
   }
 
-  /** Shows the request what it has changed in all of a user's sessions.
-   * @param {string} user @param {import('../core/fields').Changes} changes */
+  /**
+   * Applies the changes of `updateAllDevices` to the calling request's session.
+   * @param {string} user @param {import('../core/fields').Changes} changes
+   */
   adopt(user, changes) {
     return this.#enqueue(async () => {
       if (this.core.user !== user) return;
@@ -356,7 +377,7 @@ class Visit {
     });
   }
 
-  /** Stores a login or logout that so far is only in the data. */
+  /** Saves a pending login or logout that the application made by changing the data. */
   async saveUser() {
     await this.#pending;
     if (this.#req.session && this.#currentUser() !== this.core.user) await this.save(true);
@@ -374,7 +395,7 @@ class Visit {
       return core.changedKeys(storable(session)).some((key) => key !== 'cookie'
         || core.id !== this.cookieId || secondsOf(session) !== secondsOf(core.storedData()));
     } catch {
-      return true; // the save reports the error
+      return true; // Saving the session will report the error.
     }
   }
 
@@ -388,7 +409,7 @@ class Visit {
     }
     if (this.#hasTwoIds && this.core.id) last ||= this.#enqueue(() => this.core.confirmId());
     if (!last && !this.#pending && !this.#unreported) return undefined;
-    // The turn of the event loop lets the errors of earlier steps arrive.
+    // Wait one turn of the event loop, so that errors from earlier steps arrive.
     return Promise.resolve(last || this.#pending?.then(() => promisify(setImmediate)()))
       .finally(() => {
         const error = this.#unreported;
@@ -399,7 +420,7 @@ class Visit {
 
   /** @param {() => unknown} end express-session's @param {boolean} hasSaved */
   sendEnd(end, hasSaved) {
-    // All that can be left to save is the empty session of `saveUninitialized`.
+    // Only an empty session for `saveUninitialized` can still need saving.
     this.site.ending = { req: this.#req, isSaved: hasSaved || !this.#draftId };
     const { session } = this.#req;
     // Changes after the application's `res.end` must not choose another id.
@@ -411,18 +432,22 @@ class Visit {
     }
   }
 
-  /** @param {() => unknown} writeHead express-session's, which sets the cookie */
+  /**
+   * Sends the headers with the right session id.
+   * @param {() => unknown} writeHead express-session's, which sets the cookie
+   */
   sendHeaders(writeHead) {
     const { core, assigned } = this;
     const { session } = this.#req;
     if (!session || this.#res.headersSent) return writeHead();
     const isSaved = this.site.ending?.isSaved;
     const id = isSaved ? core.id : this.id;
-    // A stream can last long, so a login, logout or new id does not wait for its end.
+    // Save a login, logout or new id now, because a stream may stay open for a long time.
     if (!isSaved && (this.#currentUser() !== core.user || (core.id && id !== core.id))) {
       this.save(true).catch((error) => { this.#unreported = error; });
     }
-    if (id === core.id && (!id || core.isStale)) this.assigned = { id: undefined }; // no cookie
+    // Without an id, express-session sets no cookie.
+    if (id === core.id && (!id || core.isStale)) this.assigned = { id: undefined };
     const nextId = this.#nextId;
     if (core.cookie !== core.id && id === core.id) {
       this.#nextId = core.cookie;

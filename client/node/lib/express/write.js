@@ -32,7 +32,7 @@ async function write(session, wanted) {
   }
   if (user !== session.user) await session.logout();
   if (isRegenerated && session.hasEnded) {
-    // A renewal must not undo a logout, and cannot be told from an unannounced login.
+    // A renewal looks the same as an unannounced login, and must not undo a logout.
     if (user) throw new CloakroomError('NOSESSION the session has ended');
     await (session.isRefused ? session.discard() : session.destroy());
   }

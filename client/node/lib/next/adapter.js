@@ -21,7 +21,7 @@ const { Visit } = require('./visit');
 const shared = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session/next')]
   ??= { exchangesFor, responseOf: trackResponses(), visits: {} };
 
-// The build fills these in from next.config.
+// The Next.js build fills in these variables from next.config.
 const BASE_PATH = process.env.__NEXT_ROUTER_BASEPATH ?? '';
 const HAS_TRAILING_SLASH = Boolean(process.env.__NEXT_TRAILING_SLASH);
 
@@ -60,11 +60,12 @@ function cloakroom({ client, ...options }) {
   const visits = shared.visits[JSON.stringify(options)] ??= new WeakMap();
 
   async function currentRequest() {
-    // These stop every prerender, and throw within a shared cache's function.
+    // Reading the request stops prerendering, and throws inside a shared cache function.
     const [headers, jar] = await Promise.all([next.headers(), next.cookies(), io()]);
     const res = shared.responseOf(headers);
     const visit = visits.get(res ?? headers) ?? new Visit(exchanges, res);
-    visits.set(res ?? headers, visit).set(headers, visit); // `after()` runs without the response
+    // Also index by headers, because `after()` runs without the response.
+    visits.set(res ?? headers, visit).set(headers, visit);
     return { visit, jar, res, open: () => visit.open(headers, jar, httpOf({ headers })) };
   }
 

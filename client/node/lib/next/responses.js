@@ -1,5 +1,5 @@
-// Next.js shows an application no response object: a page cannot set a cookie, an action no header,
-// and a route that throws loses both. So each request gets a header that leads to Node's response.
+// Next.js hides the response object: a page cannot set cookies, an action cannot set headers, and a
+// route that throws loses both. So each request gets a header that identifies Node's response.
 'use strict';
 const { randomUUID } = require('node:crypto');
 const { subscribe } = require('node:diagnostics_channel');
@@ -7,8 +7,10 @@ const { ServerResponse } = require('node:http');
 
 const KEY_HEADER = 'x-cloakroom-request';
 
-/** Call it once for each process.
- * @returns {(headers: Headers) => ServerResponse | undefined} finds a request's open response */
+/**
+ * Starts tracking Node's responses. Call it once per process.
+ * @returns {(headers: Headers) => ServerResponse | undefined} finds a request's open response
+ */
 function trackResponses() {
   /** @type {Map<string | null, ServerResponse>} */
   const responses = new Map();
@@ -20,7 +22,7 @@ function trackResponses() {
       socket.off('close', forget);
     };
     responses.set(key, res.once('close', forget));
-    socket.once('close', forget); // a pipelined request's response may never close
+    socket.once('close', forget); // A pipelined request's response may never close.
   };
   subscribe('http.server.request.start', (/** @type {any} */ { response }) => track(response));
   // Next.js may load this module for a request that has already begun.

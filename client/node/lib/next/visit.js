@@ -10,10 +10,16 @@ const { beforeHeaders } = require('./responses');
 /** @typedef {ReturnType<typeof exchangesFor<{headers: Headers}>>} Exchanges */
 /** @typedef {Awaited<ReturnType<typeof import('next/headers').cookies>>} Jar */
 
-/** In a render, both calls are one function that throws. @param {Jar} jar */
+/**
+ * Whether cookies can be set. During a render, `set` and `delete` are the same throwing function.
+ * @param {Jar} jar
+ */
 const isWritable = (jar) => !Object.is(jar.set, jar.delete);
 
-/** One of our Set-Cookie headers in the form that Next.js takes. @param {string} line */
+/**
+ * Parses one of the store's Set-Cookie headers into a Next.js cookie object.
+ * @param {string} line
+ */
 function parseCookie(line) {
   const [[name, value], ...rest] = line.split('; ').map((part) => part.split(/=(.*)/, 2));
   const set = Object.fromEntries(rest.map(([key, text]) => [key, text ?? true]));
@@ -30,19 +36,22 @@ class Visit {
   #scope = callerScope();
   /** @type {ReturnType<Exchanges['open']> | undefined} */
   #opening;
-  /** @type {((isFinal: boolean) => Header[])[]} what each exchange adds to the response */
+  /**
+   * The functions that return each exchange's response headers.
+   * @type {((isFinal: boolean) => Header[])[]}
+   */
   #sources = [];
   /** Whether an action may run after the read, so that the render must read again. */
   #precedesAction = false;
   /** How many calls of `change` are running in Server Components. */
   #renderCalls = 0;
-  /** Whether the headers wait for the cookie's extension. */
+  /** Whether the headers are being held back while the cookie's lifetime is extended. */
   #isSending = false;
   /** Whether the application has seen the session, so that no shared cache may keep the page. */
   isUsed = false;
   isInProxy = false;
 
-  /** @param {Exchanges} exchanges @param {ServerResponse} [res] if the host has one */
+  /** @param {Exchanges} exchanges @param {ServerResponse} [res] Node's response, if available */
   constructor(exchanges, res) {
     this.#exchanges = exchanges;
     this.#res = res;
@@ -68,7 +77,7 @@ class Visit {
     if (headers.has('x-action-redirect') || headers.has('x-action-forwarded')) return opening;
     return opening.then(async (exchange) => {
       if (res?.headersSent || !exchange.session.needsCommit) return exchange;
-      // An earlier extension could replace the cookie of a login that happens during the render.
+      // Extend the cookie last, or it could replace the cookie of a login during the render.
       if (res) beforeHeaders(res, () => this.#finish(exchange));
       else if (this.isInProxy) await exchange.session.commit();
       return exchange;
@@ -84,12 +93,15 @@ class Visit {
       return await call();
     } finally {
       if (isRender) this.#renderCalls--;
-      // In proxy.ts, the jar would replace the cookies of the application's response.
+      // In proxy.ts, the cookie jar would replace the cookies of the application's response.
       else if (!this.isInProxy) this.#fill(jar);
     }
   }
 
-  /** Adds the headers so far to a response. @param {import('next/server').NextResponse} response */
+  /**
+   * Adds the session's pending headers to a response.
+   * @param {import('next/server').NextResponse} response
+   */
   addTo(response) {
     const added = this.#headers(false);
     for (const [name, value] of added) {
@@ -97,12 +109,15 @@ class Visit {
       else response.headers.set(name, value);
     }
     if (this.#res || !(added.length || this.isUsed)) return;
-    response.headers.set('cache-control', 'no-store'); // it overrides that of the page
+    // The proxy's Cache-Control overrides the page's.
+    response.headers.set('cache-control', 'no-store');
     makePrivate(response.headers);
   }
 
-  /** Through the jar, cookies also reach a redirect's page and clear the router's cache.
-   * @param {Jar} jar */
+  /**
+   * Sets cookies through Next.js, so that they reach a redirect's page and clear the router cache.
+   * @param {Jar} jar
+   */
   #fill(jar) {
     for (const [name, value] of this.#res?.headersSent ? [] : this.#headers(false)) {
       if (name === 'set-cookie') {
@@ -137,8 +152,10 @@ class Visit {
       .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('; ');
   }
 
-  /** A cookie that Next.js has set already keeps its spelling, so that it is sent once.
-   * @param {ServerResponse} res @returns {Header[]} */
+  /**
+   * Returns the final headers. Reuses Next.js's text for a cookie, to avoid sending it twice.
+   * @param {ServerResponse} res @returns {Header[]}
+   */
   #finalHeaders(res) {
     if (this.isUsed) makePrivate(headersOf(res));
     const lines = [res.getHeader('set-cookie') ?? []].flat().map(String);

@@ -8,7 +8,10 @@ const { close } = require('../spare');
 class SideConnection {
   #given;
   #timeoutMs;
-  /** @type {{copy?: any}} replaced by `close`, so that a pending connect can tell */
+  /**
+   * The current connection. `close` replaces this object, so that a pending connect notices.
+   * @type {{copy?: any}}
+   */
   #current = {};
 
   /** @param {unknown} client the application's @param {number} timeoutMs */

@@ -12,7 +12,7 @@ const { stopOnClose } = require('./watcher');
 /** @param {any} conn @param {any[]} sockets @param {CloseReason} reason */
 function close(conn, sockets, reason) {
   for (const socket of sockets) socket.emit('session:close', reason);
-  // After `disconnect` the client stays away. If only the transport closes, it reconnects.
+  // After `disconnect`, the client does not reconnect. If only the transport closes, it does.
   if (reason === 'ended') sockets[0]?.disconnect(true);
   conn.close();
 }
@@ -33,9 +33,12 @@ function holdEvents(client) {
 class SocketIo {
   #watcher;
   #forSockets;
-  /** @type {WeakSet<object>} servers, adapters and middlewares */
+  /** The servers, adapters and middlewares that are already guarded. @type {WeakSet<object>} */
   #guarded = new WeakSet();
-  /** @type {WeakMap<object, Connection>} the namespaces of a connection share its watch */
+  /**
+   * One watch per connection, shared by its Socket.IO namespaces.
+   * @type {WeakMap<object, Connection>}
+   */
   #connections = new WeakMap();
 
   /** @param {Watcher} watcher
@@ -64,7 +67,7 @@ class SocketIo {
   closeWith(socket, session) {
     const { conn, data, nsp } = socket;
     this.guard(nsp.server);
-    this.#guardRecovery(nsp); // the adapter may have been replaced
+    this.#guardRecovery(nsp); // The Socket.IO adapter may have been replaced.
     // Connection state recovery restores a socket's rooms and data, whatever cookie it brings.
     if (socket.pid && session) {
       data.cloakroomUser ||= session.user;
@@ -119,7 +122,8 @@ class SocketIo {
       const { cloakroomUser, cloakroomLogin: login } = state?.data ?? {};
       if (!cloakroomUser) return state;
       if (!login || !await this.#watcher.confirms(login)) return null;
-      // Events may have been sent during the check. Some adapters give the state only once.
+      // Restore again to include events sent during the check. Some adapters return the state only
+      // once.
       return await restore().catch(() => {}) ?? state;
     };
   }

@@ -1,5 +1,5 @@
-// Closes sockets when their watches say so. A client may ignore the close, so the application gets
-// none of its later messages.
+// Closes sockets when their sessions end. A client may ignore the close, so its later messages are
+// kept from the application.
 'use strict';
 const { clearInterval, setInterval, setTimeout } = require('../clock');
 const { SocketIo } = require('./socket-io');
@@ -14,7 +14,7 @@ const CLOSE_CODES = { ended: 4401, reauth: 4409, unavailable: 4503 };
 const GRAPHQL_CLOSE_CODES = { ...CLOSE_CODES, reauth: 4403 };
 const CLOSE_HANDSHAKE_MS = 1000;
 const POLL_STATE_MS = 10000;
-const CLOSING = 2; // a readyState
+const CLOSING = 2; // The WebSocket `readyState` during the closing handshake.
 
 class Sockets {
   #closeCodes;
@@ -38,11 +38,12 @@ class Sockets {
       throw new TypeError('closeWith needs a socket of Socket.IO or ws, or another WebSocket');
     }
     const codes = socket.protocol === 'graphql-transport-ws' ? GRAPHQL_CLOSE_CODES : CLOSE_CODES;
-    const raw = socket.raw ?? socket; // Hono wraps the runtime's socket
+    const raw = socket.raw ?? socket; // Hono wraps the runtime's socket.
     const close = (/** @type {CloseReason} */ reason) => (
       closeWebSocket(raw, this.#closeCodes[reason] ?? codes[reason], reason));
     const watching = this.watcher.watch(session, close).then((watch) => {
-      if (watch.reason) close(watch.reason); // before the application can use another code
+      // Close now, before the application can use another close code.
+      if (watch.reason) close(watch.reason);
       return watch;
     });
     if (raw.once) return stopOnClose(watching, raw, raw.readyState > CLOSING);

@@ -1,4 +1,4 @@
-// A subscription to one channel that outlasts its connections.
+// A subscription to one channel that resubscribes after a lost connection.
 'use strict';
 const { isErrorReply, sendToNode, subscribe } = require('../clients');
 const { monotonicNow } = require('../clock');

@@ -15,12 +15,15 @@ const { Subscription } = require('./subscription');
 /** @import { Session } from '../core/session' */
 /** @import { Options } from '../core/sessions' */
 /**
- * @typedef {object} Login It has no token, because a renewal replaces that.
+ * @typedef {object} Login Identifies a login without its token, which a renewal replaces.
  * @property {string} user
- * @property {string} handle empty until the server has told it
+ * @property {string} handle empty until the server has returned it
  * @property {number} mark changes with each password check
  */
-/** @typedef {Login & {onEnd?: (reason: CloseReason) => void}} Entry `onEnd` is unset at its end */
+/**
+ * @typedef {Login & {onEnd?: (reason: CloseReason) => void}} Entry A watched login. `onEnd` is
+ *     cleared when the watch ends.
+ */
 
 const PAIRS_MAX = 1000;
 const TICK_MS = 250;
@@ -28,7 +31,7 @@ const PROBES_PER_OUTAGE = 60;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const OPEN_RETRY_MS = 3000;
 
-/** Removes as many entries as one check can name. @param {Set<Entry>} entries */
+/** Removes and returns as many entries as fit in one SESSION.CHECK. @param {Set<Entry>} entries */
 function takeBatch(entries) {
   const batch = [];
   for (const entry of entries) {
@@ -53,16 +56,16 @@ class Watcher {
   #subscription;
   /** @type {Map<string, Set<Entry>>} */
   #byHandle = new Map();
-  /** @type {Set<Entry>} to check in this turn of the event loop */
+  /** The sessions to check in this turn of the event loop. @type {Set<Entry>} */
   #prompted = new Set();
-  /** @type {Set<Entry>} to check in the next sweep */
+  /** The sessions to check in the next sweep. @type {Set<Entry>} */
   #due = new Set();
-  /** @type {Map<Entry, number>} since when each has waited for an answer, the oldest first */
+  /** When each unanswered check began, oldest first. @type {Map<Entry, number>} */
   #unanswered = new Map();
   #isSweeping = false;
   /** @type {{entry?: Entry, misses: number}} */
   #lastProbe = { misses: 0 };
-  /** @type {NodeJS.Timeout[]} empty while nothing is watched */
+  /** The watcher's timers, which run only while a session is watched. @type {NodeJS.Timeout[]} */
   #timers = [];
   /** @type {Set<string>} */
   #warnings = new Set();
@@ -116,14 +119,16 @@ class Watcher {
           onOpen?.({ user: entry.user, handle: entry.handle, mark: entry.mark });
           resolve(watch);
         });
-      } else { // the pause slows down a client that reconnects at once
+      } else { // The pause slows down a client that reconnects at once.
         setTimeout(() => this.#end(entry, 'reauth'), TICK_MS);
       }
     });
   }
 
-  /** Whether a login has neither ended nor had a password check. In doubt it is false.
-   * @param {Login} login */
+  /**
+   * Whether a login is live and has had no new password check. Errors yield false.
+   * @param {Login} login
+   */
   async confirms({ user, handle, mark }) {
     const words = ['SESSION.CHECK', this.#options.namespace, 'USERS', 1, user, handle];
     const marks = await this.#send(user, words).catch(() => []);
@@ -147,14 +152,14 @@ class Watcher {
         else this.#end(entry, 'unavailable');
       }
     }
-    // UTF-8 replaces a lone surrogate in a name.
+    // Compare user names after UTF-8 encoding, which replaces lone surrogates.
     if (!entry.onEnd || found?.user !== Buffer.from(entry.user).toString()) {
       return this.#end(entry, 'ended');
     }
     Object.assign(entry, { handle: found.handle, mark: Number(found.mark) });
     this.#byHandle.set(entry.handle, (this.#byHandle.get(entry.handle) ?? new Set()).add(entry));
     this.#unanswered.delete(entry);
-    this.#prompt(entry); // a message may have overtaken the reply
+    this.#prompt(entry); // Check again, because an end event may have arrived before the reply.
   }
 
   /** @param {Entry} entry */
@@ -222,8 +227,8 @@ class Watcher {
     let message;
     try {
       message = JSON.parse(text);
-    } catch { /* not from the server */ }
-    // Waiting for the tick merges the messages of all shards, and staggers the web processes.
+    } catch { /* Ignore messages that the server did not publish. */ }
+    // Defer to the next tick, which merges all shards' messages and staggers the web processes.
     if (message?.event === 'check') this.#scheduleAll();
     else this.#byHandle.get(message?.handle)?.forEach((entry) => this.#prompt(entry));
   }
@@ -263,7 +268,7 @@ class Watcher {
     this.#sweep();
   }
 
-  /** Checks what is due, one batch at a time. What fails waits for the next tick. */
+  /** Checks the due sessions, one batch at a time. Failed checks are retried at the next tick. */
   async #sweep() {
     if (this.#isSweeping) return;
     this.#isSweeping = true;
@@ -274,8 +279,11 @@ class Watcher {
     this.#isSweeping = false;
   }
 
-  /** @param {Entry[]} batch @param {(words: string[]) => Promise<any>} send
-   * @param {...string} options @returns {Promise<boolean>} whether all have got an answer */
+  /**
+   * Checks a batch of sessions with SESSION.CHECK.
+   * @param {Entry[]} batch @param {(words: string[]) => Promise<any>} send
+   * @param {...string} options @returns {Promise<boolean>} whether every session got an answer
+   */
   async #check(batch, send, ...options) {
     // With PARTIAL, a shard that is down gives 0 for its users and does not fail the whole batch.
     const words = ['SESSION.CHECK', this.#options.namespace, ...options, 'PARTIAL',
@@ -302,7 +310,7 @@ class Watcher {
     return isComplete;
   }
 
-  /** Reports the errors that retries do not cure. @param {any} error */
+  /** Warns about errors that a retry cannot fix. @param {any} error */
   #warnIfRefused(error) {
     const refusal = /^(ERR|NOPERM|NOAUTH|WRONGPASS) [^,]*/.exec(error?.message);
     if (refusal) this.#warnOnce(`the server refuses a command for sockets: ${refusal[0]}`);

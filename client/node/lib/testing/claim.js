@@ -7,7 +7,7 @@ const { Control } = require('./control');
 const NAME = 'cloakroom-test-worker';
 // Workers that claim a server at the same moment both withdraw, and try again.
 const COLLISION_MS = 300;
-// A pool can start a worker while the last one with that number is still ending.
+// A test pool can start a worker while its predecessor with the same number is still exiting.
 const HANDOVER_MS = 3000;
 
 /** @param {string[]} urls */
@@ -44,8 +44,11 @@ async function tryClaim(control) {
   return false;
 }
 
-/** @param {string[]} urls
- * @param {number} [worker] from 1. Without a number, as in node:test, any free server will do. */
+/**
+ * Claims one of the servers for this worker.
+ * @param {string[]} urls
+ * @param {number} [worker] from 1. Without a number, as in node:test, any free server will do.
+ */
 async function claim(urls, worker = 0) {
   const advice = 'Workers cannot share a server: give CLOAKROOM_TEST_URLS one URL for each';
   if (worker > urls.length) {

@@ -5,12 +5,15 @@ const net = require('node:net');
 
 const TIMEOUT_MS = 10000;
 
-/** The error leaves out the text, which may hold a password. @param {string} url */
+/**
+ * Parses a server URL. The error omits the URL, which may contain a password.
+ * @param {string} url
+ */
 function parse(url) {
   try {
     const parsed = new URL(url);
     if (/^rediss?:$/.test(parsed.protocol) && parsed.hostname) return parsed;
-  } catch { /* it is no URL */ }
+  } catch { /* An invalid URL is reported below. */ }
   throw new Error('CLOAKROOM_TEST_URLS must hold URLs such as redis://127.0.0.1:6379');
 }
 

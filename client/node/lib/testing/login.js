@@ -26,13 +26,14 @@ async function withExpress(app, middleware, login) {
   if (app.request) Object.setPrototypeOf(req, app.request);
   Object.defineProperties(req,
     Object.getOwnPropertyDescriptors({ method: 'POST', url: '/', res, ...login.request }));
-  // In a scope of its own, or the drop-in store would take the rest of the test for this request.
+  // Use a separate async scope, or the drop-in store would treat the rest of the test as this
+  // request.
   await new AsyncResource('login').runInAsyncScope(() => promisify(middleware)(req, res));
   if (!req.session) {
     throw new Error(`login got no session at ${req.url}: set request.url to the cookie's path`);
   }
   await save(req.session, login);
-  req.socket.encrypted = true; // for a cookie with `secure`
+  req.socket.encrypted = true; // Pretend to use TLS, so that a `secure` cookie is sent.
   res.writeHead(200);
   const cookie = [res.getHeader('set-cookie')].flat().find((line) => /=s%3A/.test(String(line)));
   if (!cookie) throw new Error('login got no cookie, because the session is empty');
@@ -67,8 +68,10 @@ async function withBetterAuth({ internalAdapter, authCookies, secret }, { id, da
   return `${authCookies.sessionToken.name}=${encodeURIComponent(signed)}`;
 }
 
-/** An application of Express or Hono, and all that is mounted in it.
- * @param {any} app @returns {any[]} */
+/**
+ * Returns an Express or Hono application and all handlers mounted in it.
+ * @param {any} app @returns {any[]}
+ */
 function handlersOf(app) {
   // Express 4 has `lazyrouter`, and throws when `router` is read.
   const layers = app?.routes ?? app?.stack ?? (app?.lazyrouter ? app._router : app?.router)?.stack;
@@ -82,7 +85,7 @@ async function login(app, user, options = {}) {
   const wanted = typeof user === 'object' ? { ...options, data: { ...user, ...options.data } }
     : { ...options, id: text(user) };
   if (app?.$context) return withBetterAuth(await app.$context, wanted);
-  await app?.ready?.(); // Fastify loads its plugins
+  await app?.ready?.(); // Wait for Fastify to load its plugins.
   if (app?.decryptSession) return withFastifySession(app, wanted);
   for (const handler of handlersOf(app)) {
     const sessions = handler?.sessions ?? handler;

@@ -19,7 +19,7 @@ function start() {
   const thread = new threads.Worker(join(__dirname, 'thread.js'), {
     workerData: { port, done, endsWithProcess: threads.isMainThread },
     transferList: [port],
-    // Node's options may preload the file that has called `start`.
+    // Clear Node's options, which may preload the file that called `start`.
     execArgv: [],
     env: { ...process.env, NODE_OPTIONS: '' },
   });
@@ -50,7 +50,7 @@ async function send(...words) {
 
 async function reset() {
   await send('TEST.RESET');
-  // A client that was made at import time begins its handshake before a test can fake timers.
+  // Let a client created at import time start its handshake before a test can fake timers.
   await new Promise((resolve) => setImmediate(resolve));
 }
 

@@ -18,7 +18,7 @@ function findProgram() {
   }
 }
 
-/** @returns {Promise<string>} the URL */
+/** Starts a server in test mode. @returns {Promise<string>} the URL */
 function launch() {
   const program = findProgram();
   const server = spawn(program,
@@ -26,7 +26,8 @@ function launch() {
   if (server.pid && !workerData.endsWithProcess) {
     // Vitest terminates a thread after each file. No handler runs then, but its pipes close.
     const watchdog = spawn('/bin/sh', ['-c', `read line; kill ${server.pid}`]);
-    watchdog.on('error', () => {}); // without a shell, the server ends with the process
+    // Without a shell there is no watchdog, and the server only exits with the process.
+    watchdog.on('error', () => {});
     server.on('exit', () => watchdog.kill());
   }
   return new Promise((resolve, reject) => {
