@@ -2,7 +2,7 @@
 
 declare(strict_types=1);
 
-// For auto_prepend_file: keeps sessions on the server that session.save_path names. It defines no global.
+// The script for auto_prepend_file. It stores sessions on the server in session.save_path, and defines no globals.
 
 require_once __DIR__ . '/autoload.php';
 

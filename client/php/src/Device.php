@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
-/** A running session of a user. Times are unix milliseconds. */
+/** One of a user's active sessions. Times are in Unix milliseconds. */
 final class Device
 {
     /**

@@ -9,35 +9,39 @@ use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
 
-/** The calls for a page of devices. Without `$user` they concern the user who is logged in. */
+/** Methods that list and end a user's sessions. `$user` defaults to the logged-in user. */
 trait Devices
 {
-    /** @return list<Device> the one that was used last comes first */
+    /**
+     * Lists the user's sessions, most recently used first.
+     *
+     * @return list<Device>
+     */
     public function devices(string|int|null $user = null): array
     {
         return self::devicesOf($this->current(), $user);
     }
 
-    /** Returns whether the user had a device with this handle. */
+    /** Logs out one of the user's devices, and returns whether it was logged in. */
     public function endDevice(string $handle, string|int|null $user = null): bool
     {
         return $this->revoke($user, ['HANDLE', 1, $handle]) > 0;
     }
 
-    /** Returns how many sessions have ended. */
+    /** Logs out the user's other devices, and returns the number of ended sessions. */
     public function endOtherDevices(): int
     {
         return $this->revoke(null, ['ALL'], exceptOwn: true);
     }
 
-    /** Returns how many sessions have ended. */
+    /** Logs the user out everywhere, and returns the number of ended sessions. */
     public function endAllDevices(string|int|null $user = null): int
     {
         return $this->revoke($user, ['ALL']);
     }
 
     /**
-     * Sets and removes keys in all sessions of the user, also in that of this request. Returns in how many.
+     * Sets and removes keys in all of the user's sessions, including the current one. Returns the session count.
      *
      * @param array<mixed> $set the values by key
      * @param list<string|int> $remove
@@ -63,25 +67,29 @@ trait Devices
         return $reply ? Users::endedOf($reply) : null;
     }
 
-    /** @return list<Ended> the newest first */
+    /**
+     * Lists the user's ended sessions, newest first.
+     *
+     * @return list<Ended>
+     */
     public function endedDevices(string|int|null $user = null): array
     {
         $session = $this->current();
         return self::usersOf($session)->ended((string) ($user ?? $session->user));
     }
 
-    /** The session of the request, with a login that is under way saved. */
+    /** Returns the request's session, after saving any pending login. */
     abstract private function current(): Session;
 
-    /** Ends other ways in which the user's devices could log in again. */
+    /** Invalidates other credentials, such as "remember me" cookies, that could log the devices in again. */
     abstract private function beforeRevoking(string $user): void;
 
     abstract private function sessionKeys(): Keys;
 
-    /** @param array<?string> $changes those of the request's session, which its data must get too */
+    /** @param array<?string> $changes the changes of updateAllDevices(), to apply to the request's own data */
     abstract private function afterUpdate(array $changes): void;
 
-    /** Empties the data of the request. */
+    /** Empties the request's session data. */
     abstract private function clear(): void;
 
     /** @return list<Device> */

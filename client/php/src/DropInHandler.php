@@ -20,8 +20,8 @@ use Cloakroom\Native\Caller;
 use Cloakroom\Native\SessionKeys;
 
 /**
- * A save handler for existing applications: `session_set_save_handler(new DropInHandler($redis, 'wiki'))`.
- * Ids, cookies, lifetimes and output stay PHP's.
+ * A save handler for existing applications: `session_set_save_handler(new DropInHandler($redis, 'wiki'))`. PHP still
+ * controls ids, cookies, lifetimes and output.
  */
 final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTimestampHandlerInterface
 {
@@ -29,7 +29,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     private static ?self $ofSavePath = null;
 
-    /** The handler of fromSavePath() has none before the first call of request(). */
+    /** The stored sessions. With fromSavePath(), this is unset until the first call of request(). */
     private Records $records;
     private ?SavePath $path = null;
     private ?Request $request = null;
@@ -37,7 +37,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     private ?RequestStart $start = null;
     private ?Lock $lock = null;
     private bool $unlocksAtShutdown = false;
-    /** @var array<string, StoreException> by id: the error of validateId(), which read() throws */
+    /** @var array<string, StoreException> The errors of validateId() by session id, which read() then throws. */
     private array $failure = [];
     private AfterDestructors $lastWrite;
     private bool $awaitsLastWrite = false;
@@ -95,7 +95,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         try {
             return $this->records->load($id)->handle !== null;
         } catch (StoreException $e) {
-            // PHP would answer an exception with a new cookie, which logs the user out.
+            // Defer the error: after an exception here, PHP would send a new cookie and so log the user out.
             $this->failure = [$id => $e];
             return true;
         }
@@ -113,7 +113,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             if ($text !== '' && (int) Settings::get('early_refresh')) {
                 $request->touch($id);
             } elseif ($request->mayExpireEarly($id) && self::staysOpen()) {
-                // Unlike phpredis, a write does not bring back a session that has expired during the request.
+                // Extend the session now: unlike with phpredis, a write cannot revive it if it expires mid-request.
                 $request->extend($id);
             } elseif ($text === '' && $request->hasDestroyedLogin() && self::isRegenerating()) {
                 $request->copyLogin($id);
@@ -164,7 +164,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
 
     public function close(): bool
     {
-        // After a fatal error no destructor runs, and so no last write.
+        // After a fatal error no destructor runs, so there is no final write to release the lock.
         if ($this->lock && (!$this->awaitsLastWrite || (error_get_last()['type'] ?? 0) & self::FATAL_ERRORS)) {
             $this->releaseLock();
         }
@@ -178,9 +178,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /**
-     * In the calls for devices, `$user` defaults to the user of `$_SESSION`.
+     * Lists a user's sessions. In all device methods, `$user` defaults to the user of `$_SESSION`.
      *
-     * @return list<Device> the one that was used last comes first
+     * @return list<Device> most recently used first
      */
     public function devices(string|int|null $user = null): array
     {
@@ -188,26 +188,26 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return $this->records->users()->devices($user, $this->records->storedId(session_id()));
     }
 
-    /** Returns whether the user had a device with this handle. */
+    /** Logs out one of the user's devices, and returns whether it was logged in. */
     public function endDevice(string $handle, string|int|null $user = null): bool
     {
         return $this->request()->revoke($this->named($user), ['HANDLE', 1, $handle]) > 0;
     }
 
-    /** Returns how many sessions have ended. */
+    /** Logs out the user's other devices, and returns the number of ended sessions. */
     public function endOtherDevices(): int
     {
         return $this->request()->revoke($this->named(null), ['ALL', 'EXCEPT', $this->records->storedId(session_id())]);
     }
 
-    /** Returns how many sessions have ended. */
+    /** Logs the user out everywhere, and returns the number of ended sessions. */
     public function endAllDevices(string|int|null $user = null): int
     {
         return $this->request()->revoke($this->named($user), ['ALL']);
     }
 
     /**
-     * Sets and removes keys in all sessions of the user, also in that of this request. Returns in how many.
+     * Sets and removes keys in all of the user's sessions, including the current one. Returns the session count.
      *
      * @param array<mixed> $set the values by key
      * @param list<string|int> $remove
@@ -219,7 +219,11 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return $this->request()->update($user, new Update($keys, new Codec(), $set, $remove));
     }
 
-    /** @return list<Ended> the newest first */
+    /**
+     * Lists the user's ended sessions, newest first.
+     *
+     * @return list<Ended>
+     */
     public function endedDevices(string|int|null $user = null): array
     {
         $user = $this->named($user);
@@ -233,7 +237,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return (string) ($user ?? $this->records->userOf([], $_SESSION ?? []));
     }
 
-    /** A worker that serves many requests may keep its handler, and a page may change `session.save_path`. */
+    /** Returns the current request's state. A worker may reuse its handler, and a page may change the save path. */
     private function request(): Request
     {
         if ($this === self::$ofSavePath && $this->path?->text !== session_save_path()) {
@@ -248,7 +252,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return $this->request;
     }
 
-    /** Returns whether the session may be read. The application's own calls take no lock. */
+    /** Locks the session, and returns whether it may be read. Direct calls by the application take no lock. */
     private function acquireLock(#[\SensitiveParameter] string $id): bool
     {
         $caller = Caller::find();
@@ -270,7 +274,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         $this->lock = null;
     }
 
-    /** PHP does not call close() after an exception of the handler. */
+    /** Releases the lock and throws, because PHP does not call close() after an exception in the handler. */
     private function fail(#[\SensitiveParameter] string $id, \Throwable $error): never
     {
         $this->lock?->id === $id && $this->releaseLock();
@@ -302,7 +306,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         $this->awaitsLastWrite = false;
         try {
             $isOpen = session_id() === $id && \is_array($_SESSION ?? null);
-            // A __sleep() that changes its object expects to run once, and gives another text each time.
+            // Save only if two encodings agree: a __sleep() that modifies its object expects to run just once.
             if ($isOpen && ($text = (string) @session_encode()) !== $written && $text === (string) @session_encode()) {
                 $this->lock?->allowsWrite() === false || $this->request->write($id, $text, $_SESSION);
             }
@@ -311,7 +315,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         }
     }
 
-    /** Every session needs these classes, and autoloading them is slower. */
+    /** Loads the classes that every session needs, which is faster than autoloading them. */
     private static function loadClasses(): void
     {
         require_once __DIR__ . '/DropIn/Fields.php';
@@ -325,7 +329,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         require_once __DIR__ . '/Native/Format.php';
     }
 
-    /** Whether session_start() is running, without `read_and_close`. Pages poll with that to let a session idle out. */
+    /**
+     * Whether session_start() is running without `read_and_close`, which lets a page poll without extending a session.
+     */
     private static function staysOpen(): bool
     {
         foreach (debug_backtrace(0, 16) as $frame) {
@@ -336,7 +342,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return false;
     }
 
-    /** PHP opens the handler again within session_regenerate_id(). */
+    /** Whether session_regenerate_id() is running, which opens the handler a second time. */
     private static function isRegenerating(): bool
     {
         $isIt = static fn (array $frame) => $frame['function'] === 'session_regenerate_id' && !isset($frame['class']);

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
-/** A session of a user that has ended. Times are unix milliseconds. */
+/** One of a user's ended sessions. Times are in Unix milliseconds. */
 final class Ended
 {
     /**

@@ -7,7 +7,7 @@ namespace Cloakroom;
 /** An IP address from which a session was used. */
 final class RecentAddress
 {
-    /** @param int $seen its last use, in unix milliseconds */
+    /** @param int $seen when the address was last used, in Unix milliseconds */
     public function __construct(public readonly string $address, public readonly int $seen)
     {
     }

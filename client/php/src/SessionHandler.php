@@ -41,7 +41,7 @@ require_once __DIR__ . '/Native/Request.php';
 require_once __DIR__ . '/Native/Visit.php';
 require_once __DIR__ . '/Symfony/Bags.php';
 require_once __DIR__ . '/Symfony/HandlerBase.php';
-// The prepend file of another copy of the package may have loaded it.
+// The prepend file of another copy of the package may have loaded RequestStart.
 \class_exists(RequestStart::class, false) || require __DIR__ . '/Internal/RequestStart.php';
 
 /**
@@ -59,12 +59,12 @@ final class SessionHandler extends HandlerBase implements
 {
     use Devices;
 
-    /** Strict mode is on only because a handler has turned it on, so the application may choose ids. */
+    /** Whether strict mode is on only because this handler enabled it. The application may then choose its own ids. */
     private static bool $forcedStrict = false;
 
-    /** @internal Set by Symfony\SecurityListener. */
+    /** @internal A callback that runs before each device method. Symfony\SecurityListener sets it. */
     public ?\Closure $beforeDeviceCall = null;
-    /** @internal Set by Symfony\SecurityListener during a request, whose start a worker does not tell PHP. */
+    /** @internal The request's start, which PHP does not know in a worker. Symfony\SecurityListener sets it. */
     public ?RequestStart $requestStart = null;
 
     private readonly Site $site;
@@ -131,23 +131,23 @@ final class SessionHandler extends HandlerBase implements
         if (!self::isStrict() && session_status() === PHP_SESSION_NONE && !headers_sent()) {
             self::$forcedStrict = ini_set('session.use_strict_mode', '1') !== false;
         }
-        // Early, so that a header callback of the application replaces ours.
+        // Register the header callback early, so that the application's own callback can replace it.
         $this->request();
     }
 
-    /** "Remember me": the session and its cookie last this long. */
+    /** Sets the lifetime of the session and its cookie, for "remember me". */
     public function rememberFor(int $seconds): void
     {
         $this->opened()->rememberFor($seconds);
     }
 
-    /** After a password check of the user who is logged in: a new id, and a new absolute end. */
+    /** Replaces the session id and restarts the absolute timeout. Call it after a password check. */
     public function reauth(): void
     {
         $this->opened()->reauth();
     }
 
-    /** Adds to the integer `$_SESSION[$key]`, or Symfony's attribute, so that concurrent requests all count. */
+    /** Atomically adds to the integer `$_SESSION[$key]`, or to Symfony's attribute of that name. */
     public function increment(string $key, int $amount = 1): int
     {
         [$session, $field] = [$this->opened()->session, $key];
@@ -167,7 +167,7 @@ final class SessionHandler extends HandlerBase implements
     }
 
     /**
-     * @internal Unlike devices(), this does not save a login that is under way.
+     * @internal Lists a user's sessions. Unlike devices(), it does not save a pending login first.
      * @return list<Device>
      */
     public function storedDevices(string $user): array
@@ -203,11 +203,11 @@ final class SessionHandler extends HandlerBase implements
     {
         if ($id !== $this->request->givenId) {
             $caller = Caller::find();
-            // Except at the start, PHP asks whether a new id collides.
+            // Outside of session_start(), PHP calls validateId() only to check a new id for collisions.
             return !$caller->regenerates() && $caller !== Caller::CreateId && $this->byId()->exists($id);
         }
         $visit = $this->request->visit = $this->find($id);
-        // PHP would answer an exception here with a new cookie, so read() throws it.
+        // Defer errors to read(), because PHP would respond to an exception here by sending a new cookie.
         return $visit->failure !== null || $visit->id() === $id || $visit->hasOldKey;
     }
 
@@ -241,7 +241,7 @@ final class SessionHandler extends HandlerBase implements
             $request->holdOutput($this->buffer);
         }
         $this->lastSave ??= new AfterDestructors($this->saveAfterDestructors(...));
-        // The other formats add what is returned to $_SESSION. This one replaces it.
+        // The `php_serialize` format replaces $_SESSION with the returned data. Other formats merge into it.
         return ini_get('session.serialize_handler') === 'php_serialize' ? serialize($_SESSION) : '';
     }
 
@@ -318,7 +318,7 @@ final class SessionHandler extends HandlerBase implements
                     return $request->visits[$id] = $this->find($successor);
                 }
                 $visit->hasOldKey = $old?->exists($id) ?? false;
-                // Another request may just have moved the old key.
+                // Another request may just have migrated the old key.
                 if (!$visit->hasOldKey && !($old && $session->open($id)) && $this->isOwnId($id)) {
                     $visit = $this->newVisit(null);
                     $visit->session->id = $id;
@@ -390,7 +390,7 @@ final class SessionHandler extends HandlerBase implements
         return new Visit($session, $this->chooseIds && !$bySymfony, $bySymfony, $this->splitBags);
     }
 
-    /** An error that the page cannot catch, or does not, gives the status 500. */
+    /** Saves the session. An uncaught error results in the status 500. */
     private function save(bool $atShutdown): void
     {
         $this->request->visit->open = false;
@@ -406,7 +406,7 @@ final class SessionHandler extends HandlerBase implements
         }
     }
 
-    /** A worker that serves many requests may keep its handler. */
+    /** Returns the current request's state. A long-lived worker may reuse its handler across requests. */
     protected function request(): Request
     {
         if (!isset($this->request) || $this->request->isOver()) {

@@ -25,7 +25,7 @@ final class StoreException extends \RuntimeException
         }
     }
 
-    /** Whether the reason is one of these. */
+    /** Whether the error's reason is one of the given codes. */
     public function is(string ...$reasons): bool
     {
         return in_array($this->reason, $reasons, true);

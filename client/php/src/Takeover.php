@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
-/** Where the running sessions of a store with plain keys are, and what becomes of these keys. */
+/** Options for migrating sessions from plain keys: where the old keys are, and whether to keep them. */
 final class Takeover
 {
     /**

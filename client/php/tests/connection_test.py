@@ -1,11 +1,11 @@
-"""A reply never reaches another command than its own, and an error never holds a session id."""
+"""Tests that replies always reach the right command, and that errors never hold a session id."""
 
 from pages import Browser, Pages
 from tap import Fault
 
 
 class Connections(Pages):
-    def test_a_connection_with_an_unread_reply_is_closed(self) -> None:
+    def test_connection_with_an_unread_reply_is_closed(self) -> None:
         for connect in ("connect", "pconnect"):
             self.assertEqual(self.page(f"""ini_set('redis.pconnect.echo_check_liveness', '0');
                 $redis = new Redis(); $redis->{connect}('127.0.0.1', {self.place.port});
@@ -17,7 +17,7 @@ class Connections(Pages):
                 $redis->setOption(Redis::OPT_READ_TIMEOUT, 30);
                 return [$connection->call(['GET', 'key']), $redis->get('key')];"""), ["mine"] * 2)
 
-    def test_the_application_has_left_a_reply_unread(self) -> None:
+    def test_unread_application_reply_is_never_taken_for_a_session(self) -> None:
         """Predis can leave a reply unread without a timeout."""
         self.page(self.LOGIN)
         other, self.browser = self.id(), Browser(self.app)
@@ -31,7 +31,7 @@ class Connections(Pages):
                 try {{ return session_start(); }} catch (Cloakroom\\StoreException) {{}}
                 session_start(); return $_SESSION;"""), {"user": "bob"}, words)
 
-    def test_a_command_of_the_application_has_timed_out(self) -> None:
+    def test_timeout_of_an_application_command_is_detected_by_the_handler(self) -> None:
         self.page(self.LOGIN)
         for then in ("session_reset();", "$_SESSION['a'] = 1; session_write_close();"):
             self.assertEqual(self.page(f"""start();
@@ -44,7 +44,7 @@ class Connections(Pages):
                 return $redis->rawCommand('ECHO', 'in step');"""), "in step")
             self.assertEqual(self.session()["user"], "ana")
 
-    def test_a_late_nil_of_the_application_is_no_logout(self) -> None:
+    def test_late_nil_reply_to_the_application_is_not_a_logout(self) -> None:
         self.page(self.LOGIN)
         late = "try { $redis->rawCommand('GET', 'nothing'); } catch (RedisException) {}"
         where = f"('127.0.0.1', {self.app.tap.port}, 30, null, 0, 0.1);"
@@ -57,7 +57,7 @@ class Connections(Pages):
                     try {{ session_start(); }}
                     catch (Cloakroom\\StoreException) {{ return 'failed'; }}"""), "failed")
 
-    def test_an_unread_nil_does_not_hand_on_a_session_without_a_digest(self) -> None:
+    def test_unread_nil_reply_does_not_leak_a_session_without_an_id_digest(self) -> None:
         self.place.call("SESSION.PUT", "shop", "a" * 26, "ana", "FIELDS", 1, "pin", 7)
         self.assertEqual(self.page(f"""require 'Predis/autoload.php';
             $redis = @new Predis\\Client(['port' => {self.place.port}]);
@@ -67,23 +67,24 @@ class Connections(Pages):
             try {{ session_start(); }} catch (Cloakroom\\StoreException) {{}}
             return $_SESSION;"""), [])
 
-    def test_expected_replies_need_no_echo(self) -> None:
+    def test_expected_replies_need_no_echo_check(self) -> None:
         self.page(self.LOGIN)
         self.place.call("CONFIG", "RESETSTAT")
         self.page("start()->increment('n'); $_SESSION['a'] = 1;")
-        self.place.call("SESSION.SET", self.id(), "DEL", 1, "_cloakroom_id")  # as in 0.2.0
+        # Version 0.2.0 stores no id digest.
+        self.place.call("SESSION.SET", self.id(), "DEL", 1, "_cloakroom_id")
         self.assertEqual(self.session()["user"], "ana")
         self.place.call("SESSION.DESTROY", self.id())
         self.assertEqual(self.session(), [])
         self.assertNotIn(b"echo", self.place.call("INFO", "commandstats"))
 
-    def test_an_account_without_echo(self) -> None:
+    def test_login_works_without_permission_for_echo(self) -> None:
         self.place.call("ACL", "SETUSER", "default", "-echo")
         self.addCleanup(self.place.call, "ACL", "SETUSER", "default", "+echo")
         self.page(self.LOGIN)
         self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_a_lost_connection_is_restored_with_its_settings(self) -> None:
+    def test_reconnect_restores_the_client_settings(self) -> None:
         self.place.call("ACL", "SETUSER", "web", "on", ">only-for-tests", "~*", "+@all")
         self.assertEqual(self.page(f"""$redis = new Redis(); $other = new Redis();
             foreach ([$redis, $other] as $each) $each->connect('127.0.0.1', {self.place.port});
@@ -98,12 +99,12 @@ class Connections(Pages):
 
 class Errors(Pages):
     def thrown(self, code: str) -> str:
-        """All that an error reporter can find in the exception."""
+        """Runs PHP code, and returns all that an error reporter could find in its exception."""
         return self.page(f"""ini_set('zend.exception_ignore_args', '0');
             try {{ {code} }} catch (Throwable $e) {{ $_SESSION = []; return print_r($e, true); }}
             """)
 
-    def test_an_error_reply_holds_no_id(self) -> None:
+    def test_server_errors_contain_no_session_id(self) -> None:
         self.page(self.LOGIN)
         unknown = "ERR unknown command 'SESSION.GET', with args beginning with:"
         for reply, expected in ((f"NOPERM no access to '{self.id()}'", "NOPERM no access"),
@@ -114,7 +115,7 @@ class Errors(Pages):
             self.assertIn(expected, shown)
             self.assertNotIn(self.id()[:20], shown)
 
-    def test_an_error_in_the_application_s_data_holds_no_id(self) -> None:
+    def test_errors_about_invalid_data_contain_no_session_id(self) -> None:
         drop_in = f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});
             session_set_save_handler(new Cloakroom\\DropInHandler($redis, 'shop', 'user'));
             session_start();"""

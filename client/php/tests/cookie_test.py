@@ -1,4 +1,4 @@
-"""PHP's handler: ids, cookies, and the moment at which the headers leave."""
+"""Tests ids and cookies in PHP's managed handler, before and after the headers are sent."""
 
 import base64
 import time
@@ -13,7 +13,7 @@ WAIT = "stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $_GET['gat
 
 
 class Cookies(Pages):
-    def test_the_page_sees_the_id_of_the_cookie(self) -> None:
+    def test_session_id_matches_the_cookie(self) -> None:
         cart, user = "$_SESSION['cart'] = 3;", "$_SESSION['user'] = 'ana';"
         for code in (f"start(); {cart}", f"session_id(session_create_id()); start(); {user}",
                      f"start(); {user}", f"start(); {RENEW} {user}",
@@ -22,7 +22,7 @@ class Cookies(Pages):
             self.assertEqual(self.page(f"{code} return session_id();"), self.id(), code)
             self.assertNotEqual(self.id(), UNKNOWN)
 
-    def test_an_id_from_the_client_is_not_adopted(self) -> None:
+    def test_session_id_from_the_client_is_not_adopted(self) -> None:
         lax = "start(); session_abort(); ini_set('session.use_strict_mode', '0');"
         for code in ("session_id($_GET['id']); start();",
                      f"{lax} session_id($_GET['id']); session_start();"):
@@ -30,37 +30,37 @@ class Cookies(Pages):
             self.assertIsNone(self.place.call("SESSION.GET", UNKNOWN))
             self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_an_encoded_id_from_the_client_is_not_adopted(self) -> None:
+    def test_encoded_session_id_from_the_client_is_not_adopted(self) -> None:
         self.page(f"session_id(base64_decode($_GET['id'])); {self.LOGIN}",
                   id=base64.b64encode(UNKNOWN.encode()).decode())
         self.assertIsNone(self.place.call("SESSION.GET", UNKNOWN))
 
-    def test_a_created_id_may_have_a_prefix_in_strict_mode(self) -> None:
+    def test_session_create_id_accepts_a_prefix_in_strict_mode(self) -> None:
         self.assertEqual(self.page("""start(); $id = session_create_id('shop-'); session_commit();
             session_id($id); session_start(); $_SESSION['a'] = 1; return $id;""", strict="1"),
                          self.id())
 
-    def test_a_reading_page_never_replaces_the_cookie(self) -> None:
+    def test_read_only_page_never_replaces_the_cookie(self) -> None:
         for code in ("", "echo 'null';", FLUSH, "session_commit(); session_start();"):
             self.browser.cookie = f"PHPSESSID={UNKNOWN}"
             self.page(f"start(); {code}")
             self.assertEqual(self.id(), UNKNOWN)
 
-    def test_a_login_after_output(self) -> None:
+    def test_login_works_after_buffered_output(self) -> None:
         for before in ("", "ob_start(null, 4096);"):
             for name in ("ana", "bob"):
                 self.page(f"""{before} start(); echo str_pad('null', 9000);
                     $_SESSION['user'] = '{name}';""")
                 self.assertEqual(self.session(), {"user": name})
 
-    def test_a_login_before_a_flush(self) -> None:
+    def test_login_before_a_flush_is_saved(self) -> None:
         for flush in ("echo 'null'; flush();", f"header_register_callback(time(...)); {FLUSH}"):
             self.browser = Browser(self.app)
             self.page(f"start(); {FLUSH} $_SESSION['cart'] = 3;")
             self.page(self.LOGIN + flush)
             self.assertEqual(self.session(), {"cart": 3, "user": "ana"})
 
-    def test_what_needs_a_cookie_raises_after_the_headers(self) -> None:
+    def test_calls_that_need_a_cookie_throw_after_the_headers_are_sent(self) -> None:
         self.page(self.LOGIN)
         for code in ("$_SESSION['user'] = 'bob'; session_commit();", "$store->reauth();",
                      "$store->rememberFor(60);"):
@@ -69,13 +69,13 @@ class Cookies(Pages):
                              "NOCOOKIE")
             self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_a_login_without_cookies_needs_a_renewal(self) -> None:
+    def test_login_without_cookies_requires_regenerating_the_id(self) -> None:
         self.page("start(); $_SESSION['cart'] = 3;")
         self.assertEqual(self.status(
             f"ini_set('session.use_cookies', '0'); session_id('{self.id()}'); {self.LOGIN}"), 500)
         self.assertEqual(self.session(), {"cart": 3})
 
-    def test_a_user_is_recognized_or_the_request_fails(self) -> None:
+    def test_user_id_is_found_in_arrays_and_objects_or_the_request_fails(self) -> None:
         for user in ("['user_id' => 7]", "new Member()"):
             self.browser = Browser(self.app)
             self.page(f"class Member {{ private $id = 7; }} start(); $_SESSION['user'] = {user};")
@@ -84,20 +84,20 @@ class Cookies(Pages):
             self.assertEqual(self.status(
                 f"start(); $_SESSION['user'] = ['a' => 1]; header('Location: /'); {end}"), 500)
 
-    def test_a_destructor_stores(self) -> None:
+    def test_login_in_a_destructor_is_saved(self) -> None:
         for user, query in (("ana", {}), ("bob", {"early": "1"})):
             self.page("""start(); $copy = $late = new class {
                 function __destruct() { $_SESSION['user'] = $_GET['user']; } }; exit('null');""",
                       user=user, **query)
             self.assertEqual(self.session(), {"user": user})
 
-    def test_the_application_s_buffer_stays_its_own(self) -> None:
+    def test_output_buffer_of_the_application_is_left_alone(self) -> None:
         self.assertEqual(self.page("ob_start(); echo 1; start(); echo 2; return ob_get_clean();"),
                          "12")
         self.assertEqual(self.page("start(); session_commit(); return ob_get_level();"), 0)
 
     def test_output_streams_once_the_session_is_closed(self) -> None:
-        """ob_start() with a size is what `output_buffering` does."""
+        """ob_start() with a chunk size simulates the `output_buffering` setting."""
         usual, close = "ob_start(null, 4096);", "session_write_close();"
         for code in (f"{usual} start(); {close}", f"{usual} start(); echo ' '; {close}",
                      f"{usual} start(); session_abort();", f"{usual} start(); session_destroy();",
@@ -113,7 +113,7 @@ class Cookies(Pages):
             session_start(); echo str_pad('', 8192), json_encode(headers_sent()), ']';"""),
                          [1, False])
 
-    def test_an_old_cookie_has_its_grace_but_no_second_factor(self) -> None:
+    def test_grace_period_hides_a_second_factor_from_the_old_cookie(self) -> None:
         for code in (RENEW + FACTOR, FACTOR + RENEW, RENEW + FLUSH + FACTOR,
                      "session_regenerate_id();" + FACTOR):
             self.browser = Browser(self.app)
@@ -128,7 +128,7 @@ class Cookies(Pages):
             self.assertEqual(self.session(old), {"user": "ana", "cart": 3}, code)
             self.assertEqual(self.session().keys(), {"user", "mfa", "role", "cart"}, code)
 
-    def test_a_slow_renewal_does_not_uncover_a_second_factor(self) -> None:
+    def test_slow_renewal_does_not_expose_a_second_factor_to_the_old_cookie(self) -> None:
         self.page(self.LOGIN)
         old = self.browser.copy()
         with old.slow("/", **self.words(f"start(); {WAIT} {RENEW}")):
@@ -145,7 +145,7 @@ class Cookies(Pages):
         for count, browser in enumerate(browsers):
             self.assertIn(self.session(browser), ([], {"user": "ana", "n": count}))
 
-    def test_only_an_unchanged_visitor_keeps_the_old_session(self) -> None:
+    def test_renewal_keeps_the_old_session_only_if_anonymous_and_unchanged(self) -> None:
         renew = "session_regenerate_id();"
         for code, left in ((renew, {"cart": 3}), (RENEW, []), (FACTOR + renew, []),
                            (renew + "$_SESSION = [];", []), (renew + "session_destroy();", [])):
@@ -155,13 +155,13 @@ class Cookies(Pages):
             self.page(f"start(); {FACTOR}")
             self.assertEqual(self.session(old), left, code)
 
-    def test_a_slow_renewal_does_not_copy_an_ended_session(self) -> None:
+    def test_slow_renewal_does_not_copy_an_ended_session(self) -> None:
         self.page(f"start(); {FACTOR}")
         with self.browser.slow("/", **self.words(f"start(); {WAIT} session_regenerate_id();")):
             self.page("start(); session_destroy();")
         self.assertEqual(self.stats()["live"], 0)
 
-    def test_a_lifetime_does_not_pass_to_the_next_login(self) -> None:
+    def test_remember_for_does_not_carry_over_to_the_next_login(self) -> None:
         for code in ("$_SESSION['user'] = 'bob';",
                      f"$_SESSION = []; {RENEW} $_SESSION['user'] = 'ana';"):
             self.page(f"{self.LOGIN} $store->rememberFor(60 * {DAY});")
@@ -170,13 +170,13 @@ class Cookies(Pages):
             self.assertLess(self.stored()["deadline"] / 1000, time.time() + DAY)
             self.assertEqual(self.session(old), [])
 
-    def test_an_active_visitor_has_no_absolute_end(self) -> None:
+    def test_anonymous_session_has_no_absolute_timeout(self) -> None:
         for code in ("start(); $_SESSION['cart'] = 3;",
                      f"{self.LOGIN} session_commit(); session_start(); unset($_SESSION['user']);"):
             self.page(code)
             self.assertGreater(self.stored()["abs"] / 1000, time.time() + 365 * DAY)
 
-    def test_the_latest_lifetime_counts(self) -> None:
+    def test_idle_timeout_follows_the_latest_gc_maxlifetime(self) -> None:
         self.policy("abs", 30 * DAY)
         self.page(self.LOGIN)
         for seconds, code in ((DAY, ""), (60, "$_SESSION['a'] = 1;"), (90, RENEW), (60 * DAY, "")):
@@ -185,7 +185,7 @@ class Cookies(Pages):
             self.assertAlmostEqual(session["deadline"] - session["seen"], seconds * 1000,
                                    delta=2000)
 
-    def test_the_page_s_cookie_keeps_its_attributes(self) -> None:
+    def test_cookie_set_by_the_page_keeps_its_attributes(self) -> None:
         own = f"""setcookie(session_name(), session_id(), ['expires' => time() + {DAY},
             'path' => '/', 'secure' => true, 'httponly' => true, 'samesite' => 'Strict']);"""
         for code in (f"{self.LOGIN} {RENEW} {own}", f"{self.LOGIN} {own}",
@@ -197,13 +197,13 @@ class Cookies(Pages):
             self.browser.cookie = line.partition(";")[0]
             self.assertEqual(self.session()["user"], "ana")
 
-    def test_a_start_keeps_the_cookie_that_the_page_has_prolonged(self) -> None:
+    def test_session_start_keeps_a_cookie_that_the_page_has_extended(self) -> None:
         self.page(self.LOGIN)
         own = f"setcookie(session_name(), '{self.id()}', time() + {DAY});"
         for code in (f"{own} start();", f"start(); {own} session_commit(); session_start();"):
             self.assertRegex(self.headers(code)["Set-Cookie"], "Max-Age=86[34]")
 
-    def test_a_shared_cache_may_not_keep_a_response_with_the_cookie(self) -> None:
+    def test_cache_control_is_private_when_the_cookie_is_set(self) -> None:
         public = "header('Cache-Control: public, max-age=60, s-maxage=60');"
         self.assertEqual(self.headers(self.LOGIN + public)["Cache-Control"], "private, max-age=60")
         self.page(self.LOGIN)
@@ -214,7 +214,7 @@ class Cookies(Pages):
         self.assertEqual(self.status("start(); echo 1; session_commit(); header('Location: /');"),
                          302)
 
-    def test_the_search_for_an_id_in_the_request_is_bounded(self) -> None:
+    def test_search_for_a_client_supplied_id_uses_bounded_memory(self) -> None:
         escaped = "".join(f"\\u{ord(each):04x}" for each in UNKNOWN)
         page = f"""ini_set('memory_limit', '16M'); session_id('{UNKNOWN}'); {self.LOGIN}"""
         for body in (f'["{escaped}"]', "[" + "[1,2]," * 165000 + "0]"):

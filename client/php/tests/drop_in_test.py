@@ -1,5 +1,5 @@
-"""The drop-in handler in what tests/stores does not reach: calls by id, workers, and late writes
-of a request that starts its session again."""
+"""Drop-in handler tests beyond those in tests/stores: calls by id, long-lived workers, and late
+writes after a second session_start()."""
 
 import json
 import os
@@ -34,7 +34,7 @@ class DropInTest(Pages):
     def session(self, browser: Browser | None = None) -> typing.Any:
         return self.page("begin(); return $_SESSION;", browser)
 
-    def test_addresses_from_another_store_are_listed(self) -> None:
+    def test_device_list_shows_addresses_recorded_by_another_store(self) -> None:
         token = self.place.call("SESSION.CREATE", "shop", "ana")[1]
         self.place.call("SESSION.GET", token, "FROM", "::1")
         devices = self.page("return store()->devices('ana');")
@@ -42,14 +42,14 @@ class DropInTest(Pages):
         self.assertEqual([each["addresses"][0]["address"] for each in devices + ended], ["::1"] * 2)
 
     def script(self, code: str) -> typing.Any:
-        """Runs on the command line, and returns the value of the code."""
+        """Runs PHP code on the command line, and returns its result."""
         source = (f"require '{ROOT}/client/php/autoload.php'; {SETUP} ob_start();"
                   f"ini_set('session.use_cookies', '0'); ini_set('session.cache_limiter', '');"
                   f"echo json_encode((function () {{ {code} }})());")
         return json.loads(subprocess.check_output(
             ["php", "-r", source], env=os.environ | {"STORE_PORT": str(self.place.port)}))
 
-    def test_a_script_that_opens_sessions_by_id_sees_the_same_as_with_phpredis(self):
+    def test_opening_sessions_by_id_behaves_as_with_phpredis(self):
         walk = """mt_srand(1);
             for ($seen = [], $ids = ['a', '0', str_repeat('b', 32)]; count($seen) < 1000;) {
                 session_id($ids[$at = mt_rand(0, 2)]);
@@ -75,7 +75,7 @@ class DropInTest(Pages):
         self.assertGreater(len({text for _, text in usual}), 50)
         self.assertEqual(self.script(f"session_set_save_handler(store()); {walk}"), usual)
 
-    def test_any_id_keeps_any_text_in_each_namespace(self):
+    def test_write_and_read_preserve_any_id_and_text_in_each_namespace(self):
         self.assertEqual(self.script(r"""
             $texts = ['', 'no session', "\0\xff", 'a|i:1;', 'a|i:01;', 'a|i:1;a|i:2;', 'a|s:99:"',
                 'a|O:7:"Missing":1:{s:1:"b";r:1;}c|r:1;', 'a|C:7:"Missing":4:{r:1;}', 'a|}', 'a|',
@@ -94,7 +94,7 @@ class DropInTest(Pages):
             }
             return 'equal';"""), "equal")
 
-    def test_a_write_merges_after_a_read_and_replaces_without_one(self):
+    def test_write_merges_after_a_read_and_replaces_without_one(self):
         self.assertEqual(self.script("""
             [$one, $other] = [store(), store()];
             $one->read('id');
@@ -105,7 +105,7 @@ class DropInTest(Pages):
             store()->write('id', 'c|i:3;');
             return [$merged, store()->read('id')];"""), ["a|i:1;b|i:2;", "c|i:3;"])
 
-    def test_the_data_of_two_users_never_merge(self):
+    def test_write_never_merges_the_data_of_two_users(self):
         for first, last in (("", 'user|s:3:"bob";'), ("user|i:1;", 'user|s:3:"bob";'),
                             ("user|i:1;", "user|N;")):
             self.assertEqual(self.script(f"""
@@ -117,7 +117,7 @@ class DropInTest(Pages):
                 $other->write('id', '{last}');
                 return store()->read('id');"""), last)
 
-    def test_a_record_moves_with_the_time_that_it_has_left(self):
+    def test_migration_keeps_the_remaining_ttl(self):
         name = "an-id-that-has-ended-in-another-namespace"
         self.place.call("SET", f"PHPREDIS_SESSION:{name}", "a|i:1;", "EX", 86400)
         self.assertEqual(self.script(f"""
@@ -139,7 +139,7 @@ class DropInTest(Pages):
                     return [count($a), $b[0] === $b[1], $n];"""), [1, True, 5])
                 self.assertEqual(self.stored()["user"], b"ana")
 
-    def test_a_key_that_refers_to_another_keeps_its_value_when_a_third_is_deleted(self):
+    def test_references_between_keys_survive_the_deletion_of_another_key(self):
         for name in ("php", "php_serialize", "php_binary"):
             for value in ("$_SESSION['ana']", "&$_SESSION['ana']"):
                 with self.subTest(name=name, value=value):
@@ -151,7 +151,7 @@ class DropInTest(Pages):
                     self.place.call("SESSION.SET", self.id(), "DEL", 1, "flash")
                     self.assertEqual(self.page(start + "return $_SESSION['current']->id;"), 1)
 
-    def test_a_late_write_is_dropped_although_the_session_is_started_again(self):
+    def test_late_write_is_dropped_even_after_a_second_session_start(self):
         for ending in ("destroy($id)", "write($id, '')", "endAllDevices('ana')"):
             for after in ("", "store()->write($id, 'next|i:1;');"):
                 for renewal in ("", "session_regenerate_id();", "session_regenerate_id(true);"):
@@ -164,19 +164,19 @@ class DropInTest(Pages):
                         left = {"next": 1} if after and not renewal else []
                         self.assertEqual(self.session(), left)
 
-    def test_without_a_user_a_destroy_still_holds_against_a_new_id(self):
+    def test_regenerate_cannot_undo_a_destroy_even_without_the_user_option(self):
         self.page(LOGIN)
         self.page("begin(user: null); store()->destroy(session_id()); session_regenerate_id(true);")
         self.assertEqual(self.session(), [])
 
-    def test_an_ended_login_is_not_restored_after_a_new_session_was_saved(self):
+    def test_ended_login_is_not_restored_after_a_new_session_was_saved(self):
         self.page(LOGIN)
         self.page("""begin(); store()->destroy(session_id()); $_SESSION = [];
             session_regenerate_id(true); session_write_close();
             session_start(); $_SESSION['user'] = 'ana';""")
         self.assertEqual(self.session(), [])
 
-    def test_an_interim_id_of_the_managed_handler_keeps_its_login(self):
+    def test_drop_in_handler_accepts_an_interim_id_of_the_managed_handler(self):
         self.page("start(); $_SESSION['cart'] = 1;")
         self.page("start(); $_SESSION['user'] = 'ana'; echo 0; ob_flush(); flush();")
         self.assertEqual(len(self.id()), 47)
@@ -186,7 +186,7 @@ class DropInTest(Pages):
         self.page("begin(); session_destroy();")
         self.assertEqual(self.place.call("SESSION.LIST", "shop", "ana")[1], [])
 
-    def test_without_php_s_shutdown_function_the_session_is_open_in_destructors(self):
+    def test_session_stays_open_in_destructors_without_the_shutdown_function(self):
         late = """session_set_save_handler(store(), false); session_start();
             $GLOBALS['late'] = new class { public function __destruct() { %s } }; exit('0');"""
         self.page(late % "session_status() === PHP_SESSION_ACTIVE && $_SESSION['user'] = 'ana';")
@@ -194,7 +194,7 @@ class DropInTest(Pages):
         self.page(late % "session_destroy();")
         self.assertEqual(self.session(), [])
 
-    def test_an_object_that_changes_in_its_sleep_is_stored_as_php_has_encoded_it(self) -> None:
+    def test_object_that_modifies_itself_in_sleep_is_stored_correctly(self) -> None:
         start = """class Safe { public $text = 'a';
             function __sleep() { $this->text = base64_encode($this->text); return ['text']; }
             function __wakeup() { $this->text = base64_decode($this->text); } }
@@ -202,7 +202,7 @@ class DropInTest(Pages):
         self.page(f"{start} $_SESSION['safe'] = new Safe(); exit('null');")
         self.assertEqual(self.page(f"{start} return $_SESSION['safe']->text;"), "a")
 
-    def test_a_worker_forgets_the_read_of_its_last_request(self):
+    def test_worker_forgets_the_session_of_its_previous_request(self):
         for mark in ("", "$_SERVER['REQUEST_TIME_FLOAT'] = microtime(true);"):
             self.assertEqual(self.script(f"""
                 session_set_save_handler(store());
@@ -213,14 +213,14 @@ class DropInTest(Pages):
                 }}
                 return $ended;"""), [True] * 3)
 
-    def test_a_worker_carries_no_ended_login_to_a_new_id(self):
+    def test_regenerate_in_a_worker_does_not_revive_an_ended_login(self):
         self.assertEqual(self.script("""
             $store = begin(); $_SESSION['user'] = 'ana'; session_write_close(); session_start();
             store()->destroy(session_id());
             session_regenerate_id(true); session_write_close();
             return $store->devices('ana');"""), [])
 
-    def test_a_request_is_exempt_from_its_own_logout_everywhere(self):
+    def test_end_all_devices_lets_the_calling_request_log_in_again(self):
         for code, left in (("", []),
                            ("$_SESSION = ['flash' => 'bye'];", {"flash": "bye"}),
                            ("session_regenerate_id(true);", {"user": "ana"})):
@@ -229,7 +229,7 @@ class DropInTest(Pages):
             self.assertEqual(self.page(f"$n = begin()->endAllDevices(); {code} return $n;"), 1)
             self.assertEqual(self.session(), left)
 
-    def test_another_user_ends_the_login_and_keeps_id_and_data(self):
+    def test_switching_users_ends_the_login_but_keeps_id_and_data(self):
         self.page(LOGIN + "$_SESSION['cart'] = 1;")
         before = self.id()
         ended = self.page("""$store = begin(); $_SESSION['user'] = 7; session_write_close();
@@ -237,12 +237,12 @@ class DropInTest(Pages):
         self.assertEqual(([each["reason"] for each in ended], self.id()), (["logout"], before))
         self.assertEqual((self.stored()["user"], self.session()), (b"7", {"user": 7, "cart": 1}))
 
-    def test_the_label_changes_only_with_the_data(self):
+    def test_session_user_is_updated_only_when_the_user_key_changes(self):
         self.page("begin(user: null); $_SESSION['user'] = 'ana';")
         self.page("begin(); $_SESSION['cart'] = 1;")
         self.assertEqual(self.stored()["user"], b"")
 
-    def test_a_user_of_another_type_is_an_error_that_stores_nothing(self):
+    def test_user_id_of_the_wrong_type_fails_and_stores_nothing(self):
         self.page("begin(); $_SESSION['cart'] = 1;")
         for value in ("false", "1.5", "['id' => 1]", "new Exception()"):
             self.assertEqual(self.status(f"begin(); $_SESSION = ['user' => {value}];"), 500)
@@ -257,7 +257,7 @@ class DropInTest(Pages):
             session_start(); $_SESSION['user'] = 'ana';""")
         self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_the_latest_gc_maxlifetime_is_the_only_timeout(self):
+    def test_idle_timeout_follows_the_latest_gc_maxlifetime(self):
         days = 90 * 86400
         for seconds, code, wanted in ((60, "$_SESSION['user'] = 'ana';", 60), (0, "", 1440),
                                       (days, "", days), (5, "session_abort();", days)):
@@ -277,13 +277,13 @@ class DropInTest(Pages):
                 return [$before, command('SESSION.GET', $id, 'NOTOUCH')];""")
             self.assertEqual(after != before, extends)
 
-    def test_session_start_extends_a_session_that_migrates_shortly_before_its_end(self):
+    def test_session_start_extends_a_migrated_session_that_is_about_to_expire(self):
         self.place.call("SET", "PHPREDIS_SESSION:old", "a|i:1;", "EX", 100)
         self.assertEqual(self.page("""session_id('old');
             begin(takeOver: new Cloakroom\\Takeover(10 ** 12));
             return command('SESSION.LOAD', 'shop', 'old')[1];"""), 1440)
 
-    def test_closure_connects_at_the_first_use_and_after_a_failure(self):
+    def test_client_factory_is_called_on_first_use_and_after_a_failure(self):
         self.assertEqual(self.script("""$calls = 0;
             $store = new Cloakroom\\DropInHandler(function () use (&$calls) {
                 $redis = new Redis();
@@ -297,14 +297,14 @@ class DropInTest(Pages):
         self.page("session_save_path('tcp://127.0.0.1?auth[]=a&auth[]=b&prefix=c'); begin();")
         self.assertIn("session.save_path (auth, prefix)", self.app.log())
 
-    def test_symfony_s_split_bags_are_joined(self):
+    def test_drop_in_handler_reads_split_symfony_bags(self):
         self.page("start(); $_SESSION['_sf2_attributes'] = ['cart' => 1, 'lang' => 'pt'];")
         self.page("begin(); $_SESSION['_sf2_attributes']['cart']++;")
         for opening in ("begin", "start"):
             self.assertEqual(self.page(f"{opening}(); return $_SESSION['_sf2_attributes'];"),
                              {"cart": 2, "lang": "pt"})
 
-    def test_a_page_changes_its_session_in_a_destructor(self):
+    def test_session_changes_in_a_destructor_are_saved(self):
         self.page("""begin(); $GLOBALS['late'] = new class {
             public function __destruct() { $_SESSION['late'] = 1; } }; exit('0');""")
         self.assertEqual(self.session(), {"late": 1})

@@ -14,7 +14,7 @@ from pages import ROOT, Place
 from on_disk import wait_for
 
 ID = "an-id-of-more-than-22-characters"
-BEGIN, END, PARAMS, STDIN, STDOUT = 1, 3, 4, 5, 6  # FastCGI's record types
+BEGIN, END, PARAMS, STDIN, STDOUT = 1, 3, 4, 5, 6  # FastCGI's record types.
 
 
 class Fpm(unittest.TestCase):
@@ -24,7 +24,7 @@ class Fpm(unittest.TestCase):
         self.path = f"tcp://127.0.0.1:{self.place.port}?namespace=shop&user=uid"
 
     def serve(self, *settings, pool=""):
-        """Starts php-fpm with these further lines in php.ini."""
+        """Starts php-fpm with extra lines in php.ini."""
         self.home = home = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         (home / "log").touch()
         (home / "php.ini").write_text("\n".join((
@@ -70,7 +70,7 @@ class Fpm(unittest.TestCase):
 
     @contextlib.contextmanager
     def slow(self, code):
-        """A page that starts its session before the block, and runs the code after it."""
+        """Runs a page that starts its session before the `with` block, and runs `code` after it."""
         with socket.create_server(("127.0.0.1", 0)) as gate:
             gate.settimeout(60)
             body = self.send(f"""session_start();

@@ -1,4 +1,4 @@
-"""PHP's handler: what the cases of tests/stores leave out."""
+"""Tests of PHP's managed handler beyond those in tests/stores."""
 
 import binascii
 import time
@@ -14,12 +14,12 @@ class Php(Pages):
         $data = ['user' => 'ana', 'no' => false, 'nil' => null, 'text' => '7', 'n' => -7,
                  'items' => [$item, $item]];"""
 
-    def test_each_format_keeps_values_and_takes_old_keys_over(self) -> None:
+    def test_migration_preserves_values_in_each_serialization_format(self) -> None:
         for new, old in [(each, each) for each in FORMATS] + [(each, "php") for each in FORMATS]:
             with self.subTest(new=new, old=old):
                 self.browser = Browser(self.app)
                 data = self.DATA + ("" if old == "msgpack" else "$data['old'] = new Legacy();")
-                if old == "msgpack":  # it cannot read enums back
+                if old == "msgpack":  # msgpack cannot unserialize enums.
                     data = data.replace("Size::Big", "0")
                 self.page(f"""{data} ini_set('session.serialize_handler', '{old}');
                     ini_set('session.save_handler', 'redis');
@@ -35,7 +35,7 @@ class Php(Pages):
                                  ["Big", -7, True])
                 self.assertEqual((self.stored()["user"], self.stored()["version"]), (b"ana", 2))
 
-    def test_take_over_also_has_its_older_name(self) -> None:
+    def test_take_over_option_accepts_its_old_spelling(self) -> None:
         for name in ("takeOver", "takeover"):
             self.browser.cookie = f"PHPSESSID={name * 4}"
             self.place.call("SET", f"PHPREDIS_SESSION:{name * 4}", "cart|i:3;")
@@ -43,14 +43,14 @@ class Php(Pages):
                 f"start({name}: new Cloakroom\\Takeover(10 ** 12)); return $_SESSION;"),
                 {"cart": 3})
 
-    def test_a_damaged_old_key_is_no_session(self) -> None:
+    def test_migration_ignores_a_corrupt_old_key(self) -> None:
         for text in ('user|s:99:"ana";', "user|a:1:{", "user", 'a:1:{s:4:"user"', "user|}"):
             self.browser.cookie = "PHPSESSID=" + "a" * 26
             self.place.call("SET", "PHPREDIS_SESSION:" + "a" * 26, text)
             self.assertEqual(self.page(
                 "start(takeover: new Cloakroom\\Takeover(10 ** 12)); return $_SESSION;"), [])
 
-    def test_a_strange_cookie_is_replaced(self) -> None:
+    def test_malformed_or_unknown_cookie_is_replaced(self) -> None:
         for value in ("short", "%00" * 30, "x" * 2000, "a" * 26):
             self.browser.cookie = f"PHPSESSID={value}"
             self.page("start(); $_SESSION['cart'] = 3;")
@@ -64,7 +64,7 @@ class Php(Pages):
             self.assertEqual(*(binascii.crc_hqx(each, 0) % 16384
                                for each in (mine.encode(), servers)), user)
 
-    def test_every_way_to_log_in_leaves_one_session(self) -> None:
+    def test_login_leaves_one_session_in_any_order_of_calls(self) -> None:
         user, renew = "$_SESSION['user'] = 'ana';", "session_regenerate_id();"
         again = "session_write_close(); session_start();"
         for code in (user, user + renew, renew + user, renew + renew + user + renew,
@@ -82,24 +82,24 @@ class Php(Pages):
                     self.assertEqual((self.stats()["live"], self.session(old)), (1, []))
                     self.assertEqual(self.stored()["user"], b"ana")
 
-    def test_a_login_that_only_redirects(self) -> None:
+    def test_login_is_saved_when_the_page_only_redirects(self) -> None:
         for end in ("", "session_write_close(); setcookie(session_name(), session_id());"):
             self.browser = Browser(self.app)
             words = self.words(f"{self.LOGIN} {end} header('Location: /'); exit;")
             self.assertEqual(self.browser.status("/", **words), 302)
             self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_session_id_is_right_if_the_user_comes_first(self) -> None:
+    def test_session_id_matches_the_cookie_if_the_user_is_set_before_regenerate(self) -> None:
         self.assertEqual(self.page(f"{self.LOGIN} session_regenerate_id(); return session_id();"),
                          self.id())
 
-    def test_a_page_stores_after_its_output_has_begun(self) -> None:
+    def test_session_changes_are_saved_after_output_has_begun(self) -> None:
         for cookie in ("", "PHPSESSID=" + "a" * 26):
             self.browser.cookie = cookie
             self.page("start(); echo 'null'; $_SESSION['csrf'] = 'x';")
             self.assertEqual(self.session(), {"csrf": "x"})
 
-    def test_a_refused_login_is_no_success_though_the_page_ignores_it(self) -> None:
+    def test_rejected_login_fails_the_response_even_if_the_page_ignores_it(self) -> None:
         self.policy("max", 1, "on-limit", "reject")
         self.page(self.LOGIN, Browser(self.app))
         self.page("start(); $_SESSION['cart'] = 3;")
@@ -108,13 +108,13 @@ class Php(Pages):
             self.assertEqual(self.browser.status("/", **words), 500)
             self.assertEqual(self.session(), {"cart": 3})
 
-    def test_an_abort_drops_only_the_changes(self) -> None:
+    def test_session_abort_discards_only_the_data_changes(self) -> None:
         self.page(self.LOGIN)
         self.page("start(); session_regenerate_id(true); $_SESSION['a'] = 1; session_abort();")
         self.page("start(); $_SESSION['a'] = 1; session_reset();")
         self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_a_message_after_the_logout_has_a_new_session(self) -> None:
+    def test_flash_message_after_logout_starts_a_new_session(self) -> None:
         for logout in ("session_destroy(); session_start();", "$store->endAllDevices();",
                        "$_SESSION = []; session_regenerate_id(true);"):
             self.page(self.LOGIN)
@@ -122,41 +122,41 @@ class Php(Pages):
             self.page(f"$store = start(); {logout} $_SESSION['flash'] = 'bye';")
             self.assertEqual((self.session(), self.session(old)), ({"flash": "bye"}, []), logout)
 
-    def test_the_application_deletes_the_cookie(self) -> None:
+    def test_logout_lets_the_application_delete_the_cookie(self) -> None:
         self.page(self.LOGIN)
         self.page("start(); setcookie(session_name(), '', 1); session_destroy();")
         self.assertEqual((self.browser.cookie, self.stats()["live"]), ("", 0))
 
-    def test_other_cookies_stay(self) -> None:
+    def test_session_start_keeps_other_cookies(self) -> None:
         self.page("setcookie('lang', 'pt'); start();")
         self.assertEqual(self.browser.cookie, "lang=pt")
 
-    def test_remember_me_by_a_longer_cookie(self) -> None:
+    def test_remember_me_works_by_setting_a_longer_cookie(self) -> None:
         self.page(f"{self.LOGIN} setcookie(session_name(), session_id(), time() + 60 * {DAY});")
         self.page("start(); session_regenerate_id();")
         for end in (self.browser.cookie_end, self.stored()["deadline"] / 1000):
             self.assertAlmostEqual(end, time.time() + 60 * DAY, delta=60)
         self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_a_short_lifetime_leaves_the_absolute_end_to_the_policy(self) -> None:
+    def test_short_lifetime_keeps_the_absolute_timeout_of_the_policy(self) -> None:
         self.policy("abs", 30 * DAY)
         self.page(f"ini_set('session.gc_maxlifetime', '900'); {self.LOGIN}")
         session = self.stored()
         self.assertEqual(session["deadline"] - session["seen"], 900_000)
         self.assertEqual(session["abs"] - session["created"], 30 * DAY * 1000)
 
-    def test_reauth_starts_the_login_anew(self) -> None:
+    def test_reauth_restarts_the_login(self) -> None:
         self.check_reauth(self.LOGIN, "$store->reauth();",
                           "start(); return $_SESSION['user'] ?? null;")
 
-    def test_a_cut_is_logged_once(self) -> None:
+    def test_preset_that_shortens_the_lifetime_is_logged_once(self) -> None:
         self.policy("preset", "aal3")
         before = self.app.log().count("preset")
         for _ in range(2):
             self.page(self.LOGIN, Browser(self.app))
         self.assertEqual(self.app.log().count("preset"), before + 1)
 
-    def test_a_field_does_not_log_in(self) -> None:
+    def test_user_field_in_an_anonymous_session_is_not_a_login(self) -> None:
         self.page("start(); $_SESSION['cart'] = 3;")
         self.place.call("SESSION.SET", self.id(), "FIELDS", 1, "auth", 'a:1:{s:2:"id";i:7;}')
         begin = "start(user: fn ($data) => $data['auth'] ?? null);"
@@ -164,7 +164,7 @@ class Php(Pages):
         self.page(f"{begin} $_SESSION['auth'] = ['id' => 7];")
         self.assertEqual(self.stored()["user"], b"7")
 
-    def test_two_renewals_at_once_keep_both_changes(self) -> None:
+    def test_concurrent_renewals_keep_both_changes(self) -> None:
         self.page(self.LOGIN)
         late = self.browser.copy()
         self.page("start(); session_regenerate_id(); $_SESSION['a'] = 1;")
@@ -172,7 +172,7 @@ class Php(Pages):
         self.page("start(); session_regenerate_id(); $_SESSION['b'] = 2;", late)
         self.assertEqual((self.session(), late.cookie), ({"user": "ana", "a": 1, "b": 2}, cookie))
 
-    def test_devices_in_the_request_of_the_login(self) -> None:
+    def test_device_methods_work_in_the_login_request(self) -> None:
         self.page(self.LOGIN, Browser(self.app))
         self.assertEqual(self.page(f"{self.LOGIN} return $store->endOtherDevices();"), 1)
         self.assertEqual(self.page("""$store = start(); $count = $store->endAllDevices('ana');
@@ -181,11 +181,11 @@ class Php(Pages):
                          [1, ["revoked", "revoked"]])
         self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_addresses_and_the_binding_are_listed(self) -> None:
+    def test_device_list_shows_addresses_and_binding(self) -> None:
         self.page(self.LOGIN)
         self.check_addresses("start()", self.id(), "start(recordAddresses: true);")
 
-    def test_addresses_follow_meta_and_skip_calls_by_id(self) -> None:
+    def test_record_addresses_uses_meta_and_ignores_direct_handler_calls(self) -> None:
         self.page(self.LOGIN)
         start = "start(recordAddresses: true, meta: fn () => ['ip' => '2001:db8::2'])"
         self.page(f"{start}->write('{self.id()}', 'user|s:3:\"ana\";');", Browser(self.app))
@@ -193,29 +193,29 @@ class Php(Pages):
         self.page(f"{start};")
         self.assertEqual(self.listed()["addresses"][::2], [b"2001:db8::2", b"127.0.0.1"])
 
-    def test_a_visitor_has_no_devices(self) -> None:
+    def test_device_methods_find_nothing_for_an_anonymous_session(self) -> None:
         self.assertEqual(self.page("""$s = start(); return [$s->devices(), $s->endDevice('x'),
             $s->endOtherDevices(), $s->endAllDevices(), $s->endedDevices(), $s->whyEnded()];"""),
                          [[], False, 0, 0, [], None])
 
-    def test_a_long_list_of_devices(self) -> None:
+    def test_device_list_returns_all_of_many_sessions(self) -> None:
         for _ in range(120):
             self.place.call("SESSION.CREATE", NAMESPACE, "7")
         self.assertEqual(self.page("return count(start()->devices(7));"), 120)
 
-    def test_ids_stay_without_cookies(self) -> None:
+    def test_session_id_is_stable_when_cookies_are_disabled(self) -> None:
         begin = f"ini_set('session.use_cookies', '0'); {self.LOGIN}"
         token = self.page(f"{begin} return session_id();")
         self.assertEqual(self.page(f"""session_id('{token}'); {begin}
             return [session_id(), count($store->devices())];"""), [token, 1])
         self.assertEqual(self.browser.cookie, "")
 
-    def test_a_worker_keeps_its_handler_but_not_the_session(self) -> None:
+    def test_worker_reuses_its_handler_but_not_the_previous_session(self) -> None:
         self.page("start(); $_SESSION['cart'] = 3;")
         self.assertEqual(self.page(f"""{self.LOGIN} session_write_close();
             $_SERVER['REQUEST_TIME_FLOAT']++; session_start(); return $_SESSION;"""), [])
 
-    def test_symfony(self) -> None:
+    def test_symfony_session_component_works_with_choose_ids_off(self) -> None:
         begin = """require 'Symfony/Component/HttpFoundation/autoload.php';
             $redis = new Redis(); $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
             $store = new Cloakroom\\SessionHandler($redis, 'shop', chooseIds: false,
@@ -230,7 +230,7 @@ class Php(Pages):
         self.page(f"{begin} $s->start(); $s->invalidate(); $s->save();")
         self.assertEqual(self.stats()["live"], self.stats()["anonymous"])
         old = self.browser.copy()
-        self.page(f"{begin} $s->set('user', 'bob'); $s->save();")  # a login without migrate()
+        self.page(f"{begin} $s->set('user', 'bob'); $s->save();")  # Log in without migrate().
         self.assertEqual([self.page(f"{begin} return $s->get('user');", each)
                           for each in (old, self.browser)], [None, "bob"])
 

@@ -1,4 +1,4 @@
-"""Laravel's driver: what the cases of tests/stores leave out."""
+"""Tests of the Laravel driver beyond those in tests/stores."""
 
 import json
 import time
@@ -50,16 +50,16 @@ class Laravel(Pages):
     frame, query, cookie = LARAVEL, {"config": "{}"}, {"cookie": "shop_session"}
     LOGIN, REMEMBER = "Auth::loginUsingId('ana');", "Auth::loginUsingId('ana', true);"
 
-    def test_the_csrf_token_is_stored_if_a_page_shows_it(self) -> None:
+    def test_csrf_token_is_stored_only_if_a_page_shows_it(self) -> None:
         self.page("return null;")
         self.assertEqual((self.browser.cookie, self.stats()["live"]), ("", 0))
         self.assertEqual(self.page("return csrf_token();"), self.page("return csrf_token();"))
 
-    def test_reauth_starts_the_login_anew(self) -> None:
+    def test_reauth_restarts_the_login(self) -> None:
         self.check_reauth("Auth::loginUsingId('ana');", "session()->reauth();",
                           "return Auth::id();")
 
-    def test_a_clock_in_the_past_ends_no_session(self) -> None:
+    def test_carbon_test_clock_in_the_past_does_not_end_sessions(self) -> None:
         past = "Illuminate\\Support\\Carbon::setTestNow('2001-01-01');"
         self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
         for code, days in ((self.LOGIN, 14), (f"session()->rememberFor({90 * DAY});", 90)):
@@ -68,23 +68,23 @@ class Laravel(Pages):
             for end in (self.browser.cookie_end, self.listed()["deadline"] / 1000):
                 self.assertAlmostEqual(end, time.time() + days * DAY, delta=600)
 
-    def test_a_flash_lasts_for_one_request(self) -> None:
+    def test_flash_message_lasts_for_one_request(self) -> None:
         self.page("Auth::loginUsingId('ana'); session()->flash('note', 'hi');")
         self.assertEqual([self.page("return session('note');") for _ in range(2)], ["hi", None])
 
-    def test_the_previous_url_is_an_option(self) -> None:
+    def test_previous_url_is_stored_if_the_option_is_on(self) -> None:
         config = json.dumps({"session.cloakroom.previous_url": True})
         self.page("return null;", config=config)
         self.assertIn("page", self.page("return session()->previousUrl();", config=config))
 
-    def test_addresses_and_the_binding_are_listed(self) -> None:
+    def test_device_list_shows_addresses_and_binding(self) -> None:
         config = json.dumps({"session.cloakroom.record_addresses": True})
         token = self.page(f"{self.LOGIN} return session()->getId();")
         as_a_job = f"session()->setId('{token}'); session()->start(); return Auth::id();"
         self.assertEqual(self.page(as_a_job, Browser(self.app), config=config), "ana")
         self.check_addresses("session()", token, "", config=config)
 
-    def test_the_cookie_is_prolonged_now_and_then(self) -> None:
+    def test_cookie_is_extended_only_occasionally(self) -> None:
         token = self.page("Auth::loginUsingId('ana'); return session()->getId();")
         self.browser.cookie_end = 0
         self.page("session(['a' => 1]);")
@@ -93,7 +93,7 @@ class Laravel(Pages):
         self.page("return null;")
         self.assertAlmostEqual(self.browser.cookie_end, time.time() + 14 * DAY, delta=60)
 
-    def test_an_error_after_the_login_does_not_cost_the_new_cookie(self) -> None:
+    def test_error_after_login_still_sends_the_new_cookie(self) -> None:
         words = self.words("Auth::loginUsingId('ana'); session(['a' => str_repeat('x', 2 << 20)]);")
         self.assertEqual(self.browser.status("/", **words), 500)
         self.assertEqual(self.page("return Auth::id();"), "ana")
@@ -104,7 +104,7 @@ class Laravel(Pages):
         browser.cookie = ""
         return self.page("return Auth::id();", browser)
 
-    def test_the_guard_s_cookie_does_not_undo_the_end_of_a_device(self) -> None:
+    def test_remember_me_cannot_log_an_ended_device_in_again(self) -> None:
         for cap, code in ((0, "session()->endOtherDevices();"), (1, ""),
                           (0, "session()->endAllDevices(); Auth::login(Auth::user(), true);"),
                           (0, "foreach (session()->devices() as $d) "
@@ -116,7 +116,7 @@ class Laravel(Pages):
             self.assertIsNone(self.page("return Auth::id();"), code)
             self.assertEqual(self.remembered(other), "ana", code)
 
-    def test_the_cookie_of_another_guard_does_not_undo_the_end_of_a_device(self) -> None:
+    def test_remember_me_of_another_guard_cannot_log_an_ended_device_in_again(self) -> None:
         for name in ("chief", "ana"):
             both = f"auth('admin')->loginUsingId('{name}', true); {self.LOGIN}"
             for cap, code, kept in ((0, "session()->endOtherDevices();", name), (1, "", name),
@@ -129,26 +129,26 @@ class Laravel(Pages):
                 self.assertEqual([self.page("return auth('admin')->id();", each)
                                   for each in (self.browser, other)], [None, kept], code)
 
-    def test_a_renewal_with_a_change_has_a_grace(self) -> None:
+    def test_renewal_keeps_the_old_id_valid_but_hides_its_changes(self) -> None:
         self.page(self.LOGIN)
         old = self.browser.copy()
         self.page("session()->regenerate(true); session(['mfa' => true]);")
         self.assertEqual(self.page("return [Auth::id(), session('mfa')];", old), ["ana", None])
 
-    def test_a_login_below_the_cap_leaves_other_devices_remembered(self) -> None:
+    def test_login_below_the_session_limit_keeps_other_devices_remembered(self) -> None:
         self.policy("max", 2)
         self.page(self.REMEMBER)
         self.page(self.REMEMBER, Browser(self.app))
         self.assertEqual(self.remembered(self.browser), "ana")
 
-    def test_the_history_stops_a_device_that_was_revoked_from_outside(self) -> None:
+    def test_remember_me_is_rejected_after_a_revocation_in_the_history(self) -> None:
         for own in ("", "listed"):
             self.page(self.REMEMBER + "Auth::guard('admin')->loginUsingId('chief', true);")
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
             self.assertEqual(self.page("return [Auth::id(), auth('admin')->id()];", own=own),
                              [None, None])
 
-    def test_the_guard_s_cookie_does_not_get_around_a_block(self) -> None:
+    def test_remember_me_cannot_bypass_a_block(self) -> None:
         show = """app('events')->listen('Illuminate\\Auth\\Events\\Login', fn () => abort(500));
             return [Auth::id(), Auth::viaRemember(), auth('admin')->id(), session('cart')];"""
         self.page("session(['cart' => 3]);", visitor := Browser(self.app))
@@ -165,7 +165,7 @@ class Laravel(Pages):
             self.place.call("SESSION.UNBLOCK", NAMESPACE, "ana")
             self.assertIsNone(self.remembered(stolen))
 
-    def test_a_remembered_user_cannot_switch_to_a_blocked_one(self) -> None:
+    def test_remembered_user_cannot_switch_to_a_blocked_user(self) -> None:
         self.place.call("SESSION.BLOCK", NAMESPACE, "bob")
         self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "bob")
         self.page(self.REMEMBER)
@@ -174,7 +174,7 @@ class Laravel(Pages):
             catch (Cloakroom\\StoreException $e) { return [$e->reason, Auth::id()]; }"""),
                          ["BLOCKED", "ana"])
 
-    def test_no_login_has_a_grace(self) -> None:
+    def test_login_ends_the_old_id_without_a_grace_period(self) -> None:
         for code in (self.LOGIN, f"Auth::logout(); {self.LOGIN}",
                      "auth('admin')->loginUsingId('chief');",
                      "session([auth('admin')->getName() => 'boss']);",
@@ -189,20 +189,20 @@ class Laravel(Pages):
             self.assertEqual(users, [None, None, "ana"], code)
             self.listed()
 
-    def test_a_second_guard_does_not_revive_an_ended_session(self) -> None:
+    def test_login_at_a_second_guard_does_not_revive_an_ended_session(self) -> None:
         self.page(self.LOGIN)
         self.assertEqual(self.status("""session()->getHandler()->destroy(session()->getId());
             auth('admin')->loginUsingId('chief');"""), 500)
         self.assertEqual(self.stats()["live"], 0)
 
-    def test_an_id_that_was_seen_is_that_of_the_next_request(self) -> None:
+    def test_get_id_returns_the_id_that_the_next_request_uses(self) -> None:
         show = "return session()->getId();"
         self.assertEqual(self.page(show), self.page(show))
         self.assertEqual(self.page(f"""app('events')->listen(Illuminate\\Auth\\Events\\Login::class,
             function () use (&$id) {{ $id = session()->getId(); }}); {self.LOGIN} return $id;"""),
                          self.page(show))
 
-    def test_the_next_request_of_a_worker_has_nothing_of_the_last(self) -> None:
+    def test_worker_leaks_no_session_state_between_requests(self) -> None:
         self.page(self.LOGIN)
         for reset in ("", "session()->flush(); session()->regenerate();"):
             self.assertEqual(self.page(f"""$GLOBALS['then'] = function ($kernel) {{ {reset}
@@ -215,7 +215,7 @@ class Laravel(Pages):
                 return $seen; }};"""), [[None, "bob"], [None]])
             self.assertEqual((self.page("return Auth::id();"), self.stats()["live"]), ("ana", 1))
 
-    def test_a_worker_s_reset_spares_a_session_that_was_started_by_hand(self) -> None:
+    def test_worker_reset_keeps_a_manually_started_session(self) -> None:
         token = self.page(f"{self.LOGIN} return session()->getId();")
         self.page(f"""$GLOBALS['then'] = function () {{
             session()->setId('{token}'); session()->start();
@@ -223,7 +223,7 @@ class Laravel(Pages):
             session()->flush(); session()->regenerate(); }};""", Browser(self.app))
         self.assertEqual(self.page("return Auth::id();"), "ana")
 
-    def test_a_streamed_response_can_save_but_not_change_the_id(self) -> None:
+    def test_streamed_response_can_save_but_not_change_the_id(self) -> None:
         self.page(self.LOGIN)
         for at, code in enumerate(("Auth::loginUsingId('bob');", "session()->regenerate();",
                                    "session()->rememberFor(9);", "session()->reauth();")):
@@ -232,7 +232,7 @@ class Laravel(Pages):
                 session(['a' => {at}]); session()->save(); return $e->reason; }};"""), "NOCOOKIE")
             self.assertEqual(self.page("return [Auth::id(), session('a')];"), ["ana", at])
 
-    def test_json_and_precognition(self) -> None:
+    def test_json_serialization_and_precognition_are_supported(self) -> None:
         if self.page("return (int) app()->version();") < 9:
             self.skipTest("they came with Laravel 9")
         config = json.dumps({"session.serialization": "json"})
@@ -249,7 +249,7 @@ class Laravel(Pages):
         self.assertNotIn(b"123456", fields["pin"])
         self.assertEqual(self.page("return session()->increment('pin');", config=config), 123457)
 
-    def test_encrypted_and_packed_old_keys_are_taken_over(self) -> None:
+    def test_migration_reads_encrypted_and_serialized_old_keys(self) -> None:
         for packing, name in (({}, "take_over"), ({}, "takeover"),
                               ({"database.redis.options.serializer": 1}, "take_over")):
             self.browser = Browser(self.app)
@@ -260,14 +260,14 @@ class Laravel(Pages):
             self.assertEqual(self.page("return Auth::id();", config=config), "ana")
             self.assertEqual(self.place.call("KEYS", "*"), [])
 
-    def test_migration_that_is_revoked_also_drops_the_guard_s_cookie(self) -> None:
+    def test_revoked_migration_also_drops_the_remember_me_cookie(self) -> None:
         config = json.dumps({"session.cloakroom.take_over.since": 10**12})
         self.page(self.REMEMBER, config=json.dumps({"session.driver": "redis"}))
         self.place.call("SESSION.REVOKEALL", NAMESPACE)
         for _ in range(2):
             self.assertIsNone(self.page("return Auth::id();", config=config))
 
-    def test_migration_of_a_large_session_gives_a_new_one(self) -> None:
+    def test_migration_of_an_oversized_session_starts_a_new_one(self) -> None:
         config = json.dumps({"session.cloakroom.take_over.since": 10**12})
         self.page("session(['a' => str_pad('', 2 << 20)]);",
                   config=json.dumps({"session.driver": "redis"}))
@@ -275,25 +275,25 @@ class Laravel(Pages):
         self.assertEqual(self.page("return [Auth::id(), session('a')];", config=config),
                          ["ana", None])
 
-    def test_the_handler_destroys_by_id(self) -> None:
+    def test_handler_destroys_a_session_by_id(self) -> None:
         token = self.page("Auth::loginUsingId('ana'); return session()->getId();")
         self.page(f"session()->getHandler()->destroy('{token}');", Browser(self.app))
         self.assertIsNone(self.page("return Auth::id();"))
 
-    def test_the_handler_reads_and_writes_by_id(self) -> None:
+    def test_handler_reads_and_writes_a_session_by_id(self) -> None:
         token = self.page(f"{self.LOGIN} return session()->getId();")
         self.page(f"""$handler = session()->getHandler();
             $data = unserialize($handler->read('{token}'));
             $handler->write('{token}', serialize($data + ['a' => 1]));""", Browser(self.app))
         self.assertEqual(self.page("return [Auth::id(), session('a')];"), ["ana", 1])
 
-    def test_a_resumed_session_gets_its_cookie(self) -> None:
+    def test_session_resumed_by_id_gets_its_cookie(self) -> None:
         token = self.page(f"{self.LOGIN} return session()->getId();")
         self.browser = Browser(self.app)
         self.page(f"session()->setId('{token}'); session()->start();")
         self.assertEqual(self.page("return Auth::id();"), "ana")
 
-    def test_the_application_s_own_middleware(self) -> None:
+    def test_custom_start_session_middleware_is_supported(self) -> None:
         login = "session([auth()->guard()->getName() => 'ana']);"
         for way in ("listed", "bound"):
             self.browser = Browser(self.app)
@@ -305,7 +305,7 @@ class Laravel(Pages):
                 return [$e->reason, OwnStartSession::$hasRun]; };""", own=way), ["NOCOOKIE", True])
             self.assertEqual(self.page("return [Auth::id(), session('cart')];"), ["ana", 3])
 
-    def test_a_second_start_does_not_undo_a_logout(self) -> None:
+    def test_restarting_the_session_does_not_undo_a_logout(self) -> None:
         for end in ("'SESSION.DESTROY', $id", "'SESSION.SET', $id, 'LOGOUT'"):
             for back in ("", "session($own);"):
                 self.page(self.LOGIN)
@@ -314,7 +314,7 @@ class Laravel(Pages):
                     session()->start(); {back}""")
                 self.assertIsNone(self.page("return Auth::id();"))
 
-    def test_only_a_guard_logs_in_after_somebody_else_has_ended_the_login(self) -> None:
+    def test_login_after_a_concurrent_logout_requires_a_guard(self) -> None:
         copy = "session()->invalidate(); session($own);"
         for end in ("'SESSION.DESTROY', $id", "'SESSION.SET', $id, 'LOGOUT'"):
             for code, user in (
@@ -332,7 +332,7 @@ class Laravel(Pages):
         self.page(f"$own = session()->all(); {copy}")
         self.assertEqual(self.page("return Auth::id();"), "ana")
 
-    def test_the_latest_lifetime_counts_for_session_and_cookie(self) -> None:
+    def test_lifetime_change_applies_to_both_session_and_cookie(self) -> None:
         token = self.page(f"{self.LOGIN} return session()->getId();",
                           config=json.dumps({"session.lifetime": 1}))
         self.page("return null;")
@@ -340,7 +340,7 @@ class Laravel(Pages):
         for end in (deadline, self.browser.cookie_end):
             self.assertAlmostEqual(end, time.time() + 14 * DAY, delta=60)
 
-    def test_a_shared_cache_may_not_keep_a_response_with_the_cookie(self) -> None:
+    def test_cache_control_is_private_when_the_cookie_is_set(self) -> None:
         public = "abort((new Illuminate\\Http\\Response('null'))->setSharedMaxAge(60));"
         self.assertEqual(self.headers(self.LOGIN + public)["Cache-Control"], "private")
         token = self.page(f"{self.LOGIN} return session()->getId();")

@@ -1,4 +1,4 @@
-"""redis.session.locking_enabled and its companions, under php-fpm."""
+"""Tests redis.session.locking_enabled and the related settings under php-fpm."""
 
 import re
 
@@ -17,14 +17,14 @@ class Locks(Fpm):
         return int(re.search(rb"_set:calls=(\d+)", self.place.call("INFO", "commandstats"))[1])
 
     def use_production_account(self, *more):
-        """The account of the production guide, with these rights in place of any for keys."""
+        """Uses the production guide's account, with `more` in place of its key permissions."""
         guide = (ROOT / "docs/production.md").read_text()
         rights = re.search(r"ACL SETUSER shop on >\S+ \S+ (.*)", guide)[1].split()
         self.place.call("ACL", "SETUSER", "shop", "reset", "on", ">for-tests", *rights,
                         "resetkeys", "-delifeq", *more)
         self.path += "&auth[user]=shop&auth[pass]=for-tests"
 
-    def test_lock_makes_requests_take_turns_and_hides_the_id(self):
+    def test_lock_serializes_requests_and_hides_the_session_id(self):
         for rights in (["+set", "+delifeq"], ["+set"]):
             self.place.call("SESSION.DESTROY", ID)
             self.use_production_account(*rights, "~cloakroom:lock:shop:*")
@@ -39,7 +39,7 @@ class Locks(Fpm):
                 finish()
             self.assertEqual((self.session(), self.locks(), self.log()), ("n|i:3;", [], ""))
 
-    def test_lock_that_the_account_may_not_take_is_a_warning(self):
+    def test_lock_is_skipped_with_a_warning_without_permission(self):
         self.use_production_account()
         self.serve(LOCKING, FOREVER)
         self.page(f"session_start(); {ADD}")
@@ -57,7 +57,7 @@ class Locks(Fpm):
             self.assertEqual(self.session(), "")
             self.assertIn("Failed to acquire session lock", self.log())
 
-    def test_lock_that_has_expired_neither_writes_nor_releases_the_next_one(self):
+    def test_lock_expiry_prevents_the_write_and_spares_the_next_holder(self):
         self.serve(LOCKING, "redis.session.lock_expire=900")
         with self.slow(ADD):
             key, = self.locks()
@@ -80,7 +80,7 @@ class Locks(Fpm):
         self.page("session_start(); $_SESSION['f'] = fn () => 1;")
         self.assertEqual(self.locks(), [])
 
-    def test_lock_does_not_keep_a_logout_from_a_full_server(self):
+    def test_lock_does_not_prevent_a_logout_when_memory_is_full(self):
         self.serve(LOCKING)
         self.page("session_start(); $_SESSION['uid'] = 7;")
         self.place.call("CONFIG", "SET", "maxmemory", 1)

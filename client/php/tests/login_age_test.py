@@ -1,4 +1,4 @@
-"""How both handlers tell the server when a login's request began."""
+"""Tests how both handlers tell the server when a login's request began."""
 
 import contextlib
 import itertools
@@ -22,7 +22,8 @@ class LoginAge(Pages):
         return self.session(browser) == {"user": "ana"}
 
     def servers(self):
-        """This server, one before 0.5.0, and such a one whose account may not send TIME."""
+        """Yields three servers: a current one, one before 0.5.0, and an old one that denies
+        TIME."""
         def refuse(name):
             if b"AUTHAGE" in self.app.tap.last[name]:
                 return b"-ERR unknown option 'AUTHAGE'\r\n"
@@ -32,12 +33,12 @@ class LoginAge(Pages):
             with contextlib.nullcontext() if kind == "new" else self.app.tap.calling(refuse):
                 yield kind, start
 
-    def test_login_is_revoked_even_before_the_handler_exists(self):
+    def test_login_is_rejected_by_a_revocation_before_the_handler_was_created(self):
         for kind, start in self.servers():
             self.assertFalse(self.logs_in(f"{EARLIER} {REVOKE} {start}();"), (kind, start))
             self.assertTrue(self.logs_in(f"{start}();"), (kind, start))
 
-    def test_login_follows_its_own_revocation_of_that_user_only(self):
+    def test_login_is_exempt_only_from_its_own_revocation_of_the_same_user(self):
         for kind, start in self.servers():
             for code, wanted in ((f"store()->endAllDevices('ana'); {start}();", True),
                                  (f"{start}()->endAllDevices('ana');", True),
@@ -51,7 +52,7 @@ class LoginAge(Pages):
             code = "$_SERVER['REQUEST_TIME_FLOAT'] -= 600;" + lagging * (kind != "no TIME")
             self.assertTrue(self.logs_in(f"{code} {start}();"), (kind, start))
 
-    def test_login_retry_has_a_new_age(self):
+    def test_login_retry_recomputes_authage(self):
         clock = """eval('namespace Cloakroom\\Internal;
             function hrtime() { static $calls = 0; return \\hrtime(true) + ++$calls * 1e7; }');"""
 

@@ -1,4 +1,4 @@
-"""Old keys that cannot or must not migrate, with both handlers."""
+"""Tests old keys that cannot or must not migrate, with both handlers."""
 
 import itertools
 import secrets
@@ -30,7 +30,7 @@ class Migration(Pages):
                 self.assertEqual(self.app.log()[logged:].count("cannot migrate"), 1)
                 self.assertNotIn(key[-32:], self.app.log())
 
-    def test_migration_loses_nothing_to_a_passing_error(self):
+    def test_migration_loses_nothing_after_a_temporary_error(self):
         for start, error in itertools.product(STARTS, (b"-OOM full\r\n", b"-ERR busy\r\n")):
             self.old_key(ANA)
             with self.app.tap.calling({b"SESSION.PUT": error, b"SESSION.SAVE": error}.get):
@@ -44,10 +44,10 @@ class Migration(Pages):
             self.assertEqual(self.page(f"{start} return $_SESSION;"), {"user": "ana"})
             self.place.call("SESSION.DESTROY", self.id())
             self.place.call("FLUSHDB")
-            self.place.call("SET", key, ANA)  # as a running request of an old worker does
+            self.place.call("SET", key, ANA)  # Simulate a late write by an old worker.
             self.assertEqual(self.page(f"{start} return $_SESSION;"), [])
 
-    def test_revokeall_also_ends_a_login_that_the_store_does_not_see(self):
+    def test_revokeall_ends_unmigrated_sessions_even_without_a_known_user(self):
         self.place.call("SESSION.REVOKEALL", "shop")
         for start, text in itertools.product(STARTS, (ANA, "admin|b:1;")):
             self.old_key(text)

@@ -90,7 +90,7 @@ class Pages(unittest.TestCase):
         return self.browser.status("/", **self.words(code))
 
     def headers(self, code: str, body: str | None = None, **query: str) -> http.client.HTTPMessage:
-        """The browser's cookie is sent, but not updated."""
+        """Returns a page's response headers. Sends the browser's cookie, but does not update it."""
         path = f"/?{urllib.parse.urlencode(self.words(code, **query))}"
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.app.port)) as link:
             link.request("POST" if body else "GET", path, body, {"Cookie": self.browser.cookie})
@@ -118,8 +118,8 @@ class Pages(unittest.TestCase):
         self.assertEqual([self.page(who, each) for each in (old, self.browser)], [None, "ana"])
 
     def check_addresses(self, store: str, token: str, recording: str, **query: str) -> None:
-        """`token` is Ana's session. The expression `store` has the calls for devices, and records
-        nothing. The page `recording` with `query` does."""
+        """Checks the addresses listed for Ana's session `token`. The PHP expression `store` lists
+        devices without recording an address. The page `recording`, with `query`, records one."""
         def seen(call: str) -> list[typing.Any]:
             found = self.page(f"return {store}->{call};")
             found = found[0] if isinstance(found, list) else found

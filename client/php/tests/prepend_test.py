@@ -1,4 +1,4 @@
-"""prepend.php and session.save_path, under php-fpm."""
+"""Tests prepend.php and session.save_path, under php-fpm."""
 
 import subprocess
 

@@ -1,4 +1,4 @@
-"""The recipe of docs/sockets.md, as it stands there."""
+"""Runs the PHP recipe from docs/sockets.md verbatim."""
 
 import json
 import re
@@ -13,7 +13,7 @@ class SocketRecipe(Pages):
         return self.page(f"""{RECIPE} $redis = new Redis();
             $redis->connect('127.0.0.1', {self.place.port}); {code}""")
 
-    def test_it_closes_the_sockets_of_ended_and_reauthenticated_sessions(self) -> None:
+    def test_socket_recipe_closes_ended_and_reauthenticated_sessions(self) -> None:
         self.policy("on-reuse", "revoke")
         tokens = [self.place.call("SESSION.CREATE", "shop", user)[1].decode() for user in "abc"]
         self.assertEqual(self.run_recipe(f"""$tokens = {json.dumps(tokens)}; $closed = [];
@@ -26,7 +26,7 @@ class SocketRecipe(Pages):
             }});
             return [$early, $closed];"""), [None, {"a": "ended", "b": "reauth"}])
 
-    def test_a_stalled_store_throws_nothing(self) -> None:
+    def test_socket_recipe_does_not_throw_when_the_store_stalls(self) -> None:
         self.assertEqual(self.run_recipe("""$stalled = stream_socket_server('tcp://127.0.0.1:0');
             $port = (int) explode(':', stream_socket_get_name($stalled, false))[1];
             $redis->connect('127.0.0.1', $port, 30, null, 0, 0.05);

@@ -1,4 +1,4 @@
-"""Symfony's firewalls, and the stored form of its bags, at the application of tests/stores."""
+"""Tests Symfony's firewalls and the storage of its bags, using the application in tests/stores."""
 
 import http.client
 import itertools
@@ -61,7 +61,7 @@ class Symfony(unittest.TestCase):
         other.cookie = ""
         return other
 
-    def test_an_impersonated_session_stays_the_impersonator_s(self) -> None:
+    def test_impersonated_session_still_belongs_to_the_impersonator(self) -> None:
         browser, before = self.login(), self.handles()
         for target, user in (("bob", "bob"), ("_exit", "ana"), ("cy", "cy")):
             self.assertEqual(browser.status("/me", _switch_user=target), 302)
@@ -70,7 +70,7 @@ class Symfony(unittest.TestCase):
         self.login().get("/end-others")
         self.assertIsNone(browser.user)
 
-    def test_addresses_are_recorded_with_the_argument(self) -> None:
+    def test_record_addresses_stores_the_client_address(self) -> None:
         browser = self.login()
         self.place.call("SESSION.SET", browser.cookie[4:], "META", 1, "ip", "192.0.2.1")
         with App(ROOT / "tests/stores/symfony", self.place.port, "cloakroom",
@@ -79,7 +79,7 @@ class Symfony(unittest.TestCase):
         device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
         self.assertEqual(named(device)["addresses"][::2], [b"127.0.0.1", b"192.0.2.1"])
 
-    def test_a_login_at_a_second_firewall_ends_the_old_id(self) -> None:
+    def test_login_at_a_second_firewall_ends_the_old_id(self) -> None:
         logins = [("/login", "ana"), ("/staff/login", "root")]
         for order in (logins, logins[::-1]):
             browser = Browser(self.app)
@@ -93,26 +93,26 @@ class Symfony(unittest.TestCase):
             self.assertEqual((browser.get("/staff/me")["user"], self.handles()), ("root", []))
             browser.get("/staff/logout")
 
-    def test_a_slow_request_does_not_revive_the_other_firewall_s_login(self) -> None:
+    def test_slow_request_does_not_revive_the_login_of_another_firewall(self) -> None:
         browser = self.login()
         browser.get("/staff/login", user="root")
         with browser.slow("/leave"):
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
         self.assertIsNone(browser.get("/staff/me")["user"])
 
-    def test_a_second_start_does_not_write_an_ended_login_back(self) -> None:
+    def test_restarting_the_session_does_not_restore_an_ended_login(self) -> None:
         browser = self.login()
         with browser.slow("/calls", calls='[["user"], ["save"], ["set", "a", 1]]'):
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
         self.assertEqual((browser.user, self.handles()), (None, []))
 
-    def test_the_id_that_the_application_sees_is_the_cookie_s(self) -> None:
+    def test_get_id_matches_the_cookie(self) -> None:
         browser = Browser(self.app)
         for call in (["login", "ana"], ["migrate"], ["login", "bob"]):
             *_, seen = self.calls(browser, ["start"], call, ["id"])
             self.assertEqual(seen, f"<id>{browser.cookie[4:]}</id>")
 
-    def test_a_shown_flash_does_not_undo_a_concurrent_one(self) -> None:
+    def test_reading_flash_messages_keeps_one_that_is_added_concurrently(self) -> None:
         browser = Browser(self.app)
         self.calls(browser, ["flash", "add", "error", "no"])
         with browser.slow("/calls", calls='[["flash", "all"]]'):
@@ -120,14 +120,14 @@ class Symfony(unittest.TestCase):
                             "_symfony_flashes/notice", 'a:1:{i:0;s:2:"hi";}')
         self.assertEqual(self.calls(browser, ["flash", "all"]), [{"notice": ["hi"]}])
 
-    def test_the_time_of_the_last_use_is_stored_once_a_minute(self) -> None:
+    def test_last_used_time_is_stored_once_a_minute(self) -> None:
         browser = self.login()
         for age, stays in ((2, True), (61, False)):
             meta = self.set_last_use(browser, age)
             browser.get("/me")
             self.assertEqual(self.fields(browser)[b"_sf2_meta"] == meta, stays)
 
-    def test_sessions_of_version_0_2_0_go_on_unless_they_were_logged_out(self) -> None:
+    def test_sessions_of_version_0_2_0_stay_valid_unless_logged_out(self) -> None:
         self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "ana")
         model = self.fields(self.login())
         bag = serialized({b"cart": b"i:3;",
@@ -149,7 +149,7 @@ class Symfony(unittest.TestCase):
                 self.assertEqual(len(self.handles()), int(bool(user)))
                 self.assertNotIn(b"_sf2_attributes", self.fields(browser))
 
-    def test_a_remembered_login_replaces_its_device_also_at_the_cap(self) -> None:
+    def test_remember_me_replaces_its_device_even_at_the_session_limit(self) -> None:
         self.policy("max", 2)
         other, browser = self.login(), self.login(_remember_me=1)
         self.assertLess(browser.cookie_end, time.time() + 15 * DAY)
@@ -159,7 +159,7 @@ class Symfony(unittest.TestCase):
         stored = named(self.place.call("SESSION.GET", browser.cookie[4:]))
         self.assertGreater(stored["deadline"] / 1000, time.time() + 364 * DAY)
 
-    def test_an_ended_device_is_not_remembered(self) -> None:
+    def test_remember_me_cannot_log_an_ended_device_in_again(self) -> None:
         other = self.login(_remember_me=1)
         for way in ("/end", "/logout", "/leave"):
             browser = self.login(_remember_me=1)
@@ -180,7 +180,7 @@ class Symfony(unittest.TestCase):
             browser.get("/login", user="ana", _remember_me=1)
             return browser.other_cookies
 
-    def test_an_untied_cookie_is_tied_by_its_login(self) -> None:
+    def test_legacy_remember_me_cookie_is_tied_to_a_device_at_login(self) -> None:
         browser = Browser(self.app)
         browser.get("/set", key="cart", value="3")
         browser.other_cookies = self.remembered_before_the_listener()
@@ -192,7 +192,7 @@ class Symfony(unittest.TestCase):
         self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
         self.assertIsNone(browser.user)
 
-    def test_revokeall_ends_an_untied_cookie_during_a_migration(self) -> None:
+    def test_revokeall_ends_a_legacy_remember_me_cookie_during_migration(self) -> None:
         cookies = self.remembered_before_the_listener()
         with App(ROOT / "tests/stores/symfony", self.place.port, "move") as app:
             for user in ("ana", None):
@@ -208,11 +208,11 @@ class Symfony(unittest.TestCase):
         with self.app.tap.calling(lambda name: words.extend(self.app.tap.last[name])):
             sent = browser.send("/login", user="ana", early=gate.getsockname()[1])
             with gate.accept()[0]:
-                time.sleep(0.3)  # the check
+                time.sleep(0.3)  # Simulate a slow password check.
             browser.answer(sent)
         self.assertGreaterEqual(int(words[words.index(b"AUTHAGE") + 1]), 300)
 
-    def test_no_cookie_gets_around_a_block(self) -> None:
+    def test_remember_me_cannot_bypass_a_block(self) -> None:
         tied, untied = self.login(_remember_me=1), self.remembered_before_the_listener()
         self.place.call("SESSION.BLOCK", NAMESPACE, "ana")
         self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "ana")
@@ -224,20 +224,20 @@ class Symfony(unittest.TestCase):
             self.assertEqual([browser.sees("cart") for _ in range(2)], [(None, cart)] * 2)
             self.assertFalse(any(browser.other_cookies.values()))
 
-    def test_a_slow_remembered_login_does_not_undo_the_end_of_its_device(self) -> None:
+    def test_slow_remember_me_login_does_not_undo_a_revocation(self) -> None:
         browser = self.restarted(self.login(_remember_me=1))
         with browser.slow("/me"):
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
         self.assertEqual((browser.user, self.handles()), (None, []))
 
-    def test_the_session_cookie_of_a_remembered_device_idles_out(self) -> None:
+    def test_session_cookie_of_a_remembered_device_expires_when_idle(self) -> None:
         browser = self.login(_remember_me=1)
         self.set_last_use(browser, 15 * DAY)
         old = browser.copy()
         old.other_cookies.clear()
         self.assertEqual((old.user, browser.user, len(self.handles())), (None, "ana", 1))
 
-    def test_a_password_check_ends_the_id_of_a_remembered_login(self) -> None:
+    def test_password_login_replaces_the_id_of_a_remembered_login(self) -> None:
         browser = self.restarted(self.login(_remember_me=1))
         browser.get("/me")
         old = browser.copy()
@@ -263,7 +263,7 @@ class Deployment(unittest.TestCase):
         cls.old = start(cls.enterClassContext(checkout("client/php")), UPGRADE_STEP="0")
         cls.between, cls.new = start(ROOT, UPGRADE_STEP="1"), start(ROOT)
 
-    def test_the_workers_of_a_rolling_deploy_take_turns(self) -> None:
+    def test_rolling_deploy_lets_old_and_new_workers_share_sessions(self) -> None:
         for pair in ((self.old, self.between), (self.between, self.new)):
             for order in itertools.product(pair, repeat=2):
                 browser, turns = Browser(self.old), itertools.cycle(order)
@@ -287,7 +287,7 @@ class Deployment(unittest.TestCase):
             self.assertEqual(browser.status("/me"), 500)
             self.assertEqual(browser.copy(self.new).sees("cart"), ("ana", "3"))
 
-    def test_the_cookie_has_safe_defaults(self) -> None:
+    def test_cookie_has_safe_defaults(self) -> None:
         for headers in ({"X-Forwarded-Proto": "https"}, {"Forwarded": "for=_a;proto=https"}, {}):
             connection = http.client.HTTPConnection("127.0.0.1", self.new.port)
             self.addCleanup(connection.close)

@@ -1,4 +1,4 @@
-"""updateAllDevices() in each store, and the requests that run meanwhile."""
+"""Tests updateAllDevices() in each store, and the requests that run meanwhile."""
 
 import json
 import unittest
@@ -13,7 +13,8 @@ BEFORE, AFTER = {"role": "admin", "teams": [1]}, {"role": "guest", "level": 0}
 
 
 class Cases:
-    """START sets `$store`, DATA is the session's data, and each of WRITES contains WAIT."""
+    """Shared tests of updateAllDevices(). Subclasses supply PHP snippets: START sets `$store`, DATA
+    reads the session, and each of WRITES pauses at WAIT."""
 
     DATA, RENEW = "$_SESSION", RENEW
     LOGIN = "$_SESSION = ['user' => 'ana', 'role' => 'admin', 'teams' => [1]];"
@@ -98,13 +99,13 @@ class HandlerCases(Cases):
                   "$store->updateAllDevices(['role' => 'guest']); $_SESSION['role'] = 'admin';")
         self.assertEqual(self.seen(browser), BEFORE)
 
-    def test_update_finds_the_keys_that_a_closure_reads(self):
+    def test_update_rejects_a_change_of_user_detected_by_the_closure(self):
         self.START = self.START.replace("()", "(user: fn ($data) => $data['me']['id'] ?? null)")
         self.page(f"{self.START} $_SESSION['me'] = ['id' => 'ana'];")
         self.assertIn('the key "me"', self.update("['me' => ['id' => 'bob']]"))
         self.assertEqual(self.update("['me' => ['id' => 'ana', 'role' => 'guest']]"), 1)
 
-    def test_update_fails_for_a_whole_bag(self):
+    def test_update_fails_for_an_unsplit_symfony_bag(self):
         self.place.call("SESSION.CREATE", NAMESPACE, "ana", "FIELDS", 1, "_sf2_attributes",
                         'a:1:{s:4:"role";i:1;}')
         self.assertIn("stored whole", self.update())
@@ -115,7 +116,7 @@ class Managed(HandlerCases, Pages):
     WRITES = [*Cases.WRITES, f"{WAIT} $store->reauth();", f"{WAIT} $store->rememberFor(9999);",
               f"{WAIT} {RENEW} session_abort();"]
 
-    def test_update_reaches_an_old_id_which_gains_nothing_else(self):
+    def test_update_shows_a_superseded_id_only_the_updated_keys(self):
         old = (browser := self.login()).copy()
         self.seen(browser, f"{RENEW} $_SESSION['role'] = $_SESSION['teams'] = $_SESSION['a'] = 1;")
         self.update()
@@ -124,12 +125,12 @@ class Managed(HandlerCases, Pages):
         for each in (old, browser):
             self.assertNotIn(each.cookie[-20:], stored)
 
-    def test_update_outlasts_an_abort_after_an_early_save(self):
+    def test_update_survives_session_abort_after_an_early_save(self):
         self.page(f"{self.START} {RENEW} {FLUSH} $store->updateAllDevices({CHANGE});"
                   "session_abort();", browser := self.login())
         self.assertEqual(self.seen(browser), AFTER)
 
-    def test_update_names_the_right_or_the_version_that_it_needs(self):
+    def test_update_error_names_the_missing_permission_or_version(self):
         self.login()
         self.place.call("ACL", "SETUSER", "default", "-session.update")
         self.addCleanup(self.place.call, "ACL", "SETUSER", "default", "+@all")
@@ -153,7 +154,7 @@ class DropIn(HandlerCases, Pages):
         self.browser = self.login()
         self.assertIn("stored whole", self.update())
 
-    def test_renewal_that_is_not_written_leaves_no_login(self):
+    def test_unsaved_renewal_leaves_no_session_behind(self):
         for end in ("session_abort();", "session_reset();", "$_SESSION = [];"):
             self.page(self.START + RENEW + end, self.login())
             self.assertEqual(self.update(), 0, end)
@@ -180,7 +181,7 @@ class Laravel(Cases, Pages):
 
 
 class Symfony(unittest.TestCase):
-    def test_update_changes_attributes(self):
+    def test_update_changes_symfony_attributes(self):
         def calls(browser, *calls):
             return browser.get("/calls", calls=json.dumps(calls))
 

@@ -1,4 +1,4 @@
-"""PHP's handler: who the user of a session is, and when that changes."""
+"""Tests PHP's handler: who the user of a session is, and when that changes."""
 
 import os
 import subprocess
@@ -13,7 +13,7 @@ CART = "start(); $_SESSION['cart'] = 3;"
 
 
 class Users(Pages):
-    def test_a_page_acts_as_another_user_for_a_moment(self) -> None:
+    def test_temporary_user_switch_is_not_stored_as_a_login(self) -> None:
         self.policy("max", 1)
         self.page(f"start(); {BOB}", bob := Browser(self.app))
         for first in (self.LOGIN, CART):
@@ -25,7 +25,7 @@ class Users(Pages):
                     self.page(f"start(); $own = $_SESSION; {change} {FLUSH} {end}")
                     self.assertEqual((self.session(), self.session(bob)), (own, {"user": "bob"}))
 
-    def test_meanwhile_the_browser_has_its_own_session(self) -> None:
+    def test_temporary_user_switch_is_invisible_to_concurrent_requests(self) -> None:
         self.page(self.LOGIN)
         for renew in ("", RENEW):
             export = f"start(); {renew} {BOB} {FLUSH} {WAIT} $_SESSION['user'] = 'ana';"
@@ -33,7 +33,7 @@ class Users(Pages):
                 self.assertEqual(self.session(), {"user": "ana"})
             self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_a_login_after_the_headers_is_found_through_its_cookie(self) -> None:
+    def test_login_stored_after_the_headers_works_with_the_sent_cookie(self) -> None:
         self.policy("strict-login", "yes")
         self.addCleanup(self.policy, "strict-login", "no")
         for first in (self.LOGIN, CART, ""):
@@ -45,14 +45,14 @@ class Users(Pages):
                              ["bob", self.id()])
             self.assertEqual((self.stored()["user"], self.session(old)), (b"bob", []))
 
-    def test_a_planted_cookie_in_the_form_of_an_interim_id_gains_nothing(self) -> None:
+    def test_session_fixation_with_a_fake_interim_id_fails(self) -> None:
         self.page(CART)
         planted = self.browser.copy()
         self.browser.cookie += "-abcdef"
         self.page(self.LOGIN)
         self.assertEqual((self.session()["user"], self.session(planted)), ("ana", []))
 
-    def test_a_login_that_was_stored_early_does_not_outlast_its_page(self) -> None:
+    def test_login_saved_early_is_undone_if_the_page_reverts_it(self) -> None:
         for first, end in ((CART, "session_abort();"), (self.LOGIN, "session_abort();"),
                            (self.LOGIN, "$_SESSION['user'] = 'ana';")):
             self.browser = Browser(self.app)
@@ -60,12 +60,12 @@ class Users(Pages):
             self.status(f"start(); {BOB} {RENEW} {FLUSH} {end}")
             self.assertNotIn("user", self.session())
 
-    def test_an_abort_does_not_undo_the_page_s_own_revocation(self) -> None:
+    def test_session_abort_does_not_undo_end_all_devices(self) -> None:
         self.page(self.LOGIN)
         self.page(f"$store = start(); {BOB} $store->endAllDevices(); session_abort();")
         self.assertEqual(self.session(), [])
 
-    def test_a_page_that_starts_again_cannot_write_an_ended_login_back(self) -> None:
+    def test_restarting_the_session_cannot_restore_an_ended_login(self) -> None:
         for logout in ("session_destroy();", "unset($_SESSION['user']);"):
             for again in ("session_commit(); session_start();", "session_reset();"):
                 self.page(self.LOGIN)
@@ -74,7 +74,7 @@ class Users(Pages):
                     self.page(f"start(); {logout}")
                 self.assertEqual((status, self.session()), ([200], []))
 
-    def test_nor_can_it_store_another_login(self) -> None:
+    def test_request_whose_login_has_ended_cannot_store_another_login(self) -> None:
         new = "session_id(session_create_id()); session_start();"
         for end in ("session_destroy();", "unset($_SESSION['user']);", "$store->endAllDevices();"):
             for login in (BOB, BOB + RENEW, f"$store->endAllDevices(); {BOB}",
@@ -89,14 +89,14 @@ class Users(Pages):
                         self.page(f"$store = start(); {end}")
                     self.assertEqual((status, self.session()), ([500], []))
 
-    def test_nor_the_data_of_an_ended_anonymous_session(self) -> None:
+    def test_restarting_the_session_cannot_restore_ended_anonymous_data(self) -> None:
         self.page(CART)
         self.page("""start(); $own = $_SESSION; session_commit();
             $redis->rawCommand('SESSION.DESTROY', session_id());
             session_start(); $_SESSION = $own;""")
         self.assertEqual(self.stats()["live"], 0)
 
-    def test_nor_can_a_command_line_worker(self) -> None:
+    def test_cli_worker_cannot_restore_an_ended_login(self) -> None:
         self.page(self.LOGIN)
         said = subprocess.check_output(["php", "-r", f"""
             require '{ROOT}/client/php/autoload.php';
@@ -109,7 +109,7 @@ class Users(Pages):
             """], env=os.environ | {"ID": self.id()}, text=True)
         self.assertEqual((said, self.stats()["live"]), ("NOSESSION", 0))
 
-    def test_a_page_that_ends_its_own_login_can_store_another(self) -> None:
+    def test_request_that_ends_its_own_login_can_log_in_again(self) -> None:
         for end in ("", "session_destroy(); session_start();", "$store->endAllDevices();",
                     f"$_SESSION = []; {RENEW}",
                     f"$id = session_id(); {RENEW} $store->destroy($id);",
@@ -118,7 +118,7 @@ class Users(Pages):
             self.page(f"$store = start(); {end} {BOB}")
             self.assertEqual(self.session(), {"user": "bob"}, end)
 
-    def test_a_page_that_cannot_return_to_its_user_does_not_stay_the_other(self) -> None:
+    def test_failed_switch_back_does_not_keep_the_temporary_user_logged_in(self) -> None:
         self.page(self.LOGIN)
         page = f"""start(); {BOB} session_commit(); {WAIT}
             session_start(); $_SESSION['user'] = 'ana';"""
@@ -126,7 +126,7 @@ class Users(Pages):
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
         self.assertEqual((status, self.session(), self.stats()["live"]), ([500], [], 0))
 
-    def test_after_a_logout_a_renewed_id_takes_a_login_after_the_headers(self) -> None:
+    def test_login_after_the_headers_works_following_a_logout_and_renewal(self) -> None:
         logout = "unset($_SESSION['user']);"
         for earlier, now in ((logout, ""), ("", logout)):
             self.page(f"{self.LOGIN} $_SESSION['cart'] = 3;")
@@ -136,7 +136,7 @@ class Users(Pages):
             self.assertEqual((self.session(), self.session(old)), ({"user": "ana", "cart": 3}, []))
             self.assertLess(self.listed()["abs"], self.listed()["created"] + 400 * DAY * 1000)
 
-    def test_the_session_is_open_until_the_very_end(self) -> None:
+    def test_session_stays_open_in_destructors_and_shutdown_callbacks(self) -> None:
         for code, left in (
                 ("$last = new class { function __destruct() { session_destroy(); } };", []),
                 ("register_shutdown_function('register_shutdown_function', 'session_destroy');",
@@ -147,7 +147,7 @@ class Users(Pages):
             self.page(f"start(); {code} exit('null');")
             self.assertEqual(self.session(), left)
 
-    def test_an_object_is_named_by_its_id_and_never_by_its_string(self) -> None:
+    def test_user_object_is_identified_by_id_and_never_by_to_string(self) -> None:
         member = """class Member { function __construct(private $id) {}
             function __toString() { return 'Ana'; } }"""
         self.page(f"{member} start(); $_SESSION['user'] = new Member(7);")
@@ -155,7 +155,7 @@ class Users(Pages):
         self.assertEqual(self.status(f"{member} start(); $_SESSION['user'] = new Member(null);"),
                          500)
 
-    def test_a_page_without_the_user_s_class_does_not_log_out(self) -> None:
+    def test_missing_user_class_is_not_a_logout(self) -> None:
         for classes, option in (
                 ("class Member { private $id = 7; }", ""),
                 ("class Member { function __get($name) { return 7; } }", ""),

@@ -13,20 +13,22 @@ use Cloakroom\Symfony\Bags;
  * The value of a field is that of serialize().
  *
  * Some texts cannot be restored from their keys: two keys may share an object, or the text may be no session at all.
- * Such a text is also stored whole. That copy counts until another request changes a key.
+ * Such a text is also stored whole. That copy is used until another request changes a key.
  */
 final class Fields
 {
     private const PREFIX = '_cloakroom_';
-    /** `#`, the digest of the other fields, and the text. The managed handler skips such a value. */
+    /** The field that stores `#`, a digest of the other fields, and the whole text. The managed handler skips it. */
     private const WHOLE = '_cloakroom_text';
-    /** The managed handler has split Symfony's bags. */
+    /** The field which marks that the managed handler has split Symfony's bags. */
     private const SPLIT_BAGS = '_cloakroom_format';
     private const KEPT = [self::WHOLE => true, self::SPLIT_BAGS => true];
-    /** It may also match within a string, which only costs time. */
+    /** Matches a serialized reference. A false match inside a string only costs time. */
     private const REFERENCE = '/[rR]:\d+;/';
 
     /**
+     * Extracts the session's fields from a reply.
+     *
      * @param array<mixed> $reply of SESSION.LOAD
      * @return array<string> without fields in other formats, and those that only the managed handler uses
      */
@@ -55,13 +57,15 @@ final class Fields
         return str_starts_with($whole, $digest = self::digest([])) && $whole !== $digest;
     }
 
-    /** The managed handler stores an integer as digits. */
+    /** Converts a serialized integer to plain digits, as the managed handler stores it. */
     public static function stored(string $value): string
     {
         return $value[0] === 'i' && $value === serialize($number = (int) substr($value, 2)) ? "$number" : $value;
     }
 
     /**
+     * Splits a serialized session into fields.
+     *
      * @param array<string> $earlier the fields that were read, most of which are usually unchanged
      * @return array<string>
      */
@@ -97,6 +101,8 @@ final class Fields
     }
 
     /**
+     * Decodes fields into session data.
+     *
      * @param array<string> $fields
      * @return array<mixed> in the form of `$_SESSION`
      */
@@ -107,7 +113,7 @@ final class Fields
 
     /**
      * @param array<string> $fields
-     * @return array<string> those that stand for keys of the session
+     * @return array<string> the fields that hold the session's keys
      */
     private static function ofKeys(array $fields): array
     {
@@ -117,7 +123,7 @@ final class Fields
 
     /**
      * @param array<string> $fields
-     * @return array<string> those whose names the handlers have reserved
+     * @return array<string> the fields whose names the handlers have reserved
      */
     private static function reservedIn(array $fields): array
     {
@@ -137,7 +143,8 @@ final class Fields
     }
 
     /**
-     * Other objects pass through unserialize() and serialize() without their class, so none of their code runs.
+     * Finds the classes that must be loaded to decode a session. All other objects pass through unserialize() and
+     * serialize() as incomplete classes, so none of their code runs.
      *
      * @return list<string> the classes that implement only `Serializable`
      */

@@ -16,7 +16,7 @@ final class Lock
     private readonly string $key;
     private readonly string $owner;
     private readonly int $seconds;
-    /** Whether the key may have our value. */
+    /** Whether this request may be holding the lock. */
     private bool $isHeld = false;
     private bool $isReadOnly = false;
 
@@ -40,7 +40,7 @@ final class Lock
                 usleep(max(0, $microseconds));
             }
         } catch (StoreException $e) {
-            // A logout must work when memory is full.
+            // Continue without the lock, because a logout must work even when the server's memory is full.
             $e->is('NOPERM', 'OOM') || throw $e;
             $rights = ". The account needs +set +delifeq ~cloakroom:lock:{$this->records->namespace}:*";
             $reason = rtrim($e->getMessage(), '.') . ($e->is('NOPERM') ? $rights : '');
@@ -69,7 +69,7 @@ final class Lock
         return !$this->isReadOnly;
     }
 
-    /** An error is only logged, because the session is already saved, or its own error is being thrown. */
+    /** Releases the lock. Errors are only logged: the session is already saved, or another error is being thrown. */
     public function release(): void
     {
         try {
@@ -80,7 +80,7 @@ final class Lock
         $this->isHeld = false;
     }
 
-    /** Takes the lock if it is free, and returns its previous owner. So it can be repeated after a lost reply. */
+    /** Takes the lock if it is free, and returns its previous owner. This is safe to retry after a lost reply. */
     private function claim(): ?string
     {
         $words = ['SET', $this->key, $this->owner, 'NX', 'GET', 'EX', $this->seconds];

@@ -7,16 +7,16 @@ namespace Cloakroom\DropIn;
 use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Connection;
 
-/** @internal What a request knows of the session of one id, since it has read or written it. */
+/** @internal A session as the current request last read or wrote it. */
 final class Read
 {
-    /** Of hrtime(). */
+    /** When the session was read, as returned by hrtime(). */
     public readonly int|float $time;
-    /** Null if the fields are not those of the text that PHP was given. */
+    /** The serialized session that PHP received, or null if the stored fields differ from it. */
     public ?string $text = '';
     /** @var array<string>|null the fields on the server, when the request last checked that the session is live */
     public ?array $latest = null;
-    /** Whether the id is that of PHP's session, and not of another record. */
+    /** Whether the id belongs to PHP's current session, rather than to another one accessed by id. */
     public bool $isSession = false;
     /** Whether this request has created the session, so that no browser has had its id before. */
     public bool $isNew = false;
@@ -42,6 +42,8 @@ final class Read
     }
 
     /**
+     * Merges concurrent changes into the request's fields.
+     *
      * @param array<string> $fields the request's version of this session
      * @return array<string> with the changes that others are known to have made
      */
@@ -57,7 +59,7 @@ final class Read
 
     /**
      * @param array<string> $fields
-     * @return list<string|int> the options of SESSION.SAVE that give these fields to this session, and to no later one
+     * @return list<string|int> the options of SESSION.SAVE that write the fields to this session only
      */
     public function changesTo(array $fields, bool $replaces = false): array
     {

@@ -28,7 +28,7 @@ final class Records
         }
     }
 
-    /** In seconds, as phpredis chooses it, up to the server's limit. */
+    /** Returns the session lifetime in seconds, by phpredis's rules and capped at the server's limit. */
     public static function lifetime(): int
     {
         $seconds = (int) ini_get('session.gc_maxlifetime');
@@ -45,7 +45,7 @@ final class Records
         if ($fields = $this->oldKeys->read($id)) {
             $this->move($this->oldKeys, $id, $fields);
         }
-        // Also without an old key, which another request may just have moved.
+        // Read again even without an old key, because another request may just have migrated it.
         $read = $this->find($id);
         if ($fields && $read->handle === null) {
             $this->oldKeys->delete($id);
@@ -84,7 +84,7 @@ final class Records
         $this->connection->callWithRetry(['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace]);
     }
 
-    /** Whether the session of `$read` has ended since. If not, it notes the latest fields there. */
+    /** Whether the session has ended since `$read`. If not, stores its latest fields in `$read`. */
     public function hasEnded(Read $read): bool
     {
         $now = $read->handle === null ? $read : $this->find($read->id);
@@ -93,8 +93,10 @@ final class Records
     }
 
     /**
+     * Returns the user of a session.
+     *
      * @param array<string> $fields
-     * @param array<mixed>|null $data what they hold, if that is at hand
+     * @param array<mixed>|null $data the decoded fields, if available
      * @return string empty for an anonymous session
      */
     public function userOf(array $fields, ?array $data = null): string
@@ -108,7 +110,7 @@ final class Records
         return (string) $user;
     }
 
-    /** The managed handler may have left an interim id in a cookie, and moved its session on. */
+    /** Resolves an interim id, which the managed handler may have left in a cookie, to the session's stored id. */
     public function storedId(string $id): string
     {
         $successor = \strlen($id) === 47 ? Ids::successor($id) : null;
@@ -137,7 +139,7 @@ final class Records
     }
 
     /**
-     * Moves the session of an old key, with the time that it has left, unless its login has ended.
+     * Migrates an old key with its remaining TTL, unless its login has ended.
      *
      * @param array<string> $fields
      */
@@ -149,7 +151,8 @@ final class Records
             $words = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
             array_push($words, ...(new Read($id))->changesTo($fields));
             $isSettled = $this->save($id, ['NX', ...$words], $idle) || $this->find($id)->handle;
-            // A logout deletes the old key first. While that is there, a tombstone belongs to another namespace.
+            // A logout deletes the old key first. So if the key still exists, any tombstone for the id belongs to
+            // another namespace.
             $isSettled || !$old->read($id) || $this->save($id, $words, $idle);
         } catch (\Throwable $e) {
             $old->giveUp($e);

@@ -14,21 +14,21 @@ use Cloakroom\Symfony\Bags;
 /** @internal The reads and writes of one request. A write goes only to the session that the request has read. */
 final class Request
 {
-    /** A process that never starts a session is one long request. It forgets its oldest reads. */
+    /** How many reads are remembered. A process that never starts a session counts as one endless request. */
     private const MAX_READS = 10000;
-    /** No preset cuts an idle timeout to fewer seconds. */
+    /** The shortest idle timeout that any preset imposes, in seconds. */
     private const SHORTEST_PRESET = 900;
 
-    /** @var array<string, Read> by id */
+    /** @var array<string, Read> The sessions that this request has read, by id. */
     private array $reads = [];
     /** @var list<Read> sessions that somebody else had ended before this request destroyed them */
     private array $lost = [];
-    /** PHP's latest stored session, if it has a user. A new session of that user is a copy of it. */
+    /** The last logged-in session that PHP used. A new session for the same user is treated as a copy of it. */
     private ?Read $login = null;
-    /** The session of copyLogin(), until PHP writes it. */
+    /** The session that copyLogin() created, until PHP writes it. */
     private ?Read $copy = null;
 
-    /** @param RequestStart|null $start if it is unknown, the read of each session counts */
+    /** @param RequestStart|null $start the request's start; if null, the time of each read is used */
     public function __construct(private readonly Records $records, private readonly ?RequestStart $start)
     {
     }
@@ -61,7 +61,7 @@ final class Request
         try {
             $handle = $records->saveAs($user, $this->startOf($old), $id, $fields);
         } catch (StoreException $e) {
-            // The write reports a refusal.
+            // Ignore a rejected login here, because the later write reports it.
             $handle = $e->is('', 'UNCERTAIN') ? throw $e : null;
         }
         if ($handle !== null) {
@@ -70,7 +70,7 @@ final class Request
         }
     }
 
-    /** PHP expects nothing under a new id that it has not written, as after session_abort(). */
+    /** Deletes the copy under a new id that PHP never wrote, as after session_abort(). */
     public function discardCopy(): void
     {
         $this->copy && $this->destroy($this->copy->id);
@@ -82,7 +82,7 @@ final class Request
         return isset($this->reads[$id]) && $this->reads[$id]->text === null;
     }
 
-    /** Whether the session that was just read has noticeably less than a lifetime left. */
+    /** Whether the session that was just read will expire noticeably sooner than its full lifetime. */
     public function mayExpireEarly(string $id): bool
     {
         $read = $this->reads[$id];
@@ -96,7 +96,7 @@ final class Request
         $read = $this->reads[$id];
         $idle = max($read->idle, Records::lifetime());
         $this->records->save($id, ['IFHANDLE', $read->handle], $idle);
-        // The server's precision is at most a twentieth of the idle timeout.
+        // The server tracks expiry with a granularity of at most 5% of the idle timeout.
         [$read->idle, $read->quietMs] = [$idle, min(5000, $idle * 50)];
     }
 
@@ -108,7 +108,7 @@ final class Request
         }
     }
 
-    /** @param array<mixed>|null $data what the text holds, if that is at hand */
+    /** @param array<mixed>|null $data the decoded session, if available */
     public function write(#[\SensitiveParameter] string $id, string $text, ?array $data): void
     {
         [$records, $read] = [$this->records, $this->reads[$id] ?? null];
@@ -136,7 +136,7 @@ final class Request
         if ($replaces) {
             $records->oldKeys?->delete($id);
         }
-        // A copy and a logout send all keys, also those that others have changed meanwhile.
+        // A copy or a logout writes all keys, so merge in what other requests have changed meanwhile.
         $source = $read?->handle === null && $user === $this->login?->user && $id === session_id()
             ? $this->login
             : null;
@@ -148,7 +148,7 @@ final class Request
             $words = [...$options, ...($read ?? new Read($id))->changesTo($sent, $replaces)];
             $start = $relabels ? $this->startOf($read) : null;
             $handle = $relabels ? $records->saveAs($user, $start, $id, $words) : $records->save($id, $words);
-            // The data of two users never merge, and another one may have logged in meanwhile.
+            // Replace the data instead of merging, because another user may have logged in meanwhile.
             if ($handle === null && $relabels && !$replaces) {
                 $handle = $records->saveAs($user, $start, $id, [...$options, ...$read->changesTo($sent, true)]);
             }
@@ -156,7 +156,7 @@ final class Request
             $handle = $e->is('REVOKED') ? null : throw $e;
         }
         $this->copy = $isCopy ? null : $this->copy;
-        // An update may have come just before the new session existed.
+        // updateAllDevices() may have run just before the new session was created.
         if ($handle !== null && $source && !$this->hasDestroyedLogin() && !$records->hasEnded($source)) {
             $merged = $source->merged($fields);
             $merged === $sent || $records->save($id, (new Read($id, $handle, $user, $sent))->changesTo($merged));
@@ -178,11 +178,11 @@ final class Request
         $this->copy = $id === $this->copy?->id ? null : $this->copy;
     }
 
-    /** Returns how many sessions have the update. `$_SESSION` gets it even if its login is not stored yet. */
+    /** Updates all of a user's sessions and returns their count. Also updates `$_SESSION` if its login is unsaved. */
     public function update(string $user, Update $update): int
     {
         $read = $this->reads[session_id()] ?? null;
-        // Such sessions have no user, so no list shows them.
+        // A session without readable keys has no user, so no listing would find it.
         Fields::isOpaque($read->fields ?? []) && throw Update::storedWhole("this request's has no readable keys");
         $userOf = fn (array $data): string => $this->records->userOf([], Bags::join($data));
         $own = $read && $user !== '' && $userOf($_SESSION ?? []) === $user;
@@ -231,8 +231,8 @@ final class Request
     }
 
     /**
-     * Whether `$id` would get the login of a lost session, as after session_regenerate_id(). The request's own
-     * login may also lead to another user, whom it impersonates. Without the option `user`, any key may be a login.
+     * Whether a write would carry a login that someone else ended over to `$id`, as after session_regenerate_id(). That
+     * includes impersonating another user. Without the option `user`, any key may hold a login.
      *
      * @param array<string> $fields
      */

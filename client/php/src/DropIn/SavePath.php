@@ -63,14 +63,18 @@ final class SavePath
             array_filter(['auth' => $given['auth'] ?? null, 'stream' => $given['stream'] ?? null]),
         );
         $isConnected || throw new \RedisException('Cannot connect to the server of session.save_path');
-        // Only old keys and locks are in a database.
+        // The database number only matters for old keys and locks.
         if (($given['database'] ?? -1) >= 0 && ($this->takeOver || (int) Settings::get('locking_enabled'))) {
             $redis->select((int) $given['database']) || throw self::invalid("database: {$redis->getLastError()}");
         }
         return $redis;
     }
 
-    /** @return list<string> what has no effect on where sessions are stored */
+    /**
+     * Lists the parts of the save path that have no effect.
+     *
+     * @return list<string>
+     */
     public function ignored(): array
     {
         $names = array_diff(array_keys($this->parameters), self::TEXTS, self::NUMBERS, self::OTHERS);

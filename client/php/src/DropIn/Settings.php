@@ -7,10 +7,10 @@ namespace Cloakroom\DropIn;
 /** @internal The settings `redis.session.*` of phpredis. */
 final class Settings
 {
-    /** With their defaults, which need no warning. */
+    /** The ignored settings with their default values, which cause no warning. */
     private const IGNORED = ['compression' => 'none', 'compression_level' => '3', 'lock_release_cmd' => 'eval'];
 
-    /** Also finds those of php.ini that the installed phpredis, if any, does not know. */
+    /** Reads a `redis.session.*` setting from php.ini, even if phpredis is missing or does not know it. */
     public static function get(string $name): string|false
     {
         $value = \ini_get($name = "redis.session.$name");

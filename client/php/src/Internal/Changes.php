@@ -21,6 +21,8 @@ final class Changes
     }
 
     /**
+     * Applies changes to a session's fields or data.
+     *
      * @param array<mixed> $values fields, or with `$codec` their decoded values
      * @param array<?string> $changes
      * @return array<mixed>

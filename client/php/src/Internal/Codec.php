@@ -36,7 +36,7 @@ final class Codec
     }
 
     /**
-     * Leaves out fields in other formats.
+     * Decodes fields into session data, skipping those in unknown formats.
      *
      * @param array<string> $fields
      * @return array<mixed>

@@ -6,12 +6,12 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
 
-/** @internal One way to send commands with phpredis and Predis. Their prefixes and serializers do not apply. */
+/** @internal A common interface to phpredis and Predis. It bypasses their key prefixes and serializers. */
 final class Connection
 {
     private const TOKEN_BYTES_MIN = 22;
 
-    /** @var \WeakMap<object, bool> by client: whether its last reply was a nil that nothing has confirmed */
+    /** @var \WeakMap<object, bool> Whether each client's last reply was a nil that no ECHO has confirmed. */
     private static \WeakMap $afterNil;
 
     /**
@@ -23,7 +23,7 @@ final class Connection
         self::$afterNil ??= new \WeakMap();
     }
 
-    /** A closure makes the client at the first command, and again after a failure. */
+    /** Wraps a client or a client factory. A factory is called at the first command, and again after a failure. */
     public static function to(\Redis|\Predis\Client|\Closure $redis): self
     {
         if (!$redis instanceof \Closure) {
@@ -35,7 +35,7 @@ final class Connection
     }
 
     /**
-     * Returns null for nil, and throws for every error.
+     * Sends a command. Returns null for nil, and throws for every error.
      *
      * The application shares the connection, and may have left a reply unread. So unless `$expected` recognizes the
      * reply, an ECHO checks that replies and commands are in step.
@@ -50,7 +50,7 @@ final class Connection
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
             $reply = $client->send($words, $age);
-            // If the previous nil was the application's, the next reply is the session of an earlier request.
+            // If the previous nil answered an application command, this reply may be an earlier request's session.
             $suspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
             $accepted = $expected && ($expected($reply) ?? !$suspect);
             self::$afterNil[$redis] = $accepted && $reply === null;
@@ -81,6 +81,8 @@ final class Connection
     }
 
     /**
+     * Converts a flat list to a map.
+     *
      * @param list<mixed> $flat name, value, name, value, ...
      * @return array<mixed>
      */
@@ -93,7 +95,7 @@ final class Connection
     }
 
     /**
-     * The words of an option such as `FIELDS n f v ...`, or none if there are no pairs.
+     * Builds an option such as `FIELDS n f v ...`, or nothing if there are no pairs.
      *
      * @param array<string> $pairs
      * @return list<string|int>
@@ -108,7 +110,7 @@ final class Connection
     }
 
     /**
-     * An error reply may quote its command. For an unknown session command, only Cloakroom redacts the arguments.
+     * Removes session ids from an error. Unlike Cloakroom, Redis quotes the arguments of an unknown session command.
      *
      * @param list<string|int> $words
      */
@@ -126,7 +128,7 @@ final class Connection
         return $message === $reply ? $error : new StoreException($message);
     }
 
-    /** An account that may not send ECHO gets an error that names the command. */
+    /** Checks with ECHO that replies match their commands. A permission error that names ECHO also proves it. */
     private static function isInSync(PhpRedis|Predis $client): bool
     {
         $reply = $client->send(['ECHO', $nonce = bin2hex(random_bytes(8))]);

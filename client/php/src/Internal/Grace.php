@@ -5,7 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Internal;
 
 /**
- * @internal What the old ids of a session see during their grace.
+ * @internal The data that a session's old ids see during their grace period.
  *
  * A request that renews the id and changes data may be passing a second factor, which no framework reports. The old
  * ids must not gain from that, so they keep seeing the previous values.
@@ -18,7 +18,7 @@ namespace Cloakroom\Internal;
  */
 final class Grace
 {
-    /** As many old ids as the server remembers. */
+    /** How many replaced ids the server remembers per session. */
     private const MAX_IDS = 8;
     private const CLOCK_SKEW_SECONDS = 60;
 
@@ -79,7 +79,7 @@ final class Grace
 
     /**
      * @param array<?string> $changes of the session's fields
-     * @return array<string, string> the further changes with which the old ids see them too
+     * @return array<string, string> the extra changes that make them visible to old ids
      */
     public function changesToShow(array $changes): array
     {

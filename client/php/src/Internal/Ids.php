@@ -16,21 +16,21 @@ final class Ids
     }
 
     /**
-     * An id in the slot of `$owner` that contains the id `$successor`. It serves a browser until the session moves to
-     * the successor, and then leads there.
+     * Returns a temporary id in the slot of `$owner` that embeds `$successor`. The browser uses it until the session
+     * moves to the successor, and afterwards it resolves to that id.
      */
     public static function interim(string $successor, string $owner): string
     {
         return self::inSlotOf($owner, "$successor-", 4);
     }
 
-    /** Null unless `$id` has the form of an interim id. */
+    /** Returns the successor that an interim id embeds, or null for any other id. */
     public static function successor(string $id): ?string
     {
         return preg_match('/^([A-Za-z0-9]{40})-[A-Za-z0-9]{6}$/D', $id, $parts) ? $parts[1] : null;
     }
 
-    /** Tells ids apart without revealing them. */
+    /** Returns a short hash that identifies a session id without revealing it. */
     public static function digest(string $id): string
     {
         return '#' . substr(base64_encode(hash('sha256', $id, true)), 0, 11);
@@ -39,8 +39,8 @@ final class Ids
     /** Appends `$length` random characters to `$start`, and two that choose the slot. */
     private static function inSlotOf(string $owner, string $start, int $length): string
     {
-        // The last two bytes can give any CRC16. Running the CRC backwards tells which they must be, and for one in
-        // 17 beginnings they are letters or digits.
+        // The last two bytes can produce any CRC16, and running the CRC backwards finds them. They are alphanumeric for
+        // one in 17 prefixes.
         $wanted = self::slot($owner);
         for ($bit = 0; $bit < 16; $bit++) {
             $wanted = $wanted & 1 ? ($wanted ^ self::POLYNOMIAL) >> 1 | 0x8000 : $wanted >> 1;

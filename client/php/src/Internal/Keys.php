@@ -9,7 +9,7 @@ interface Keys
 {
     public const HOLDS_USER = 'it holds the user of the session';
 
-    /** Null if an update may change the key. */
+    /** Returns why an update may not change the key, or null if it may. */
     public function whyRefused(string|int $key): ?string;
 
     /**

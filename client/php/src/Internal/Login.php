@@ -9,14 +9,17 @@ use Cloakroom\StoreException;
 /** @internal Stores the logins of a request's session, unless they would undo somebody else's logout. */
 final class Login
 {
-    /** The caller ends another session of the user after the login, so the cap does not apply. */
+    /** Whether the caller ends another of the user's sessions afterwards, so that the session limit does not apply. */
     public bool $replacesDevice = false;
-    /** When the password was checked, in unix milliseconds, if that was in an earlier request. */
+    /** When the password was checked, in Unix milliseconds, if that was in an earlier request. */
     public ?int $authAt = null;
-    /** The result of hasEnded(), once the server can no longer tell. */
+    /** The cached result of hasEnded(), for when the session is gone from the server. */
     public ?bool $ended = null;
 
-    /** @var array{string, array<string>, array<string>}|null at isLive(): the user, our fields and the server's */
+    /**
+     * @var array{string, array<string>, array<string>}|null The user, the request's fields and the server's fields at
+     *     the last isLive().
+     */
     private ?array $checked = null;
 
     public function __construct(private readonly Session $session)
@@ -32,7 +35,7 @@ final class Login
     {
         $session = $this->session;
         ($session->state === State::Ended || $this->hasEnded()) && throw Session::ended();
-        // Only ROTATE can lift the cap, so such a login starts anonymously.
+        // Only ROTATE can bypass the session limit, so a login that replaces a device starts anonymously.
         if ($this->replacesDevice && $session->state === State::New) {
             $session->create(Ids::make($id), '', []);
         }
@@ -55,7 +58,7 @@ final class Login
             if ($old !== null && $session->id === $id) {
                 $session->site->destroy($old);
             } elseif (!in_array($session->user, ['', $user, $session->userRead], true)) {
-                // The browser must not keep a user whom the request has only had for a moment.
+                // End the session, so that the browser does not stay logged in as a temporary user.
                 $session->destroy();
             }
         }
@@ -81,7 +84,7 @@ final class Login
         }
     }
 
-    /** Whether somebody else has ended the request's login. It then stores no other: that may be a copy of it. */
+    /** Whether someone else has ended the request's login. If so, no new login is stored, since it may be a copy. */
     public function hasEnded(): bool
     {
         $session = $this->session;
@@ -91,18 +94,18 @@ final class Login
         return $this->ended || $session->first?->login()->hasEnded();
     }
 
-    /** Before the request does something that may end its own login. */
+    /** Records whether the login has already ended, before the request itself may end it. */
     public function beforeOwnEnd(): void
     {
         try {
             $this->ended = $this->hasEnded();
         } catch (StoreException) {
-            // The logout must still be tried.
+            // Attempt the logout even though the check failed.
             $this->ended = true;
         }
     }
 
-    /** After this request has ended sessions of `$user`: returns whether its own is left. */
+    /** Returns whether the request's own session survived its revocation of `$user`'s sessions. */
     public function survivesRevocation(string $user): bool
     {
         $session = $this->session;
@@ -117,13 +120,13 @@ final class Login
         return false;
     }
 
-    /** The framework has authenticated the user, so the next login does not depend on an earlier one. */
+    /** Allows a new login after an ended one, because the framework has authenticated the user again. */
     public function allow(): void
     {
         [$this->ended, $this->session->first] = [false, null];
     }
 
-    /** Lets a session that was logged out take a login under its id. Returns false with a server before 0.4.0. */
+    /** Allows a logged-out session to log in again under the same id. Returns false on servers before 0.4.0. */
     public function forgetLogout(): bool
     {
         $session = $this->session;
@@ -147,7 +150,7 @@ final class Login
         $source = new self(clone $session);
         $source->checked = $this->checked;
         $source = $session->user === '' && $this->checked === null ? $session->first?->login() : $source;
-        // The new session may evict the old one, or else an update may come just before it exists.
+        // Read the old session before the new one can evict it, and again afterwards to catch a concurrent update.
         $isLive = $source?->session->user === $user && $source->isLive();
         $session->create($id, $user, $data, $this->authAt ?? $session->start);
         $isLive && $source->isLive();

@@ -9,7 +9,7 @@ use Cloakroom\StoreException;
 /** @internal Moves the session of a plain key into a managed store. */
 final class Migration
 {
-    /** Call it after open() has found nothing. Returns false if the old session's login has been revoked. */
+    /** Migrates an old key after open() found no session. Returns false if its login has been revoked. */
     public static function run(Session $session, #[\SensitiveParameter] string $id): bool
     {
         [$old, $refusal] = [$session->site->oldKeys, null];
@@ -24,7 +24,7 @@ final class Migration
                 $old->giveUp($refusal);
             }
         }
-        // Also without an old key, which another request may just have moved.
+        // Read again even without an old key, because another request may just have migrated it.
         if (!$session->open($id)) {
             $old->delete($id);
         }
@@ -36,14 +36,14 @@ final class Migration
     {
         $site = $session->site;
         if (($user = $site->userOf($data)) === '') {
-            // It may hold a login that the store does not see. Only SAVE refuses it after SESSION.REVOKEALL.
+            // Anonymous data may hold a login that the store cannot see. Only SAVE rejects it after SESSION.REVOKEALL.
             $words = ['SESSION.SAVE', $site->namespace, $id, 'NX', 'IDLE', $session->lifetime(), ...$site->meta()];
             $fields = $session->draft($id, '', $data)->changesFrom(new Record(), $site->codec);
             try {
                 $site->connection->callWithRetry([...$words, 'AUTHAT', $since, ...$fields]);
                 return;
             } catch (StoreException $e) {
-                // A server before 0.4.0 lacks the command.
+                // Servers before 0.4.0 lack SESSION.SAVE.
                 $e->is('ERR', 'NOPERM') || throw $e;
             }
         }

@@ -8,14 +8,14 @@ use Cloakroom\StoreException;
 use Cloakroom\Takeover;
 
 /**
- * @internal The plain keys of the store that the application has had before.
+ * @internal The plain keys of the application's previous session store.
  *
- * A kept key must not migrate twice, so it gets two marks. One is an empty session, which outlasts FLUSHDB and the
+ * A kept key must not migrate twice, so it gets two markers. One is an empty session, which outlasts FLUSHDB and the
  * eviction of keys. The other is a key, which outlasts the eviction of sessions, and which version 0.4.0 reads.
  */
 final class OldKeys
 {
-    /** Old workers prolong a kept key, so its mark must last as long as the stage with both stores can. */
+    /** How long a migration marker outlives the old key, which old workers may keep extending. */
     private const STAGE_SECONDS = 30 * 86400;
 
     /**
@@ -39,7 +39,11 @@ final class OldKeys
         return $this->connection->call(['EXISTS', $this->takeover->prefix . $id]) === 1;
     }
 
-    /** @return array<mixed> the data, if the session has not been moved yet */
+    /**
+     * Returns the data of an old key, unless it has already migrated.
+     *
+     * @return array<mixed>
+     */
     public function read(#[\SensitiveParameter] string $id): array
     {
         try {
@@ -99,7 +103,7 @@ final class OldKeys
             || $this->store->call(['SESSION.GET', $this->markId($id), 'NODATA', 'NS', $this->namespace]);
     }
 
-    /** PHP and Laravel accept no id with a space, so no browser can open this session and end it. */
+    /** Returns the marker session's id. PHP and Laravel reject ids with a space, so no browser can end it. */
     private function markId(string $id): string
     {
         return "$this->namespace {$this->mark($id)}";

@@ -46,7 +46,7 @@ final class PhpRedis
         try {
             return $this->exchangeWithoutReconnect($words, $age);
         } catch (\RedisException $e) {
-            // The server may have closed an idle connection. An ECHO on a new one would prove nothing.
+            // Reconnect, as the server may have closed an idle connection. Do not retry an ECHO: it checks the old one.
             $this->isConnected() || $words[0] === 'ECHO' ? throw $e : $this->restore();
             return $this->exchangeWithoutReconnect($words, $age);
         }
@@ -66,7 +66,7 @@ final class PhpRedis
             $this->redis->close();
             $this->restore();
         } catch (\RedisException) {
-            // The next command tries again.
+            // The next command tries to reconnect again.
         }
     }
 
@@ -108,7 +108,10 @@ final class PhpRedis
         return $error === null ? null : new StoreException(rtrim($error));
     }
 
-    /** phpredis gives up for good on a lost connection. After close(), version 5 reconnects to database 0. */
+    /**
+     * Reconnects and restores the settings. phpredis never reopens a lost connection, and after close(), version 5
+     * reconnects to database 0.
+     */
     private function restore(): void
     {
         if (($settings = $this->settings) === null) {
@@ -129,7 +132,7 @@ final class PhpRedis
         $settings->pending = false;
     }
 
-    /** Reopens a closed connection, but not a lost one. */
+    /** Whether the client is connected. The check reopens a closed connection, but not a lost one. */
     private function isConnected(): bool
     {
         return $this->redis->getHost() !== false;

@@ -4,15 +4,15 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-/** @internal What it takes to connect a phpredis object again. It tells none of this once it has lost its server. */
+/** @internal The settings needed to reconnect a phpredis client, which no longer reports them once disconnected. */
 final class PhpRedisSettings
 {
     /** The connection was closed, and has yet to be restored. */
     public bool $pending = false;
     public readonly int $database;
-    /** phpredis never tells its TLS options, and without them connect() could fall back to plain text. */
+    /** Whether all settings are known. phpredis hides its TLS options, so a reconnect could fall back to plain text. */
     public readonly bool $complete;
-    /** The last read of some stream has timed out. phpredis does not tell which stream is its own. */
+    /** Whether any stream's last read timed out. phpredis does not reveal which stream is its own. */
     public readonly bool $timedOut;
 
     /** @var list<mixed> */
@@ -38,7 +38,7 @@ final class PhpRedisSettings
         $this->timedOut = $timedOut;
     }
 
-    /** The new connection is not persistent, and has database 0. */
+    /** Reconnects the client. The new connection is not persistent, and uses database 0. */
     public function connect(\Redis $redis): void
     {
         $this->options ??= self::optionsOf($redis);

@@ -10,14 +10,14 @@ use Cloakroom\Symfony\Bags;
 final class Record
 {
     public const LIFETIME = '_cloakroom_lifetime';
-    /** The digest of the id, which ties a reply to its command. */
+    /** The field with the session id's digest, which shows that a reply belongs to its command. */
     public const DIGEST = '_cloakroom_id';
-    /** The start of the names of Grace's fields. */
+    /** The prefix of the fields that hold grace-period data. */
     public const GRACE = '_cloakroom_old';
-    /** Version 0.2.0 would take split bags for a logout. It throws on this value, before it can write anything. */
+    /** A field that makes version 0.2.0 throw before it writes, because it would mistake split bags for a logout. */
     private const FORMAT_GUARD = ['_cloakroom_format' => 'O:7:"Closure":0:{}'];
 
-    /** `$fields` lacks a field that this process cannot decode. */
+    /** Whether a field was left out because this process cannot decode it. */
     public bool $isPartial = false;
 
     /**
@@ -53,7 +53,7 @@ final class Record
         );
     }
 
-    /** Null if the record does not tell, because version 0.2.0 has written it. */
+    /** Whether the record belongs to the id, or null if version 0.2.0 wrote it without a digest. */
     public function belongsTo(string $id): ?bool
     {
         return $this->digest === '' ? null : $this->digest === Ids::digest($id) || $this->grace?->has($id);

@@ -17,7 +17,7 @@ final class Renewal
     }
 
     /**
-     * Replaces the id, unless another request has just done so. An anonymous old id gets no grace: it may be planted.
+     * Replaces the id, unless another request just did. An anonymous id gets no grace period, as it may be planted.
      *
      * @param array<mixed> $data
      */
@@ -32,7 +32,7 @@ final class Renewal
             return;
         }
         $this->hidesWrites = true;
-        // No browser has an id that this request has made.
+        // An id that this request created needs no grace period, because no browser has it.
         $seconds = $session->id === $session->origin ? $session->site->grace : 0;
         $grace = $session->record->grace;
         $grace = $seconds ? ($grace ?? new Grace())->with($session->id, $seconds) : $grace;
@@ -45,7 +45,7 @@ final class Renewal
     }
 
     /**
-     * A further login within the session, such as a second factor. It ends all earlier ids.
+     * Reauthenticates within the session, as for a second factor. All earlier ids end.
      *
      * @param array<mixed> $data
      */
@@ -93,7 +93,7 @@ final class Renewal
     }
 
     /**
-     * Returns false if the session has ended or has a newer id.
+     * Moves the session to a new id. Returns false if it has ended or already has a newer id.
      *
      * @param list<string|int> $options
      * @param RequestStart|int|null $since see Site::callAsLogin()

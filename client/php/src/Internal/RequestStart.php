@@ -9,16 +9,16 @@ use Cloakroom\StoreException;
 /** @internal When a request began. The server refuses its login if the user was logged out everywhere since. */
 final class RequestStart
 {
-    /** A longer time before the store's first use is taken for a jump of the wall clock. */
+    /** If a request seems older than this at the store's first use, the wall clock is assumed to have jumped. */
     private const MAX_LEAD_SECONDS = 30;
     private const MAX_REVOCATIONS = 1000;
 
     /** @var array{mixed, self}|null the latest REQUEST_TIME_FLOAT, and the start that it stands for */
     private static ?array $current = null;
-    /** @var array<int|float> by user: when this process has logged them out everywhere. '' stands for all users */
+    /** @var array<int|float> When this process logged each user out everywhere. The key '' means all users. */
     private static array $revocations = [];
 
-    /** @param int|float $time of hrtime() */
+    /** @param int|float $time the request's start, as returned by hrtime() */
     public function __construct(private readonly int|float $time)
     {
     }
@@ -33,12 +33,12 @@ final class RequestStart
         return \PHP_SAPI === 'cli' || \PHP_SAPI === 'phpdbg' ? $start : null;
     }
 
-    /** Null if the start is unknown. */
+    /** Returns the start of the current request, or null if it is unknown. */
     public static function current(?self $ofProcess = null): ?self
     {
         $began = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
         if (self::$current === null || self::$current[0] !== $began) {
-            // PHP has the start of a request only by the wall clock.
+            // PHP reports a request's start only as wall-clock time.
             $lead = \microtime(true) - (float) $began;
             $lead = $lead > 0 && $lead < self::MAX_LEAD_SECONDS ? $lead : 0;
             self::$current = [$began, new self(\hrtime(true) - $lead * 1e9)];
@@ -46,7 +46,7 @@ final class RequestStart
         return $began === null || self::$current[1] === $ofProcess ? null : self::$current[1];
     }
 
-    /** A password reset logs out everywhere and then logs in, possibly with another handler. */
+    /** Lets this process log a user in after its own "log out everywhere", as in a password reset, with any handler. */
     public static function restartFor(string $user): void
     {
         if (count(self::$revocations) >= self::MAX_REVOCATIONS) {
@@ -75,7 +75,7 @@ final class RequestStart
         return $connection->callWithRetry([...$words, ...$authAt], $expected);
     }
 
-    /** In unix milliseconds, rounded up. The clock is the server's, if the account may read it. */
+    /** Returns the time `$age` ms ago in Unix milliseconds, rounded up. Uses the server's clock if TIME is allowed. */
     private static function timeBefore(int $age, Connection $connection): int
     {
         $now = microtime(true);

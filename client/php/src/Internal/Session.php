@@ -16,7 +16,7 @@ use Cloakroom\StoreException;
  */
 final class Session
 {
-    /** The id under which the session is stored, or will be. With an origin, it is empty until open(). */
+    /** The session's current or future id. If the request brought an id, this is empty until open(). */
     public string $id;
     public State $state;
     /** Who is logged in, according to the server. */
@@ -31,10 +31,10 @@ final class Session
     public int $concurrentWrites = 0;
     /** A lifetime that the next write stores. */
     public ?int $newLifetime = null;
-    /** A login is refused if the user was logged out everywhere since. */
+    /** The request's start. A login is rejected if the user was logged out everywhere after it. */
     public readonly RequestStart $start;
 
-    /** @var array<string, int>|null the server's times at the last read, until the lifetime is sent */
+    /** @var array<string, int>|null The session's timestamps at the last read, until the lifetime is updated. */
     private ?array $times = null;
     private ?Login $login = null;
     private ?Renewal $renewal = null;
@@ -120,14 +120,14 @@ final class Session
         return $this->record->fields;
     }
 
-    /** @param array<?string> $changes those that this request has made with SESSION.UPDATE */
+    /** @param array<?string> $changes the changes that this request has made with SESSION.UPDATE */
     public function afterUpdate(array $changes): void
     {
         $this->record->fields = Changes::apply($this->record->fields, $changes);
         $this->version++;
     }
 
-    /** A new id in the slot of `$user`, or if anonymous in the slot that the session has. */
+    /** Generates an id in the slot of `$user`, or for an anonymous session in its current slot. */
     public function makeId(string $user): string
     {
         return Ids::make($user !== '' || $this->state === State::New ? $user : $this->id);
@@ -161,7 +161,7 @@ final class Session
             return false;
         }
         try {
-            // A preset may grant less than is asked for.
+            // A preset may grant a shorter idle timeout than requested.
             $isLater = $this->site->call('TOUCH', $this->id, ['IDLE', $seconds]) >= $deadline - $seen + 1000;
             if ($isLater && $seconds * 1000 > $end - max($times['created'], $times['auth_at'])) {
                 $this->prolong();
@@ -210,7 +210,7 @@ final class Session
         } catch (StoreException $e) {
             return $e->is('NOSESSION') ? null : throw $e;
         }
-        // If the connection closes within a number, phpredis returns its first digits.
+        // If the connection closes in the middle of an integer reply, phpredis returns only its first digits.
         if (\strlen("$sum") < \strlen("$expected")) {
             $sum = (int) ($this->site->call('GET', $this->id, ['FIELDS', 1, $key, 'BRIEF'])[3] ?? $sum);
         }
@@ -242,7 +242,7 @@ final class Session
     {
         return match ($this->state) {
             State::LoggedIn, State::Anonymous => true,
-            // The id may still be valid, unlike one that this request has replaced earlier.
+            // Prefer a new id: it may still be valid, unlike the one that this request has already replaced.
             State::Unknown => $this->id !== $this->origin,
             State::New, State::Superseded, State::Ended => false,
         };
@@ -264,11 +264,11 @@ final class Session
     /** @param array<string> $fields */
     public function differsFrom(array $fields): bool
     {
-        // The order of the keys does not count. No two different fields are equal as numbers.
+        // Loose comparison ignores key order. It is safe, because no two different values are numerically equal.
         return $fields != $this->record->fields || $this->chosenLifetime() !== $this->record->lifetime;
     }
 
-    /** Continues with a session that the server has. */
+    /** Switches this object to a session that is stored on the server. */
     public function adopt(#[\SensitiveParameter] string $id, string $user, int $version, Record $record): void
     {
         $this->id = $id;
@@ -312,7 +312,7 @@ final class Session
     }
 
     /**
-     * Returns whether `$condition` held.
+     * Sends SESSION.PUT, and returns whether its condition held.
      *
      * @param array<mixed> $data
      */
@@ -336,7 +336,7 @@ final class Session
         return (bool) $reply;
     }
 
-    /** Returns false if the session has ended. */
+    /** Saves the changes, and returns false if the session has ended. */
     public function update(Record $record, string $user): bool
     {
         $logout = $user !== $this->user;
@@ -363,7 +363,7 @@ final class Session
     }
 
     /**
-     * After a logout the server takes writes only from requests that have seen it.
+     * Sends a write. After a logout, the server accepts writes only from requests that have seen the logout.
      *
      * @param list<string|int> $options
      * @param \Closure|null $send in place of Site::call()
@@ -381,7 +381,7 @@ final class Session
         }
     }
 
-    /** Lets the session last as long as its cookie. Our clock only decides whether to look. */
+    /** Extends the session to last as long as its cookie. The local clock only decides whether to check. */
     public function prolong(int $deadline = 0): void
     {
         $this->times = null;
@@ -397,7 +397,7 @@ final class Session
     }
 
     /**
-     * The record that a write is to leave. A user's lifetime does not pass to the next user.
+     * Builds the record for a write. A custom lifetime does not carry over to another user.
      *
      * @param array<string> $fields
      */

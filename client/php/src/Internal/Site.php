@@ -12,7 +12,7 @@ final class Site
     public const MAX_SECONDS = 315360000;
     private const MAX_READS = 256;
 
-    /** @var array<string, array<string>> by the digest of the id: the fields of users' sessions that read() gave out */
+    /** @var array<string, array<string>> The fields of logged-in sessions that read() returned, by id digest. */
     private array $reads = [];
 
     /**
@@ -63,7 +63,7 @@ final class Site
      * Sends PUT or ROTATE, which fails with REVOKED if `$user` was logged out everywhere after `$since`.
      *
      * @param list<string|int> $words
-     * @param RequestStart|int|null $since an integer is in unix milliseconds
+     * @param RequestStart|int|null $since an integer is in Unix milliseconds
      */
     public function callAsLogin(array $words, string $user, RequestStart|int|null $since): mixed
     {
@@ -73,7 +73,7 @@ final class Site
     }
 
     /**
-     * The data of any session, also of one that has not migrated yet. Reading it does not count as a use.
+     * Reads any session's data, even before it has migrated, without extending the session.
      *
      * @return array<mixed>|null
      */
@@ -145,7 +145,7 @@ final class Site
     }
 
     /**
-     * The data without the keys that name another user than `$user`.
+     * Returns the data without the keys that identify someone other than `$user`.
      *
      * @param array<mixed> $data
      * @return array<mixed>
@@ -155,7 +155,7 @@ final class Site
         try {
             $named = $this->userOf($data);
         } catch (\UnexpectedValueException $e) {
-            // The id of a user who has logged in may need a class that this page has not loaded.
+            // Reading a logged-in user's id may need a class that this page has not loaded.
             return $user === '' ? throw $e : $data;
         }
         if ($named === '' || $named === $user) {
@@ -180,19 +180,23 @@ final class Site
         return $address === '' ? [] : ['FROM', substr($address, 0, 512)];
     }
 
-    /** The chosen lifetime or the usual one, within the server's range. */
+    /** Returns the custom or default lifetime, clamped to the server's range. */
     public function seconds(?int $chosen): int
     {
         return max(1, min($chosen ?? ($this->lifetime)(), self::MAX_SECONDS));
     }
 
-    /** @return list<string|int> the options IDLE and ABS; an active anonymous session has no absolute end */
+    /**
+     * Builds the IDLE and ABS options. An anonymous session gets the maximum absolute timeout.
+     *
+     * @return list<string|int>
+     */
     public function lifetimes(Record $record, string $user): array
     {
         return ['IDLE', $this->seconds($record->lifetime), ...($user === '' ? ['ABS', self::MAX_SECONDS] : [])];
     }
 
-    /** Moves the session's absolute end if it is less than `$seconds` away. */
+    /** Extends the session's absolute timeout if it is less than `$seconds` away. */
     public function prolong(#[\SensitiveParameter] string $id, int $seconds, \Closure $setAbsolute): void
     {
         [$age, $left] = $this->times($id);
@@ -220,7 +224,7 @@ final class Site
         return $row['id'] ?? ($keys ? $row[reset($keys)] : null);
     }
 
-    /** PHP forgets everything after a request, so a key remembers for a day that this has been said. */
+    /** Logs once a day that a preset shortened the lifetime. A key tracks this, as PHP keeps no state. */
     private function logCut(int $wanted, int $granted): void
     {
         try {

@@ -7,13 +7,13 @@ namespace Cloakroom\Internal;
 /** @internal What a request knows of its session. All packages use these names, see docs/stores.md. */
 enum State
 {
-    /** It is not stored yet. */
+    /** The session is not stored yet. */
     case New;
     case Anonymous;
     case LoggedIn;
     /** Another request has renewed the id. */
     case Superseded;
-    /** It ended while the request had it, so writes are dropped. */
+    /** The session ended during the request, so writes are dropped. */
     case Ended;
     /** The reply to a login or renewal was lost, so the id may have been replaced. */
     case Unknown;

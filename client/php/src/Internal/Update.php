@@ -47,7 +47,7 @@ final class Update
         }
         try {
             [$sessions, $login, $changes, $round] = [$users->fields($user), $this->keys->login($user), [], 0];
-            // A session that appears or ends meanwhile may be part of a copy that was read before the update.
+            // Repeat if sessions appeared or ended meanwhile: a request may have copied stale data to a new id.
             do {
                 foreach ($sessions as $handle => $fields) {
                     Fields::isOpaque($fields) && throw self::storedWhole("the device $handle has no readable keys");
@@ -75,7 +75,7 @@ final class Update
     }
 
     /**
-     * Tries the changes on a session, because nothing else shows from which keys a closure takes the user.
+     * Tries the changes on one session, the only way to learn whether they affect the `user` closure's result.
      *
      * @param array<mixed> $data
      * @return array<?string> the changes by field

@@ -11,7 +11,7 @@ use Cloakroom\RecentAddress;
 /** @internal The commands for all sessions of a user. An empty user has no sessions. */
 final class Users
 {
-    /** A session that is used between two pages of a list can be missed, so pages are large. */
+    /** The page size is large, because a listing can miss a session that is used between two pages. */
     private const PAGE = 1000;
 
     public function __construct(private readonly Connection $connection, private readonly string $namespace)
@@ -64,7 +64,7 @@ final class Users
         return $sessions;
     }
 
-    /** @param list<string|int> $options of SESSION.UPDATE */
+    /** @param list<string|int> $options the options of SESSION.UPDATE */
     public function update(string $user, array $options): int
     {
         return $this->connection->callWithRetry(['SESSION.UPDATE', $this->namespace, $user, ...$options]);

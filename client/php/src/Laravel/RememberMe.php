@@ -17,7 +17,7 @@ final class RememberMe
     {
     }
 
-    /** Returns the user if any device may have such a cookie. */
+    /** Returns the user if any of their devices may have a "remember me" cookie. */
     public function find(string $id): ?Authenticatable
     {
         $guard = config("auth.guards.$this->guard.driver") === 'session' ? auth()->guard($this->guard) : null;
@@ -25,7 +25,7 @@ final class RememberMe
         if (!$user?->getRememberToken()) {
             return null;
         }
-        // The guard's own object must get a new token too, in case the request logs it in again.
+        // Update the guard's own user object with the remember token too, in case the request logs it in again.
         return (string) $guard?->getUser()?->getAuthIdentifier() === $id ? $guard->getUser() : $user;
     }
 
@@ -35,7 +35,7 @@ final class RememberMe
     }
 
     /**
-     * Names the users of the other guards in the meta, because a list of devices does not have their data.
+     * Records other guards' users in the metadata, because device listings do not include session data.
      *
      * @param array<mixed> $attributes
      * @return array<string, string>
@@ -52,7 +52,7 @@ final class RememberMe
     }
 
     /**
-     * Invalidates the cookies of the user, and of those whom other guards have logged in on these devices.
+     * Invalidates the "remember me" cookies of the user, and of other guards' users on the given devices.
      *
      * @param array<Device> $devices
      */
@@ -87,7 +87,7 @@ final class RememberMe
             $guard = config("auth.guards.$name") ? auth()->guard($name) : null;
             $user = $guard instanceof SessionGuard && $guard->viaRemember() ? $guard->getUser() : null;
             if ($user && "{$user->getAuthIdentifier()}" === "$id") {
-                // Laravel 8 has no forgetUser(), and that would leave viaRemember() true.
+                // Reset the guard directly: forgetUser() is missing in Laravel 8, and would leave viaRemember() true.
                 (fn () => [$this->user, $this->viaRemember] = [null, false])->call($guard);
                 (new self($name))->forget($user, [], keepThisDevice: false);
                 $this->forgetThisDevice();
@@ -97,7 +97,7 @@ final class RememberMe
         return false;
     }
 
-    /** Gives this device the new token, if it had the old one. */
+    /** Gives this device the new remember token, if it had the old one. */
     private function keepThisDevice(Authenticatable $user, string $old): void
     {
         foreach ($this->names() as $name) {
@@ -113,7 +113,7 @@ final class RememberMe
         }
     }
 
-    /** Deletes this device's cookies of all guards. */
+    /** Deletes this device's "remember me" cookies for all guards. */
     public function forgetThisDevice(): void
     {
         foreach ($this->names() as $name) {
@@ -122,7 +122,7 @@ final class RememberMe
         }
     }
 
-    /** @return array<string> the names of such cookies in the request and the response */
+    /** @return array<string> the names of the "remember me" cookies in the request and the response */
     public function names(): array
     {
         $queued = array_map(static fn ($cookie): string => $cookie->getName(), cookie()->getQueuedCookies());

@@ -34,7 +34,7 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         );
         $this->app['events']->listen(
             Login::class,
-            // A guard also announces a login that RememberMe has cancelled. False stops the further listeners.
+            // A guard fires Login even if RememberMe cancelled it. Returning false stops the remaining listeners.
             static fn (Login $event) => $event->user
                 ? $store()?->afterLogin($event->user, $event->guard === $guard)
                 : false,

@@ -15,7 +15,9 @@ use Illuminate\Support\MessageBag;
 use Illuminate\Support\Str;
 use Illuminate\Support\ViewErrorBag;
 
-/** @internal `extend()` of Laravel's manager takes only a handler, which can neither choose ids nor see a renewal. */
+/**
+ * @internal Replaces Laravel's manager, whose `extend()` takes only a handler, which cannot choose ids or see renewals.
+ */
 final class SessionManager extends \Illuminate\Session\SessionManager
 {
     public function __construct(Container $container, private readonly string $guard)
@@ -27,11 +29,11 @@ final class SessionManager extends \Illuminate\Session\SessionManager
     {
         $config = $this->config['session'];
         $options = $config['cloakroom'] ?? [];
-        $takeOver = $options['take_over'] ?? $options['takeover'] ?? null; // the latter as in version 0.3.0
+        $takeOver = $options['take_over'] ?? $options['takeover'] ?? null; // `takeover` is the name in 0.3.0.
         $encrypted = $config['encrypt'] ?? false;
         $json = $this->usesJson();
         $rememberMe = new RememberMe($this->guard);
-        // Jobs and commands have a request without cookies, whose address is made up.
+        // Jobs and console commands have a fake request, with no cookies and no real address.
         $address = static fn (): ?string => request()->cookies->has($config['cookie']) ? request()->ip() : null;
         $store = $this->connection($options['connection'] ?? $config['connection'] ?? null);
         $namespace = $options['namespace'] ?? (Str::slug($this->config['app.name'] ?? '') ?: 'laravel');
@@ -88,7 +90,8 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $takeover = new Takeover((int) $options['since'], (bool) ($options['keep'] ?? false), $prefix);
         $connection = $this->connection($this->config['session.connection']);
         return new OldKeys($takeover, $connection, function (string $value) use ($redis): ?array {
-            // The client, the cache and the session each wrap the data. A newer cache does not if the client does.
+            // The client, the cache and the session each serialize the data. Newer caches skip it if the client does
+            // it.
             $text = $redis instanceof \Redis ? $redis->_unpack($value) : $value;
             $text = is_string($text) && str_starts_with($text, 's:') ? @unserialize($text) : $text;
             $text = is_string($text) && $this->config['session.encrypt'] ? $this->decrypt($text, true) : $text;
@@ -97,12 +100,12 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             }
             $json = $this->usesJson();
             $data = $json ? json_decode($text, true) : @unserialize($text);
-            // JSON does not bring back the object with the errors of a form.
+            // JSON cannot restore the object that holds a form's validation errors.
             return is_array($data) ? array_diff_key($data, ['_previous' => 0] + ($json ? ['errors' => 0] : [])) : null;
         }, $store, $namespace, $log);
     }
 
-    /** Laravel 8 ignores the setting. */
+    /** Whether sessions are serialized as JSON. Laravel 8 ignores `session.serialization`. */
     private function usesJson(): bool
     {
         return $this->config['session.serialization'] === 'json' && property_exists(Store::class, 'serialization');

@@ -9,10 +9,10 @@ use Illuminate\Contracts\Session\Session;
 use Illuminate\Http\Request;
 use Symfony\Component\HttpFoundation\Response;
 
-/** @internal Laravel sets the cookie and then saves. Here the save decides whether there is a cookie. */
+/** @internal Saves the session before setting the cookie, unlike Laravel, because the save decides if one is needed. */
 final class StartSession extends \Illuminate\Session\Middleware\StartSession
 {
-    /** For a response with the session's cookie, which a shared cache would give to everybody. */
+    /** Makes a response private, because a shared cache would give its session cookie to everybody. */
     public static function keepFromSharedCaches(Response $response): void
     {
         if (self::isPublic($response)) {

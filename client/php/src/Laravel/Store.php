@@ -19,7 +19,7 @@ use Illuminate\Http\Request;
 use Symfony\Component\HttpFoundation\Response;
 
 /**
- * What `session()` and `$request->session()` are with the driver `cloakroom`.
+ * The object that `session()` and `$request->session()` return with the driver `cloakroom`.
  *
  * A long-lived worker keeps this object. Until a request starts it, it only holds attributes in memory.
  */
@@ -36,7 +36,7 @@ final class Store extends \Illuminate\Session\Store
     private bool $serving = false;
     /** Within the middleware: the id in the request's cookie. */
     private ?string $received = null;
-    /** The last id that was made here and never used. The server need not be asked for it. */
+    /** The last id that this store generated and never used, which needs no lookup on the server. */
     private ?string $madeId = null;
 
     /** @internal */
@@ -49,13 +49,13 @@ final class Store extends \Illuminate\Session\Store
         parent::__construct($name, $handler);
     }
 
-    /** "Remember me": the session and its cookie last this long. */
+    /** Sets the lifetime of the session and its cookie, for "remember me". */
     public function rememberFor(int $seconds): void
     {
         $this->unanswered()->rememberFor($seconds);
     }
 
-    /** After a password check of the user who is logged in: a new id, and a new absolute end. */
+    /** Replaces the session id and restarts the absolute timeout. Call it after a password check. */
     public function reauth(): void
     {
         $this->changeId($this->unanswered(), reauth: true);
@@ -78,7 +78,7 @@ final class Store extends \Illuminate\Session\Store
         if ($this->visit?->answered || ($this->isOfEarlierRequest() && !app()->runningUnitTests())) {
             $this->detach();
         } elseif ($id === $this->visit?->session->id) {
-            // The middleware reads them again, unless they have been removed meanwhile.
+            // Drop unchanged attributes: the middleware reloads those that still exist.
             $this->attributes = array_diff_key($this->attributes, $this->unchanged());
         }
         [$this->id, $this->visit, $this->owner, $this->serving] = [$id, null, null, true];
@@ -91,7 +91,7 @@ final class Store extends \Illuminate\Session\Store
         }
     }
 
-    /** @internal Drops all that an earlier request has left, and returns the visit of this one. */
+    /** @internal Drops any state left by an earlier request, and returns the current request's state. */
     public function visit(): ?Visit
     {
         // A session that the application has started itself, and not saved yet, lasts through sub-requests.
@@ -127,7 +127,7 @@ final class Store extends \Illuminate\Session\Store
         }
     }
 
-    /** @internal A guard has logged in. It is the owner if its user is that of the session. */
+    /** @internal Handles a guard's Login event. `$isOwner` is true for the guard whose user owns the session. */
     public function afterLogin(Authenticatable $user, bool $isOwner): void
     {
         $visit = $this->visit();
@@ -135,7 +135,7 @@ final class Store extends \Illuminate\Session\Store
             $isOwner && $visit->session->login()->allow();
             $this->changeId($visit);
         }
-        // A device that the cap has ended must not return by "remember me".
+        // A device that the session limit evicted must not log in again through "remember me".
         $before = $isOwner ? $visit?->otherDevices : null;
         if ($before && $evicted = array_diff_key($before, array_column($this->devices(), null, 'handle'))) {
             $this->rememberMe->forget($user, $evicted, keepThisDevice: true);
@@ -200,7 +200,7 @@ final class Store extends \Illuminate\Session\Store
         parent::put($key, $value);
     }
 
-    /** With an integer at a top-level key, requests at the same time all count. */
+    /** Increments a value. For a top-level integer this is atomic, so no concurrent increment is lost. */
     public function increment($key, $amount = 1): mixed
     {
         $plain = is_string($key) && !str_contains($key, '.') && is_int($amount)
@@ -226,7 +226,7 @@ final class Store extends \Illuminate\Session\Store
         $this->started = false;
     }
 
-    /** Returns false if the id stays, as when another request has renewed or ended the session. */
+    /** Replaces the session id. Returns false if it cannot, as when another request renewed or ended the session. */
     public function migrate($destroy = false): bool
     {
         $visit = $this->visit();
@@ -240,7 +240,7 @@ final class Store extends \Illuminate\Session\Store
             // Long-lived workers call flush() and regenerate() between requests.
             $this->detach();
         } elseif ($visit->logins && $visit->session->login()->hasEnded()) {
-            // Only a guard's event tells a new login from a copy of the ended one, see afterLogin().
+            // Only the guard's Login event distinguishes a new login from a copy of the ended one. See afterLogin().
             return false;
         } else {
             $logins = array_intersect_key($this->attributes, $this->changedLogins($visit));
@@ -299,7 +299,7 @@ final class Store extends \Illuminate\Session\Store
         try {
             $this->saveLogout($this->unanswered());
             $data = $visit->data($this->attributes, sendsCookie: true);
-            // The user logs in again if the key that names the user is among those that were set.
+            // Setting the user's key counts as a login, even for the same user.
             if ($user !== $session->user || $user !== $this->site->userOf(array_diff_key($data, $logins))) {
                 $mayReturn = $logins && ($this->rememberMe->hasOtherGuards() || $this->rememberMe->find($user));
                 $visit->otherDevices = $mayReturn ? $this->otherDevices($user) : [];
@@ -320,7 +320,11 @@ final class Store extends \Illuminate\Session\Store
         return $this->id === $id;
     }
 
-    /** @return array<string, Device> by handle */
+    /**
+     * Returns the user's other devices by handle.
+     *
+     * @return array<string, Device>
+     */
     private function otherDevices(string $user): array
     {
         $devices = self::devicesOf($this->visit->session, $user);

@@ -19,7 +19,7 @@ final class Visit
     public bool $answered = false;
     /** The application has seen the id or the CSRF token, and may expect them at the next request. */
     public bool $exposed = false;
-    /** A shared cache may keep the response, so it is no occasion to prolong the cookie. */
+    /** Whether a shared cache may store the response, in which case the cookie is not extended. */
     public bool $public = false;
     /** The id that getId() has promised for a login that is not stored yet. */
     public ?string $nextId = null;
@@ -65,14 +65,14 @@ final class Visit
     }
 
     /**
-     * The cookie is prolonged now and then, and with a write, which proves that its id is still the right one.
+     * Saves the session. Extends the cookie only occasionally, along with a write that proves its id is current.
      *
      * @param array<mixed> $attributes
      */
     public function commit(array $attributes): void
     {
         $session = $this->session;
-        // After the lifetime has grown, the cookie would expire before the session.
+        // Resend the cookie if the lifetime has grown, or it would expire before the session.
         $this->cookieSent = $session->followLifetime() ? 0 : $this->cookieSent;
         $old = time() - $this->cookieSent > max($session->lifetime() / 20, $session->site->grace);
         $due = !$this->answered && $session->state !== State::Superseded
@@ -83,7 +83,7 @@ final class Visit
 
     /**
      * @param array<mixed> $attributes
-     * @return array<mixed> what the server is to have
+     * @return array<mixed> the data to store on the server
      */
     public function data(array $attributes, bool $sendsCookie = false): array
     {

@@ -7,7 +7,7 @@ namespace Cloakroom\Native;
 use Cloakroom\Internal\Site;
 use Cloakroom\Symfony\Bags;
 
-/** @internal The application's own calls of the handler. They concern any session, and leave `$_SESSION` alone. */
+/** @internal Handles the application's direct handler calls, which can address any session and bypass `$_SESSION`. */
 final class ById
 {
     public function __construct(private readonly Site $site, private readonly bool $splitBags)
@@ -26,7 +26,7 @@ final class ById
             return '';
         }
         [$data, $format] = [Bags::join($fields), ini_get('session.serialize_handler')];
-        // This format ends a name with a bar, so the rest of such a name would be read as data.
+        // The `php` format ends a name with `|`, so the rest of a name that contains one would be read as data.
         $unfit = $format === 'php' ? preg_grep('/\|/', array_keys($data)) : [];
         return Format::serialize(array_diff_key($data, array_flip($unfit)), $format);
     }

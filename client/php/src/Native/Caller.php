@@ -16,11 +16,11 @@ use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 enum Caller
 {
     case Start;
-    /** session_start() in Symfony's storage, with no other handler in between. */
+    /** Symfony's storage called session_start(), with no other handler in between. */
     case SymfonyStart;
     case Reset;
     case Regenerate;
-    /** session_regenerate_id() in Symfony's invalidate(). */
+    /** Symfony's invalidate() called session_regenerate_id(). */
     case Invalidate;
     case CreateId;
     case Destroy;
@@ -29,10 +29,10 @@ enum Caller
     case Shutdown;
     case Application;
 
-    /** Leaves room for several handlers that wrap this one. */
+    /** How many stack frames to search. This allows for several wrapping handlers. */
     private const SEARCHED_FRAMES = 16;
 
-    /** SymfonyStart is found only if the handler's method itself asks. */
+    /** Identifies the caller from the stack. SymfonyStart is only detected if a handler method calls this directly. */
     public static function find(): self
     {
         $frames = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, self::SEARCHED_FRAMES);

@@ -7,7 +7,7 @@ namespace Cloakroom\Native;
 /** @internal The cookie of PHP's session, with the settings that held when the session was started. */
 final class Cookie
 {
-    /** The value that came with the request. */
+    /** The cookie value that came with the request. */
     public readonly mixed $received;
     /** @var array<string, mixed> */
     public readonly array $settings;
@@ -33,7 +33,7 @@ final class Cookie
         return $this->enabled && headers_sent();
     }
 
-    /** A quick test that is false for most responses, and never for one that sets the cookie. */
+    /** Whether the response may set the cookie. This quick check has false positives, but no false negatives. */
     public function isMentioned(): bool
     {
         return str_contains(implode(headers_list()), "$this->name=");
@@ -49,7 +49,7 @@ final class Cookie
         return [urldecode($id[1]), preg_match('/; Max-Age=(\d+)/i', $line, $age) ? (int) $age[1] : 0];
     }
 
-    /** If the response sets the cookie already, its other attributes stay, and without `$lifetime` its expiry too. */
+    /** Sets the cookie. If the response already does, keeps its attributes, and without `$lifetime` its expiry too. */
     public function send(#[\SensitiveParameter] string $id, ?int $lifetime): void
     {
         if (!$lines = $this->lines()) {
@@ -72,7 +72,7 @@ final class Cookie
     }
 
     /**
-     * Leaves only those of the earlier `$headers` that repeat the request's cookie.
+     * Reverts the session cookie headers to those in `$headers` that repeat the request's id.
      *
      * @param list<string> $headers
      */

@@ -10,8 +10,7 @@ final class Format
     private const TOKEN = '/\G(?:([sEOC]):(\d+):"|a:\d+:\{|\}|N;|[bid]:[^;]+;|([rR]):(\d+);)/';
 
     /**
-     * Reads a session of another save handler. Only the beginning tells the format, because a user may have chosen
-     * the rest.
+     * Decodes another handler's session. The format is detected only from the start, as users may control the rest.
      *
      * @return array<mixed>|null null if the text is damaged
      */
@@ -33,7 +32,7 @@ final class Format
     public static function unserialize(string $text, string $format, bool|array $classes = true): ?array
     {
         if ($format === 'php' || $format === 'php_binary') {
-            // References count values, and the array around them all is one more.
+            // Shift references by one: they count values, and the enclosing array adds a value.
             $values = self::split($text, $format, 1);
             [$text, $format] = [$values === null ? '' : self::join($values, 'php_serialize'), 'php_serialize'];
         }
@@ -86,7 +85,7 @@ final class Format
                     return null;
                 }
             }
-            // No serialized value is the beginning of another one.
+            // A prefix match suffices, because no serialized value is a prefix of another.
             $value = $known[$name] ?? null;
             if ($value !== null && substr($text, $at, \strlen($value)) === $value) {
                 $at += \strlen($value);
@@ -98,7 +97,7 @@ final class Format
         return $at === $end ? $values : null;
     }
 
-    /** @param array<string> $values serialized */
+    /** @param array<string> $values the serialized values by name */
     public static function join(array $values, string $format): string
     {
         $text = '';

@@ -13,7 +13,7 @@ final class Input
 {
     private const SEARCHED_BODY_BYTES = 64 << 10;
 
-    /** Also true if the body is too long to search, and in a command-line worker, which does not show its input. */
+    /** Whether the request may contain the id. Assumes so if the body is too long to search, or in a CLI worker. */
     public static function mayContain(string $id): bool
     {
         $isLong = (int) ($_SERVER['CONTENT_LENGTH'] ?? 0) > self::SEARCHED_BODY_BYTES;

@@ -17,7 +17,7 @@ final class Request
     public ?Visit $visit = null;
     /** @var array<string, Visit> the sessions of this request, by each id that PHP has had for them */
     public array $visits = [];
-    /** The first of them that had a user. */
+    /** The first session in this request that had a user. */
     public ?Session $firstLogin = null;
     /** The last result of session_create_id(). */
     public ?string $createdId = null;
@@ -25,16 +25,16 @@ final class Request
     public ?string $givenId = null;
     /** @var list<string> while a session starts: the response's headers before PHP has added its cookie */
     public array $headers = [];
-    /** While a command-line worker starts a session: who was logged in under this id at the previous start. */
+    /** While a CLI worker starts a session: the user who was logged in under the same id at the previous start. */
     public string $previousUser = '';
-    /** Symfony has started the session, and asks the handler for the id of the cookie. */
+    /** Whether Symfony started the session, in which case it asks the handler for the cookie's id. */
     public bool $bySymfony = false;
 
     private readonly mixed $time;
     /** While output is held: the size of PHP's own buffer, or 0 if it had none. */
     private ?int $usualBuffer = null;
 
-    /** @param RequestStart|null $start if it is unknown, the start of each session counts */
+    /** @param RequestStart|null $start the request's start; if null, each session's start is used */
     public function __construct(public ?RequestStart $start)
     {
         $this->time = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
@@ -47,7 +47,7 @@ final class Request
             || $this->time !== ($_SERVER['REQUEST_TIME_FLOAT'] ?? null);
     }
 
-    /** A command-line worker need not mark where a request begins, so each start may be another browser's. */
+    /** Forgets earlier sessions. A CLI worker may not mark request boundaries, so any start may be a new browser. */
     public function forgetVisits(): void
     {
         $this->start = $this->visit ? null : $this->start;
@@ -81,11 +81,11 @@ final class Request
         if (($ours['name'] ?? '') !== self::HANDLER) {
             return;
         }
-        // A page that has found our buffer and printed may rely on it, in place of one that it would have started.
+        // Keep our buffer if the page has printed into it: it may rely on it instead of starting its own.
         if ($this->usualBuffer === 0 && $ours['buffer_used'] && !headers_sent()) {
             return;
         }
-        // The page's own buffers lie on top of ours. Only plain ones can be taken off and put back.
+        // The page's output buffers are stacked above ours. Only those without a callback can be removed and restored.
         foreach ($buffers as $buffer) {
             if ($buffer['name'] !== self::DEFAULT_HANDLER || ~$buffer['flags'] & PHP_OUTPUT_HANDLER_STDFLAGS) {
                 return;
@@ -122,7 +122,7 @@ final class Request
         }
     }
 
-    /** PHP itself would leave a redirect or the status 200 in place. */
+    /** Turns the response into a 500 error. PHP itself would keep a redirect or the status 200. */
     public static function fail(): void
     {
         if (!headers_sent()) {

@@ -27,22 +27,22 @@ final class Visit
     public Cookie $cookie;
     /** What session_id() returns. */
     public string $phpId = '';
-    /** Changes of `$_SESSION` are still to be saved. */
+    /** Whether changes to `$_SESSION` still need to be saved. */
     public bool $open = false;
     /** The state() that was saved when the script ended. */
     public ?string $stateAtShutdown = null;
-    /** A plain key waits for start(), because PHP can decode it only then. */
+    /** Whether an old key is waiting to be migrated. PHP cannot decode it before start(). */
     public bool $hasOldKey = false;
-    /** An error that could not be thrown where it happened. */
+    /** A deferred error, which could not be thrown where it occurred. */
     public ?\Throwable $failure = null;
     /** The id that Symfony's getId() has shown to the application. A login keeps it if it is new. */
     public ?string $shownId = null;
 
     /** The id from session_regenerate_id(), until it is stored. */
     private ?string $nextId = null;
-    /** The page had no user, or had changed it, when it called session_regenerate_id(). */
+    /** Whether the session was anonymous, or its user had changed, when the page called session_regenerate_id(). */
     private bool $announcesLogin = false;
-    /** The id to which the interim id in the cookie leads. */
+    /** The final session id that the cookie's interim id resolves to. */
     private ?string $successor = null;
     private bool $endsOldId = false;
     private bool $retimed = false;
@@ -74,13 +74,13 @@ final class Visit
         return $this->bySymfony && !in_array($this->phpId, [$this->id(), $this->session->origin, $this->shownId], true);
     }
 
-    /** @param list<string> $headers those of the response before session_start() */
+    /** @param list<string> $headers the response headers before session_start() */
     public function start(#[\SensitiveParameter] string $phpId, array $headers): void
     {
         $previous = $this->cookie;
         $this->cookie = $this->phpId === '' ? $previous : new Cookie();
         [$this->phpId, $this->open, $this->undo, $this->stateAtShutdown] = [$phpId, false, null, null];
-        // PHP repeats the cookie whenever the id was set before the start. That could overwrite a newer one.
+        // PHP resends the cookie if the id was set before session_start(), which could overwrite a newer cookie.
         if ($phpId === $this->cookie->received && $previous->settings === $this->cookie->settings) {
             $this->cookie->restore($headers);
         }
@@ -116,7 +116,7 @@ final class Visit
         }
     }
 
-    /** The second half of session_regenerate_id(). */
+    /** Adopts the new id, as the second half of session_regenerate_id(). */
     public function takeId(#[\SensitiveParameter] string $id): void
     {
         $this->phpId = $this->nextId = $id;
@@ -154,7 +154,7 @@ final class Visit
         $this->save(reauth: true);
     }
 
-    /** @param array<?string> $changes those that the server already has */
+    /** @param array<?string> $changes the changes that are already stored on the server */
     public function afterUpdate(array $changes): void
     {
         $codec = $this->session->site->codec;
@@ -172,7 +172,7 @@ final class Visit
         $this->settleCookie();
     }
 
-    /** After clear(): the next security token is a new login. */
+    /** Treats the next security token as a new login, after clear() has revoked the old one. */
     public function allowLogin(): void
     {
         $this->revoked = [];
@@ -185,7 +185,7 @@ final class Visit
         $this->session->destroy();
     }
 
-    /** Drops the changes of the data. A new id or lifetime still takes effect. */
+    /** Discards changes to the session data. A new id or lifetime still takes effect. */
     public function abort(): void
     {
         $this->open = false;
@@ -193,13 +193,13 @@ final class Visit
         $hasEffect ? $this->save($this->undo ?? $this->session->data()) : $this->settleCookie();
     }
 
-    /** @param array<mixed>|null $data in place of `$_SESSION` */
+    /** @param array<mixed>|null $data the data to save instead of `$_SESSION` */
     public function save(?array $data = null, bool $reauth = false): void
     {
         $this->saving = true;
         try {
             $this->throwFailure();
-            // "Remember me" as it is usually written: the cookie gets a longer life than the session has.
+            // Detect the usual "remember me" idiom, in which the page gives the cookie a longer life than the session.
             [, $age] = $this->cookie->inResponse();
             $isLonger = $age > $this->cookie->settings['lifetime'] + 1 && $age > $this->session->lifetime() + 1;
             if ($isLonger && !$this->retimed) {
@@ -207,7 +207,7 @@ final class Visit
             }
             $this->store($data ??= $this->fields(), $reauth);
             $this->stored = $data;
-            // Symfony deletes the cookie if `$_SESSION` is empty, but another request has stored something.
+            // Keep `$_SESSION` non-empty, or Symfony would delete the cookie although another request has stored data.
             if ($this->bySymfony && $this->session->concurrentWrites && !$_SESSION) {
                 $_SESSION[Bags::METADATA] = [];
             }
@@ -217,13 +217,13 @@ final class Visit
         }
     }
 
-    /** Changes whenever there is more to save. */
+    /** Returns a snapshot of the data and the lifetime, to detect unsaved changes. */
     public function state(): string
     {
         return serialize([$_SESSION ?? [], $this->session->chosenLifetime()]);
     }
 
-    /** Stores all that the cookie depends on. */
+    /** Saves everything that the cookie depends on, before the headers are sent. */
     public function beforeHeaders(): void
     {
         if ($this->saving || !($this->open || $this->concernsCookie()) || !$this->cookie->canSend()) {
@@ -255,7 +255,7 @@ final class Visit
             $session->renewal()->move($interim = Ids::interim($successor = Ids::make($user), $session->id));
             [$this->successor, $this->nextId] = [$session->id === $interim ? $successor : null, null];
         }
-        // The page may still store something, and there is no cookie that a new one could overwrite.
+        // Create the session now: the page may still write to it, and no existing cookie can be overwritten.
         if (!$session->isStored() && $this->cookie->received === null) {
             $session->commit([]);
             $this->cookie->send($session->id, $session->chosenLifetime());
@@ -292,7 +292,7 @@ final class Visit
     }
 
     /**
-     * Whether the page could not read the user even before it changed anything, so that its absence is no logout.
+     * Whether the user is unreadable because of a missing class, which must not be mistaken for a logout.
      *
      * @param array<mixed> $data
      */
@@ -304,7 +304,7 @@ final class Visit
                 return false;
             }
         } catch (\UnexpectedValueException) {
-            // The id needs a class.
+            // Reading the user id needs a class that is not loaded.
         }
         $lacks = $session->record->isPartial || in_array('', Tokens::logins($data), true);
         array_walk_recursive($data, static function (mixed $value) use (&$lacks): void {
@@ -328,13 +328,13 @@ final class Visit
         if ($user !== $session->user) {
             $session->logout($data);
         }
-        // A login at a further firewall, or with a further factor, ends the old id as the first one does.
+        // A login at another firewall, or with a second factor, also ends the old session id.
         $logins = $session->isStored() && isset($_SESSION[Bags::ATTRIBUTES]) ? Tokens::logins($data) : [];
         if ($logins && array_filter(array_diff_assoc($logins, Tokens::logins($this->stored)))) {
             $this->requireDelivery($this->nextId ??= $session->makeId($user));
             $reauth = true;
         }
-        // SimpleSAMLphp renews the id to turn a stranger away, and expects the owner to keep the old session.
+        // SimpleSAMLphp regenerates the id to reject a foreign request, and expects the old session to survive.
         $keepOld = $this->chooseIds && !$this->endsOldId && !$reauth;
         if ($this->nextId !== null && !($keepOld && $session->renewal()->fork($data, $this->nextId))) {
             $renewal = $session->renewal();
@@ -346,7 +346,7 @@ final class Visit
     }
 
     /**
-     * Keeps the id that the page has seen, if this request has made it.
+     * Stores a login. Keeps the id that the page has seen, if this request generated it.
      *
      * @param array<mixed> $data
      */
@@ -358,7 +358,7 @@ final class Visit
             $session->state === State::Ended || throw new StoreException('NOSESSION the session has ended');
             return;
         }
-        // The logins of other firewalls pass to the new owner's session only if theirs is still live.
+        // Other firewalls' logins carry over to the new owner's session only if the old session is still live.
         $inherits = $session->isStored()
             && array_intersect_assoc(Tokens::logins($data), Tokens::logins($this->stored));
         if ($inherits && !$session->site->call('GET', $session->id, ['NODATA'])) {
@@ -387,7 +387,7 @@ final class Visit
                 return;
             }
         }
-        // The browser must not keep a user whom the page has only had for a moment.
+        // End the session, so that the browser does not stay logged in as a temporary user.
         if ($this->undo !== null && $this->cookie->isTooLate() && $session->user !== $this->userOf($this->undo)) {
             $session->destroy();
         }
@@ -417,7 +417,7 @@ final class Visit
         return $this->retimed || $this->session->id !== $this->session->origin || $this->cookie->isMentioned();
     }
 
-    /** Lets the response name the session that the server has, or none. */
+    /** Makes the response's cookie match the stored session, or removes it from the response. */
     private function settleCookie(): void
     {
         if (!$this->concernsCookie()) {
@@ -429,7 +429,7 @@ final class Visit
             return;
         }
         [$sent, $age] = $cookie->inResponse();
-        // The cookie of PHP or Symfony knows nothing of a chosen lifetime. The page's own keeps its expiry.
+        // PHP's and Symfony's cookies ignore a custom lifetime. A cookie that the page set keeps its own expiry.
         $isUsual = $session->id !== $cookie->received && abs($age - $cookie->settings['lifetime']) < 2;
         $lifetime = $this->retimed || $sent === null || $isUsual ? $session->chosenLifetime() : null;
         if ($this->retimed || $sent === $session->id || ($session->id !== $session->origin && $this->maySendCookie())) {

@@ -19,11 +19,11 @@ final class Bags
 {
     public const ATTRIBUTES = '_sf2_attributes';
     public const METADATA = '_sf2_meta';
-    /** Set if the session's lifetime is that of a `remember_me` cookie. Its own cookie keeps the usual one. */
+    /** The key which marks that a session lasts as long as a `remember_me` cookie. The session cookie does not. */
     public const REMEMBERED = '_cloakroom_remembered';
     private const SPLIT = [self::ATTRIBUTES, '_symfony_flashes'];
     private const ENTRY = '~^(_sf2_attributes|_symfony_flashes)/~';
-    /** Symfony updates the time of the last use every second, which would make each page write. */
+    /** How often the last-used time is stored. Symfony changes it every second, which would make each page write. */
     private const LAST_USED_SECONDS = 60;
 
     /**
@@ -92,7 +92,7 @@ final class Bags
     }
 
     /**
-     * Whether the session has idled out, and only stands for a device with a `remember_me` cookie.
+     * Whether the session's idle timeout has passed, so that it only represents a `remember_me` device.
      *
      * @param array<mixed> $fields
      */
@@ -103,7 +103,7 @@ final class Bags
     }
 
     /**
-     * Changes `$_SESSION`, and through their references Symfony's bags.
+     * Applies changes to `$_SESSION`, and thus to the Symfony bags that reference it.
      *
      * @param array<?string> $changes by field
      */
@@ -127,7 +127,7 @@ final class Bags
 
     /**
      * @param array<mixed> $fields
-     * @return array<string> the names of those that belong to a bag
+     * @return array<string> the names of the fields that belong to a bag
      */
     private static function entriesIn(array $fields): array
     {

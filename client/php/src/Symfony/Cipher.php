@@ -24,7 +24,11 @@ final class Cipher
         return self::PREFIX . base64_encode($nonce . $tag . $text);
     }
 
-    /** @return list<string> nothing unless encrypt() has made the value */
+    /**
+     * Decrypts a cookie value. Returns an empty list unless encrypt() produced it.
+     *
+     * @return list<string>
+     */
     public function decrypt(string $value): array
     {
         $bytes = str_starts_with($value, self::PREFIX) ? base64_decode(substr($value, strlen(self::PREFIX))) : '';

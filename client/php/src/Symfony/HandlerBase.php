@@ -56,10 +56,10 @@ if (class_exists(SessionHandlerProxy::class)) {
 
         abstract protected function request(): Request;
 
-        /** Symfony applies the application's options afterwards. */
+        /** Sets safe cookie defaults. Symfony applies the application's options afterwards. */
         private static function setCookieDefaults(): void
         {
-            // These headers need no trusted proxy: a forged one only restricts the sender's own cookie.
+            // Forwarding headers need no trusted proxy: a forged one only restricts the sender's own cookie.
             $isHttps = !in_array(strtolower($_SERVER['HTTPS'] ?? ''), ['', 'off'], true)
                 || preg_match('/^https\b/i', $_SERVER['HTTP_X_FORWARDED_PROTO'] ?? '')
                 || preg_match('/^[^,]*\bproto="?https\b/i', $_SERVER['HTTP_FORWARDED'] ?? '');

@@ -25,17 +25,17 @@ use Symfony\Component\Security\Http\Event\LoginSuccessEvent;
 use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
 use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 
-/** Tells the handler of a firewall's logins, and lets the cookie of `remember_me` end with its device. */
+/** Reports firewall logins to the handler, and invalidates a `remember_me` cookie when its device is logged out. */
 final class SecurityListener implements EventSubscriberInterface
 {
-    /** The request's attribute with the ties of its cookies, by name. */
+    /** The request attribute that maps each received `remember_me` cookie to its Tie. */
     private const RECEIVED = '_cloakroom_received';
-    /** The request's attribute with the tie of the cookie that it has used or set. */
+    /** The request attribute with the Tie of the `remember_me` cookie that was used or set. */
     private const TIE = '_cloakroom_tie';
 
     private readonly Cipher $cipher;
 
-    /** @param string $secret encrypts the cookie, so that nobody can remove its tie */
+    /** @param string $secret encrypts the cookie, so that nobody can remove its link to the device */
     public function __construct(
         private readonly SessionHandler $store,
         private readonly RequestStack $requests,
@@ -58,7 +58,7 @@ final class SecurityListener implements EventSubscriberInterface
         ];
     }
 
-    /** A lazy firewall checks a password before it starts the session. */
+    /** Records the request's start, because a lazy firewall checks the password before it starts the session. */
     public function onRequest(RequestEvent $event): void
     {
         if (PHP_SAPI === 'cli' && $event->isMainRequest()) {
@@ -96,7 +96,7 @@ final class SecurityListener implements EventSubscriberInterface
     /**
      * A block ends the user's devices, and so the cookies that are tied to them. A login by any other cookie is stored
      * before the firewall accepts it, so that the server can refuse it. During a migration, such a cookie counts as a
-     * login from before the switch.
+     * login from before the migration.
      */
     public function refuseBlockedUser(AuthenticationSuccessEvent $event): void
     {
@@ -140,7 +140,7 @@ final class SecurityListener implements EventSubscriberInterface
         try {
             $this->outlast($this->prepareTie($event->getRequest()));
         } catch (StoreException $e) {
-            // The save throws it, and stores no login.
+            // Defer the error to the save, which then stores no login.
             $this->store->visit()->failure = $e;
         }
         $cookie = $attributes->get(ResponseListener::COOKIE_ATTR_NAME);
@@ -185,7 +185,7 @@ final class SecurityListener implements EventSubscriberInterface
     {
         [$visit, $tie] = [$this->store->visit(), $request->attributes->get(self::TIE)];
         $cookie = $request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
-        // With a token provider, a login by the cookie does not always set it again.
+        // With a token provider, a "remember me" login does not always set the cookie again.
         $value = $cookie ? $cookie->getValue() : ($tie ? $request->cookies->get($tie->cookieName) : null);
         if (!$value || !$visit?->open || ($owner = $visit->user()) === '') {
             return null;
@@ -195,7 +195,7 @@ final class SecurityListener implements EventSubscriberInterface
         return RememberMeDetails::fromRawCookie($value);
     }
 
-    /** Lets the session last as long as the cookie. */
+    /** Extends the session to last as long as the `remember_me` cookie. */
     private function outlast(?RememberMeDetails $cookie): void
     {
         $session = $this->store->visit()?->session;

@@ -20,10 +20,10 @@ final class Tie
 {
     /** The owner of the session that is about to be saved. */
     public ?string $newOwner = null;
-    /** @var list<string> the handles that end after the save */
+    /** @var list<string> The handles of the sessions to end after the save. */
     private array $replaced = [];
 
-    /** @param string $owner empty while no session has the mark */
+    /** @param string $owner the session's user, or empty if the cookie is not tied to a session yet */
     public function __construct(public readonly string $cookieName, public string $owner, public readonly string $mark)
     {
     }
@@ -33,7 +33,11 @@ final class Tie
         return new self($cookieName, '', bin2hex(random_bytes(16)));
     }
 
-    /** @return list<string> the devices with the mark; concurrent logins can leave several */
+    /**
+     * Returns the handles of the sessions tied to the cookie. Concurrent logins can leave several.
+     *
+     * @return list<string>
+     */
     public function handles(SessionHandler $store): array
     {
         $isTied = fn (Device $each): bool => ($each->meta[$this->metaKey()] ?? '') === $this->digest($each->handle);
@@ -48,7 +52,7 @@ final class Tie
         [$this->newOwner, $session->login()->replacesDevice] = [$newOwner, $newOwner === $this->owner];
     }
 
-    /** Moves the mark to the session, if its login has been saved. */
+    /** Ties the cookie to the session, if its login has been saved. */
     public function store(Session $session): void
     {
         $site = $session->site;
@@ -60,9 +64,9 @@ final class Tie
         if ($old = array_diff($this->replaced, [$handle])) {
             $words = ['SESSION.REVOKE', $site->namespace, $this->owner, 'HANDLE', count($old), ...$old];
             try {
-                $site->connection->call([...$words, 'NOSYNC']); // an ordinary login does not wait for fsync
+                $site->connection->call([...$words, 'NOSYNC']); // An ordinary login does not wait for fsync.
             } catch (StoreException $e) {
-                // A server before 0.4.0 lacks the option.
+                // Servers before 0.4.0 lack NOSYNC.
                 str_contains($e->getMessage(), "'NOSYNC'") ? $site->connection->call($words) : throw $e;
             }
         }
@@ -74,7 +78,7 @@ final class Tie
         return "remember:$this->cookieName";
     }
 
-    /** A logout that keeps the session keeps its meta too, but changes the handle. */
+    /** The digest includes the handle, because a logout that keeps the session changes it but keeps the metadata. */
     private function digest(string $handle): string
     {
         return substr(hash('sha256', $this->mark . $handle), 0, 32);

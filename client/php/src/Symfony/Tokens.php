@@ -15,7 +15,7 @@ final class Tokens
     private const SEARCHED_FRAMES = 64;
 
     /**
-     * The user of `$firewall`. Without one, that of `main`, or else of the first firewall by name that has a user.
+     * Returns the user of `$firewall`. The default is `main`, or else the alphabetically first firewall with a user.
      *
      * @param array<mixed> $fields
      */
@@ -58,7 +58,7 @@ final class Tokens
     {
         try {
             $token = @unserialize($serialized);
-            // The device belongs to the impersonator.
+            // An impersonated session belongs to the impersonator.
             while ($token instanceof SwitchUserToken) {
                 $token = $token->getOriginalToken();
             }
