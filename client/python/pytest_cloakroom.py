@@ -62,7 +62,7 @@ def pytest_load_initial_conftests(early_config: Any) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: Any) -> None:
-    """Runs before any fixture, so that their order does not matter."""
+    """Resets the server before any fixture runs, so that their order does not matter."""
     if _is_for_all(item.config) or "cloakroom_server" in getattr(item, "fixturenames", ()):
         _server(item.config)._activate().reset()
 
@@ -78,6 +78,6 @@ def pytest_runtest_teardown(item: Any) -> Iterator[None]:
 def cloakroom_server(pytestconfig: Any) -> "Server":
     """This worker's Cloakroom server, which all session stores use during the test."""
     server = _server(pytestconfig)
-    if not server._is_active:  # the test has asked with `getfixturevalue`
+    if not server._is_active:  # The test requested the fixture with `getfixturevalue`.
         server._activate().reset()
     return server

@@ -19,8 +19,8 @@ from ._wire import Plan, Word, option
 
 Headers = list[tuple[str, str]]
 
-GUEST, _WAIT = ".guest", ".wait"  # follow the session cookie's name
-_WAIT_MAX_S = 600  # Chrome delays a refresh by up to 9 minutes
+GUEST, _WAIT = ".guest", ".wait"  # Suffixes for the session cookie's name.
+_WAIT_MAX_S = 600  # Chrome delays a refresh by up to 9 minutes.
 _REFRESH_FAILED = re.compile(r"(^|,)\s*(unreachable|server_error|quota_exceeded)\b")
 _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 _STATUS_OF_ERROR = {"BADPROOF": 401, "RATELIMIT": 429}
@@ -63,8 +63,8 @@ class DeviceOptions:
         return ["DEVICE", cookies.get(self.cookie, ""), *["REPORTONLY"] * self.report_only]
 
     def beside(self, session_cookie: str, flags: Mapping[str, Any]) -> "DeviceOptions":
-        """Gives the device cookie its name, and the scope of the session cookie. Raises ValueError
-        if browsers would refuse it."""
+        """Returns options with the device cookie's name and the session cookie's scope. Raises
+        ValueError if browsers would reject that cookie."""
         if not self.binds:
             return self
         name = self.cookie or f"{session_cookie}.device"
@@ -81,7 +81,8 @@ class DeviceOptions:
 
 def device_options(bind_to_device: bool | Mapping[str, Any], record_addresses: bool,
                    spell: Callable[[str], str] = str) -> DeviceOptions | None:
-    """None if both are off. Raises ValueError, with the option's name as `spell` writes it."""
+    """Validates the binding and address options. Returns None if both are off. In a ValueError,
+    `spell` formats the option's name."""
     if type(record_addresses) is not bool:
         raise ValueError(f"{spell('record_addresses')} is {record_addresses!r}, must be True or "
                          "False")
@@ -110,13 +111,14 @@ def _answer(status: int, *headers: tuple[str, str], body: str = "") -> Answer:
 
 
 def unavailable(error: RefreshPending) -> Answer:
-    """The response where the framework's error page cannot get a cookie."""
+    """Builds a 503 response, for frameworks whose error page cannot set a cookie."""
     return Answer(503, [("Cache-Control", "no-store"), ("Content-Type", "text/plain"),
                         *error._headers], f"Service Unavailable: {error}".encode())
 
 
 class DeviceCheck:
-    """Applies the options to one request. Make it after `core` has its meta, and before it reads.
+    """Applies the device options to one request. Create it after `core.meta` is set, and before the
+    session is read.
 
     header  finds a header of the request by its name in lowercase
     mount   the path at which the application is mounted
@@ -144,7 +146,7 @@ class DeviceCheck:
             core.wait_headers = []
 
     def is_proof(self, method: str | None, path: str, header: Callable[[str], str | None]) -> bool:
-        """Whether the request is for `answer`. A proxy may have removed a prefix of `path`."""
+        """Whether the request is a device proof. A proxy may have removed a prefix of `path`."""
         own = self._options.path
         return method == "POST" and self._options.binds and bool(
             self._mounted(path) == self._mounted(own)
@@ -165,11 +167,11 @@ class DeviceCheck:
             if status := _STATUS_OF_ERROR.get(str(error).partition(" ")[0]):
                 return _answer(status)
             warn("A device's proof cannot be checked", error)
-            return _answer(503)  # after a 4xx, the browser would discard its key
+            return _answer(503)  # After a 4xx, the browser would discard its key.
         found, known = named(reply or ()), header("sec-secure-session-id")
-        if not found:  # a refresh in the background may overlap a login, whose key a 401 removes
+        if not found:  # A background refresh may overlap a new login, whose key a 401 would remove.
             return _answer(503 if known and self._cookie else 401)
-        # All logins at a site use one name, so a browser replaces its earlier binding.
+        # All logins at a site use one binding name, so a browser replaces its earlier binding.
         name = re.sub(r"[^\w./-]", "", known or (
             f"{header('host') or ''}{self._public(f'{self._mount}/')}{namespace}/{options.cookie}"),
             flags=re.ASCII)
@@ -184,13 +186,15 @@ class DeviceCheck:
                            "allowed_refresh_initiators": options.allowed_refresh_initiators}))
 
     def headers(self) -> Plan[Headers]:
-        """What a page's response gains, after its last write. Shared caches must not keep it."""
+        """Returns the binding headers to add after the last write. The response must then be kept
+        out of shared caches."""
         core, options = self._core, self._options
         if not options.binds:
             return []
         headers = yield from self._offer()
         if headers and (self._cookie or self._has_failed):
-            # Without it, the browser refreshes its last binding, and the 401 removes the new key.
+            # Without a device cookie, the browser would refresh its previous binding, and the
+            # resulting 401 would remove the new key.
             headers.append(self._set_cookie(self._cookie if _is_id(self._cookie) else "none",
                                             options.max_age))
         elif core.voids_device_cookie and self._cookie:
@@ -218,11 +222,11 @@ class DeviceCheck:
         return []
 
     def _mounted(self, path: str) -> str:
-        """Servers disagree on whether a request's path includes the mount."""
+        """Adds the mount path if it is missing. Servers differ in whether they include it."""
         return path if path.startswith(f"{self._mount}/") else self._mount + path
 
     def _public(self, path: str) -> str:
-        """The prefix needs no trusted proxy: a forged one only changes the sender's response."""
+        """Adds X-Forwarded-Prefix to a path. A forged one only affects the sender's response."""
         prefix = self._prefix.rstrip("/")
         return prefix + path if _is_path(prefix) and not path.startswith(f"{prefix}/") else path
 
@@ -230,7 +234,7 @@ class DeviceCheck:
         return urllib.parse.quote(self._public(self._mounted(self._options.path)))
 
     def _set_cookie(self, value: str, max_age: int, suffix: str = "") -> tuple[str, str]:
-        """Sets the device cookie, or the one with this suffix."""
+        """Builds the Set-Cookie header for the device cookie, or for the guest or wait cookie."""
         options = self._options
         name = options.session_cookie + suffix if suffix else options.cookie
         return "Set-Cookie", f"{name}={value}; Max-Age={max_age}; {options.attributes}"

@@ -22,19 +22,19 @@ def _paging(cursor: str | None, count: int | None) -> list[Word]:
 
 
 class _Sessions(Sender):
-    _rules = Rules()  # a store sets its own
+    _rules = Rules()  # Each session store sets its own update rules.
 
     @call
     def login(self, user: Id, fields: Fields | None = None, *, meta: Fields | None = None,
               auth_at: int | None = None) -> Plan[str]:
-        """Makes a session, and returns its token. `auth_at` is the `at` of a User."""
+        """Creates a session and returns its token. For `auth_at`, pass `User.at`."""
         reply = yield ["SESSION.CREATE", self.namespace, user, *option("AUTHAT", auth_at),
                        *paired("META", meta), *paired("FIELDS", fields)]
         return read.text(read.named(reply)["token"])
 
     @call
     def get_session(self, token: str) -> Plan[Session | None]:
-        """Reads a session, and keeps it alive. None also if device binding refuses the token."""
+        """Reads and extends a session. Returns None if it is missing or fails device binding."""
         presented = presented_tokens(self.namespace)
         checks = (yield from presented.checks(token)) if presented else []
         try:
@@ -48,9 +48,10 @@ class _Sessions(Sender):
     @call
     def set_session(self, token: str, fields: Fields | None = None, *,
                     delete: Collection[str] = (), if_version: int | None = None) -> Plan[int]:
-        """Returns the new version. Raises NoSession or VersionConflict."""
+        """Changes a session and returns its new version. Raises NoSession or VersionConflict."""
         if (fields or delete) and not isinstance(delete, str) and not self._rules.reads_prolong():
-            delete = [*delete, read.VALID_UNTIL]  # the server's timeout applies until the next save
+            # The server's timeout applies until the next save.
+            delete = [*delete, read.VALID_UNTIL]
         return int((yield ["SESSION.SET", token, *option("IFVER", if_version),
                            *listed("DEL", delete), *paired("FIELDS", fields),
                            "NS", self.namespace]))
@@ -62,7 +63,7 @@ class _Sessions(Sender):
 
     @call
     def devices(self, user: Id, current: str | None = None) -> Plan[list[Device]]:
-        """All sessions of a user. That of the token `current` is marked."""
+        """Lists a user's sessions, and marks the one with the token `current`."""
         found: dict[str, Device] = {}
         cursor: str | None = "0"
         while cursor is not None:
@@ -79,7 +80,7 @@ class _Sessions(Sender):
 
     @call
     def end_all_devices(self, user: Id, keep: str | None = None) -> Plan[int]:
-        """Ends the sessions of a user, but for that of the token `keep`. Returns how many."""
+        """Ends all of a user's sessions except the token `keep`. Returns how many have ended."""
         for own in request_sessions(str(user)):
             if own._room.namespace == self.namespace and own._core.token != keep:
                 yield from own._core.read_before_end()
@@ -89,20 +90,21 @@ class _Sessions(Sender):
     @call
     def update_all_devices(self, user: Id, set: Mapping[str, Any] | None = None,
                            remove: Collection[str] = ()) -> Plan[int]:
-        """Sets and removes keys in all sessions of a user, and returns in how many. A store's
-        object encodes values as that store does; any other takes those of `set_session`."""
+        """Sets and removes keys in all of a user's sessions, and returns the session count. If this
+        object comes from a session store, values are encoded as in that store. Otherwise they are
+        sent as in `set_session`."""
         return Update(self, SessionPlans(self.client, self.namespace).devices, self._rules, user,
                       set or {}, remove).run()
 
     @call
     def why_ended(self, token: str) -> Plan[Ended | None]:
-        """What the policy's `history` remembers of the token's session."""
+        """Returns why the token's session ended, if the policy's `history` has recorded it."""
         reply = yield ["SESSION.WHY", token, "NS", self.namespace]
         return None if reply is None else read.ended(reply)
 
     @call
     def ended_devices(self, user: Id) -> Plan[list[Ended]]:
-        """The ended sessions of a user that the policy's `history` remembers, the newest first."""
+        """The ended sessions of a user that the policy's `history` remembers, newest first."""
         replies = yield ["SESSION.ENDED", self.namespace, user]
         return [read.ended(reply) for reply in replies]
 
@@ -110,7 +112,7 @@ class _Sessions(Sender):
 class _Ids(Sender):
     @call
     def next_id(self, sequence: str | None = None, *, above: int | None = None) -> Plan[int]:
-        """The next number of a sequence, by default of that with the name of the namespace."""
+        """Returns the next number of a sequence, whose name defaults to the namespace."""
         name = self.namespace if sequence is None else sequence
         return int((yield ["ID.NEXT", name, *option("ABOVE", above)]))
 
@@ -137,7 +139,7 @@ def _only(fields: Collection[str] | None) -> list[Word]:
 class _Users(Sender):
     @call
     def create_user(self, id: Id, fields: Fields) -> Plan[None]:
-        """Raises Exists if the id is in use, and Taken if a unique value is."""
+        """Creates a user. Raises Exists if the id is in use, and Taken if a unique value is."""
         yield ["USER.CREATE", self.namespace, id, *(paired("FIELDS", fields) or ["FIELDS", 0])]
 
     @call
@@ -148,20 +150,20 @@ class _Users(Sender):
     @call
     def find_user(self, field: str, value: Word, *,
                   fields: Collection[str] | None = None) -> Plan[User | None]:
-        """The holder of a unique value."""
+        """Finds the user who holds a value of a unique field."""
         reply = yield ["USER.FIND", self.namespace, field, value, *_only(fields)]
         return None if reply is None else read.user(reply)
 
     @call
     def set_user(self, id: Id, fields: Fields | None = None, *, delete: Collection[str] = (),
                  if_version: int | None = None) -> Plan[int]:
-        """Returns the new version. Raises NoUser, Taken or VersionConflict."""
+        """Changes a user and returns the new version. Raises NoUser, Taken or VersionConflict."""
         return int((yield ["USER.SET", self.namespace, id, *option("IFVER", if_version),
                            *listed("DEL", delete), *paired("FIELDS", fields)]))
 
     @call
     def delete_user(self, id: Id) -> Plan[bool]:
-        """Also ends the user's sessions. False if there was no such user."""
+        """Deletes a user and ends their sessions. Returns False if there was no such user."""
         with noting(command := ("USER.DELETE", self.namespace, id)):
             return bool((yield command))
 
@@ -173,7 +175,7 @@ class _Users(Sender):
     def scan_users(self, *, cursor: str | None = None, count: int | None = None,
                    fields: Collection[str] | None = None,
                    match: Mapping[str, str] | None = None) -> Plan[Page[User]]:
-        """`match` has a glob for each field, of which any must match."""
+        """Returns a page of users. `match` maps fields to globs, of which one must match."""
         clauses = [word for clause in (match or {}).items() for word in ("MATCH", *clause)]
         reply = yield ["USER.SCAN", self.namespace, *_paging(cursor, count), *clauses,
                        *_only(fields)]
@@ -188,7 +190,8 @@ class _Friends(Sender):
     @call
     def add_friend(self, user: Id, other: Id, *, ask: bool = False, nx: bool = False,
                    since: datetime | None = None) -> Plan[FriendState | None]:
-        """Returns the new state, or None if it is as before. `ask` sends or accepts a request."""
+        """Adds a friendship, or with `ask` sends or accepts a request. Returns the new state, or
+        None if it is unchanged."""
         unix_ms = None if since is None else round(since.timestamp() * 1000)
         reply = yield ["FRIEND.ADD", self.namespace, user, other, *(["ASK"] if ask else []),
                        *(["NX"] if nx else []), *option("SINCE", unix_ms)]
@@ -196,7 +199,7 @@ class _Friends(Sender):
 
     @call
     def remove_friend(self, user: Id, other: Id) -> Plan[FriendState | None]:
-        """Returns the state before, or None if there was nothing between the two."""
+        """Removes a friendship or request. Returns the previous state, or None without one."""
         reply = yield ["FRIEND.REMOVE", self.namespace, user, other]
         return None if reply is None else read.state(reply)
 
@@ -208,7 +211,7 @@ class _Friends(Sender):
     @call
     def list_friends(self, user: Id, state: Literal["friends", "sent", "received"] = "friends", *,
                      cursor: str | None = None, count: int | None = None) -> Plan[Page[Friend]]:
-        """The newest come first."""
+        """Returns a page of a user's friends or friend requests, newest first."""
         reply = yield ["FRIEND.LIST", self.namespace, user, "STATE", state, *_paging(cursor, count)]
         return read.page(reply, lambda pair: Friend(read.text(pair[0]), read.moment(pair[1])))
 
@@ -226,7 +229,7 @@ class _Friends(Sender):
     @call
     def scan_friends(self, *, cursor: str | None = None,
                      count: int | None = None) -> Plan[Page[str]]:
-        """Users who have a friendship or a request. They can repeat."""
+        """Returns a page of users with friends or requests. A user may appear more than once."""
         reply = yield ["FRIEND.SCAN", self.namespace, *_paging(cursor, count)]
         return read.page(reply, read.text)
 
@@ -236,7 +239,7 @@ class _Friends(Sender):
 
 
 class SessionPlans(_Sessions, Planning):
-    """The session calls as plans."""
+    """The session methods as generators of commands, for use inside other operations."""
 
 
 class Cloakroom(_Sessions, _Ids, _Users, _Friends, Blocking):

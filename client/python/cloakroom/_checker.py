@@ -1,4 +1,5 @@
-"""Finds out when watched sessions end. Messages say when to ask; only an answer decides."""
+"""Detects when watched sessions end. A Pub/Sub message only triggers a check, and the server's
+reply to that check decides."""
 
 import asyncio
 import contextlib
@@ -21,25 +22,25 @@ Reason = Literal["ended", "reauth", "unavailable"]
 # A framework's own check of many sessions. For each, it returns a reason to close, or None.
 Audit = Callable[[list[Any]], Coroutine[Any, Any, list[Reason | None]]]
 
-_PAIRS_MAX = 1000  # of one SESSION.CHECK
-_UNKNOWN = 0  # the mark of a session whose shard has not answered
-_GATHER_S = 0.005  # checks that become due within this time share a command
+_PAIRS_MAX = 1000  # Sessions per SESSION.CHECK command.
+_UNKNOWN = 0  # SESSION.CHECK's result for a session whose shard has not answered.
+_GATHER_S = 0.005  # Checks that become due within this time share a command.
 _RETRY_S = 0.5
 _PROBES_PER_OUTAGE = 60
-_DEVICES_MAX = 10_000  # of one SESSION.LIST
-_REPLY_S = 10  # a node holds a command for up to 5 s while a shard has no primary
+_DEVICES_MAX = 10_000  # Sessions per SESSION.LIST command.
+_REPLY_S = 10  # A node holds a command for up to 5 s while a shard has no primary.
 
 
 @dataclass(eq=False)
 class Watched:
     user: bytes
     handle: bytes
-    mark: int  # changes with each password check
+    mark: int  # A number that changes with each password check.
     on_end: Callable[[Reason], object]
-    valid_until: float | None  # the end by Django's count, which reads do not move
-    audit: tuple[Audit, object] | None  # with the session
-    batch: object = None  # the latest that has checked it, and the only one that may retry
-    outage: asyncio.TimerHandle | None = None  # runs while a check is unanswered
+    valid_until: float | None  # Django's own expiry time, which reads do not extend.
+    audit: tuple[Audit, object] | None  # The framework's extra check, and the session to pass it.
+    batch: object = None  # The latest batch that checked the session. Only that batch may retry.
+    outage: asyncio.TimerHandle | None = None  # A timer that runs while a check is unanswered.
 
     def settle(self) -> None:
         if self.outage:
@@ -54,13 +55,14 @@ def check_command(namespace: str, batch: list[Watched], option: Word) -> list[Wo
 
 @contextlib.asynccontextmanager
 async def _private_client(model: Any) -> AsyncIterator[Any]:
-    """Its connections never return to the application's pool, where a request could read what an
-    abandoned call has left."""
+    """Yields a client with a separate pool, so that no request can read the leftover reply of an
+    abandoned call."""
     client = copy_client(model, socket_timeout=_REPLY_S, decode_responses=False)
     try:
         yield client
     finally:
-        with contextlib.suppress(Exception):  # it must not replace a cancellation
+        # An error while disconnecting must not mask a cancellation.
+        with contextlib.suppress(Exception):
             await without_blocking(client, client.connection_pool.disconnect)
 
 
@@ -86,7 +88,7 @@ class Checker:
 
     def add(self, watched: Watched) -> None:
         self._by_handle.setdefault(watched.handle, set()).add(watched)
-        self._check_soon([watched])  # its message may have come already
+        self._check_soon([watched])  # The session's end event may already have arrived.
 
     def remove(self, watched: Watched) -> None:
         watched.settle()
@@ -171,7 +173,7 @@ class Checker:
                         if reason:
                             self._end(each, reason)
                 except Exception as error:
-                    self._warn_once("The check of passwords", error)
+                    self._warn_once("The password check", error)
 
     def _check_soon(self, watched: Iterable[Watched]) -> None:
         was_idle = not self._due
@@ -252,6 +254,7 @@ class Checker:
     def _handle(self, message: Any) -> None:
         if message["event"] in ("end", "reauth"):
             self._check_soon(self._by_handle.get(str(message["handle"]).encode(), ()))
-        elif message["event"] == "check" and not self._sweep:  # all processes get it at once
+        elif message["event"] == "check" and not self._sweep:
+            # All processes get a `check` event at once, so add a random delay.
             self._sweep = self.loop.call_later(random.uniform(0, min(self._check_every / 2, 0.5)),
                                                self._check_all)

@@ -4,8 +4,8 @@ import functools
 import time
 from dataclasses import dataclass
 
-advanced_s = 0.0  # by how much a test has advanced its server's time
-# freezegun replaces time.monotonic, also where a module has imported it. Windows has no other.
+advanced_s = 0.0  # How many seconds a test has advanced its server's clock.
+# Avoid time.monotonic, which freezegun replaces even after import. Windows has no alternative.
 monotonic = (functools.partial(time.clock_gettime, time.CLOCK_MONOTONIC)
              if hasattr(time, "clock_gettime") else functools.partial(time.monotonic))
 
@@ -16,9 +16,9 @@ def now() -> float:
 
 @dataclass
 class Age:
-    """A word of a command that is measured whenever the command is sent."""
+    """A command argument whose value is the elapsed time whenever the command is sent."""
 
-    since: float  # by `monotonic`
+    since: float  # The start time on the monotonic clock.
 
     def milliseconds(self) -> int:
         return max(int((monotonic() - self.since) * 1000), 0)

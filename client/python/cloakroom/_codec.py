@@ -16,8 +16,8 @@ Fingerprints = dict[str, object]
 
 _IMMUTABLE = {str, int, float, bool}
 _INTEGER = re.compile(rb"-?[0-9]+")
-# Follows each field in one JSON array. No field can contain it, so a malformed one cannot
-# pass off a value as that of its neighbor.
+# A random separator between fields that are parsed as one JSON array. No field can contain it, so a
+# malformed field cannot forge its neighbor's value.
 _BOUNDARY = secrets.token_hex(8)
 _SEPARATOR = f',"{_BOUNDARY}",'.encode()
 _DECODER = json.JSONDecoder()
@@ -30,7 +30,8 @@ def plain_json(array: str) -> Any:
 def _pickled(value: Any) -> bytes | None:
     try:
         return pickle.dumps(value)
-    except Exception:  # a value without a fingerprint is serialized at each commit
+    except Exception:
+        # A value that cannot be pickled has no fingerprint, so each commit serializes it.
         return None
 
 
@@ -45,11 +46,11 @@ def fingerprints(data: Data) -> Fingerprints:
 class Codec:
     dumps: Callable[[Any], bytes | str]
     loads: Callable[[bytes], Any]
-    # If the fields are JSON: reads an array of them as `loads` reads each. One call costs far less.
+    # For JSON fields: decodes a whole array at once, which is much faster than `loads` on each.
     loads_array: Callable[[str], Any] | None = None
-    encoding: str = "utf-8"  # of that JSON
+    encoding: str = "utf-8"  # The text encoding of JSON fields.
 
-    # Under any serializer an integer is its digits, to which SESSION.INCR can add.
+    # Integers are stored as plain digits with any serializer, so that SESSION.INCR works on them.
     def encode(self, value: Any) -> bytes:
         field = b"%d" % value if type(value) is int else self.dumps(value)
         return field.encode() if isinstance(field, str) else field
@@ -65,32 +66,33 @@ class Codec:
                 values = self.loads_array(f"[{text}]")
                 if values[1::2] == [_BOUNDARY] * len(fields):
                     return dict(zip(fields, values[::2]))
-            except Exception:  # the loop below finds the unreadable field
+            except Exception:  # The loop below finds the unreadable field.
                 pass
         data = {}
         for key, field in list(fields.items()):
             try:
                 data[key] = self.decode(field)
-            except Exception:  # each serializer has errors of its own
+            except Exception:  # Each serializer has errors of its own.
                 log().warning("The session field %r cannot be read, and is left out", key)
                 del fields[key]
         return data
 
     def fields(self, data: Data, old: Fields, old_prints: Fingerprints
                ) -> tuple[Fields, Fingerprints]:
-        """Encodes the values that differ from those in `old`. The others keep their fields."""
+        """Encodes the changed values. Unchanged values keep their stored bytes."""
         fields, prints = {}, fingerprints(data)
         for key, value in data.items():
             if (before := old_prints.get(name := str(key))) is not None:
-                now = prints[name]  # equal numbers can be written differently: 1, 1.0, True
+                # Equal numbers such as 1, 1.0 and True are serialized differently.
+                now = prints[name]
                 is_same = now is before or (isinstance(now, (str, bytes)) and now == before)
-            else:  # a field can change by being loaded and dumped again
+            else:  # Compare re-encoded values, because decoding and encoding can change the bytes.
                 is_same = name in old and self.encode(value) == self.encode(self.decode(old[name]))
             fields[name] = old[name] if is_same else self.encode(value)
         return fields, prints
 
     def portable(self, data: Data) -> Fields:
-        """Encodes what it can. Other stores pickle, and so take more types."""
+        """Encodes migrated data, skipping unsupported values. The old store may use pickle."""
         fields = {}
         for key, value in data.items():
             try:

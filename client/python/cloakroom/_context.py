@@ -9,26 +9,28 @@ from ._clock import Age, monotonic
 
 _Revocations = tuple[tuple[float, list[str]], ...]
 
-_REVOCATIONS_MAX = 1000  # bounds the memory of a job that never ends
+_REVOCATIONS_MAX = 1000  # Limits the revocation list of a long-running job.
 _REVOKING = "SESSION.BLOCK", "SESSION.REVOKE", "SESSION.REVOKEALL", "USER.DELETE"
 
 
 class Context:
-    """Makes itself the current one. Tasks and threads that copy context variables share it."""
+    """A request's context, which becomes current on creation. Tasks and threads that copy context
+    variables share it."""
 
-    is_shared = False  # whether sessions that are made now belong to this request
-    restarts: tuple[tuple[float, str], ...] = ()  # when its sessions have revoked which user
+    is_shared = False  # Whether newly created session objects belong to this request.
+    # The time and user of each revocation made through this request's sessions.
+    restarts: tuple[tuple[float, str], ...] = ()
 
     def __init__(self) -> None:
         self._began, earlier = monotonic(), _current.get(None)
-        # By typed calls: the time, and the namespace with the user if there is one.
+        # Revocations made through typed calls: the time, the namespace, and the user if any.
         self._revocations: _Revocations = earlier._revocations if earlier else ()
         _current.set(self)
 
     def age(self, namespace: str, user: str) -> Age:
-        """Counts from the request's own last revocation of the user, if there is one. Another
-        context is the current one if the request has opened a second session, or this one in a
-        thread."""
+        """Returns the time since the request began, or since it last revoked the user. It also
+        checks the current context, which differs if the request opened a second session or opened
+        this one in a thread."""
         return Age(max([self._began, *(at for at, whom in self.restarts if whom == user), *(
             at for each in (self, _current.get(self)) for at, whom in each._revocations
             if whom in ([namespace], [namespace, user]))]))
@@ -44,7 +46,7 @@ def shared_or_new() -> Context:
 
 @contextlib.contextmanager
 def noting(command: Sequence[object]) -> Iterator[None]:
-    """Encloses the sending of a command that may be a revocation. One that fails may have run."""
+    """Records a command if it is a revocation, even if it fails: it may still have run."""
     try:
         yield
     finally:

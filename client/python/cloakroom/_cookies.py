@@ -8,14 +8,14 @@ from typing import Any
 
 Headers = Iterable[tuple[str, str]]
 
-BROWSER_AGE_MAX_S = 400 * 86400  # whatever Max-Age says
+BROWSER_AGE_MAX_S = 400 * 86400  # Browsers cap Max-Age at 400 days.
 # The headers that override Cache-Control in a CDN or a reverse proxy.
 _OVERRIDE = re.compile(r"(?i).*cdn-cache-control|surrogate-control|x-accel-expires")
 _DIRECTIVE = re.compile(r'[^\s,"](?:[^,"]|"[^"]*")*')
 
 
 def needs_secure(name: str, attributes: Mapping[str, Any]) -> bool:
-    """Raises ValueError if browsers would refuse the cookie even with Secure."""
+    """Whether the cookie requires Secure. Raises ValueError if browsers would reject it anyway."""
     lower = name.lower()
     for is_unmet, demand in (
             (lower.startswith("__host-") and attributes["path"] != "/", 'the path "/"'),
@@ -37,7 +37,7 @@ def _forbids_sharing(directives: list[str]) -> bool:
 
 
 def _allows_sharing(name: str, value: str) -> bool:
-    """Whether this is an override that lets a CDN keep the response."""
+    """Whether a header overrides Cache-Control and lets a CDN cache the response."""
     return bool(_OVERRIDE.fullmatch(name)) and not _forbids_sharing(
         [each.strip() for each in _DIRECTIVE.findall(value)])
 
@@ -59,7 +59,7 @@ def is_shared(headers: Headers) -> bool:
 
 
 def made_private(headers: Headers) -> list[tuple[str, str]]:
-    """The headers for a response with the cookie, which a shared cache would give to everybody."""
+    """Marks a response as private, so that no shared cache gives its cookie to everybody."""
     headers = list(headers)
     kept = [each for each in _directives(headers)
             if not re.match(r"(?i)(public|private|s-maxage)\b", each)]

@@ -1,5 +1,6 @@
-"""The session of one request, without a framework and without I/O. Each operation is a plan, which
-a blocking or an asyncio client runs. When the plan has returned, the server has the change."""
+"""The session of one request, without a framework and without I/O. Each operation is a plan: a
+generator of commands, which a blocking or an asyncio client runs. When the plan has returned, the
+server has the change."""
 
 import contextlib
 import functools
@@ -32,19 +33,21 @@ class RequestSession(Record):
     """Opens the session of a cookie, and replaces or ends its token. At the end, the framework
     sends `new_cookie`, if there is one, with any status."""
 
-    auth_at: int | None = None  # when the password of the next login was read
-    is_skipped = False  # by the option `skip`
-    has_two_ids = False  # whether the cookie is from a request that ended in the state UNKNOWN
-    _final: tuple[str, Fields] | None = None  # a token and its fields, from `read_before_end`
+    auth_at: int | None = None  # When the password for the next login was read.
+    is_skipped = False  # Whether the option `skip` excludes this request.
+    has_two_ids = False  # Whether the cookie holds two ids, because an earlier reply was lost.
+    # The token and the fields that `read_before_end` last read.
+    _final: tuple[str, Fields] | None = None
 
     # What a DeviceCheck has found in the request.
-    read_options: Sequence[Word] = ()  # DEVICE and FROM
+    read_options: Sequence[Word] = ()  # The DEVICE and FROM options of SESSION.GET.
     has_device_cookie = False
-    guest_cookie: str | None = None  # until a login or logout
-    wait_headers: list[tuple[str, str]] | None = None  # while the browser's refresh is pending
-    # What it needs for the response.
-    refused: str | None = None  # the cookie's token, if it is bound to another device
-    is_guest = _was_guest = False  # whether the token belongs in the guest cookie
+    guest_cookie: str | None = None  # The guest cookie's value, until a login or logout.
+    # The headers to send while the browser's refresh of its device cookie is pending.
+    wait_headers: list[tuple[str, str]] | None = None
+    # What a DeviceCheck needs to build the response.
+    refused: str | None = None  # The cookie's token, if it is bound to another device.
+    is_guest = _was_guest = False  # Whether the token belongs in the guest cookie.
     has_logged_in = voids_device_cookie = False
 
     def __init__(self, store: Store, lifetime: Callable[[Data], Lifetime], *,
@@ -61,7 +64,7 @@ class RequestSession(Record):
         self._origin = origin
 
     def drop(self) -> None:
-        """Goes on without the session, which this request has ended."""
+        """Detaches from the session after this request has ended it."""
         self.detach(ENDED)
         self.voids_device_cookie = True
         self._end_guest()
@@ -84,7 +87,7 @@ class RequestSession(Record):
                                     "cannot be sent on a WebSocket or after the response's headers")
 
     def end_headers(self) -> None:
-        """A stream may go on for long, and like a socket it has only the token of its start."""
+        """Records that the headers are sent. A stream then keeps its token, as a socket does."""
         self.can_send_cookie = False
         if self.token and not self.hold:
             self.hold = Hold(self.store, self.token)
@@ -104,7 +107,7 @@ class RequestSession(Record):
             if self.is_guest:
                 checks = "DEVICE", ""
             elif token == self.token or (self.hold and self.hold.follows(token)):
-                checks = ()  # a device cookie expires, so it counts only until the admission
+                checks = ()  # Check the device cookie only on the first read, because it expires.
             elif presented and not checks:
                 checks = yield from presented.checks(token)
             words = (token, "BRIEF") if touch else (token, "BRIEF", "NOTOUCH")
@@ -112,14 +115,17 @@ class RequestSession(Record):
                 reply = yield from (self.hold.read(token, *checks) if self.hold else send(
                     "SESSION.GET", *words, *checks, "NS", self.store.namespace, resend=False))
                 if self.is_guest:
-                    reply = reply if reply and not reply[0] else None  # never a user's session
+                    # A guest cookie must never open a logged-in session.
+                    reply = reply if reply and not reply[0] else None
                 elif reply is None and self._switch and not (self.hold and self.hold.is_replaced):
                     reply = yield from Migration(self, self._switch, token).run(checks)
             except WrongDevice:
                 reply = None
                 if checks is self.read_options:
                     self.refused, self.voids_device_cookie = token, True
-            if cookie != self.token:  # a reload must not hide that the browser lacks the token
+            # A reload with a new token must not make it look as if the browser already had that
+            # token.
+            if cookie != self.token:
                 self._cookie = cookie
             self.detach()
             if reply is not None and (data := (yield from self._accept(token, reply))) is not None:
@@ -146,18 +152,18 @@ class RequestSession(Record):
                 self._cookie = None
 
     def read_before_end(self) -> Plan[None]:
-        """Before this request revokes its session: a login that follows copies the data, and must
-        not bring back what others have changed since the read."""
+        """Rereads the session before this request revokes it. A later login copies the data, and
+        must not undo concurrent changes."""
         if self.token and self.can_send_cookie and (
                 fields := (yield from self._peek(self.token))) is not None:
             self._final = self.token, fields
 
     def commit(self, data: Data, *, force: bool = False,
                unassigned: Iterable[str] = ()) -> Plan[None]:
-        """Sends what has changed; with `force` it writes in any case. Data that name another user
-        or have lost theirs are a login or a logout. Raises NoSession if the session or its login
-        has ended meanwhile. A change within the value of an `unassigned` key gives way to another
-        request's change of that key: some libraries change a value whenever they read it."""
+        """Saves the changes; with `force` it always writes. A changed or removed user in the data
+        is a login or logout. Raises NoSession if the session or its login has ended. An in-place
+        change to an `unassigned` key loses to a concurrent change of that key, because some
+        libraries modify a value whenever they read it."""
         user = self.store.user_of(data)
         if user != self._saved.named:
             return (yield from self.login(user, data) if user else self.logout(data))
@@ -170,11 +176,12 @@ class RequestSession(Record):
                                        if key in new.fields and new.fields[key] != old.get(key)])
 
     def login(self, user: str, data: Data) -> Plan[None]:
-        """Replaces the token, without a grace. A refusal, such as SessionLimit, changes nothing."""
+        """Logs in under a new token, with no grace period. A rejected login changes nothing."""
         new = self._snapshot(data)
         try:
             yield from self._login(user, new)
-        except SessionLimit:  # the session of a lost key must not lock its owner out
+        except SessionLimit:
+            # A bound session whose device key was lost must not lock its owner out.
             if not (token := self.refused):
                 raise
             head = yield from self.store.on("GET", token, "NOTOUCH", "NODATA")
@@ -186,7 +193,7 @@ class RequestSession(Record):
             presented.admitted[self.token] = user
 
     def undo_login(self, keep: Data | None) -> Plan[None]:
-        """As `logout`, but a guest remains one, and its refused session stays."""
+        """Undoes a login. Unlike `logout`, it keeps the guest status and any refused session."""
         was_guest, self.refused = self.is_guest or self._was_guest, None
         yield from self.logout(keep)
         self.is_guest = was_guest
@@ -198,8 +205,8 @@ class RequestSession(Record):
                 # A second login would keep the idle time that the first one has set.
                 policy = yield from send("SESSION.POLICY", self.store.namespace)
                 terms += limits(named(policy)["idle"])
-            # An ended session is replaced, since the password was right. But this may be no
-            # password check, so it must not trade a bound session for an unbound one.
+            # A login replaces an ended session, since the password was right. But it may come
+            # without a password check, so it must not replace a bound session with an unbound one.
             with contextlib.suppress(*[] if self.user and self.has_device_cookie else [NoSession]):
                 yield from self._rotate(user, new, {}, "USER", user, *terms, is_login=True)
                 self.has_logged_in = True
@@ -207,12 +214,13 @@ class RequestSession(Record):
         yield from self._create(user, new)
 
     def login_again(self, data: Data) -> Plan[None]:
-        """Logs the session's user in under the same token, and ends the grace of earlier ones.
-        If the token is no longer valid, this is an ordinary login."""
+        """Logs the session's user in under the same token, and ends the grace period of earlier
+        ones. If the token is no longer valid, this is an ordinary login."""
         assert self.token is not None
         with contextlib.suppress(NoSession, Revoked, UserMismatch, VersionConflict):
             if self._replaced:
-                # Any later AUTHAT ends the grace. `fit` needs it to stay near the start of ABS.
+                # Any later AUTHAT ends the grace period. Add just 1 ms, because `fit` measures the
+                # absolute timeout from it.
                 auth_at = (yield from self._read("NODATA"))["auth_at"] + 1
                 yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "XX",
                                 "AUTHAT", auth_at)
@@ -242,7 +250,7 @@ class RequestSession(Record):
             how += self._idle(self.user, new.lifetime)
             yield from self._rotate(self.user, new, notes, *how)
         except NoSession:
-            if grace:  # this succeeds only if another request has renewed the token first
+            if grace:  # A plain save succeeds only if another request renewed the token first.
                 return (yield from self._set(new))
             if self.user or is_login:
                 raise
@@ -253,13 +261,14 @@ class RequestSession(Record):
             yield from self._fit()
 
     def logout(self, keep: Data | None = None) -> Plan[None]:
-        """Ends the session. With `keep`, it goes on anonymously with these data; NoSession then
-        tells that it has ended as a whole."""
+        """Ends the session. With `keep`, it continues anonymously with those data, and NoSession
+        means that the whole session has ended."""
         self.require_store()
-        for token in filter(None, (self._stale, self.refused)):  # they get nobody in, but log out
+        # Replaced and refused tokens grant no access, but they can log out.
+        for token in filter(None, (self._stale, self.refused)):
             yield from self.destroy(token)
         self.refused = None
-        if self.hold and not self.token:  # a reload may have failed to reach the session
+        if self.hold and not self.token:  # A reload may have failed to reach the session.
             yield from self.hold.revoke()
         self.guest_cookie = None
         if keep is None or self.is_guest:
@@ -272,15 +281,17 @@ class RequestSession(Record):
             words = limits(new.lifetime, LONGEST_S) + self._changes(new, {})
             try:
                 version = yield from self._on("SET", "LOGOUT", *words)
-            except VersionConflict as logged_out:  # by another request, or by a first attempt
+            except VersionConflict as logged_out:
+                # Another request, or an earlier attempt, has already logged out.
                 version = yield from self._on("SET", "IFVER", logged_out.version, *words)
-            except NoSession:  # only DESTROY reaches a session from a token without a grace
+            except NoSession:  # Only DESTROY accepts a replaced token that has no grace period.
                 yield from self.destroy(self.token)
                 raise
             self.voids_device_cookie = True
             if self.state is LOGGED_IN:
                 self.state = ANONYMOUS
-            with contextlib.suppress(NoSession):  # the logout has ended a superseded token
+            # A logout invalidates a superseded token, so further writes may fail.
+            with contextlib.suppress(NoSession):
                 yield from self._wrote(self.token, "", new, version)
                 if isinstance(new.lifetime, datetime):
                     yield from self._fit()
@@ -306,8 +317,9 @@ class RequestSession(Record):
         self._forget_old(old)
 
     def _create(self, user: str, new: Snapshot) -> Plan[None]:
-        """Makes a session in place of the present one, which stays if that is refused."""
-        if self.refused and not user and not self.can_send_cookie:  # a socket drops its changes
+        """Replaces the current session with a new one. If that fails, the current one stays."""
+        # A socket that failed the device check drops its changes.
+        if self.refused and not user and not self.can_send_cookie:
             return
         old, namespace = self.token, self.store.namespace
         origin, owner, loaded = self._origin or (old, self.user, self._saved.fields)
@@ -336,7 +348,7 @@ class RequestSession(Record):
             yield from self._fit()
 
     def _dated(self, user: str, login: Callable[..., Plan[Any]]) -> Plan[Any]:
-        """Tells the server since when a revocation refuses this login."""
+        """Sends a login with its start time, so that the server can reject it if revoked since."""
         if self.auth_at is not None:
             return login("AUTHAT", self.auth_at)
         return self.store.with_age(login, self.context.age(self.store.namespace, user))
@@ -345,7 +357,7 @@ class RequestSession(Record):
         """Runs a command that stores a new token."""
         self.require_cookie()
         earlier = self.state, self._unconfirmed
-        if token:  # the state stays if the task is cancelled
+        if token:  # Set UNKNOWN first, so that it remains if the task is cancelled.
             self.state, self._unconfirmed = UNKNOWN, token
         try:
             reply = yield from command
@@ -354,14 +366,15 @@ class RequestSession(Record):
                 self.state, self._unconfirmed = earlier
             raise
         finally:
-            if user and self.state is UNKNOWN:  # the guest cookie would not open this session
+            # The login may have succeeded, and a guest cookie cannot open a user's session.
+            if user and self.state is UNKNOWN:
                 self._was_guest |= self.is_guest
                 self._end_guest()
         self.state, self._unconfirmed, self._reserved = LOGGED_IN if user else ANONYMOUS, None, {}
         return reply
 
     def _peek(self, token: str) -> Plan[Fields | None]:
-        """The fields, if the token still has this user and the server answers."""
+        """Reads a token's fields. Returns None if its user has changed or the read fails."""
         with contextlib.suppress(*CLIENT_ERRORS):
             if (reply := (yield from Hold(self.store).read(token))) and text(reply[0]) == self.user:
                 return named(reply[2:])

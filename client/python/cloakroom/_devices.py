@@ -1,4 +1,4 @@
-"""The calls for a page of devices, as methods of a framework's session object."""
+"""The methods that list and end a user's devices, for a framework's session object."""
 
 import dataclasses
 from collections.abc import Collection, Mapping
@@ -23,11 +23,11 @@ def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
 
 
 class DeviceCalls:
-    """An anonymous session has no devices."""
+    """The device methods of a session. An anonymous session has no devices."""
 
     _room: Cloakroom | AsyncCloakroom
     _core: RequestSession
-    _cookie: str | None  # as the request has brought it
+    _cookie: str | None  # The session cookie that came with the request.
     _device: DeviceCheck | None = None
 
     @property
@@ -44,7 +44,7 @@ class DeviceCalls:
         return self._core
 
     def _logged_in(self) -> Plan[RequestSession]:
-        """First stores a login that the application has made by setting the user's key."""
+        """Returns the session, after saving any login made by setting the user's key."""
         raise NotImplementedError
 
     def _identified(self) -> Plan[RequestSession]:
@@ -64,7 +64,7 @@ class DeviceCalls:
             self._core.context.restarts += ((monotonic(), user),)
 
     def _audit(self) -> Audit | None:
-        """What else the framework asks of a watched session."""
+        """Returns the framework's extra check for watched sessions, if any."""
         return None
 
     def _users_data(self) -> Data | None:
@@ -77,7 +77,7 @@ class DeviceCalls:
 
     @call
     def devices(self) -> Plan[list[Device]]:
-        """The sessions of the user; this one is `current`."""
+        """Lists the user's sessions, and marks this one as `current`."""
         own = yield from self._identified()
         if not own.user:
             return []
@@ -111,11 +111,12 @@ class DeviceCalls:
 
     @call
     def end_all_devices(self) -> Plan[int]:
-        """Logs out everywhere, also here, and returns on how many devices."""
+        """Logs the user out everywhere, including here. Returns the number of ended sessions."""
         own = yield from self._logged_in()
         own.require_store()
         user = own.user
-        if not user and own.hold and (yield from own.hold.is_live()):  # but out of reach
+        # The login may be live although the socket's token no longer opens it.
+        if not user and own.hold and (yield from own.hold.is_live()):
             user = own.hold.user
         if not user:
             return 0
@@ -126,20 +127,20 @@ class DeviceCalls:
     @call
     def update_all_devices(self, set: Mapping[str, Any] | None = None,
                            remove: Collection[str] = ()) -> Plan[int]:
-        """Sets and removes keys in all sessions of the user, also here. Returns in how many."""
+        """Sets and removes keys in all of the user's sessions. Returns the session count."""
         own = yield from self._logged_in()
         own.require_store()
         if not own.user and own.hold and (yield from own.hold.is_live()):
             raise NoSession("NOSESSION the socket's id no longer reaches the session")
         if not own.user:
             return 0
-        note_session(self)  # another thread may have opened it
+        note_session(self)  # Register the session, since another thread may have opened it.
         return (yield from Update(self._room, self._plans.devices, self._room._rules, own.user,
                                   set or {}, remove).run())
 
     @call
     def ended_devices(self) -> Plan[list[Ended]]:
-        """The user's sessions that have ended, the newest first."""
+        """The user's sessions that have ended, newest first."""
         own = yield from self._logged_in()
         return (yield from self._plans.ended_devices(own.user)) if own.user else []
 

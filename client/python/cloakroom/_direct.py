@@ -10,7 +10,8 @@ import redis
 from ._clock import Age
 from ._redis_py import is_write
 
-_POOL_ARGUMENTS = () if redis.VERSION >= (5, 3) else ("SESSION",)  # older ones need a name
+# Before redis-py 5.3, `get_connection` needs a command name.
+_POOL_ARGUMENTS = () if redis.VERSION >= (5, 3) else ("SESSION",)
 _REDIS_PY = vars(redis.client)
 
 
@@ -24,14 +25,14 @@ def is_plain(client: Any) -> bool:
 
 
 def execute(pool: Any, command: Sequence[Any]) -> Any:
-    """Strings go out as UTF-8 and come back as bytes. Writes ignore the client's `retry`."""
+    """Sends a command as UTF-8, and returns raw bytes. Writes ignore the client's `retry`."""
     def attempt() -> Any:
         try:
             connection.send_packed_command([b"".join(request)])
             return connection.read_response(disable_decoding=True)
         except redis.ResponseError:
             raise
-        except BaseException:  # the reply may still come, and must not reach the next caller
+        except BaseException:  # The reply may still come, and must not reach the next caller.
             connection.disconnect()
             raise
 

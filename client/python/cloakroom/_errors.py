@@ -1,11 +1,12 @@
-"""The errors of Cloakroom and its session stores. All others stay the Redis client's."""
+"""The errors of Cloakroom and its session stores. The Redis client raises all others."""
 
 import logging
 import re
 from collections.abc import Iterable
 
 _TOKEN_LENGTH_MIN = 16
-# All supported versions of the server have these. The second form comes from a RedisCluster.
+# The commands that every supported server version has. The pattern below matches the "unknown
+# command" errors of both Redis and RedisCluster.
 _BASIC = (r"(?:SESSION\.(?:ANON|CREATE|DESTROY|ENDED|GET|INCR|LIST|POLICY|PUT|REVOKE|ROTATE|SET"
           r"|WHY)|ID\.(?:BLOCK|NEXT|UUID)|(?:USER|FRIEND)\.(?:ADD|CHECK|CLEAR|CREATE|DELETE|FIND"
           r"|GET|LIST|REMOVE|REPAIR|SCAN|SET)|FRIEND\.COUNT)")
@@ -13,7 +14,7 @@ _NOT_CLOAKROOM = re.compile(rf"(?i)unknown command .({_BASIC})\b|({_BASIC}) comm
 
 
 def log() -> logging.Logger:
-    """A logger made at import would be disabled by the application's `dictConfig`."""
+    """Gets the logger lazily, because `dictConfig` disables loggers created at import."""
     return logging.getLogger("cloakroom")
 
 
@@ -32,7 +33,8 @@ def reword(error: BaseException | None, arguments: Iterable[object]) -> None:
         if found := _NOT_CLOAKROOM.search(text):
             return (f"This is not a Cloakroom server: it does not know {found[1] or found[2]}. "
                     "Point the client at cloakroom-server, not at Redis or Valkey.")
-        text = text.partition(", with args beginning with")[0]  # it may quote a part of a token
+        # Drop the quoted arguments, which may include part of a token.
+        text = text.partition(", with args beginning with")[0]
         for secret in secrets:
             text = text.replace(secret, "(redacted)")
         return text
@@ -56,7 +58,7 @@ class NoSession(Error):
 
 
 class Replaced(NoSession):
-    """The session has another token by now."""
+    """The session's token has been replaced by a newer one."""
 
     @property
     def seconds_ago(self) -> float:
@@ -74,7 +76,8 @@ class RefreshPending(Error):
     def __init__(self, message: str = "the browser could not refresh its device cookie", *,
                  headers: Iterable[tuple[str, str]] = ()) -> None:
         super().__init__(message)
-        self._headers = list(headers)  # the error's response needs them, or the wait never ends
+        # The error response must include these headers, which limit the wait for a refresh.
+        self._headers = list(headers)
 
 
 class SessionLimit(Error):
@@ -130,7 +133,7 @@ class TooBig(Error):
 
 
 class Quota(Error):
-    """The namespace has no room."""
+    """The namespace has reached its quota."""
 
 
 class Partial(Error):
@@ -142,7 +145,7 @@ class CookieNotSendable(RuntimeError):
     is unchanged."""
 
 
-NoCookie = CookieNotSendable  # the name in the manual, and in the packages of other languages
+NoCookie = CookieNotSendable  # The alias that the manual and the other languages use.
 
 BY_CODE: dict[str, type[Error]] = {
     "NOSESSION": NoSession, "SESSLIMIT": SessionLimit, "VERCONFLICT": VersionConflict,

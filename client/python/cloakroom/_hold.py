@@ -16,11 +16,12 @@ _COOKIE_IN_TRANSIT_S = 30
 class Hold:
     def __init__(self, store: Store, token: str | None = None) -> None:
         self._store = store
-        self.token = token  # once it has opened the session
-        self.user = self.handle = ""  # by which a logout reaches a login after any renewal
-        self.is_unnamed_login = False  # the data have a login that the server does not know of
-        self.is_replaced = False  # whether the session had another token at the last read
-        self.awaits_cookie = False  # whether the handshake was sent before a new cookie arrived
+        self.token = token  # The socket's token, set once it has opened the session.
+        self.user = self.handle = ""  # The user and handle let a logout work after any renewal.
+        # Whether the data hold a login that the server does not know about.
+        self.is_unnamed_login = False
+        self.is_replaced = False  # Whether the session had another token at the last read.
+        self.awaits_cookie = False  # Whether the handshake was sent before a new cookie arrived.
 
     @property
     def is_out_of_reach(self) -> bool:
@@ -31,13 +32,14 @@ class Hold:
         return token == self.token
 
     def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
-        """As `Store.on`. A watched stream may still rotate its token before the headers."""
+        """Sends a command with FOLLOW, except for ROTATE: a watched stream may still rotate its
+        token before the headers are sent."""
         if command == "ROTATE":
             return self._store.on(command, token, *words, resend=resend)
         return self._store.for_socket("FOLLOW", command, token, *words, resend=resend)
 
     def read(self, token: str, *words: Word) -> Plan[Any]:
-        """Replies as GET BRIEF does, and does not extend the session."""
+        """Reads the session without extending it. The reply has the format of GET BRIEF."""
         option, self.is_replaced = "FOLLOW" if self.follows(token) else "NOREUSE", False
         try:
             reply = yield from self._store.for_socket(option, "GET", token, "NOTOUCH", *words,
@@ -54,13 +56,13 @@ class Hold:
                 *(itertools.chain(*fields.items()) if isinstance(fields, dict) else fields)]
 
     def describe(self, token: str) -> Plan[dict[str, Any]]:
-        """The session's head with its mark, or nothing if it has ended. Raises Replaced."""
+        """Returns the session's metadata, which is empty if it has ended. May raise Replaced."""
         reply = yield from self.on("GET", token, "NODATA", "NOTOUCH", "MARK")
         self.token = token
         return {} if reply is None else self._note(reply)
 
     def identify(self) -> Plan[None]:
-        """Finds out the handle, which a request has not read before its headers."""
+        """Fetches the session's handle, which an ordinary request does not read."""
         if self.token and not self.handle:
             with contextlib.suppress(Replaced):
                 yield from self.describe(self.token)
@@ -71,7 +73,7 @@ class Hold:
         self.is_unnamed_login = False
 
     def revoke(self) -> Plan[None]:
-        """Raises NoSession if an anonymous socket cannot reach its browser's login."""
+        """Logs out by handle. Raises NoSession if an anonymous socket cannot reach the login."""
         if self.user:
             words: list[Word] = ["SESSION.REVOKE", self._store.namespace, self.user,
                                  "HANDLE", 1, self.handle]
@@ -80,7 +82,7 @@ class Hold:
             raise NoSession("NOSESSION the socket's id no longer reaches the session")
 
     def may_live_on(self) -> Plan[bool]:
-        """After a write has failed: whether it was lost, and not merely too late."""
+        """Whether the session may still be live after a failed write, which is then lost data."""
         if self.is_unnamed_login or self.is_replaced or (yield from self.is_live()):
             return True
         try:
@@ -103,7 +105,7 @@ class Hold:
                  "EXCEPTHANDLE", self.handle, resend=False), if_token_is_valid())
 
     def is_live(self) -> Plan[bool]:
-        """Whether the login lasts, even if the token no longer reaches it."""
+        """Whether the user is still logged in, even if the token no longer opens the session."""
         return bool(self.token and self.user and (yield from send(
             "SESSION.CHECK", self._store.namespace, "USERS", 1, self.user, self.handle))[0])
 

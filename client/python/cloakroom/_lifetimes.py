@@ -12,14 +12,15 @@ from ._errors import log
 from ._store import Store
 from ._wire import Plan, Word, option
 
-Lifetime = int | datetime | None  # seconds, a fixed end, or what the policy says
+Lifetime = int | datetime | None  # Seconds, a fixed expiry time, or None for the policy's default.
 
-LONGEST_S = 315_360_000  # the server takes no longer lifetime
-SLACK_S = 120  # by which deadlines may differ because of clocks and the policy's quantum
+LONGEST_S = 315_360_000  # The longest lifetime that the server accepts.
+SLACK_S = 120  # The tolerance for expiry times, due to clock skew and the policy's quantum.
 
 
 def time_left(lifetime: Lifetime) -> float:
-    if isinstance(lifetime, datetime):  # by the clock that has made it, which a test may replace
+    # Use `datetime.now`, which produced the expiry time and which a test may have mocked.
+    if isinstance(lifetime, datetime):
         return lifetime.timestamp() - datetime.now(lifetime.tzinfo).timestamp()
     return math.inf if lifetime is None else lifetime
 
@@ -38,13 +39,14 @@ def limits(lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
 
 def fit(store: Store, lifetime: Lifetime, read: Callable[[str], Plan[Data]],
         write: Callable[[str, str, int], Plan[Any]]) -> Plan[None]:
-    """Moves a session's absolute end to that of a fixed lifetime, or far enough for the cookie."""
+    """Sets the absolute timeout to a fixed expiry time, or extends it to cover the cookie."""
     now, left = time.time(), min(time_left(lifetime), LONGEST_S - SLACK_S)
     if lifetime is None or left <= 0:
         return
     known, is_fixed = (yield from read("NODATA")), isinstance(lifetime, datetime)
-    if not known["seen"] / 1000 - 1 < now < known["deadline"] / 1000:  # the clocks disagree
-        if is_fixed:  # a new timeout sets `seen` to the server's time
+    # The local clock disagrees with the server's.
+    if not known["seen"] / 1000 - 1 < now < known["deadline"] / 1000:
+        if is_fixed:  # Setting the idle timeout updates `seen` to the server's time.
             yield from write("SET", "IDLE", math.ceil(left) + 2)
             known = yield from read("NODATA")
         now = known["seen"] / 1000

@@ -12,11 +12,11 @@ from ._state import EITHER
 from ._store import send
 from ._wire import Plan, paired
 
-MARK = "cloakroom.moved."  # begins the plain keys
+MARK = "cloakroom.moved."  # The prefix of the markers' plain keys.
 
 
 def _id(namespace: str, cookie: str) -> str:
-    """Cookies are split at EITHER, so none can open a marker or log it out."""
+    """Returns a marker's id. It contains the cookie separator, so no cookie can open or end it."""
     name = f"{namespace} {cookie}".encode("utf-8", "surrogateescape")
     return MARK + EITHER + hashlib.sha256(name).hexdigest()
 
@@ -27,13 +27,13 @@ def read(namespace: str, cookie: str) -> Plan[set[str]]:
 
 
 def add(namespace: str, cookie: str, seconds: int, members: Collection[str] = ("1",)) -> Plan[bool]:
-    """Returns whether the server has taken the marker."""
+    """Stores a migration marker, and returns whether the server accepted it."""
     id, fields = _id(namespace, cookie), paired("FIELDS", dict.fromkeys(members, 1))
     try:
         if not (yield from send("SESSION.PUT", namespace, id, "", "NX",
                                 *limits(seconds, LONGEST_S), *fields)):
             yield from send("SESSION.SET", id, *fields, "NS", namespace)
     except (NoSession, Quota, TooBig) as error:
-        warn("A migration's marker cannot be stored", error)
+        warn("Cannot store the marker of a migrated session", error)
         return False
     return True

@@ -31,8 +31,8 @@ def _address(node: str) -> tuple[str, int]:
 
 def any_node(nodes: Sequence[str], *, connection_class: Any = redis.Connection,
              **options: Any) -> Any:
-    """A `redis.Redis` whose connections go to those of `nodes` that answer, in turn. It sends no
-    write twice. `options` are those of `redis.ConnectionPool`."""
+    """Returns a `redis.Redis` that connects to the reachable `nodes` in turn. It never resends a
+    write. `options` are passed to `redis.ConnectionPool`."""
     if not nodes or isinstance(nodes, str):
         raise ValueError(f"any_node takes a list of addresses, not {nodes!r}")
     addresses = collections.deque(map(_address, nodes))

@@ -1,4 +1,4 @@
-"""Clients with the settings of the application's, and with connections of their own."""
+"""Copies of the application's client, with the same settings and separate connections."""
 
 import asyncio
 import contextlib
@@ -15,7 +15,7 @@ _loops: "weakref.WeakKeyDictionary[Any, tuple[object, dict[object, tuple[Any, ob
 
 
 def copy_client(client: Any, **options: Any) -> Any:
-    """For a cluster, it connects to any one node."""
+    """Copies a client with a new connection pool. A cluster client's copy uses one random node."""
     library, model = library_of(client), client
     is_asyncio = inspect.iscoroutinefunction(client.execute_command)
     module = importlib.import_module(f"{library.__name__}.asyncio") if is_asyncio else library

@@ -17,14 +17,14 @@ from ._wire import Plan, Word
 
 
 class Contents(NamedTuple):
-    """What the application can have read of a request."""
+    """The parts of a request that the application may have read."""
 
     headers: Sequence[tuple[str, str]]
-    values: Sequence[str]  # the path, the query, and the parsed cookies and form
-    body: bytes | None  # None if it is hidden from the store, as a socket's messages are
+    values: Sequence[str]  # The path, the query, and the parsed cookies and form.
+    body: bytes | None  # None if the store cannot see the body, as with a socket's messages.
 
     def has(self, token: str) -> bool | None:
-        """None if the store cannot tell."""
+        """Whether the request contains the token, or None if the store cannot tell."""
         body = _readable(self.body)
         if any(token in _unescaped(each) for each in (*self._headers(), *self.values, body or "")):
             return True
@@ -38,7 +38,7 @@ class Contents(NamedTuple):
     def _headers(self) -> Iterator[str]:
         for _, value in self.headers:
             yield value
-            with contextlib.suppress(ValueError, IndexError):  # as in Basic credentials
+            with contextlib.suppress(ValueError, IndexError):  # Also try base64, as in Basic auth.
                 yield base64.urlsafe_b64decode(value.split()[-1] + "==").decode("latin-1")
 
 
@@ -52,7 +52,7 @@ def _readable(body: bytes | None) -> str | None:
 
 
 def _unescaped(value: str) -> str:
-    """Without the escapes of URLs and of JSON, which may be nested."""
+    """Decodes URL and JSON escapes, which may be nested."""
     value = urllib.parse.unquote(urllib.parse.unquote(value))
     return re.sub(r"(?<!\\)\\+u([0-9a-fA-F]{4})", lambda found: chr(int(found[1], 16)), value)
 
@@ -63,7 +63,7 @@ def _is_subsequence(token: str, value: str) -> bool:
 
 
 class PresentedTokens:
-    """Applies to the current request until `close`.
+    """Checks the tokens that the current request presents, until `close` is called.
 
     checks  the request's options for SESSION.GET
     """
@@ -72,7 +72,7 @@ class PresentedTokens:
                  contents: Callable[[], Contents]) -> None:
         self._namespace, self._checks = namespace, checks
         self._contents: Callable[[], Contents] | None = contents
-        self.admitted: dict[str, str] = {}  # the user of each token that has passed the check
+        self.admitted: dict[str, str] = {}  # The user of each token that has passed the check.
         _current.set((self, *(each for each in _current.get()
                               if each._contents and each._namespace != namespace)))
 

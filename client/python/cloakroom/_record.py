@@ -15,11 +15,11 @@ from ._state import ANONYMOUS, LOGGED_IN, NEW, REPLACED, SUPERSEDED, Snapshot, S
 from ._store import Store, send
 from ._wire import Plan, Word, listed, paired
 
-_NOTHING = Snapshot({}, {}, "", 0)  # shared by all requests without a token, and never changed
+_NOTHING = Snapshot({}, {}, "", 0)  # The read-only snapshot of all requests without a token.
 
 
 class Record:
-    """The framework owns the data, and passes them to each operation.
+    """One request's view of a stored session. The framework owns the data, and passes them in.
 
     lifetime       gives the lifetime of a session with these data
     reads_prolong  if False, the lifetime counts from the last write
@@ -30,23 +30,25 @@ class Record:
         self.store = store
         self.meta: Mapping[str, str] = {}
         self.can_send_cookie = True
-        self.hold: Hold | None = None  # for a socket, a watched stream, or after the headers
+        # Set for sockets and watched streams, and after the headers are sent.
+        self.hold: Hold | None = None
         self._lifetime_of, self._reads_prolong = lifetime, reads_prolong
         self.detach()
 
     def detach(self, state: State = NEW) -> None:
-        """Goes on without a session. The stored one stays as it is."""
+        """Detaches from the stored session, and leaves it unchanged."""
         self.state = state
         self.token: str | None = None
         self.user = ""
-        self.valid_until: float | None = None  # as in the field VALID_UNTIL
-        self._unconfirmed: str | None = None  # the new token, in the state UNKNOWN
-        self._stale: str | None = None  # the cookie's token, if it was replaced before the read
-        self._reserved: dict[str, str] = {}  # the next token, by its user
+        self.valid_until: float | None = None  # The expiry time from the VALID_UNTIL field.
+        self._unconfirmed: str | None = None  # The new token of a command whose reply was lost.
+        self._stale: str | None = None  # The cookie's token, if it was replaced before the read.
+        self._reserved: dict[str, str] = {}  # The next token to issue for each user.
         self._version = 0
         self._replaced: list[bytes] = []
         self._saved = _NOTHING
-        self._origin: tuple[str | None, str, Fields] | None = None  # token, user and fields
+        # The token, user and fields of the session that is being copied.
+        self._origin: tuple[str | None, str, Fields] | None = None
 
     def stored(self) -> Data:
         return self.store.data(self._saved.fields, self.user)
@@ -76,10 +78,11 @@ class Record:
         return self.store.user_of(data) not in ("", self._saved.named)
 
     def increment(self, key: str, by: int) -> Plan[int]:
-        """Follows a commit, which stores no session for a socket of the wrong device."""
+        """Adds to an integer after a commit. A socket on the wrong device has no stored session."""
         if self.token is None:
             return by
-        if self.user and not self._reads_prolong:  # INCR cannot move VALID_UNTIL
+        # Save first, because INCR cannot extend VALID_UNTIL.
+        if self.user and not self._reads_prolong:
             yield from self._set(self._saved)
         value: int = yield from self._on("INCR", key, by, resend=False)
         self._saved.fields[key] = self.store.codec.encode(value)
@@ -96,7 +99,7 @@ class Record:
         return fit(self.store, self._saved.lifetime, self._read, self._write)
 
     def _accept(self, token: str, reply: Any) -> Plan[Data | None]:
-        """Takes the session from a brief GET, unless its notes say that the token is invalid."""
+        """Loads a GET BRIEF reply, unless its hidden fields show that the token is invalid."""
         user, version, fields = text(reply[0]), reply[1], named(reply[2:])
         replaced = fields.pop(REPLACED, b"").split()
         if replaced and digest(token) in replaced and not (self.hold and self.hold.follows(token)):
@@ -108,7 +111,7 @@ class Record:
         if self._reads_prolong or noted_at is None:
             end = end_of(lifetime)
         elif noted_at != version:
-            # SESSION.UPDATE must not extend a session, but it reaches no anonymous one.
+            # SESSION.UPDATE must not extend a session. It never changes anonymous ones.
             is_outdated = not user or isinstance(lifetime, datetime) or (
                 end <= _clock.now() and isinstance(noted_at, float)
                 and (yield from self._was_saved_since(token, fields[VALID_UNTIL], lifetime)))
@@ -138,7 +141,8 @@ class Record:
             return False
         if not (found := named(reply or ())):
             return False
-        if named(found["fields"]).get(VALID_UNTIL) != note:  # by a concurrent request
+        # A concurrent request has saved the session.
+        if named(found["fields"]).get(VALID_UNTIL) != note:
             return True
         if not found["seen"] + timeout(lifetime) * 1000 == found["deadline"] < found["abs"]:
             return False
@@ -146,7 +150,8 @@ class Record:
         return text(policy["preset"]) == "none" or timeout(lifetime) < int(policy["idle"])
 
     def _idle(self, user: str, lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
-        """Where VALID_UNTIL ends a login, adds a second for `_was_saved_since`."""
+        """Builds the timeout options. If VALID_UNTIL governs a login, adds one second, by which
+        `_was_saved_since` detects other workers' saves."""
         if user and not self._reads_prolong and isinstance(lifetime, int):
             lifetime += 1
         return limits(lifetime, absolute)
@@ -203,22 +208,24 @@ class Record:
                 self._version = conflict.version
 
     def _wrote(self, token: str, user: str, new: Snapshot, version: int) -> Plan[None]:
-        """Takes note of a successful write, and corrects VALID_UNTIL if another came between."""
+        """Records a successful write, and corrects VALID_UNTIL after a concurrent one."""
         expected = self._version + 1
         self.token, self.user, self._version, self._saved = token, user, version, new
         self.valid_until = None if self._reads_prolong else end_of(new.lifetime)
         if version != expected and (note := self._valid_until(new.lifetime, version + 1)):
-            with contextlib.suppress(VersionConflict):  # the last writer corrects it
+            # On a conflict, the last writer corrects VALID_UNTIL.
+            with contextlib.suppress(VersionConflict):
                 self._version = yield from self._on("SET", "IFVER", version,
                                                     *paired("FIELDS", note))
 
     def _valid_until(self, lifetime: Lifetime, version: int) -> Fields:
-        """Workers of 0.3.0 and 0.4.0 heed the end only at this version. They write the version as
-        an integer, so a float shows that the timeout is from `_idle`."""
+        """Builds the VALID_UNTIL field. Workers of 0.3.0 and 0.4.0 respect it only at this session
+        version. They write the version as an integer, so a float shows that `_idle` set the
+        timeout."""
         if self._reads_prolong:
             return {}
         end, codec = end_of(lifetime), self.store.codec
-        if codec.loads_array:  # JSON, which a serializer takes many times as long to write
+        if codec.loads_array:  # Formatting the JSON by hand is many times faster.
             return {VALID_UNTIL: b"[%.3f,%d.0]" % (end, version)}
         return {VALID_UNTIL: codec.encode([round(end, 3), float(version)])}
 
@@ -229,7 +236,7 @@ class Record:
         return listed("DEL", old.keys() - new.fields.keys()) + paired("FIELDS", changed)
 
     def _terms(self, user: str, lifetime: Lifetime) -> list[Word]:
-        """Lifetimes and meta at the beginning. Only a login has the policy's absolute end."""
+        """Builds the initial timeouts and metadata. Only logins get the policy's absolute limit."""
         end = timeout(lifetime) if isinstance(lifetime, datetime) else None if user else LONGEST_S
         return [*self._idle(user, lifetime, end), *paired("META", self.meta)]
 
@@ -243,7 +250,7 @@ class Record:
         return named(reply)
 
     def _write(self, command: str, *words: Word) -> Plan[Any]:
-        """After a LOGOUT, the server takes only writes that prove to have read it."""
+        """Sends a write. After a logout, the server requires IFVER as proof of a later read."""
         try:
             return (yield from self._on(command, *words))
         except VersionConflict:

@@ -49,11 +49,12 @@ class _SentOnce(str):
     """A command name that raises Resent when it is encoded a second time. redis-py cannot turn
     retries off for one command, but each of its clients encodes the name for each attempt."""
 
-    cluster: object = None  # may send the command again after MOVED, which it counts
+    # A cluster client, which may resend after MOVED and counts those redirects.
+    cluster: object = None
     _redirects: int | None = None
 
     def encode(self, *args: str, **kwargs: str) -> bytes:
-        if args or kwargs:  # as an argument of COMMAND GETKEYS, which a RedisCluster sends first
+        if args or kwargs:  # RedisCluster first encodes the name for COMMAND GETKEYS.
             return super().encode(*args, **kwargs)
         redirects = getattr(self.cluster, "reinitialize_counter", 0)
         if redirects == self._redirects:
@@ -63,17 +64,17 @@ class _SentOnce(str):
 
 
 def is_write(name: str) -> bool:
-    """Whether a command writes to sessions or tables. If it ran twice, it would count twice, or
-    report that it had nothing to do."""
+    """Whether a command changes sessions or tables, so that resending it would be unsafe."""
     return name not in READS and name.startswith(("SESSION.", "USER.", "FRIEND."))
 
 
 def without_retries(name: str, client: object) -> str:
-    """The name under which to send a command, so that no write is resent."""
+    """Wraps the name of a write command, so that the client cannot resend it."""
     if not is_write(upper := name.upper()):
         return name
     once = _SentOnce(name)
-    once.cluster = None if upper.startswith("SESSION.") else client  # nodes forward these
+    # Session commands need no redirects, because nodes forward them.
+    once.cluster = None if upper.startswith("SESSION.") else client
     return once
 
 
@@ -94,7 +95,7 @@ def fix_asyncio_hiredis() -> None:
         try:
             return await original(parser, disable_decoding)
         finally:
-            if parser._reader is raw:  # a disconnect removes it
+            if parser._reader is raw:  # A disconnect removes the parser's reader.
                 parser._reader = reader
 
     parser_class.read_response = read_response

@@ -1,4 +1,4 @@
-"""What calls return, and how it is read from replies of RESP2 and RESP3."""
+"""The result types of the typed calls, and their parsers for RESP2 and RESP3 replies."""
 
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
@@ -7,16 +7,16 @@ from typing import Any, Callable, Generic, Literal, TypeVar, cast
 T = TypeVar("T")
 FriendState = Literal["none", "sent", "received", "friends"]
 
-# Where reads do not prolong a session, this field has its end in unix seconds, and the version of
-# the write that set it. A write by somebody who does not know the field makes it void.
-# A user's meta has the end too, because a socket has no token with which to read a field.
+# If reads do not extend a session, this field holds its expiry time in Unix seconds and the version
+# of the write that set it. A save by a client that does not know the field invalidates it. A
+# login's metadata has the expiry time too, because a socket has no token to read fields with.
 VALID_UNTIL = "_valid_until"
 
 
 @dataclass(frozen=True)
 class Page(Generic[T]):
     items: list[T]
-    cursor: str | None  # for the next call; None after the last page
+    cursor: str | None  # The cursor of the next page, or None after the last page.
 
 
 @dataclass(frozen=True)
@@ -29,7 +29,7 @@ class Session:
 @dataclass(frozen=True)
 class Address:
     address: str
-    seen: datetime  # when the session was last used from there
+    seen: datetime  # When the session was last used from this address.
 
 
 @dataclass(frozen=True)
@@ -40,14 +40,14 @@ class Device:
     created: datetime
     seen: datetime
     deadline: datetime
-    bound: bool = False  # to a key in the device
-    addresses: list[Address] = field(default_factory=list)  # the newest first
+    bound: bool = False  # Whether the session is bound to a key in the device.
+    addresses: list[Address] = field(default_factory=list)  # Recent addresses, newest first.
 
 
 @dataclass(frozen=True)
 class Ended:
-    reason: str  # logout, revoked, blocked, cap, reuse, idle or absolute
-    by: str | None  # the account that has revoked the session
+    reason: str  # One of logout, revoked, blocked, cap, reuse, idle and absolute.
+    by: str | None  # The account that has revoked the session.
     user: str
     handle: str
     meta: dict[str, str]
@@ -63,7 +63,7 @@ class User:
     id: str
     version: int
     fields: dict[str, str]
-    at: int | None  # the `auth_at` for a login; scans have none
+    at: int | None  # The time of the read, to pass to a login as `auth_at`. None in scans.
 
 
 @dataclass(frozen=True)

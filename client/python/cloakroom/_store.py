@@ -21,15 +21,15 @@ from ._wire import PAUSE, Plan, T, Word
 FindUser = str | Callable[[Mapping[str, Any]], object]
 
 _REFUSED_OPTION = re.compile("unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'")
-_ASK_AGAIN_S = 60  # whether an older server has been upgraded
+_ASK_AGAIN_S = 60  # How often to check whether an old server has been upgraded.
 _SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair).decode()
              for pair in itertools.product(string.ascii_letters.encode(), repeat=2)}
 
 
 def new_token(beside: str) -> str:
-    """35 random characters in the slot of `beside`, a user or a token."""
+    """Generates a random 35-character token in the slot of `beside`, a user or a token."""
     slot = key_slot(beside.encode("utf-8", "surrogateescape"))
-    while True:  # CRC16 is linear, so the suffix that a prefix needs can be looked up
+    while True:  # CRC16 is linear, so the suffix that a prefix needs can be looked up.
         prefix = secrets.token_urlsafe(25)[:33]
         if suffix := _SUFFIXES.get(slot ^ key_slot(prefix.encode() + b"\0\0")):
             return prefix + suffix
@@ -51,8 +51,8 @@ def may_have_run(error: Exception) -> bool:
 
 
 def send(*command: Word, resend: bool = True) -> Plan[Any]:
-    """Waits up to a second for a session that is on its way to another shard. With `resend`, the
-    command is sent once more if its reply is lost."""
+    """Sends a command, waiting up to a second if the session is moving to another shard. With
+    `resend`, it retries once after a lost reply."""
     give_up, lost = None, None
     while True:
         try:
@@ -62,12 +62,13 @@ def send(*command: Word, resend: bool = True) -> Plan[Any]:
                 raise
             give_up, lost = None, error
         except CLIENT_ERRORS as error:
-            if "AUTHAGE" in str(error):  # `with_age` repeats the login, also after a lost reply
+            # `with_age` retries without AUTHAGE, even after a lost reply.
+            if "AUTHAGE" in str(error):
                 raise
             again = isinstance(error, TRY_AGAIN) or str(error).startswith("TRYAGAIN")
             give_up = give_up or time.monotonic() + 1
             if not again or time.monotonic() > give_up:
-                raise lost or error  # the first attempt may have run
+                raise lost or error  # Prefer the connection error: the first attempt may have run.
             yield PAUSE
 
 
@@ -76,7 +77,7 @@ class Store:
     namespace: str
     user: FindUser
     codec: Codec
-    warned: bool = False  # that a preset cuts lifetimes
+    warned: bool = False  # Whether the warning about a preset's shorter lifetime was logged.
     lacks_socket_options_until = lacks_age_until = 0.0
 
     def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
@@ -84,7 +85,7 @@ class Store:
 
     def for_socket(self, option: str, command: str, token: str, *words: Word,
                    resend: bool = True) -> Plan[Any]:
-        """As `on`, with NOREUSE or FOLLOW if the server knows them."""
+        """Sends a socket's command with NOREUSE or FOLLOW, if the server supports them."""
         return self.or_on_older_server(self.on(command, token, *words, option, resend=resend),
                                        self.on(command, token, *words, resend=resend))
 
@@ -107,7 +108,8 @@ class Store:
                 if "AUTHAGE" not in str(error):
                     raise
                 self.lacks_age_until = monotonic() + _ASK_AGAIN_S
-        elapsed = age.milliseconds()  # before TIME, so that the result is never too early
+        # Measure the age before TIME, so that AUTHAT is never too early.
+        elapsed = age.milliseconds()
         try:
             seconds, microseconds = map(int, (yield from send("TIME")))
         except ERROR_REPLIES as error:
@@ -123,7 +125,7 @@ class Store:
         return "" if found is None else str(found)
 
     def data(self, fields: Fields, user: str) -> Data:
-        """Decodes the session of `user`, without a key that names somebody else."""
+        """Decodes a session's fields, dropping any key that identifies a different user."""
         data = self.codec.data(fields)
         if self.user_of(data) not in ("", user):
             if not isinstance(self.user, str):
@@ -132,5 +134,5 @@ class Store:
         return data
 
     def storable(self, data: Data) -> Data:
-        """The keys that become fields."""
+        """Returns the part of the session data that is stored."""
         return data

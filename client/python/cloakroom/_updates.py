@@ -21,7 +21,7 @@ from ._wire import Plan, Sender, Word, listed, paired
 _HIDDEN = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL}
 _SIGNS_OF_A_STORE = {*_HIDDEN, "_auth_user_id", "_user_id"}
 _OLD_SERVER = re.compile("unknown command|command doesn't exist|needs version")
-_SESSIONS_MAX = 8  # that one request is known by
+_SESSIONS_MAX = 8  # How many session objects are tracked per request.
 
 
 class Opened(Protocol):
@@ -51,11 +51,11 @@ def request_sessions(user: str) -> list[Opened]:
 
 @dataclass
 class Rules:
-    """What an update must know of a store. The defaults are those of the typed calls."""
+    """The store-specific rules for `update_all_devices`. The defaults suit a plain client."""
 
     store: Store | None = None
-    reserved: Collection[str] = ()  # the framework's keys for the login and the lifetime
-    login_key: str | None = None  # names the user to the application, but not to the store
+    reserved: Collection[str] = ()  # The framework's keys for the login and the lifetime.
+    login_key: str | None = None  # A key that only the application treats as its user.
     reads_prolong: Callable[[], bool] = lambda: True
 
 
@@ -103,14 +103,14 @@ class Update:
             if key in self._values and key in self._remove:
                 raise ValueError(f"update_all_devices cannot both set and remove the key {key!r}")
             if key in (rules.login_key, rules.store and rules.store.user):
-                with contextlib.suppress(TypeError):  # a profile without an id
+                with contextlib.suppress(TypeError):  # A profile without an id raises TypeError.
                     profile = self._values.get(key)
                     if isinstance(profile, dict) and str(id_in(profile)) == str(self._user):
                         continue
                 raise _user_change(key)
 
     def _check_user(self, store: Store, data: Data) -> None:
-        """Only a trial shows from which keys a function takes the user."""
+        """Tries the update on one session, to see whether the `user` function's result changes."""
         before = store.user_of(data)
         for key in (*self._values, *self._remove):
             if key in self._values:
@@ -128,7 +128,7 @@ class Update:
         return self._send("UPDATE", "ALL", *listed("DEL", self._remove), *paired("FIELDS", fields))
 
     def _end_expired(self, store: Store) -> Plan[None]:
-        """Workers of 0.3.0 and 0.4.0 would accept these sessions again at a new version."""
+        """Ends expired sessions, which workers of 0.3.0 and 0.4.0 would accept after an update."""
         now, expired = _clock.now(), []
         for handle, (version, stored) in (yield from self._read_all()).items():
             end, noted_at = _valid_until(store, stored)
@@ -146,7 +146,7 @@ class Update:
         return found
 
     def _read(self, handle: str) -> Plan[tuple[int, Fields]]:
-        """The version and the fields. The version is 0 if the session has ended."""
+        """Returns a session's version and fields. The version is 0 if it has ended."""
         found = named((yield from self._send("READ", handle)) or ())
         return found.get("version", 0), named(found.get("fields", ()))
 
@@ -158,7 +158,7 @@ class Update:
             if isinstance(error, NO_PERMISSION):
                 advice = "Grant the account +session.read +session.update"
             elif _OLD_SERVER.search(str(error)):
-                # Every Cloakroom has this command, so it raises the error for a plain Redis.
+                # Every Cloakroom version has SESSION.LIST, so this fails only on plain Redis.
                 yield from send("SESSION.LIST", self._room.namespace, self._user, "COUNT", 1)
                 advice = "Upgrade all nodes to Cloakroom 0.5.0 or later"
             else:

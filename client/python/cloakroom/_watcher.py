@@ -19,18 +19,18 @@ from ._store import send
 from ._wire import Awaiting, Blocking, Plan, Sender, call
 
 OnEnd = Callable[[Reason], object]
-_RECONNECT_PAUSE_S = 0.25  # slows down a client that reconnects at once, with the same cookie
-_callbacks: set["asyncio.Future[object]"] = set()  # the loop keeps only weak references to tasks
+_RECONNECT_PAUSE_S = 0.25  # Slows down a client that reconnects at once, with the same cookie.
+_callbacks: set["asyncio.Future[object]"] = set()  # The loop keeps only weak references to tasks.
 
 
 class _Watch(Sender):
-    reason: Reason | None = None  # why the watch has ended
+    reason: Reason | None = None  # Why the watch has ended.
     _active: tuple[Checker, Watched] | None = None
     _lifetime_s = 0
 
     @call
     def touch(self) -> Plan[None]:
-        """Counts as a use of the session, which an open socket alone does not."""
+        """Restarts the session's idle timeout, which an open socket alone does not."""
         if active := self._active:
             yield from send(*check_command(self.namespace, [active[1]], "TOUCH"))
             if active[1].valid_until:
@@ -40,7 +40,7 @@ class _Watch(Sender):
         """Ends the watch without the callback. Any thread can call it, any number of times."""
         active, self._active = self._active, None
         if active:
-            with contextlib.suppress(RuntimeError):  # the loop is closed
+            with contextlib.suppress(RuntimeError):  # The event loop may already be closed.
                 active[0].loop.call_soon_threadsafe(active[0].remove, active[1])
 
     def _end(self, on_end: OnEnd, reason: Reason) -> None:
@@ -74,7 +74,7 @@ class _Watcher:
         self._checkers: dict[object, Checker] = {}
 
     async def _start(self, watch: _Watch, session: DeviceCalls, on_end: OnEnd) -> None:
-        """Trades the token for the handle, which outlasts renewals."""
+        """Starts watching the session by its handle, which unlike its token survives renewals."""
         core, room = session._core, Awaiting(watch.client, watch.namespace)
         user, token = core.user, core.token
         if not user and core.hold and core.hold.awaits_cookie:
@@ -111,8 +111,8 @@ class AsyncWatcher(_Watcher):
     """Watches sessions of this package through their own client. Make one for each process."""
 
     async def watch(self, session: DeviceCalls, on_end: OnEnd) -> AsyncWatch:
-        """Calls `on_end` once with the reason, possibly before this returns."""
-        if isinstance(session, Devices):  # Django loads a session at its first use
+        """Calls `on_end` once with the reason to close, possibly before this method returns."""
+        if isinstance(session, Devices):  # Django loads a session at its first use.
             await asyncio.to_thread(session._opened)
         watch = AsyncWatch(session._room.client, session._room.namespace)
         await self._start(watch, session, on_end)
@@ -132,7 +132,7 @@ class Watcher(_Watcher):
     _starting = threading.Lock()
 
     def watch(self, session: Devices, on_end: OnEnd) -> Watch:
-        """`on_end` runs in the watcher's thread, and must not block."""
+        """Watches a session. `on_end` runs in the watcher's thread, and must not block."""
         session._opened()
         watch = Watch(session._room.client, session._room.namespace)
         with self._starting:

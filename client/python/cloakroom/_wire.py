@@ -25,11 +25,12 @@ P = ParamSpec("P")
 T = TypeVar("T")
 Word = str | bytes | int | Age
 Plan = Generator[Sequence[Word], Any, T]
-PAUSE = ()  # a plan yields this in place of a command to wait a moment
+PAUSE = ()  # A command generator yields PAUSE to wait briefly.
 _PAUSE_S = 0.02
-_POOL_WAIT_S = 10  # a node holds a command for up to 5 s while a shard has no primary
+_POOL_WAIT_S = 10  # A node holds a command for up to 5 s while a shard has no primary.
 _POOL_PAUSE_MAX_S = 0.5
-_FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON", "SESSION.CHECK")  # a RedisCluster must be told a node
+# The keyless commands, for which RedisCluster needs an explicit target node.
+_FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON", "SESSION.CHECK")
 
 
 class Client(Protocol):
@@ -39,8 +40,8 @@ class Client(Protocol):
     def execute_command(self) -> Callable[..., Any]: ...
 
 
-# While a test runs, this gives the test server's client in place of the application's. For None,
-# it gives a blocking one.
+# During a test, maps the application's client to one for the test server. Given None, it returns a
+# blocking client.
 redirect: Callable[[Client | None], Client] | None = None
 
 
@@ -60,7 +61,7 @@ def paired(name: str, pairs: Mapping[str, Word] | None) -> list[Word]:
 
 @functools.cache
 def _threads(pid: int) -> ThreadPoolExecutor:
-    """A stalled server must not fill the loop's default executor. A fork needs new threads."""
+    """Returns a per-process thread pool, so that a stalled server cannot fill the default one."""
     return ThreadPoolExecutor(64, "cloakroom")
 
 
@@ -77,11 +78,12 @@ async def without_blocking(client: Client, function: Callable[..., Any], *args: 
 
 
 def _prepare(client: Any, name: Word, *words: Word) -> Callable[[], Any]:
-    # Bytes go out and come back, whatever the client's encoding and decode_responses are.
+    # Prepares a command that sends and returns bytes, whatever the client's encoding options.
     encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str)
                else word.milliseconds() if isinstance(word, Age) else word for word in words]
     options: dict[str, object] = {}
-    if name not in getattr(client, "response_callbacks", ()):  # old ones fail on options
+    # Old response callbacks fail on extra options.
+    if name not in getattr(client, "response_callbacks", ()):
         options["NEVER_DECODE"] = True
     if name in _FOR_ANY_NODE and hasattr(client, "get_random_node"):
         options["target_nodes"] = client.get_random_node()
@@ -124,7 +126,7 @@ class Sender:
 
 
 class Planning(Sender):
-    """Its calls return their plans, for use within other plans."""
+    """A sender whose methods return their command generators, for use inside other generators."""
 
     def _run(self, plan: Plan[T]) -> Plan[T]:
         return plan
@@ -176,7 +178,7 @@ class Awaiting(Sender, Awaits):
         if is_asyncio(client):
             client = client_for_loop(client)
         if hasattr(client, "get_random_node") and hasattr(client, "initialize"):
-            await client.initialize()  # a RedisCluster knows no nodes before
+            await client.initialize()  # RedisCluster knows no nodes until it is initialized.
         waited_s = 0.0
         while True:
             try:
@@ -202,7 +204,7 @@ class Awaiting(Sender, Awaits):
 
 
 class call(Generic[P, T]):
-    """Makes a plan a method, which hands it to the `_run` of its object."""
+    """A decorator that turns a generator of commands into a method, run by the object's `_run`."""
 
     def __init__(self, plan: Callable[Concatenate[Any, P], Plan[T]]) -> None:
         @functools.wraps(plan)

@@ -27,21 +27,21 @@ __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
 MaxAge = int | None | EllipsisType
 
 _TWO_WEEKS = 14 * 86400
-_USER = "\0user"  # names the user to RequestSession, and is never stored
+_USER = "\0user"  # The key that passes the user to RequestSession. It is never stored.
 
 
 @dataclass(frozen=True)
 class Cookie:
-    """To delete the cookie, `value` is empty and `max_age` is 0."""
+    """A cookie to set. An empty `value` with a `max_age` of 0 deletes it."""
 
     value: str = field(repr=False)
-    max_age: int | None  # seconds; None: until the browser closes
+    max_age: int | None  # The lifetime in seconds, or None to last until the browser closes.
 
 
 class _Store(Store):
-    """Takes the user from the server, and from no field."""
+    """A store that takes the user from the server, never from a session field."""
 
-    naming: Store | None = None  # finds the user in the data, under the option `user`
+    naming: Store | None = None  # Finds the user in the data, if the option `user` is set.
 
     def storable(self, data: Data) -> Data:
         return {key: value for key, value in data.items() if key != _USER}
@@ -108,8 +108,8 @@ class _Session(DeviceCalls):
         self.data: dict[str, Any] = {}
         self._sessions, self._room = sessions, sessions.cloakroom
         self._core = RequestSession(sessions._store, sessions._lifetime)
-        self._notes: Data = {}  # the stored MAX_AGE and EXPIRES
-        self._named = ""  # the user that the stored data name
+        self._notes: Data = {}  # The hidden fields with the cookie's lifetime and expiry time.
+        self._named = ""  # The user according to the stored data.
         self._prolonged = False
         note_session(self)
 
@@ -126,7 +126,7 @@ class _Session(DeviceCalls):
 
     @property
     def cookie(self) -> Cookie | None:
-        """What `commit` returns. Send it with an error page too: the id may have been replaced."""
+        """The cookie to set, if any. Send it with error pages too: the id may have changed."""
         core = self._core
         is_extended = self._prolonged and core.state is not SUPERSEDED
         if value := core.new_cookie or (is_extended and core.token):
@@ -136,7 +136,7 @@ class _Session(DeviceCalls):
     @call
     def login(self, user: str | int, *, max_age: int | None = None,
               auth_at: int | None = None) -> Plan[None]:
-        """Saves under a new id; the old one ends at once. The data stay, unless another user was
+        """Logs in under a new id; the old one ends at once. The data stay, unless another user was
         logged in. `auth_at` is the `at` of a User. Raises SessionLimit, Blocked or Revoked."""
         if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
             raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
@@ -160,7 +160,7 @@ class _Session(DeviceCalls):
         if keep_data and not self._core.refused:
             with contextlib.suppress(NoSession):
                 yield from self._write(self._core.logout, "", self._notes)
-                if self._named:  # without a user on the server, reading drops the user's key
+                if self._named:  # Reload the data, which drops the user's key after the logout.
                     self._show(self._core.stored())
                 return
         yield from self._core.logout()
@@ -168,7 +168,7 @@ class _Session(DeviceCalls):
 
     @call
     def increment(self, key: str, by: int = 1) -> Plan[int]:
-        """Adds to an integer in the server, so that no concurrent addition is lost."""
+        """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         yield from self._save(create=True)
         self.data[key] = value = yield from self._core.increment(key, by)
         return value
@@ -185,7 +185,8 @@ class _Session(DeviceCalls):
         try:
             yield from self._save(extend=extend_cookie)
         except NoSession:
-            if self._core.has_changed(self.data | self._notes):  # not merely a prolongation
+            # Raise only if data were lost, not if the save merely extended the cookie.
+            if self._core.has_changed(self.data | self._notes):
                 self._show(self._core.stored())
                 raise
         if self._core.has_two_ids:
@@ -208,7 +209,7 @@ class _Session(DeviceCalls):
         return self._core
 
     def _save_user(self) -> Plan[bool]:
-        """Stores a login or logout that the data show. Returns whether it has replaced the id."""
+        """Saves a login or logout made by changing the data. Returns whether the id changed."""
         core, named = self._core, self._sessions._user_in(self.data)
         if named == self._named or named == core.user:
             return False
@@ -220,14 +221,14 @@ class _Session(DeviceCalls):
             except NoSession:
                 if core.hold and core.hold.is_out_of_reach:
                     raise
-                self._drop()  # it has ended as a whole
+                self._drop()  # The whole session has ended, not only its login.
         return bool(named)
 
     def _renew(self) -> Plan[None]:
         return self._replace_id(self._core.renew, self._core.user, self._notes)
 
     def _save(self, extend: bool = True, create: bool = False) -> Plan[None]:
-        """A cookie is prolonged only by a write, which shows that its id is still the newest."""
+        """Saves the session. Only a write extends the cookie, as it proves the id is current."""
         yield from self._save_user()
         core, dated = self._core, self._dated(self._notes)
         age = dated.get(EXPIRES, 0) - self._notes.get(EXPIRES, float("inf"))
@@ -242,7 +243,7 @@ class _Session(DeviceCalls):
             yield from self._write(core.commit, core.user, self._notes)
 
     def _dated(self, notes: Data) -> Data:
-        """The notes for a cookie that is sent now."""
+        """Adds the expiry time of a cookie that is sent now to the hidden fields."""
         max_age = notes.get(MAX_AGE, self._sessions._max_age)
         return notes | {EXPIRES: int(time.time()) + max_age} if max_age else notes
 
@@ -253,7 +254,7 @@ class _Session(DeviceCalls):
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]], user: str,
                     notes: Data) -> Plan[None]:
-        """A failure discards unsaved changes: the old id must not get what was for the new one."""
+        """Saves under a new id. A failure discards the changes, so the old id never gets them."""
         try:
             yield from self._write(operation, user, self._dated(notes))
         except BaseException:
@@ -263,7 +264,7 @@ class _Session(DeviceCalls):
     def _show(self, stored: Data) -> None:
         stored.pop(_USER, None)
         self._notes = {key: stored.pop(key) for key in (MAX_AGE, EXPIRES) if key in stored}
-        for key in list(self.data):  # `clear` of an ASGI session is a logout
+        for key in list(self.data):  # Avoid `clear`, which logs out an ASGI session.
             del self.data[key]
         self.data.update(stored)
         self._named = self._sessions._user_in(stored)
@@ -291,7 +292,8 @@ class AsyncSession(_Session, Awaits):
 
     async def _run(self, plan: Plan[T]) -> T:
         async with self._turn:
-            with contextlib.closing(plan):  # a cancelled plan cleans up before the next one runs
+            # Let a cancelled call clean up before the next one runs.
+            with contextlib.closing(plan):
                 return await self._room._run(plan)
 
 

@@ -1,4 +1,4 @@
-"""The session middleware in Starlette, where the cases of tests/stores do not reach."""
+"""Tests of the Starlette session middleware beyond those in tests/stores."""
 
 import asyncio
 import contextlib
@@ -51,7 +51,7 @@ class AsgiCase(StoreCase):
 
 
 class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
-    async def test_the_attributes_of_the_cookie(self):
+    async def test_cookie_attributes_follow_the_options_and_the_scheme(self):
         usual = "Path=/; HttpOnly; SameSite=Lax; Max-Age=1209600"
         for options, attributes in (
                 ({}, usual), ({"scheme": "https"}, f"{usual}; Secure"),
@@ -63,7 +63,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
             await self.visit(lambda session: session.renew(), **options)
             self.assertEqual(self.line, f"session={self.cookie}; {attributes}")
 
-    async def test_clear_logs_out(self):
+    async def test_session_clear_logs_out(self):
         old = self.cookie
         await self.visit(lambda session: session.clear() or session.update(flash="bye"))
         self.assertEqual(self.sees(old), (None, {}))
@@ -77,7 +77,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await self.visit(lambda _: response)
         self.assertEqual(self.sees(old), (None, {}))
 
-    async def test_a_change_of_the_key_user_ends_the_earlier_cookie(self):
+    async def test_changing_the_user_key_invalidates_the_old_cookie(self):
         for options, user in (({}, None), ({"user": "user"}, "bob")):
             await self.visit(lambda session: session.clear() or session.update(cart=1), **options)
             old = self.cookie
@@ -87,7 +87,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
             await self.visit(lambda session: session.pop("user") and None, **options)
             self.assertEqual(self.sees(self.cookie), (None, {"cart": 1}))
 
-    async def test_a_slow_change_of_the_key_user_does_not_undo_a_logout(self):
+    async def test_late_change_of_the_user_key_does_not_undo_a_logout(self):
         for options in ({}, {"user": "user"}):
             async def refresh(session):
                 await self.visit(lambda other: other.clear(), **options)
@@ -98,7 +98,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
             await self.visit(refresh, **options)
             self.assertEqual(self.cookie, "")
 
-    async def test_a_second_middleware_shares_the_session(self):
+    async def test_nested_middleware_shares_the_session(self):
         async def log_in(scope, receive, send):
             await scope["session"].login("bob")
             await Response()(scope, receive, send)
@@ -106,11 +106,11 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await self.visit(lambda _: SessionMiddleware(log_in, self.client, self._testMethodName))
         self.assertEqual(self.sees(self.cookie), ("bob", {}))
 
-    async def test_the_option_user_needs_an_id(self):
+    async def test_user_option_rejects_a_profile_without_an_id(self):
         with self.assertRaisesRegex(TypeError, "must find an id"):
             await self.visit(lambda session: session.update(user={"name": "Bob"}), user="user")
 
-    async def test_an_error_page_has_the_new_cookie(self):
+    async def test_error_page_sets_the_renewed_cookie(self):
         async def fail(session):
             await session.renew()
             session["unsaved"] = 1
@@ -124,7 +124,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
                 await self.visit(lambda session: session.renew())
             await self.visit(lambda session: self.assertEqual(session.user, "ana"))
 
-    async def test_a_stream_can_save_but_not_log_in(self):
+    async def test_stream_can_save_but_not_log_in(self):
         async def body(session):
             yield "begun"
             with contextlib.suppress(CookieNotSendable):
@@ -134,7 +134,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await self.visit(lambda session: StreamingResponse(body(session)))
         self.assertEqual(self.sees(self.cookie), ("ana", {"sent": True}))
 
-    async def test_a_stream_follows_a_renewal_and_raises_after_another_login(self):
+    async def test_stream_saves_after_a_renewal_but_raises_after_another_login(self):
         async def body(session, meanwhile):
             yield "begun"
             other = Sessions(self.client, self._testMethodName).open(self.cookie)
@@ -146,7 +146,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         def stream(meanwhile):
             return self.visit(lambda session: StreamingResponse(body(session, meanwhile)))
 
-        with self.assertRaises(Exception) as raised:  # some versions of Starlette wrap it
+        with self.assertRaises(Exception) as raised:  # Some Starlette versions wrap the error.
             await stream(lambda other: other.login("ana"))
         self.assertIn("NOSESSION", repr(raised.exception))
         self.assertEqual(self.sees(self.cookie)[0], "ana")
@@ -155,7 +155,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await stream(lambda other: (other.renew(), other.renew()))
         self.assertEqual(room.devices("ana"), [])
 
-    async def test_a_stream_s_logout_by_the_user_s_key_raises_after_another_login(self):
+    async def test_stream_logout_by_user_key_raises_after_another_login(self):
         async def body(session):
             yield "begun"
             Sessions(self.client, self._testMethodName).open(self.cookie).login("ana")
@@ -166,12 +166,12 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
             await self.visit(lambda session: StreamingResponse(body(session)), user="name")
         self.assertIn("NOSESSION", repr(raised.exception))
 
-    async def test_a_logout_that_keeps_data_removes_a_login_by_the_key_user(self):
+    async def test_logout_with_keep_data_removes_the_user_key(self):
         await self.visit(lambda session: session.clear() or session.update(user="ana", cart=1))
         await self.visit(lambda session: session.logout(keep_data=True))
         self.assertEqual(self.sees(self.cookie), (None, {"cart": 1}))
 
-    async def test_the_loop_runs_while_a_blocking_client_waits(self):
+    async def test_blocking_client_does_not_block_the_event_loop(self):
         loop, turns = asyncio.get_running_loop(), []
 
         def hold(_):

@@ -65,7 +65,7 @@ class Browser:
         self.headers = {}
 
     def copy(self):
-        """Another machine, whose copy of the device cookie is no longer valid."""
+        """Returns another browser with copied cookies, whose device cookie has expired."""
         return Browser(self.site, "10.0.0.9", {**self.cookies, "session.device": "outdated"})
 
     @property
@@ -83,7 +83,7 @@ class Browser:
         return self.request("GET", f"{self.site.mount}/do/{'-'.join(actions)}")
 
     def sees(self):
-        """The user, the cart, and `wrong_device`."""
+        """Returns the user, the cart and `wrong_device` as a page sees them."""
         return tuple(self.do("look").json)
 
     def register(self, login):
@@ -253,7 +253,7 @@ class AsyncDjangoSite(AsgiSite, DjangoSite):
     def __init__(self, case, **options):
         super().__init__(case, **options)
         self.app = ASGIHandler()
-        case.enterContext(warnings.catch_warnings())  # Django 3.2 does not close a request's body
+        case.enterContext(warnings.catch_warnings())  # Django 3.2 does not close a request's body.
         warnings.filterwarnings("ignore", "Unclosed file <tempfile", ResourceWarning)
         case.addCleanup(gc.collect)
 

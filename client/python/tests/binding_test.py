@@ -1,4 +1,4 @@
-"""`bind_to_device` and `record_addresses`: the same cases in each framework."""
+"""Tests `bind_to_device` and `record_addresses`: the same cases in each framework."""
 
 import contextlib
 import importlib.util
@@ -37,7 +37,7 @@ class Cases(sites.BindingCase):
         with self.tap.calling(lambda name: names.append(name.decode().partition(".")[2])):
             yield names
 
-    def test_only_the_response_to_a_login_has_the_offer(self):
+    def test_binding_is_offered_only_in_the_login_response(self):
         owner = self.start()
         with self.commands() as sent:
             replies = [owner.do(*each) for each in (
@@ -46,7 +46,7 @@ class Cases(sites.BindingCase):
         self.assertEqual(sent.count("BIND"), 1)
         self.assertIn("private", replies[1].headers["Cache-Control"])
 
-    def test_a_registration_and_a_refresh_give_the_device_cookie(self):
+    def test_registration_and_refresh_set_the_device_cookie(self):
         owner = self.start()
         registered = owner.register(owner.do("login", "write"))
         self.assertEqual(registered.json, {
@@ -69,7 +69,7 @@ class Cases(sites.BindingCase):
         self.assertEqual([(each.bound, each.addresses) for each in self.room.devices(USER)],
                          [(True, [])])
 
-    def test_the_options_and_a_mount_reach_the_browser(self):
+    def test_binding_options_and_mount_path_reach_the_browser(self):
         for path in ("/key", "/shop/key"):
             owner = self.start({"max_age": 90, "path": path, "cookie": "__Host-key"})
             self.site.mount = "/shop"
@@ -80,7 +80,7 @@ class Cases(sites.BindingCase):
     def mounted(self, path):
         return self.site.mount + path
 
-    def test_path_prefix_that_a_proxy_removes(self):
+    def test_binding_works_behind_a_proxy_that_strips_a_path_prefix(self):
         for options, prefix in (({}, "/app/"), ({"path": "/app/.cloakroom/device"}, "/app"),
                                 ({"path": "/app/.cloakroom/device"}, '//bad"')):
             owner = self.start(options)
@@ -122,7 +122,7 @@ class Cases(sites.BindingCase):
             self.assertEqual((guest.sees(), "session.guest" in guest.cookies), (OWNER, False))
             self.assertIsNone(self.room.get_session(earlier))
 
-    def test_guest_login_over_the_limit_replaces_only_the_user_s_own_session(self):
+    def test_guest_login_at_the_session_limit_replaces_only_the_same_user(self):
         guest = self.start().bind().copy()
         self.room.send("SESSION.POLICY", self.id(), "SET", "max", 1, "on-limit", "reject")
         self.room.login(99)
@@ -139,14 +139,14 @@ class Cases(sites.BindingCase):
         self.assertEqual(list(map(self.room.get_session, tokens)), [None, None])
         self.assertNotIn("session.guest", guest.cookies)
 
-    def test_guest_cookie_opens_no_login(self):
+    def test_guest_cookie_cannot_open_a_logged_in_session(self):
         bound = self.start().bind().cookies["session"]
         for value in (bound, f"unknown~{bound}", self.room.login(USER, {"cart": 1})):
             for cookies in ({}, {"session": bound}):
                 thief = Browser(self.site, cookies=cookies | {"session.guest": value})
                 self.assertEqual(thief.sees()[:2], (None, None))
 
-    def test_failed_refresh_is_an_outage_for_a_limited_time(self):
+    def test_failed_cookie_refresh_is_an_outage_for_a_limited_time(self):
         owner = self.start().bind()
         late, before = owner.copy(), self.client.info("stats")["wrong_device_requests"]
         late.headers = owner.headers = SKIPPED
@@ -161,7 +161,7 @@ class Cases(sites.BindingCase):
         late.headers = {}
         self.assertEqual(late.do("look").cookies["session.wait"].value, "")
 
-    def test_switching_logins_gives_no_cause_to_drop_the_new_key(self):
+    def test_switching_logins_keeps_the_new_device_key(self):
         owner = self.start().bind()
         earlier, login = owner.cookies["session.device"], owner.do("logout", "login")
         cookie = login.cookies["session.device"]
@@ -169,18 +169,18 @@ class Cases(sites.BindingCase):
                          (earlier, "600", True))
         self.assertEqual(owner.prove().status, 503)
 
-    def test_a_second_id_in_the_cookie_gets_nobody_in(self):
+    def test_binding_cannot_be_bypassed_with_a_two_id_cookie(self):
         thief = self.start().bind().copy()
         thief.cookies["session"] = "unknown~" + thief.cookies["session"]
         self.assertEqual(thief.sees(), REFUSED)
 
-    def test_report_only_admits_and_counts(self):
+    def test_report_only_admits_and_counts_wrong_device_requests(self):
         thief = self.start({"report_only": True}).bind().copy()
         before = self.client.info("stats")["wrong_device_requests"]
         self.assertEqual(thief.sees(), OWNER)
         self.assertEqual(self.client.info("stats")["wrong_device_requests"], before + 1)
 
-    def test_a_logout_deletes_both_cookies_also_of_a_copy(self):
+    def test_logout_deletes_both_cookies_even_on_the_wrong_device(self):
         for action, is_copy in (("logout", True), ("logout", False), ("everywhere", False)):
             owner = self.start().bind()
             browser = owner.copy() if is_copy else Browser(self.site, cookies=owner.cookies)
@@ -191,13 +191,13 @@ class Cases(sites.BindingCase):
             self.assertEqual((owner.sees()[::2], owner.prove().status), ((None, False), 401))
             self.assertTrue(self.room.ended_devices(USER)[0].bound)
 
-    def test_a_login_on_a_refused_request_leaves_the_old_session(self):
+    def test_login_from_the_wrong_device_keeps_the_bound_session(self):
         owner = self.start().bind()
         other = owner.copy().bind()
         self.assertNotEqual(other.cookies["session"], owner.cookies["session"])
         self.assertEqual((owner.sees(), other.sees(), other.copy().sees()), (OWNER, OWNER, REFUSED))
 
-    def test_a_second_login_does_not_replace_an_ended_bound_session(self):
+    def test_second_login_does_not_replace_an_ended_bound_session(self):
         def refuse(name):
             sent.append(name)
             return None if name in (b"SESSION.GET", b"SESSION.PUT") else b"-NOSESSION ended\r\n"
@@ -214,7 +214,7 @@ class Cases(sites.BindingCase):
             self.assertEqual((owner.sees(), owner.copy().sees()), (OWNER, REFUSED))
         self.assertEqual(owner.refresh().status, 200)
 
-    def test_bad_proofs_and_ids_are_refused(self):
+    def test_invalid_device_proofs_and_ids_are_rejected(self):
         owner = self.start().bind()
         for proof in (DeviceKey().prove(owner.challenge()), "\xff"):
             self.assertEqual(owner.prove(proof).status, 401)
@@ -226,7 +226,7 @@ class Cases(sites.BindingCase):
                 self.assertEqual(owner.request("POST", path + query).status, 401)
         self.assertEqual((sent, owner.sees()), ([], OWNER))
 
-    def test_an_outage_is_503_and_the_proof_is_not_resent(self):
+    def test_device_proof_gets_503_in_an_outage_and_is_not_resent(self):
         owner = self.start().bind()
         proof = KEY.prove(owner.challenge())
         with (self.commands() as sent, self.tap.spoiling(Fault.DROPPED, 0, 0),
@@ -235,7 +235,7 @@ class Cases(sites.BindingCase):
         self.assertEqual((reply.status, reply.cookies), (503, {}))
         self.assertEqual((sent, owner.refresh().status, owner.sees()), (["PROVE"], 200, OWNER))
 
-    def test_a_login_stands_if_the_offer_fails(self):
+    def test_login_succeeds_even_if_session_bind_fails(self):
         owner = self.start()
         with (self.tap.calling(lambda name: b"-ERR no\r\n" if name == b"SESSION.BIND" else None),
               self.assertLogs("cloakroom") as logs):
@@ -243,7 +243,7 @@ class Cases(sites.BindingCase):
         self.assertIn("not bound", logs.output[0])
         self.assertEqual(owner.sees(), OWNER)
 
-    def test_addresses_are_recorded_by_the_one_read(self):
+    def test_record_addresses_needs_no_extra_command(self):
         owner = self.start(False, record_addresses=True)
         self.assertNotIn(OFFER, owner.do("login", "write").headers)
         owner.address = "2001:db8::7"
@@ -258,7 +258,7 @@ class Cases(sites.BindingCase):
         self.assertEqual([each.address for each in self.room.ended_devices(USER)[0].addresses[:2]],
                          ["10.0.0.3", "2001:db8::7"])
 
-    def test_bad_options_name_their_fault(self):
+    def test_invalid_binding_options_are_named_in_the_error(self):
         for options, fault in (
                 ({"bind_to_device": "yes"}, "True, False or a dict"),
                 ({"bind_to_device": {"maxAge": 1}}, "no option 'maxAge'"),
@@ -280,12 +280,12 @@ class Cases(sites.BindingCase):
 
 
 class SocketCases(Cases):
-    def test_a_socket_is_checked_only_at_its_handshake(self):
+    def test_socket_binding_is_checked_only_at_the_handshake(self):
         owner = self.start().bind()
         self.assertEqual(self.site.socket(owner.copy(), lambda: None), REFUSED)
         self.assertEqual(self.site.socket(owner, lambda: self.site.advance(700)), OWNER)
 
-    def test_socket_gets_the_guest_session(self):
+    def test_socket_on_the_wrong_device_gets_the_guest_session(self):
         (guest := self.start().bind().copy()).do("write")
         self.assertEqual(self.site.socket(guest, lambda: None), (None, 1, True))
 
@@ -296,14 +296,14 @@ class SocketCases(Cases):
 
 
 class KeyCases(SocketCases):
-    """For the stores with the options `skip` and `user`."""
+    """Binding tests for the stores that have the options `skip` and `user`."""
 
-    def test_skip_does_not_hide_the_path(self):
+    def test_skip_does_not_disable_the_device_proof_endpoint(self):
         owner = self.start().bind()
         owner.site = self.start(skip=lambda _: True).site
         self.assertEqual(owner.refresh().status, 200)
 
-    def test_a_copy_logs_out_by_the_user_s_key(self):
+    def test_removing_the_user_key_logs_out_even_on_the_wrong_device(self):
         owner = self.start(user="name")
         owner.register(owner.do("name"))
         self.site.advance(6)
@@ -314,19 +314,19 @@ class KeyCases(SocketCases):
 class Flask(KeyCases, unittest.TestCase):
     Site = sites.FlaskSite
 
-    def test_no_remember_cookie_logs_a_copy_in(self):
+    def test_remember_cookie_cannot_log_in_on_the_wrong_device(self):
         for options in ({"remember_cookie": True}, {"switched_at": datetime.now(timezone.utc)}):
             thief = self.start(**options).bind().copy()
             with self.site.app.app_context():
                 thief.cookies["remember_token"] = flask_login.encode_cookie(USER)
             self.assertEqual(thief.sees(), REFUSED)
 
-    def test_strong_protection_does_not_log_the_owner_out(self):
+    def test_strong_session_protection_does_not_let_a_thief_log_the_owner_out(self):
         owner = self.start().bind()
         self.site.app.config["SESSION_PROTECTION"] = "strong"
         self.assertEqual((owner.copy().do("write").json[2], owner.sees()), (True, OWNER))
 
-    def test_the_device_cookie_has_the_scope_of_the_session_cookie(self):
+    def test_device_cookie_has_the_scope_of_the_session_cookie(self):
         owner = self.start()
         config = self.site.app.config
         config.update(SESSION_COOKIE_NAME="s", SESSION_COOKIE_DOMAIN="shop.example",
@@ -338,7 +338,7 @@ class Flask(KeyCases, unittest.TestCase):
         self.assertRaisesRegex(ValueError, "partitioned", owner.sees)
 
     @unittest.skipUnless(importlib.util.find_spec("flask_socketio"), "needs Flask-SocketIO")
-    def test_socket_io_reads_on_after_the_device_cookie_has_expired(self):
+    def test_socket_io_keeps_its_session_after_the_device_cookie_expires(self):
         from flask_socketio import SocketIO
         owner = self.start().bind()
         sockets = SocketIO(self.site.app, manage_session=False)
@@ -364,7 +364,7 @@ class DjangoCases(Cases):
         self.start(**options)
         device_settings()
 
-    def test_saving_at_every_request_leaves_the_cookie_alone(self):
+    def test_save_every_request_sets_no_session_cookie_on_the_wrong_device(self):
         owner = self.start().bind()
         self.enterContext(override_settings(SESSION_SAVE_EVERY_REQUEST=True))
         for action in ("look", "key", "create"):
@@ -375,12 +375,12 @@ class DjangoCases(Cases):
 class Django(DjangoCases, unittest.TestCase):
     Site = sites.DjangoSite
 
-    def test_guest_remains_one_after_a_server_error_in_its_login(self):
+    def test_guest_session_survives_a_server_error_during_login(self):
         (guest := self.start().bind().copy()).do("write")
         self.assertNotIn("session", guest.do("login", "fail").cookies)
         self.assertEqual((guest.sees(), len(self.room.devices(USER))), ((None, 1, True), 1))
 
-    def test_failed_refresh_starts_the_wait_if_the_error_page_fails_too(self):
+    def test_failed_refresh_sets_the_wait_cookie_even_if_the_error_page_fails(self):
         late = self.start().bind().copy()
         late.headers = SKIPPED
         with mock.patch.object(sites, "handler500", lambda request: request.user.pk, create=True):

@@ -1,4 +1,4 @@
-"""The typed calls, with each kind of client of the installed redis-py."""
+"""Tests the typed calls, with each kind of client of the installed redis-py."""
 
 import asyncio
 import inspect
@@ -42,7 +42,7 @@ class Calls:
         rest = [] if page.cursor is None else self.pages(*args, **kwargs | {"cursor": page.cursor})
         return page.items + rest
 
-    def test_ids(self):
+    def test_id_calls_return_sequence_numbers_blocks_and_uuids(self):
         self.assertEqual([self.call("next_id"), self.call("next_id", above=9)], [1, 10])
         self.assertEqual(self.call("id_block", 3), range(11, 14))
         self.assertEqual([self.call("id_block", 2, "b"), self.call("next_id", "b")],
@@ -50,7 +50,7 @@ class Calls:
         uuids = [self.call("uuid"), *self.call("uuids", 2)]
         self.assertEqual([each.version for each in sorted(set(uuids))], [7, 7, 7])
 
-    def test_users(self):
+    def test_user_calls_create_find_and_change_records(self):
         self.call("create_user", 1, {"email": "Straße@example.org", "age": 30, "key": b"\xff\0"})
         user = self.call("find_user", "email", "STRASSE@example.org")
         self.assertEqual((user.id, user.version, user.fields["email"], user.fields["age"]),
@@ -72,13 +72,13 @@ class Calls:
         self.assertIsNone(self.call("find_user", "email", "straße@example.org"))
         self.refusal(cloakroom.Revoked, "login", 1, auth_at=user.at)
 
-    def test_the_client_s_own_commands_are_decoded_as_it_was_told(self):
+    def test_decode_responses_still_applies_to_the_application_commands(self):
         self.call("send", "SET", "key", "é")
         self.assertIsNone(self.call("get_user", 1))
         self.assertEqual(self.result(self.room.client.get("key")),
                          "é" if self.kind.decode else "é".encode())
 
-    def test_refusals_tell_their_cause(self):
+    def test_server_errors_become_typed_exceptions_with_details(self):
         self.call("create_user", "ana maria", {"email": "a@b"})
         taken = self.refusal(cloakroom.Taken, "create_user", 2, {"email": "A@B"})
         self.assertEqual((taken.field, taken.holder), ("email", "ana maria"))
@@ -97,7 +97,7 @@ class Calls:
         self.call("send", "SESSION.BLOCK", self.room.namespace, 1)
         self.refusal(cloakroom.Blocked, "login", 1)
 
-    def test_friends(self):
+    def test_friend_calls_manage_friendships_and_requests(self):
         since = datetime(2020, 1, 2, 3, 4, 5, 678000, timezone.utc)
         self.assertEqual(self.call("add_friend", 1, 2, since=since), "friends")
         self.assertEqual(self.call("add_friend", 1, 3, ask=True), "sent")
@@ -116,7 +116,7 @@ class Calls:
         self.call("clear_friends", 1)
         self.assertEqual(self.call("count_friends", 2), FriendCounts(0, 0, 0))
 
-    def test_a_session(self):
+    def test_session_calls_log_in_update_and_log_out(self):
         token = self.call("login", "zoë", {"cart": 3, "lang": "pt"})
         self.assertEqual(self.call("set_session", token, {"cart": "é"}, delete=["lang"]), 2)
         self.assertEqual(self.call("get_session", token), Session("zoë", 2, {"cart": "é"}))
@@ -125,7 +125,7 @@ class Calls:
         self.assertIsNone(self.call("get_session", token))
         self.refusal(cloakroom.NoSession, "set_session", token, {"a": 1})
 
-    def test_devices(self):
+    def test_device_calls_list_and_end_sessions(self):
         self.call("send", "SESSION.POLICY", self.room.namespace, "SET", "history", 60)
         tokens = [self.call("login", 1, meta={"agent": number}) for number in range(103)]
         devices = {each.meta["agent"]: each for each in self.call("devices", 1, tokens[0])}

@@ -65,7 +65,7 @@ def later(seconds):
 
 
 class StoreCase:
-    """`client` reaches the server through `tap`. Each test's name is its namespace."""
+    """A test base whose `client` goes through the proxy `tap`. Each test has its own namespace."""
 
     SERVER_OPTIONS = "--appendonly", "no", "--save", ""
 
@@ -84,7 +84,7 @@ class StoreCase:
 
     @contextlib.contextmanager
     def outage(self, spared, executed):
-        """After `spared` commands no reply arrives, whether or not the server gets the commands."""
+        """Simulates an outage after `spared` commands. With `executed`, only replies are lost."""
         count = itertools.count()
 
         def hook(_):

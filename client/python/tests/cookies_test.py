@@ -1,4 +1,5 @@
-"""What Flask and Starlette have in common: caches, the rules of browsers, and skipped routes."""
+"""Tests what Flask and Starlette have in common: caches, the rules of browsers, and skipped
+routes."""
 
 import unittest
 
@@ -22,7 +23,7 @@ class FlaskCookies(FlaskCase):
     def log_in(self):
         flask_login.login_user(User("ana"), remember=True)
 
-    def test_no_shared_cache_gets_the_cookie_and_it_is_renewed_in_400_days(self):
+    def test_cookie_is_never_cached_and_is_renewed_within_400_days(self):
         self.app.config["REMEMBER_COOKIE_DURATION"] = 200 * 365 * DAY
         response = self.visit(lambda: self.log_in() or flask.Response(headers=SHARED))
         self.assertEqual(caching(response.headers), (True, "max-age=60, private", None))
@@ -33,7 +34,7 @@ class FlaskCookies(FlaskCase):
         response = self.visit(lambda: flask.Response(headers=NOT_SHARED))
         self.assertEqual(caching(response.headers), (True, "no-cache, private", "no-store"))
 
-    def test_an_event_source_does_not_extend_the_session(self):
+    def test_event_source_request_does_not_extend_the_session(self):
         self.room.send("SESSION.POLICY", self.room.namespace, "SET", "quantum-ms", 0)
         self.visit(self.log_in)
         before, self.action = self.room.devices("ana"), who
@@ -41,7 +42,7 @@ class FlaskCookies(FlaskCase):
             "accept": "text/event-stream", "cookie": f"session={self.cookies['session']}"})
         self.assertEqual((self.found, self.room.devices("ana")), ("ana", before))
 
-    def test_a_prefix_is_checked(self):
+    def test_host_cookie_prefix_requires_secure_and_the_root_path(self):
         self.app.config["SESSION_COOKIE_NAME"] = "__Host-s"
         self.visit(self.log_in)
         self.assertEqual(["; Secure" in line for line in self.sent], [True, True])
@@ -49,7 +50,7 @@ class FlaskCookies(FlaskCase):
         with self.assertRaisesRegex(ValueError, "path"):
             self.visit(who)
 
-    def test_a_skipped_request_sends_no_command_and_cannot_log_out(self):
+    def test_skipped_request_sends_no_command_and_cannot_log_out(self):
         self.visit(self.log_in)
         self.configure(skip=lambda request: True)
         with self.tap.calling(self.fail):
@@ -60,7 +61,7 @@ class FlaskCookies(FlaskCase):
                 with self.assertRaisesRegex(RuntimeError, "skip"):
                     self.visit(action)
 
-    def test_flask_login_s_cookie_logs_nobody_in_on_a_skipped_route(self):
+    def test_remember_cookie_does_not_log_in_on_a_skipped_route(self):
         self.configure(remember_cookie=True)
         self.visit(self.log_in)
         self.configure(remember_cookie=True, skip=lambda request: True)
@@ -68,7 +69,7 @@ class FlaskCookies(FlaskCase):
 
 
 class AsgiCookies(AsgiCase, unittest.IsolatedAsyncioTestCase):
-    async def test_no_shared_cache_gets_the_cookie(self):
+    async def test_cookie_is_kept_out_of_shared_caches(self):
         async def log_in(session):
             await session.login("ana")
             return Response(headers=SHARED)
@@ -81,7 +82,7 @@ class AsgiCookies(AsgiCase, unittest.IsolatedAsyncioTestCase):
             await self.visit(lambda _: None)
             self.assertEqual(caching(self.headers), (True, "private", None))
 
-    async def test_a_cookie_that_browsers_would_refuse_is_an_error(self):
+    async def test_cookie_options_that_browsers_would_reject_raise(self):
         await self.visit(lambda session: session.renew(), partitioned=True)
         self.assertRegex(self.line, "Partitioned.*Secure")
         for options in ({"session_cookie": "__Host-s", "path": "/a"},
@@ -91,7 +92,7 @@ class AsgiCookies(AsgiCase, unittest.IsolatedAsyncioTestCase):
             with self.assertRaisesRegex(ValueError, "Browsers accept"):
                 await self.visit(lambda _: None, **options)
 
-    async def test_a_skipped_request_sends_no_command_and_cannot_log_out(self):
+    async def test_skipped_request_sends_no_command_and_cannot_log_out(self):
         with self.tap.calling(self.fail):
             await self.visit(lambda session: self.assertIsNone(session.user), skip=bool)
             for action in (lambda session: session.clear(), lambda session: session.update(n=1)):

@@ -1,4 +1,4 @@
-"""A new password closes the sockets of all devices, and logs the other devices out."""
+"""Tests that a new password closes the sockets of all devices, and logs the other devices out."""
 
 import asyncio
 
@@ -41,7 +41,7 @@ class Passwords(DjangoCase):
         await sync_to_async(action)()
         return [await asyncio.wait_for(queue.get(), 30) for queue in reasons]
 
-    async def test_the_device_that_changes_it_stays_logged_in(self):
+    async def test_password_change_keeps_the_current_device_logged_in(self):
         def view(request):
             with transaction.atomic():
                 change(request.user)
@@ -51,23 +51,23 @@ class Passwords(DjangoCase):
         await sync_to_async(self.assert_sees)(self.user, None)
         self.assertEqual(self.devices(), 1)
 
-    async def test_a_reset_ends_all_devices(self):
+    async def test_password_reset_ends_all_devices(self):
         self.assertEqual(await self.reasons_after(lambda: change(self.user)), ["ended"] * 2)
         self.assertEqual(self.devices(), 0)
 
-    async def test_sockets_notice_a_change_that_sends_no_signal(self):
+    async def test_password_change_without_a_signal_closes_sockets(self):
         def update():
             type(self.user).objects.filter(pk=self.user.pk).update(password=make_password("new"))
 
         self.assertEqual(await self.reasons_after(update, 0.05), ["ended"] * 2)
         self.assertEqual(self.devices(), 0)
 
-    async def test_an_inactive_user_s_sockets_close(self):
+    async def test_deactivating_a_user_closes_their_sockets(self):
         users = type(self.user).objects.filter(pk=self.user.pk)
         self.assertEqual(await self.reasons_after(lambda: users.update(is_active=False), 0.05),
                          ["ended"] * 2)
 
-    def test_other_saves_and_a_rollback_end_nothing(self):
+    def test_saving_a_user_without_a_committed_new_password_ends_no_session(self):
         self.user.save()
         with transaction.atomic():
             change(self.user)

@@ -1,4 +1,4 @@
-"""Keys, cookies and lifetimes over whole requests, with Django's own middleware."""
+"""Tests keys, cookies and lifetimes over whole requests, with Django's own middleware."""
 
 import copy
 import importlib.util
@@ -24,7 +24,7 @@ from cloakroom.django import SessionStore, cloakroom
 
 
 class Logins(DjangoCase):
-    def test_receivers_see_the_key_of_the_cookie(self):
+    def test_login_signal_receivers_see_the_final_session_key(self):
         keys = []
         for user in (ANA, ANA, BOB):
             noted = self.visit(lambda request: auth.login(request, user) or request.noted)
@@ -32,14 +32,14 @@ class Logins(DjangoCase):
             keys.append(self.key)
         self.assertEqual([key == keys[0] for key in keys], [True, True, False])
 
-    def test_a_login_without_the_signal_knows_its_key(self):
+    def test_login_without_the_signal_reports_its_final_session_key(self):
         self.fill_cart()
         old = self.key
         seen = self.visit(lambda request: request.session.update({auth.SESSION_KEY: "1"})
                           or request.session.session_key)
         self.assertEqual((seen, stored(old)), (self.key, {}))
 
-    def test_a_login_can_follow_any_logout_in_one_request(self):
+    def test_login_can_follow_any_logout_in_one_request(self):
         for end in (auth.logout, lambda request: request.session.delete(),
                     lambda request: cloakroom().end_all_devices(ANA.pk)):
             self.log_in()
@@ -48,11 +48,11 @@ class Logins(DjangoCase):
             self.assert_sees(ANA, None)
             self.assertEqual((stored(old), len(cloakroom().devices(ANA.pk))), ({}, 1))
 
-    def test_a_token_login_makes_no_session(self):
+    def test_token_login_creates_no_session(self):
         self.visit(lambda request: auth.user_logged_in.send(None, request=request, user=ANA))
         self.assertFalse(self.response.cookies)
 
-    def test_logging_in_again_ends_the_grace_and_updates_the_meta(self):
+    def test_repeated_login_ends_the_grace_period_and_updates_the_metadata(self):
         def second_factor(request):
             request.session.cycle_key()
             renewed, request.META["HTTP_USER_AGENT"] = request.session.session_key, "Newer"
@@ -65,7 +65,7 @@ class Logins(DjangoCase):
         self.assertIsNone(cloakroom().get_session(old))
         self.assertEqual([each.meta["agent"] for each in cloakroom().devices(1)], ["Newer"])
 
-    def test_the_devices_are_those_of_a_login_without_the_signal(self):
+    def test_end_other_devices_uses_a_login_made_without_the_signal(self):
         self.log_in()
         tokens = [cloakroom().login(user.pk) for user in (ANA, BOB)]
         self.visit(lambda request: request.session.update({auth.SESSION_KEY: str(BOB.pk)})
@@ -73,7 +73,7 @@ class Logins(DjangoCase):
         self.assertEqual([bool(cloakroom().get_session(each)) for each in (*tokens, self.key)],
                          [True, False, True])
 
-    def test_other_engines_are_left_alone(self):
+    def test_other_session_engines_are_unaffected(self):
         commands = []
         for engine in ("db", "cache", "signed_cookies"):
             with (override_settings(SESSION_ENGINE=f"django.contrib.sessions.backends.{engine}"),
@@ -83,7 +83,7 @@ class Logins(DjangoCase):
                 self.assert_sees(ANA, None)
         self.assertEqual(commands, [])
 
-    def test_a_reload_does_not_undo_a_logout(self):
+    def test_reload_does_not_undo_a_logout(self):
         session = saved(**{auth.SESSION_KEY: "1"})
         cloakroom().end_all_devices(1)
         session.load()
@@ -92,7 +92,7 @@ class Logins(DjangoCase):
 
 
 class Failures(DjangoCase):
-    def test_a_server_error_undoes_the_login_and_keeps_the_cart(self):
+    def test_server_error_undoes_the_login_and_keeps_the_data(self):
         self.fill_cart()
         for fail in (lambda _: 1 / 0, lambda session: session.update({"no JSON": {1}})):
             self.visit(lambda request: auth.login(request, ANA) or fail(request.session), 500)
@@ -103,14 +103,14 @@ class Failures(DjangoCase):
             self.visit(lambda request: call(request.session) or HttpResponse(status=500), 500)
             self.assert_sees(ANA, 3)
 
-    def test_an_uncaught_refusal_keeps_the_cart(self):
+    def test_uncaught_session_limit_error_keeps_the_anonymous_data(self):
         self.policy("max", 1, "on-limit", "reject")
         cloakroom().login(ANA.pk)
         self.fill_cart()
         self.log_in(500)
         self.assert_sees(None, 3)
 
-    def test_an_outage_at_any_command_leaves_a_valid_cookie(self):
+    def test_outage_at_any_login_command_leaves_a_valid_cookie(self):
         for spared, executed in itertools.product(range(6), (False, True)):
             self.visit(auth.logout)
             self.fill_cart()
@@ -122,13 +122,13 @@ class Failures(DjangoCase):
             self.assert_sees(ANA, 3)
             self.assertEqual([each.current for each in cloakroom().devices(1, self.key)], [True])
 
-    def test_an_outer_middleware_cannot_replace_the_key(self):
+    def test_cycle_key_raises_in_an_outer_middleware(self):
         self.log_in()
         self.assertRaises(CookieNotSendable, self.response.wsgi_request.session.cycle_key)
         self.assert_sees(ANA, None)
 
     @unittest.skipUnless(importlib.util.find_spec("channels"), "Channels is not installed")
-    async def test_an_http_consumer_can_replace_the_key_until_its_headers(self):
+    async def test_cycle_key_works_in_an_http_consumer_until_headers_are_sent(self):
         from channels.sessions import SessionMiddlewareStack
 
         async def consumer(scope, receive, send):
@@ -139,7 +139,7 @@ class Failures(DjangoCase):
 
         await SessionMiddlewareStack(consumer)({"type": "http", "headers": []}, None, AsyncMock())
 
-    def test_a_streamed_body_cannot_replace_the_key(self):
+    def test_cycle_key_and_login_raise_in_a_streamed_body(self):
         def body(request):
             for call in (request.session.cycle_key, request.session.create,
                          lambda: auth.login(request, ANA)):
@@ -152,7 +152,7 @@ class Failures(DjangoCase):
         self.assert_sees(None, 4)
 
     @unittest.skipUnless(importlib.util.find_spec("channels"), "Channels is not installed")
-    async def test_a_websocket_cannot_replace_the_key(self):
+    async def test_login_raises_on_a_websocket(self):
         from channels.auth import AuthMiddlewareStack, login, logout
         key = saved(cart=3).session_key
 
@@ -170,7 +170,7 @@ class Failures(DjangoCase):
 
 class Lifetimes(DjangoCase):
     @override_settings(SESSION_COOKIE_AGE=1000)
-    def test_changes_prolong_a_session_and_reads_do_not(self):
+    def test_expiry_is_extended_by_writes_but_not_by_reads(self):
         for expiry, age in ((None, 1000), (0, 1000), (5000, 5000)):
             self.log_in()
             self.visit(lambda request: request.session.set_expiry(expiry))
@@ -181,14 +181,14 @@ class Lifetimes(DjangoCase):
             with later(1.9 * age):
                 self.assert_sees(None, None)
 
-    def test_the_expiry_survives_concurrent_changes(self):
+    def test_expiry_survives_concurrent_changes(self):
         slow = saved(cart=3)
         SessionStore(slow.session_key).increment("count")
         slow.save()
         with later(15 * 86400):
             self.assertFalse(slow.exists(slow.session_key))
 
-    def test_the_expiry_survives_a_change_during_its_correction(self):
+    def test_expiry_survives_a_concurrent_save_while_it_is_corrected(self):
         first = saved(cart=3)
         second, count = SessionStore(first.session_key), itertools.count()
         second["lang"] = "pt"
@@ -199,7 +199,7 @@ class Lifetimes(DjangoCase):
             self.assertFalse(first.exists(first.session_key))
 
     @override_settings(SESSION_SAVE_EVERY_REQUEST=True)
-    def test_if_every_request_saves_only_the_server_counts_the_idle_time(self):
+    def test_save_every_request_leaves_the_idle_timeout_to_the_server(self):
         """Version 0.2.0 saves an unchanged session by reading it."""
         self.log_in()
         commands = []
@@ -209,13 +209,13 @@ class Lifetimes(DjangoCase):
         self.visit(lambda request: request.session.set_expiry(-1))
         self.assert_sees(None, None)
 
-    def test_a_change_by_another_client_prolongs_too(self):
+    def test_expiry_is_extended_by_set_session(self):
         key = saved(cart=3).session_key
         cloakroom().set_session(key, {"cart": 4})
         with later(15 * 86400):
             self.assertEqual(stored(key), {"cart": 4})
 
-    def test_a_subclass_chooses_the_age(self):
+    def test_subclass_can_override_the_session_cookie_age(self):
         class Chosen(SessionStore):
             def get_session_cookie_age(self):
                 return self.get("days", 1) * 86400
@@ -238,38 +238,38 @@ class SwitchFromTheDatabase(DjangoCase):
         old.save()
         return old.session_key
 
-    def test_take_over_replaces_the_two_older_options(self):
+    def test_take_over_setting_migrates_with_and_without_keep(self):
         for keep in (False, True):
             key = self.old_key(db)
             self.configure(TAKE_OVER={"since": timezone.now(), "keep": keep})
             self.assertEqual((stored(key)["cart"], db.SessionStore().exists(key)), (3, keep))
 
-    def test_a_session_moves_once(self):
+    def test_migration_happens_only_once_per_session(self):
         for engine, keep in itertools.product((db, cached_db), (False, True)):
             key = self.old_key(engine, keep)
             self.assertTrue(SessionStore().exists(key))
             self.assertEqual(stored(key), {auth.SESSION_KEY: "1", "cart": 3})
             self.assertEqual(bool(engine.SessionStore(key).load()), keep)
             cloakroom().logout(key)
-            cache.clear()  # as in another process
+            cache.clear()  # Simulate another process with an empty local cache.
             self.client.flushdb()
             SessionStore().delete("x~" + _markers._id(self._testMethodName, key))
             self.assertEqual((stored(key), engine.SessionStore(key).load()), ({}, {}))
 
-    async def test_an_async_view_can_use_the_blocking_methods(self):
+    async def test_migration_works_through_blocking_methods_in_an_async_view(self):
         key = await sync_to_async(self.old_key)(cached_db, keep=True)
         self.assertEqual((stored(key)["cart"], stored("a" * 32)), (3, {}))
         SessionStore(key).flush()
         self.assertEqual(stored(key), {})
 
-    def test_a_session_can_be_copied_and_pickled(self):
+    def test_session_can_be_copied_and_pickled(self):
         session = SessionStore(self.old_key(db))
         session["cart"] += 1
         for twin in (copy.deepcopy(session), pickle.loads(pickle.dumps(session))):
             twin.save()
             self.assertEqual(stored(session.session_key)["cart"], 4)
 
-    def test_a_rollback_does_not_let_it_move_again(self):
+    def test_migration_is_not_repeated_after_a_transaction_rollback(self):
         key = self.old_key(db)
         with transaction.atomic():
             self.assertTrue(stored(key))
@@ -278,14 +278,14 @@ class SwitchFromTheDatabase(DjangoCase):
         self.client.flushdb()
         self.assertEqual(stored(key), {})
 
-    def test_it_keeps_its_expiry(self):
+    def test_migration_keeps_the_expiry_time(self):
         key = self.old_key(db)
         db.SessionStore().model.objects.update(expire_date=timezone.now() + timedelta(1))
         self.assertTrue(stored(key))
         with later(2 * 86400):
             self.assertFalse(stored(key))
 
-    def test_logouts_reach_sessions_that_have_not_moved(self):
+    def test_logout_also_ends_unmigrated_sessions(self):
         for end in (SessionStore.delete, lambda _: cloakroom().end_all_devices(1)):
             key = self.old_key(cached_db)
             end(SessionStore(key))

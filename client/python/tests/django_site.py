@@ -27,7 +27,7 @@ urlpatterns = [path("", lambda request: request.META["view"](request))]
 
 
 def early_receiver(request, **_):
-    """Is connected before the engine is imported, as the receivers of an application are."""
+    """A signal receiver that, like an application's, is connected before the engine loads."""
     if hasattr(request, "session"):
         key = request.session.session_key
         request.noted = key, request.session.exists(key)
@@ -66,7 +66,7 @@ class DjangoCase(StoreCase, unittest.IsolatedAsyncioTestCase):
             CLOAKROOM={"CLIENT": self.client, "NAMESPACE": self._testMethodName, **options}))
 
     def visit(self, action, status=200):
-        """What `action` returns for the request."""
+        """Sends a request whose view runs `action`, and returns the action's result."""
         found = [None]
 
         def view(request):

@@ -1,4 +1,4 @@
-"""What is special about Django. The cases that all stores share are in tests/stores."""
+"""Django-specific tests. The cases that all stores share are in tests/stores."""
 
 import pickle
 import queue
@@ -27,7 +27,7 @@ class Pickles:
 
 
 class DjangoTest(DjangoCase):
-    def test_keys_behave_as_in_other_engines(self):
+    def test_session_keys_behave_as_in_other_engines(self):
         session = saved(cart=[1, "é"], none=None, flag=True, digits="7")
         old = session.session_key
         self.assertEqual(stored(old), {"cart": [1, "é"], "none": None, "flag": True, "digits": "7"})
@@ -48,7 +48,7 @@ class DjangoTest(DjangoCase):
             late.save()
 
     @override_settings(SESSION_COOKIE_AGE=1000)
-    def test_a_watch_ends_when_the_session_has_not_been_saved_for_its_age(self):
+    def test_watch_ends_when_the_session_expires_without_a_save(self):
         watcher, ended = Watcher(check_every=0.02), queue.Queue()
         sessions = [SessionStore(saved(**{auth.SESSION_KEY: "1"}).session_key) for _ in range(3)]
         watches = [watcher.watch(each, lambda reason, n=n: ended.put((n, reason)))
@@ -65,7 +65,7 @@ class DjangoTest(DjangoCase):
                 self.assertEqual({ended.get(timeout=30) for _ in numbers},
                                  {(n, "ended") for n in numbers})
 
-    def test_a_made_up_cookie_never_becomes_a_key(self):
+    def test_unknown_cookie_never_becomes_a_session_key(self):
         for cookie in ("a" * 8, "a" * 32, "a" * 4000, "é \0 {x} \udcff" * 4):
             session = SessionStore(cookie)
             self.assertIsNone(session.why_ended())
@@ -74,7 +74,7 @@ class DjangoTest(DjangoCase):
             self.assertNotEqual(session.session_key, cookie)
             SessionStore(cookie).flush()
 
-    def test_a_datetime_is_an_absolute_end(self):
+    def test_set_expiry_with_a_datetime_sets_the_absolute_timeout(self):
         for data in ({}, {auth.SESSION_KEY: "1"}):
             session, end = saved(cart=3, **data), timezone.now() + timedelta(days=1)
             began = time.monotonic()
@@ -93,28 +93,28 @@ class DjangoTest(DjangoCase):
     def absolute_end(self, session):
         return named(cloakroom().send("SESSION.GET", session.session_key, "NODATA"))["abs"] / 1000
 
-    def test_only_the_server_says_who_is_logged_in(self):
+    def test_user_key_is_ignored_in_an_anonymous_session(self):
         key = saved(cart=3).session_key
         cloakroom().set_session(key, {auth.SESSION_KEY: '"1"', "junk": "{"})
         with self.assertLogs("cloakroom"):
             self.assertEqual(stored(key), {"cart": 3})
 
-    def test_a_function_finds_the_user(self):
+    def test_user_setting_accepts_a_function(self):
         self.configure(USER=lambda data: data.get("account", {}).get("id"))
         self.assertEqual(cloakroom().get_session(saved(account={"id": 7}).session_key).user, "7")
 
     @override_settings(SESSION_SERIALIZER=f"{__name__}.Pickles")
-    def test_another_serializer(self):
+    def test_custom_serializer_works_with_increment(self):
         key = saved(tags={"a", "b"}, count=1).session_key
         self.assertEqual(SessionStore(key).increment("count", 2), 3)
         self.assertEqual(stored(key), {"tags": {"a", "b"}, "count": 3})
 
-    def test_a_new_session_has_the_attributes_of_the_base_class(self):
+    def test_session_store_has_the_attributes_of_the_base_class(self):
         ours = SessionStore("a key of the cookie")
         for name, value in vars(SessionBase("a key of the cookie")).items():
             self.assertEqual(getattr(ours, name), value)
 
-    def test_an_equal_number_of_another_type_is_saved(self):
+    def test_save_detects_an_equal_number_of_another_type(self):
         key = saved(number=0).session_key
         for value in (False, 0.0, -0.0, 0, "0"):
             session = SessionStore(key)
@@ -122,7 +122,7 @@ class DjangoTest(DjangoCase):
             session.save()
             self.assertEqual(repr(stored(key)), repr({"number": value}))
 
-    def test_a_logout_with_a_replaced_token_ends_the_session(self):
+    def test_logout_with_a_replaced_token_ends_the_session(self):
         session = saved(**{auth.SESSION_KEY: "1"})
         request = request_with(SessionStore(session.session_key))
         session.cycle_key()
@@ -132,7 +132,7 @@ class DjangoTest(DjangoCase):
         auth.logout(request)
         self.assertEqual(cloakroom().devices(1), [])
 
-    def test_the_middleware_gives_meta_to_any_login(self):
+    def test_middleware_records_device_metadata_for_any_login(self):
         self.configure(META=lambda request: {"path": request.path})
 
         def view(request):
@@ -142,7 +142,7 @@ class DjangoTest(DjangoCase):
         SessionMiddleware(view)(RequestFactory().get("/door"))
         self.assertEqual([each.meta for each in cloakroom().devices(1)], [{"path": "/door"}])
 
-    def test_a_message_can_follow_the_end_of_this_device(self):
+    def test_flash_message_can_be_saved_after_ending_the_current_device(self):
         for end in (lambda own: own.end_all_devices(),
                     lambda own: own.end_device(own.devices()[0].handle)):
             session = saved(**{auth.SESSION_KEY: "1"})
@@ -151,7 +151,7 @@ class DjangoTest(DjangoCase):
             session.save()
             self.assertEqual(stored(session.session_key), {"flash": "bye"})
 
-    def test_a_refused_login_leaves_a_visitor(self):
+    def test_rejected_login_keeps_the_anonymous_session(self):
         cloakroom().send("SESSION.POLICY", self._testMethodName, "SET", "max", 1,
                          "on-limit", "reject")
         cloakroom().login(1)
@@ -161,14 +161,14 @@ class DjangoTest(DjangoCase):
             auth.login(request, user)
         self.assertEqual((request.user.pk, dict(request.session.items())), (None, {"cart": 3}))
 
-    def test_a_blocked_user_s_key_is_taken_out_of_the_session(self):
+    def test_blocked_login_removes_the_user_key_from_the_session(self):
         cloakroom().send("SESSION.BLOCK", self._testMethodName, 1)
         session = saved(cart=3)
         session[auth.SESSION_KEY] = "1"
         self.assertRaises(Blocked, session.save)
         self.assertEqual(dict(session.items()), {"cart": 3})
 
-    def test_the_switch_reads_through_the_cache_and_its_options(self):
+    def test_migration_respects_the_cache_prefix_and_compressor(self):
         self.enterContext(override_settings(CACHES={"default": {
             "BACKEND": "django_redis.cache.RedisCache", "KEY_PREFIX": "site",
             "LOCATION": f"redis://127.0.0.1:{self.port}",
@@ -186,13 +186,13 @@ class DjangoTest(DjangoCase):
         self.assertAlmostEqual(cloakroom().devices(1)[0].deadline, old.get_expiry_date(),
                                delta=timedelta(seconds=3))
 
-    def test_wrong_options_are_named(self):
+    def test_invalid_settings_are_named_in_the_error(self):
         for option in ("NAMESPAEC", "SWITCHED_AT"):
             self.configure(**{option: "x"})
             with self.assertRaisesRegex(ImproperlyConfigured, option):
                 SessionStore()
 
-    async def test_the_twins_of_the_calls_for_devices(self):
+    async def test_async_device_methods_list_and_end_sessions(self):
         session, other = (saved(**{auth.SESSION_KEY: "1"}) for _ in range(2))
         await session.acycle_key()
         self.assertEqual(await session.aincrement("count"), 1)
@@ -202,7 +202,7 @@ class DjangoTest(DjangoCase):
         self.assertEqual((stored(other.session_key), cloakroom().devices(1)), ({}, []))
 
     @unittest.skipIf(django.VERSION < (5, 1), "sessions have no async methods yet")
-    async def test_an_async_login(self):
+    async def test_async_login_replaces_the_session_key(self):
         session = SessionStore()
         await session.aset("cart", 3)
         await session.asave()

@@ -1,5 +1,5 @@
-"""Each reply to a typed call, to the core and to Django's async methods is late, lost or cut in
-turn, or the task that waits for it is cancelled. The clients are set to retry."""
+"""Fault injection for the typed calls, the core and Django's async methods. Each reply in turn is
+delayed, lost or truncated, or its task is cancelled. The clients are set to retry."""
 
 import asyncio
 import contextlib
@@ -47,7 +47,7 @@ class Spoiling:
         await result(self.flaky.connection_pool.disconnect())
 
     def faults(self, cancellable):
-        """Gives a new name for each run of `spoiled`."""
+        """Selects each fault in turn, and yields a fresh user name for it."""
         ways = [(fault, False) for fault in Fault]
         for fault, cancel in ways + [(Fault.LATE, True), (Fault.STALLED, True)] * cancellable:
             for spared in itertools.count():
@@ -81,7 +81,7 @@ class Calls(Spoiling, StoreCase):
         session = await patiently(lambda: self.room.get_session(self.bystander))
         self.assertEqual((session.user, session.fields), ("bob", {"key": "\udcff"}), self.way)
 
-    async def test_a_call_gives_the_right_answer_or_raises(self):
+    async def test_typed_call_returns_the_right_result_or_raises_under_faults(self):
         room, direct = self.room, self.direct
         for call, right in (
                 (lambda: room.get_session(token), lambda found: found.user == name),
@@ -97,7 +97,7 @@ class Calls(Spoiling, StoreCase):
                 self.assertTrue(answer is FAILED or right(answer), (self.way, answer))
                 self.assertLessEqual(len(direct.devices(name)), 2)
 
-    async def test_the_core_ends_with_a_valid_cookie(self):
+    async def test_login_and_renewal_leave_a_valid_cookie_under_faults(self):
         def request(session, cookie, name):
             data = yield from session.open(cookie)
             yield from session.login(name, data)
@@ -116,7 +116,7 @@ class Calls(Spoiling, StoreCase):
 
 
 class DjangoMethods(Spoiling):
-    async def test_a_method_has_its_effect_once_or_raises(self):
+    async def test_async_method_takes_effect_once_or_raises_under_faults(self):
         methods = [("aincrement", ["count"], {"count": 2}), ("acycle_key", [], {}),
                    ("adevices", [], {}), ("aflush", [], None)]
         if django.VERSION >= (5, 1):
@@ -129,7 +129,8 @@ class DjangoMethods(Spoiling):
                 self.configure(CLIENT=self.flaky)
                 session = SessionStore(key)
                 answer = await self.spoiled(lambda: getattr(session, method)(*args))
-                await SessionStore().adevices()  # waits for the thread, which no cancel stops
+                # Wait for the worker thread, which a cancellation does not stop.
+                await SessionStore().adevices()
                 self.assertEqual(await patiently(lambda: stored(bystander)), {"cart": "bob"})
                 self.configure()
                 after = {} if change is None else before | change

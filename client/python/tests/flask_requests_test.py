@@ -1,4 +1,4 @@
-"""Ids, cookies and remembered logins over whole requests."""
+"""Tests ids, cookies and remembered logins over whole requests."""
 
 import copy
 import hashlib
@@ -29,7 +29,7 @@ def sees():
 
 
 class Ids(FlaskCase):
-    def test_the_sid_is_the_cookie_and_the_old_one_is_dead(self):
+    def test_sid_matches_the_cookie_and_the_old_id_is_invalid(self):
         for action in (lambda: session.update(cart=3), log_in, log_in, confirm_login,
                        lambda: self.app.session_interface.regenerate(session),
                        lambda: session.update(_user_id="bob"), lambda: (logout_user(), log_in()),
@@ -42,7 +42,7 @@ class Ids(FlaskCase):
             self.cookies = new
             self.assertEqual(self.visit(sees)[1], 3)
 
-    def test_receivers_see_the_sid_in_any_order(self):
+    def test_login_signal_receivers_see_the_final_sid_in_any_order(self):
         seen = set()
         for _ in range(30):
             self.enterContext(flask_login.user_logged_in.connected_to(
@@ -52,32 +52,32 @@ class Ids(FlaskCase):
             self.visit(log_in)
             self.assertEqual(seen, {self.cookies["session"]})
 
-    def test_a_login_beside_the_store_s_user_replaces_the_id(self):
+    def test_login_user_replaces_the_id_even_with_another_user_key(self):
         self.configure(user="account")
         for data in ({"cart": 3}, {"account": 7}):
             old = self.visit(lambda: session.update(data) or session.sid)
             self.visit(log_in)
             self.assertIsNone(self.room.get_session(old))
 
-    def test_the_devices_are_those_of_a_login_without_the_signal(self):
+    def test_end_other_devices_uses_a_login_made_without_the_signal(self):
         self.visit(log_in)
         tokens = [self.room.login(name) for name in ("ana", "bob")]
         self.visit(lambda: (session.update(_user_id="bob"), session.end_other_devices()))
         self.assertEqual([bool(self.room.get_session(each)) for each in tokens], [True, False])
         self.assertEqual(self.visit(who), "bob")
 
-    def test_a_copy_is_independent(self):
+    def test_session_copy_is_independent_of_the_session(self):
         self.visit(lambda: session.update(cart=3))
         for clone in (copy.copy, copy.deepcopy):
             self.assertEqual(self.visit(lambda: clone(session)), {"cart": 3})
             self.visit(lambda: clone(session).clear())
 
-    def test_a_change_inside_a_value_is_saved(self):
+    def test_nested_change_is_saved(self):
         self.visit(lambda: session.update(cart={"tea": [1]}))
         self.visit(lambda: session["cart"]["tea"].append(2))
         self.assertEqual(self.visit(sees), (None, {"tea": [1, 2]}))
 
-    def test_a_change_inside_a_value_does_not_undo_another_request_s_change(self):
+    def test_nested_change_does_not_undo_a_concurrent_change(self):
         def view(meanwhile, assigns):
             session["token"]["expires_in"] = session["cart"]["tea"] = 1
             if assigns:
@@ -93,13 +93,13 @@ class Ids(FlaskCase):
             self.assertEqual(self.visit(lambda: (session.get("token"), session["cart"])),
                              (token, {"tea": 1}))
 
-    def test_the_user_of_a_profile_is_its_id(self):
+    def test_user_option_takes_the_id_from_a_profile_dict(self):
         self.configure(user="profile")
         self.visit(lambda: session.update(profile={"sub": "ana", "access_token": "secret"}))
         self.assertEqual(self.visit(lambda: session["profile"]["sub"]), "ana")
         self.assertEqual(len(self.room.devices("ana")), 1)
 
-    def test_a_logout_in_a_stream_raises_if_it_cannot_reach_the_login(self):
+    def test_logout_in_a_stream_raises_if_it_cannot_end_the_login(self):
         def body():
             yield "begun"
             self.room.send("SESSION.ROTATE", session.sid, "REAUTH")
@@ -109,14 +109,14 @@ class Ids(FlaskCase):
         with self.assertRaises(NoSession):
             self.visit(lambda: Response(stream_with_context(body())))
 
-    def test_without_refreshing_reads_do_not_prolong(self):
+    def test_reads_do_not_extend_the_session_without_refresh_each_request(self):
         self.app.config["SESSION_REFRESH_EACH_REQUEST"] = False
         self.visit(log_in)
         for days, user in ((30, "ana"), (32, None)):
             with later(days * 86400):
                 self.assertEqual(self.visit(who), user)
 
-    def test_a_session_transaction(self):
+    def test_session_transaction_of_the_test_client_can_log_in(self):
         browser = self.app.test_client()
         for name in ("ana", "bob"):
             with browser.session_transaction() as outside:
@@ -126,7 +126,7 @@ class Ids(FlaskCase):
 
 
 class Failures(FlaskCase):
-    def test_calls_on_an_ended_session_raise(self):
+    def test_writes_to_an_ended_session_raise(self):
         def view():
             self.room.end_all_devices("ana")
             session["_user_id"] = "ana"
@@ -136,7 +136,7 @@ class Failures(FlaskCase):
         self.visit(view)
         self.assertEqual(self.room.devices("ana"), [])
 
-    def test_an_outage_at_any_command_leaves_a_valid_cookie(self):
+    def test_outage_at_any_login_command_leaves_a_valid_cookie(self):
         self.app.testing, self.app.logger.disabled = False, True
         for spared, executed in itertools.product(range(3), (False, True)):
             self.visit(lambda: (session.clear(), session.update(cart=3)))
@@ -159,13 +159,13 @@ class Failures(FlaskCase):
         logout_user()
         return "done"
 
-    def test_a_streamed_body_cannot_replace_the_id(self):
+    def test_streamed_body_cannot_replace_the_session_id(self):
         self.visit(lambda: (session.update(cart=3), log_in()))
         self.visit(lambda: Response(stream_with_context(self.without_a_response() for _ in "1")))
         self.assertEqual((self.body, *self.visit(sees)), ("done", None, 4))
 
     @unittest.skipUnless(importlib.util.find_spec("flask_socketio"), "needs Flask-SocketIO")
-    def test_a_socket_cannot_replace_the_id(self):
+    def test_socket_cannot_replace_the_session_id(self):
         from flask_socketio import SocketIO
         sockets = SocketIO(self.app, manage_session=False)
         sockets.on_event("try", self.without_a_response)
@@ -177,7 +177,7 @@ class Failures(FlaskCase):
             self.assertEqual(self.visit(sees), (None, cart))
 
     @unittest.skipUnless(importlib.util.find_spec("flask_socketio"), "needs Flask-SocketIO")
-    def test_a_socket_logs_out_after_renewals(self):
+    def test_socket_can_log_out_after_renewals(self):
         from flask_socketio import SocketIO
         self.policy("on-reuse", "revoke")
         sockets = SocketIO(self.app)
@@ -197,13 +197,14 @@ class Failures(FlaskCase):
         old = self.visit(lambda: (log_in(), session.sid))[1]
         socket = sockets.test_client(self.app, headers={"Cookie": f"session={old}"})
         self.visit(confirm_login)
-        for sockets.manage_session in (False, True):  # connecting has read nothing
+        # The socket did not read its session when it connected.
+        for sockets.manage_session in (False, True):
             self.assertRaises(NoSession, socket.emit, "only logout")
         self.assertEqual(self.visit(who), "ana")
 
 
 class RememberMe(FlaskCase):
-    def test_the_login_is_fresh_until_the_browser_closes(self):
+    def test_remembered_login_is_fresh_until_the_browser_closes(self):
         self.visit(remember)
         for proof in ("", "1", "é"):
             self.visit(lambda: session.renew())
@@ -217,12 +218,12 @@ class RememberMe(FlaskCase):
                 self.assertFalse(self.visit(login_fresh))
             self.visit(lambda: (session.update(_permanent=False), confirm_login()))
 
-    def test_the_next_user_is_not_remembered(self):
+    def test_remember_me_does_not_carry_over_to_the_next_user(self):
         for between in (logout_user, who):
             self.visit(lambda: (remember(), between(), login_user(User("bob"))))
             self.assertNotIn("Expires", "".join(self.sent))
 
-    def test_refreshing_sets_no_second_cookie(self):
+    def test_refresh_each_request_sets_no_remember_cookie(self):
         self.app.config["REMEMBER_COOKIE_REFRESH_EACH_REQUEST"] = True
         for action in (remember, who):
             self.visit(action)
@@ -234,14 +235,14 @@ class RememberMe(FlaskCase):
         self.cookies = {"remember_token": self.visit(lambda: flask_login.encode_cookie("ana"))}
         return dict(self.cookies)
 
-    def test_take_over_replaces_the_two_older_options(self):
+    def test_take_over_option_migrates_and_requires_since(self):
         self.switch()
         self.configure(take_over={"since": datetime.now(timezone.utc) - timedelta(1)})
         self.assertEqual(self.visit(who), "ana")
         with self.assertRaisesRegex(ValueError, "since"):
             self.configure(take_over={"keep": True})
 
-    def test_the_switch_turns_the_second_cookie_into_a_session(self):
+    def test_migration_turns_a_remember_cookie_into_a_session(self):
         old = self.switch()
         self.visit(lambda: None)
         self.assertEqual(self.visit(lambda: (who(), login_fresh())), ("ana", False))
@@ -251,7 +252,7 @@ class RememberMe(FlaskCase):
         self.cookies = old | {"session": "expired-before-the-switch"}
         self.assertEqual((self.visit(who), len(self.room.devices("ana"))), ("ana", 2))
 
-    def test_a_copy_of_the_second_cookie_does_not_bring_a_device_back(self):
+    def test_copied_remember_cookie_cannot_log_an_ended_device_in_again(self):
         for start, end in itertools.product(("cookie", "session", "password"), (
                 logout_user, lambda: session.end_device(session.devices()[0].handle))):
             old = self.switch()
@@ -263,7 +264,7 @@ class RememberMe(FlaskCase):
             self.cookies = old
             self.assertIsNone(self.visit(who))
 
-    def test_take_over_heeds_and_preserves_the_plain_markers_of_older_workers(self):
+    def test_take_over_respects_and_keeps_the_markers_of_older_workers(self):
         old = self.switch()
         name = f"{self.room.namespace} {old['remember_token']}".encode()
         self.client.sadd(f"cloakroom.moved.{hashlib.sha256(name).hexdigest()}", "an ended handle")
@@ -272,7 +273,7 @@ class RememberMe(FlaskCase):
             self.assertIsNone(self.visit(who))
             self.client.flushdb()
 
-    def test_revokeall_reaches_a_second_cookie_though_it_ends_the_marker(self):
+    def test_revokeall_invalidates_a_remember_cookie_even_without_its_marker(self):
         old = self.switch()
         self.assertEqual(self.visit(who), "ana")
         self.room.send("SESSION.REVOKEALL", self.room.namespace)
@@ -280,24 +281,24 @@ class RememberMe(FlaskCase):
         self.cookies = old
         self.assertIsNone(self.visit(who))
 
-    def test_logging_out_everywhere_reaches_an_unused_second_cookie(self):
+    def test_end_all_devices_invalidates_an_unused_remember_cookie(self):
         self.switch()
         self.room.end_all_devices("ana")
         self.assertEqual((self.visit(who), self.cookies), (None, {}))
 
-    def test_the_second_cookie_of_a_blocked_user_logs_nobody_in(self):
+    def test_remember_cookie_of_a_blocked_user_does_not_log_in(self):
         old = self.switch()
         self.room.send("SESSION.BLOCK", self.room.namespace, "ana")
         self.assertEqual((self.visit(who), self.cookies), (None, {}))
         self.configure(remember_cookie=True)
-        for load_user in (User, lambda name: None):  # a deleted user stays blocked
+        for load_user in (User, lambda name: None):  # A deleted user stays blocked.
             self.app.login_manager.user_loader(load_user)
             self.cookies = dict(old)
             self.assertEqual(self.visit(lambda: (session.update(cart=3), who())), (None, None))
             self.assertEqual((list(self.cookies), self.visit(lambda: session["cart"])),
                              (["session"], 3))
 
-    def test_the_second_cookie_logs_nobody_in_on_a_websocket(self):
+    def test_remember_cookie_does_not_log_in_on_a_websocket(self):
         self.configure(remember_cookie=True)
         self.visit(remember)
         self.room.send("SESSION.BLOCK", self.room.namespace, "ana")
@@ -306,20 +307,20 @@ class RememberMe(FlaskCase):
         with self.app.test_request_context(headers=headers):
             self.assertIsNone(who())
 
-    def test_a_blocked_login_of_the_application_s_own_is_taken_back(self):
+    def test_blocked_login_by_user_key_is_reverted(self):
         self.room.send("SESSION.BLOCK", self.room.namespace, "ana")
         self.visit(lambda: session.update(cart=3))
         self.visit(lambda: (session.update(_user_id="ana"),
                             self.assertRaises(Blocked, session.save)))
         self.assertEqual(self.visit(lambda: (who(), session["cart"])), (None, 3))
 
-    def test_the_second_cookie_does_not_outlast_a_logout(self):
+    def test_remember_cookie_does_not_survive_a_logout(self):
         for logout in (logout_user, lambda: session.clear()):
             self.switch()
             self.assertIsNone(self.visit(lambda: (logout(), who()))[1])
             self.assertEqual((self.visit(who), self.room.devices("ana")), (None, []))
 
-    def test_a_forged_second_cookie_logs_nobody_in(self):
+    def test_forged_remember_cookie_does_not_log_in(self):
         for forged in (self.switch()["remember_token"].replace("ana", "bob"), "ana", "ana|é"):
             self.cookies = {"remember_token": forged}
             self.assertIsNone(self.visit(who))

@@ -40,7 +40,7 @@ class FlaskCase(StoreCase, unittest.TestCase):
         return self.found if isinstance(self.found, Response) else ""
 
     def visit(self, action):
-        """What `action` returns in a request. Then `sent` has the Set-Cookie lines of that."""
+        """Runs `action` in a request and returns its result. `sent` gets the Set-Cookie lines."""
         self.action = action
         header = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
         response = self.app.test_client(use_cookies=False).get("/", headers={"Cookie": header})

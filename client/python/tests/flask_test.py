@@ -1,4 +1,4 @@
-"""What is special about Flask. The cases that all stores share are in tests/stores."""
+"""Flask-specific tests. The cases that all stores share are in tests/stores."""
 
 import decimal
 import pickle
@@ -18,24 +18,24 @@ from cloakroom import Revoked
 
 
 class FlaskTest(FlaskCase):
-    def test_values_keep_their_types(self):
+    def test_session_values_keep_their_types(self):
         data = {"pair": (1, b"\xff"), "id": uuid.uuid4(), "flag": False, "count": -3}
         self.visit(lambda: session.update(data))
         self.assertNotIn("Expires", self.sent[0])
         self.assertEqual(self.visit(lambda: dict(session)), data)
 
-    def test_a_nested_change_is_saved(self):
+    def test_nested_change_is_saved(self):
         self.visit(lambda: session.update(cart={"items": [(1, "é")]}))
         self.visit(lambda: session["cart"]["items"].append(b"2"))
         self.assertEqual(self.visit(lambda: session["cart"]), {"items": [(1, "é"), b"2"]})
 
-    def test_any_float_is_saved(self):
+    def test_floats_including_nan_and_infinity_are_saved(self):
         numbers = {"a": 0.1, "b": 1e100, "c": -0.0, "d": float("inf"), "e": float("nan")}
         self.visit(lambda: session.update(numbers))
         self.assertEqual(self.visit(lambda: repr(sorted(session.items()))),
                          repr(sorted(numbers.items())))
 
-    def test_the_json_provider_of_the_application_reads_the_values(self):
+    def test_custom_json_provider_decodes_session_values(self):
         class Exact(DefaultJSONProvider):
             def loads(self, text, **options):
                 return super().loads(text, parse_float=decimal.Decimal, **options)
@@ -44,7 +44,7 @@ class FlaskTest(FlaskCase):
         self.visit(lambda: session.update(total=0.1))
         self.assertEqual(self.visit(lambda: session["total"]), decimal.Decimal("0.1"))
 
-    def test_a_tag_of_the_application_applies_to_any_value(self):
+    def test_custom_json_tag_applies_to_any_value(self):
         class Reversed(JSONTag):
             key = " r"
 
@@ -63,7 +63,7 @@ class FlaskTest(FlaskCase):
                          '{" r":"ba"}')
         self.assertEqual(self.visit(lambda: session["name"]), "ab")
 
-    def test_a_page_that_uses_the_session_varies_by_cookie(self):
+    def test_vary_cookie_is_set_when_a_page_uses_the_session(self):
         def page(headers):
             session["cart"] = 1
             return Response(headers=headers)
@@ -71,20 +71,20 @@ class FlaskTest(FlaskCase):
         for headers, vary in (({}, "Cookie"), ({"Vary": "Accept"}, "Accept, Cookie")):
             self.assertEqual(self.visit(lambda: page(headers)).headers.getlist("Vary"), [vary])
 
-    def test_another_serializer(self):
+    def test_custom_serializer_works_with_increment(self):
         self.configure(serializer=pickle)
         self.visit(lambda: session.update(tags={"a", "b"}))
         self.assertEqual(self.visit(lambda: session.increment("count", 2)), 2)
         self.assertEqual(self.visit(lambda: dict(session)), {"tags": {"a", "b"}, "count": 2})
 
-    def test_auth_at_counts_even_against_the_request_s_own_revocation(self):
+    def test_auth_at_rejects_a_login_even_after_its_own_revocation(self):
         def log_in():
             session.auth_at = self.room.get_user("ana").at - 1
             self.room.end_all_devices("ana")
             self.assertRaises(Revoked, flask_login.login_user, User("ana"))
             session["cart"] = session.get("cart", 0) + 1
         self.room.create_user("ana", {})
-        for cart in (1, 2):  # without a session, and with one
+        for cart in (1, 2):  # The first request has no session, and the second has one.
             self.visit(log_in)
             self.assertEqual(self.visit(lambda: (who(), session["cart"])), (None, cart))
         self.assertEqual(self.room.devices("ana"), [])
@@ -99,7 +99,7 @@ class FlaskTest(FlaskCase):
         self.assertNotIn("Expires", self.sent[0])
         self.assertEqual(self.room.devices("ana"), [])
 
-    def test_an_older_second_cookie_undoes_no_logout(self):
+    def test_old_remember_cookie_cannot_undo_a_logout(self):
         self.configure(remember_cookie=True)
         self.visit(lambda: flask_login.login_user(User("ana"), remember=True))
         self.room.end_all_devices("ana")
@@ -109,7 +109,7 @@ class FlaskTest(FlaskCase):
         self.assertIsNone(self.visit(who))
         self.assertNotIn("remember_token", self.cookies)
 
-    def test_the_cookie_is_sent_again_only_when_its_end_has_moved(self):
+    def test_cookie_is_resent_only_when_its_expiry_changes(self):
         self.visit(lambda: session.update(_permanent=True, cart=3))
         self.assert_cookie_lasts(31)
         self.visit(lambda: session.update(cart=4))
@@ -118,7 +118,7 @@ class FlaskTest(FlaskCase):
         self.visit(lambda: session["cart"])
         self.assert_cookie_lasts(32)
 
-    def test_a_login_without_flask_login(self):
+    def test_login_works_without_flask_login(self):
         self.configure(user="account", meta=lambda request: {"path": request.path})
         self.visit(lambda: session.update(cart=3))
         old = self.cookies["session"]
@@ -132,7 +132,7 @@ class FlaskTest(FlaskCase):
         self.visit(lambda: session.clear())
         self.assertEqual(self.cookies, {})
 
-    def test_a_logout_with_a_replaced_token_ends_the_session(self):
+    def test_logout_with_a_replaced_token_ends_the_session(self):
         for logout in (flask_login.logout_user, lambda: session.clear()):
             self.visit(lambda: flask_login.login_user(User("ana")))
             old = dict(self.cookies)
@@ -158,13 +158,13 @@ class FlaskTest(FlaskCase):
                 self.visit(lambda: flask_login.login_user(User("ana")))
             self.assertEqual(self.visit(lambda: (who(), session.get("cart"))), ("ana", None))
 
-    def test_take_over_loses_nothing_to_a_passing_error(self):
+    def test_take_over_loses_nothing_after_a_temporary_error(self):
         self.old_session({"_user_id": "ana"})
         with self.tap.calling(lambda name: b"-OOM full\r\n" if name == b"SESSION.PUT" else None):
             self.assertRaises(redis.ResponseError, self.visit, who)
         self.assertEqual(self.visit(who), "ana")
 
-    def test_the_switch_follows_the_settings_of_flask_session(self):
+    def test_migration_follows_the_settings_of_flask_session(self):
         plain = self.enterContext(redis.Redis("127.0.0.1", self.port))
         self.app.config.update(SESSION_TYPE="redis", SESSION_REDIS=plain,
                                SESSION_KEY_PREFIX="old:", SESSION_USE_SIGNER=True)

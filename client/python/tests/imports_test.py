@@ -1,4 +1,4 @@
-"""The package's modules form layers."""
+"""Tests that the package's modules form layers."""
 
 import ast
 import graphlib
@@ -12,7 +12,7 @@ MODULES = {".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix("
 
 
 def imported_by(path):
-    """Also in functions, and for type checkers."""
+    """Yields a file's imports, including those inside functions and for type checkers."""
     package = ".".join(path.parent.relative_to(ROOT).parts)
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.Import):
@@ -26,5 +26,6 @@ def imported_by(path):
 class Imports(unittest.TestCase):
     def test_imports_have_no_cycle(self):
         graph = {name: set(imported_by(path)) for name, path in MODULES.items()}
-        order = list(graphlib.TopologicalSorter(graph).static_order())  # or raises CycleError
+        # Sorting raises CycleError if the imports form a cycle.
+        order = list(graphlib.TopologicalSorter(graph).static_order())
         self.assertLess(order.index("cloakroom._wire"), order.index("cloakroom.django"))

@@ -46,7 +46,7 @@ class Manual:
     def log_in(self, store_port, site_port):
         ports = {"6379": store_port, "8000": site_port}
         script = re.sub("6379|8000", lambda found: str(ports[found[0]]), self.serve)
-        # A failed command also ends the server, which would keep the pipe open.
+        # The trap stops the server if a command fails, or it would keep the pipe open.
         with subprocess.Popen(["sh", "-ec", f"trap 'kill $!' EXIT\n{script}"], cwd=self.project,
                               env=self.environment | {"PYTHONUNBUFFERED": "1"}, text=True,
                               stdout=subprocess.PIPE, start_new_session=True) as site:

@@ -1,4 +1,4 @@
-"""The errors and warnings for a wrong set-up."""
+"""Tests the errors and warnings for a wrong set-up."""
 
 import traceback
 import unittest
@@ -26,7 +26,7 @@ class ErrorsTest(unittest.IsolatedAsyncioTestCase):
             error = error.__cause__ or error.__context__
         return str(raised.exception)
 
-    async def test_plain_redis_is_named_without_the_token(self):
+    async def test_error_identifies_plain_redis_and_hides_the_token(self):
         port = self.enterContext(servers.redis()).port
         for kind in (each for each in clients.KINDS if not each.hiredis):
             client = kind.connect(port)
@@ -35,11 +35,12 @@ class ErrorsTest(unittest.IsolatedAsyncioTestCase):
                          lambda: AsyncSessions(client, "shop").open(TOKEN),
                          lambda: AsyncSessions(client, "shop").cloakroom.update_all_devices(1)):
                 self.assertIn("is not a Cloakroom server", await self.failure(call))
-            await self.failure(lambda: room.send("SESSION.BIND", "x" * 110, TOKEN))  # cut short
+            # The long argument makes Redis truncate the token in its error.
+            await self.failure(lambda: room.send("SESSION.BIND", "x" * 110, TOKEN))
             await self.failure(lambda: room.send("CLIENT", TOKEN.encode()))
             await clients.result(client.connection_pool.disconnect())
 
-    async def test_plain_redis_cluster_is_named_without_the_token(self):
+    async def test_error_identifies_a_redis_cluster_and_hides_the_token(self):
         port = self.enterContext(servers.redis(
             "--cluster-enabled", "yes", "--cluster-port", servers.free_port())).port
         with redis.Redis("127.0.0.1", port) as node:
@@ -49,7 +50,7 @@ class ErrorsTest(unittest.IsolatedAsyncioTestCase):
                      lambda: AsyncSessions(room.client, "shop").cloakroom.update_all_devices(1)):
             self.assertIn("is not a Cloakroom server", await self.failure(call))
 
-    async def test_cloakroom_without_a_newer_command_is_not_taken_for_redis(self):
+    async def test_error_does_not_mistake_an_older_cloakroom_for_redis(self):
         server = self.enterContext(servers.cloakroom("--rename-command", "USER.COUNT", "other"))
         room = Cloakroom(self.enterContext(redis.Redis("127.0.0.1", server.port)), "shop")
         self.assertIn("unknown command", await self.failure(room.count_users))
@@ -74,7 +75,7 @@ class NamespaceCheckTest(unittest.TestCase):
                                  ["cloakroom.W001"] * warns, (options, cache_options))
 
     @override_settings(CLOAKROOM={"CLIENT": f"{URL}/1"})
-    def test_check_is_logged_without_the_installed_app(self):
+    def test_namespace_warning_is_logged_without_the_installed_app(self):
         with self.assertLogs("cloakroom") as logs:
             SessionStore()
         self.assertIn("The database number 1 does not apply", logs.output[0])

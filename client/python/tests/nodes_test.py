@@ -1,4 +1,4 @@
-"""`any_node`, with single servers, which are easier to tell apart than nodes."""
+"""Tests `any_node`, with single servers, which are easier to tell apart than nodes."""
 
 import unittest
 
@@ -9,7 +9,7 @@ from cloakroom import Cloakroom, any_node
 
 
 class NodesTest(unittest.TestCase):
-    def test_it_goes_on_as_long_as_one_node_lives(self):
+    def test_any_node_works_while_one_node_is_up(self):
         nodes = [self.enterContext(servers.cloakroom("--requirepass", "pw")) for _ in range(3)]
         client = any_node([f"127.0.0.1:{node.port}" for node in nodes], password="pw")
         self.assertEqual(client.info()["tcp_port"], nodes[0].port)
@@ -19,7 +19,7 @@ class NodesTest(unittest.TestCase):
         nodes[2].stop()
         self.assertRaises(redis.ConnectionError, client.ping)
 
-    def test_after_a_lost_reply_only_a_read_goes_to_the_next_node(self):
+    def test_any_node_retries_only_reads_after_a_lost_reply(self):
         nodes = [self.enterContext(servers.cloakroom()) for _ in range(2)]
         room = Cloakroom(any_node([f"127.0.0.1:{node.port}" for node in nodes]), "shop")
         self.addCleanup(room.client.connection_pool.disconnect)
@@ -36,6 +36,6 @@ class NodesTest(unittest.TestCase):
         self.assertRaises(redis.TimeoutError, room.delete_user, 1)
         self.assertEqual(room.get_user(1).id, "1")
 
-    def test_wrong_addresses_are_refused(self):
+    def test_any_node_rejects_invalid_addresses(self):
         for nodes in ([], "a:1", ["a:b"], [""], ["a:65536"], ["redis://a"], ["me@a"]):
             self.assertRaisesRegex(ValueError, "address", any_node, nodes)

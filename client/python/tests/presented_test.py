@@ -1,4 +1,4 @@
-"""Device binding for tokens that a request presents outside of the session cookie."""
+"""Tests device binding for tokens that a request presents outside of the session cookie."""
 
 import base64
 import importlib.util
@@ -47,7 +47,7 @@ class Django(Case):
         method = Client().post if "data" in options else Client().get
         return method(path, view=view, **options).status_code == 200
 
-    def test_session_store_checks_a_presented_key(self):
+    def test_binding_applies_to_a_session_key_from_the_request(self):
         key, form = self.key, "application/x-www-form-urlencoded"
         hidden = '{"key": "%s"}' % escaped(key, r"\u%04x")
         for how in ({"HTTP_X_SESSION_TOKEN": key}, {"path": "/?key=" + escaped(key, "%%%02x")},
@@ -62,7 +62,7 @@ class Django(Case):
                 self.assertFalse(self.opens(**how))
                 self.assertTrue(self.opens(browser=self.owner, **how))
 
-    def test_session_store_allows_housekeeping(self):
+    def test_binding_does_not_apply_to_a_key_from_the_application(self):
         before = self.client.info("stats")["wrong_device_requests"]
         for how in ({}, {"data": {"a": 1}, "read": lambda request: request.POST},
                     {"data": "{}", "content_type": "application/json"},
@@ -70,7 +70,7 @@ class Django(Case):
             self.assertTrue(self.opens(**how), how)
         self.assertEqual(self.client.info("stats")["wrong_device_requests"], before)
 
-    def test_session_store_checks_until_a_stream_ends(self):
+    def test_binding_applies_until_a_streamed_response_ends(self):
         def body():
             yield json.dumps(SessionStore(self.key).get("cart"))
 
@@ -79,7 +79,7 @@ class Django(Case):
         self.assertEqual((list(response), list(body())), ([b"null"], ["1"]))
 
     @unittest.skipUnless(importlib.util.find_spec("channels"), "needs Channels")
-    def test_session_store_checks_on_a_socket_without_session_middleware(self):
+    def test_binding_applies_on_a_socket_without_session_middleware(self):
         from channels.routing import ProtocolTypeRouter
 
         async def consumer(scope, receive, send):
@@ -95,7 +95,7 @@ class TypedCallsAndCore(Case):
         found = Cloakroom(self.client, self.id()).get_session(self.key)
         return {found and found.user, Sessions(self.client, self.id()).open(self.key).user}
 
-    def test_flask_checks_a_presented_token(self):
+    def test_binding_applies_to_a_token_in_a_flask_request(self):
         self.bind(sites.FlaskSite)
         token = {"key": self.key}
         for how, user in (({}, USER), ({"json": {}}, USER), ({"data": {"a": 1}}, USER),
@@ -107,7 +107,7 @@ class TypedCallsAndCore(Case):
                 self.assertEqual(self.users(), {user}, how)
         self.assertEqual(self.users(), {USER})
 
-    def test_asgi_checks_a_presented_token(self):
+    def test_binding_applies_to_a_token_in_an_asgi_request(self):
         async def view(scope, receive, send):
             await send({"type": "users", "users": self.users()})
 

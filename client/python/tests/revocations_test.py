@@ -1,4 +1,5 @@
-"""A login and "log out everywhere" in one request. Overlapping requests are in tests/stores."""
+"""Tests a login and "log out everywhere" in one request. Overlapping requests are in
+tests/stores."""
 
 import asyncio
 import contextvars
@@ -20,7 +21,7 @@ from cloakroom.django import cloakroom
 
 
 def begun_earlier():
-    """Meanwhile, requests begin a minute ago."""
+    """Returns a patch under which requests appear to have started a minute ago."""
     return mock.patch("cloakroom._context.monotonic", lambda: _clock.monotonic() - 60)
 
 
@@ -35,7 +36,7 @@ class Core(StoreCase, unittest.TestCase):
         with begun_earlier():
             return self.sessions.open(None)
 
-    def test_login_follows_each_kind_of_own_revocation(self):
+    def test_login_succeeds_after_any_revocation_by_the_same_request(self):
         for revoke in (lambda: self.room.end_all_devices(7), lambda: self.room.delete_user(7),
                        lambda: self.room.send("session.revoke", self.id(), b"7", "all"),
                        lambda: self.room.send("SESSION.REVOKEALL", self.id()),
@@ -47,7 +48,7 @@ class Core(StoreCase, unittest.TestCase):
                 context.run(step)
             self.assertEqual(self.room.get_session(session.id).user, "7")
 
-    def test_login_follows_own_revocation_in_a_thread(self):
+    def test_login_succeeds_after_its_request_revoked_in_a_thread(self):
         async def request():
             with begun_earlier():
                 session = await AsyncSessions(self.client, self.id()).open(None)
@@ -57,7 +58,7 @@ class Core(StoreCase, unittest.TestCase):
         self.assertEqual(asyncio.run(request()), "ana")
 
     def test_login_is_not_exempted_by_unrelated_revocations(self):
-        with begun_earlier():  # the thread's previous request
+        with begun_earlier():  # Simulate the thread's previous request.
             Cloakroom(self.client, self.id()).end_all_devices("ana")
         session = self.open()
         self.room.end_all_devices("bob")
@@ -74,7 +75,7 @@ class Core(StoreCase, unittest.TestCase):
             session.login("ana")
         self.assertGreaterEqual(int(self.tap.last[b"SESSION.PUT"][-1]), 160_000)
 
-    def test_login_at_an_older_server_uses_its_time_if_the_account_may(self):
+    def test_login_on_an_older_server_uses_the_time_command_if_allowed(self):
         def older(name):
             if b"AUTHAGE" in self.tap.last[name]:
                 return b"-ERR unknown option 'AUTHAGE', must be one of: NX\r\n"
@@ -99,7 +100,7 @@ def slow_password_check(get_response):
 
 
 class Django(DjangoCase):
-    def test_login_counts_from_before_the_first_middleware(self):
+    def test_login_age_counts_from_before_the_first_middleware(self):
         def view(request):
             self.assertRaises(Revoked, auth.login, request, ANA)
             self.assertRaises(Revoked, saved, **{auth.SESSION_KEY: ANA.pk})
@@ -111,10 +112,11 @@ class Django(DjangoCase):
         self.browser.defaults["meanwhile"] = lambda: (
             earlier.stop(), in_another_request(cloakroom().end_all_devices, ANA.pk))
         self.visit(view)
-        self.assertEqual(len(saved(**{auth.SESSION_KEY: ANA.pk}).devices()), 1)  # after the request
+        # A login after the request has ended succeeds.
+        self.assertEqual(len(saved(**{auth.SESSION_KEY: ANA.pk}).devices()), 1)
 
     @override_settings(PASSWORD_HASHERS=["django.contrib.auth.hashers.MD5PasswordHasher"])
-    def test_login_follows_a_new_password(self):
+    def test_login_succeeds_after_a_password_change_in_the_same_request(self):
         user = auth.get_user_model().objects.create_user("forgetful")
         (earlier := begun_earlier()).start()
         self.addCleanup(earlier.stop)

@@ -1,4 +1,4 @@
-"""`manage.py test` in the project of docs/testing-python.md."""
+"""Tests `manage.py test` in the project of docs/testing-python.md."""
 
 import os
 import pathlib
@@ -78,7 +78,7 @@ class ProjectCase(unittest.TestCase):
 
 
 class RunnerTest(ProjectCase):
-    def test_runner_passes_the_manual_in_parallel(self):
+    def test_runner_passes_the_example_tests_of_the_manual_in_parallel(self):
         self.assert_prints("Ran 60 tests", "python manage.py test --parallel 4")
 
     def test_runner_restores_a_shared_setup(self):
@@ -96,11 +96,11 @@ class RunnerTest(ProjectCase):
             self.assert_prints("Ran 3 tests", f'python -c "{program}; manage.main()" '
                                "test shared_setup --parallel 2", self.urls)
 
-    def test_urls_cannot_be_shared(self):
+    def test_runner_requires_one_url_per_worker(self):
         self.assert_prints("2 workers need 2 URLs", "! python manage.py test --parallel 2",
                            self.urls[:1])
 
-    def test_check_is_found_by_the_installed_app(self):
+    def test_manage_py_check_warns_when_the_app_is_installed(self):
         (self.project / "other.py").write_text(
             f"from shop.settings import *\nCLOAKROOM = {{'CLIENT': '{self.urls[0]}/1'}}")
         self.assert_prints("cloakroom.W001", "python manage.py check --settings other")

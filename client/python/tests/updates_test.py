@@ -1,4 +1,4 @@
-"""update_all_devices in each store."""
+"""Tests update_all_devices in each store."""
 
 import contextvars
 import itertools
@@ -29,7 +29,7 @@ def rights(data):
 
 
 def demote(room, user="ana"):
-    """Runs as in another request."""
+    """Calls update_all_devices as if from another request."""
     return contextvars.Context().run(room.update_all_devices, user, *CHANGE)
 
 
@@ -105,14 +105,14 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
                 session.update_all_devices({"role": "guest"}, remove)
         self.assertEqual(self.data(session), ADMIN)
 
-    def test_update_without_a_store_takes_only_sessions_without_one(self):
+    def test_update_by_a_plain_client_rejects_sessions_of_a_store(self):
         room = Cloakroom(self.client, self._testMethodName)
         token = room.login("ana", {"teams": 1})
         self.assertEqual((demote(room), room.get_session(token).fields), (1, {"role": "guest"}))
         self.log_in()
         self.assertRaisesRegex(ValueError, "store's own object", demote, room)
 
-    def test_update_explains_a_missing_right_or_command(self):
+    def test_update_explains_a_missing_permission_or_command(self):
         self.client.execute_command("ACL", "SETUSER", "shop", "on", ">pw", "+@session",
                                     "+@connection", "ns:shop")
         old = self.enterContext(servers.cloakroom("--rename-command", "SESSION.UPDATE", "other"))
@@ -121,7 +121,7 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
             with redis.from_url(f"redis://{address}") as client:
                 self.assertRaisesRegex(Error, advice, demote, Sessions(client, "shop").cloakroom)
 
-    def test_read_reveals_no_token(self):
+    def test_session_read_reveals_no_token(self):
         session = self.log_in()
         old = session.id
         session.renew()
@@ -176,7 +176,7 @@ class DjangoTest(DjangoCase):
             with later(901):
                 self.assertEqual(stored(key), {}, (preset, is_from_0_4_0))
 
-    def test_update_keeps_the_extension_by_other_writes(self):
+    def test_update_keeps_an_expiry_that_other_writes_extended(self):
         def save_as_0_2_0():
             cloakroom().send("SESSION.SET", key, "IDLE", 1000, "FIELDS", 1, "cart", 1)
 
@@ -189,12 +189,12 @@ class DjangoTest(DjangoCase):
                 demote(cloakroom(), 1)
                 self.assertEqual(stored(key).get("cart"), 1)
 
-    async def test_update_reaches_its_own_request(self):
+    async def test_update_is_visible_to_the_calling_request(self):
         session = SessionStore(saved(_auth_user_id="1", **ADMIN).session_key)
         self.assertEqual(await session.aupdate_all_devices(*CHANGE), 1)
         self.assertEqual((rights(session), session.modified), (GUEST, False))
 
-    def test_update_refuses_the_keys_of_auth(self):
+    def test_update_rejects_django_auth_and_expiry_keys(self):
         for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, "_session_expiry", "_valid_until"):
             self.assertRaisesRegex(ValueError, key, cloakroom().update_all_devices, 1, {key: 2})
 
@@ -217,7 +217,7 @@ class FlaskTest(FlaskCase):
                             self.room.update_all_devices("ana", {"role": (b"a", 1)})))
         self.assertEqual(self.visit(lambda: flask.session["role"]), (b"a", 1))
 
-    def test_update_does_not_reach_the_next_user_of_its_own_request(self):
+    def test_update_skips_the_calling_request_after_it_switched_users(self):
         self.log_in()
         self.visit(lambda: (flask.session.update(_user_id="bob", role="member"),
                             self.room.update_all_devices("ana", {"role": "owner"})))
@@ -232,7 +232,7 @@ class FlaskTest(FlaskCase):
 
 
 class AsgiTest(asgi_test.AsgiCase, unittest.IsolatedAsyncioTestCase):
-    async def test_update_reaches_its_own_request_and_refuses_the_login_key(self):
+    async def test_update_is_visible_to_its_caller_and_rejects_the_login_key(self):
         async def view(session):
             session.update(ADMIN)
             self.assertEqual(await session.cloakroom.update_all_devices("ana", *CHANGE), 1)

@@ -1,4 +1,4 @@
-"""The watchers with each kind of client, and what an application sees of a closed socket."""
+"""Tests the watchers with each kind of client, and what an application sees of a closed socket."""
 
 import asyncio
 import os
@@ -32,7 +32,7 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         self.incoming, self.outgoing = asyncio.Queue(), asyncio.Queue()
 
     async def check_messages_arrive(self, client):
-        """Each logout waits for the previous callback, so first checks cannot find them all."""
+        """Logs out one by one, so that Pub/Sub rather than the first check must detect it."""
         self.addAsyncCleanup(close, client)
         sessions, reasons = AsyncSessions(client, "shop"), asyncio.Queue()
         watcher = AsyncWatcher(check_every=3600, max_outage=36000)
@@ -44,24 +44,24 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
                 await sessions.cloakroom.logout(token)
                 self.assertEqual(await taken(reasons), "ended")
 
-    async def test_each_kind_of_client(self):
+    async def test_watch_detects_logouts_with_each_kind_of_client(self):
         for kind in KINDS:
             with self.subTest(str(kind)):
                 await self.check_messages_arrive(kind.connect(self.port))
 
-    async def test_cluster_clients(self):
+    async def test_watch_detects_logouts_with_cluster_clients(self):
         place = self.enterContext(Shards())
         for module in (redis.cluster, redis.asyncio.cluster):
             await self.check_messages_arrive(
                 module.RedisCluster("127.0.0.1", place.node.client_port))
 
-    async def test_a_lost_shard_is_no_logout(self):
+    async def test_watch_reports_an_unreachable_shard_as_unavailable(self):
         reasons, session = asyncio.Queue(), self.sessions.open(self.token)
         with self.tap.calling(lambda name: b"*1\r\n:0\r\n" if name == b"SESSION.CHECK" else None):
             await AsyncWatcher(max_outage=0.3).watch(session, reasons.put)
             self.assertEqual(await taken(reasons), "unavailable")
 
-    def test_a_forked_worker_has_a_watcher_of_its_own(self):
+    def test_watch_works_in_a_forked_worker(self):
         watcher, reasons = Watcher(check_every=0.05), queue.Queue()
         watcher.watch(self.sessions.open(self.token), reasons.put).stop()
         if not (child := os.fork()):
@@ -85,20 +85,20 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
             {"type": "websocket.accept", **accepted},
             {"type": "websocket.close", "code": code, "reason": reason}])
 
-    async def test_the_close_code_suits_the_subprotocol(self):
+    async def test_close_code_depends_on_the_subprotocol(self):
         self.room.send("SESSION.ROTATE", self.token, "REAUTH")
         for protocol, codes, code in (("chat", {}, 4409), ("graphql-transport-ws", {}, 4403),
                                       ("chat", {"reauth": 4205}, 4205)):
             await self.connect(None, [protocol], close_codes=codes)
             await self.assert_closed(code, "reauth", subprotocol=protocol)
 
-    async def test_a_logout_that_cannot_reach_the_browser_s_login_raises(self):
+    async def test_socket_logout_raises_if_it_cannot_end_the_login(self):
         self.room.send("SESSION.ROTATE", self.token, "REAUTH")
         with self.assertRaises(NoSession):
             self.sessions.open(self.token, can_set_cookie=False).logout()
 
         async def app(scope, receive, send):
-            for _ in range(9):  # the server remembers 8 tokens
+            for _ in range(9):  # The server remembers only the last 8 replaced tokens.
                 page.renew()
             await scope["session"].logout()
 
@@ -109,14 +109,14 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(NoSession):
             await self.connect(app)
 
-    async def test_an_older_server_gets_no_options_for_sockets(self):
+    async def test_socket_options_are_not_sent_to_an_older_server(self):
         refusals = [b"-ERR unknown option 'NOREUSE', must be one of: NS\r\n"]
         with self.tap.calling(lambda _: refusals.pop() if refusals else None):
             session = self.sessions.open(self.token, can_set_cookie=False)
         self.assertEqual((session.increment("n"), session.end_other_devices()), (1, 0))
         self.assertNotIn(b"FOLLOW", self.tap.last[b"SESSION.INCR"])
 
-    async def test_nothing_passes_after_the_close(self):
+    async def test_socket_passes_no_messages_after_it_is_closed(self):
         closed = asyncio.Event()
 
         async def app(scope, receive, send):
@@ -133,7 +133,7 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         await serving
         self.assertTrue(self.outgoing.empty())
 
-    async def test_an_application_that_only_sends_is_cancelled(self):
+    async def test_socket_close_cancels_an_application_that_never_receives(self):
         async def app(scope, receive, send):
             await scope["session"].logout()
             await asyncio.Future()
@@ -142,7 +142,7 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
             await asyncio.wait_for(self.connect(app), PATIENCE)
         await self.assert_closed(4401, "ended")
 
-    async def test_a_socket_that_cannot_be_watched_never_reaches_the_application(self):
+    async def test_socket_that_cannot_be_watched_never_reaches_the_application(self):
         for reply, closing in ((b"-ERR out of order\r\n", (4503, "unavailable")),
                                (b"$-1\r\n", (4401, "ended"))):
             replies = [reply, None]

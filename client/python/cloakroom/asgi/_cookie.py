@@ -16,7 +16,7 @@ def header(scope: Scope, name: bytes) -> str:
 
 
 def cookies_of(scope: Scope) -> dict[str, str]:
-    """Of several cookies with one name the last counts, as in Starlette and Django."""
+    """Parses the cookies. If a name repeats, the last one wins, as in Starlette and Django."""
     pairs = (each.partition("=") for each in header(scope, b"cookie").split(";"))
     return {key.strip(): value.strip() for key, _, value in pairs}
 
@@ -31,7 +31,7 @@ def encoded(headers: Headers) -> list[tuple[bytes, bytes]]:
 
 
 def _is_https(scope: Scope) -> bool:
-    """These headers need no trusted proxy: a forged one only restricts the sender's own cookie."""
+    """Detects HTTPS. A forged forwarding header only restricts the sender's own cookie."""
     return bool(scope.get("scheme") == "https"
                 or re.match(r"(?i)https\b", header(scope, b"x-forwarded-proto"))
                 or re.match(r'(?i)[^,]*\bproto="?https\b', header(scope, b"forwarded")))
@@ -59,7 +59,7 @@ class CookieFormat:
                        f"SameSite={same_site.title()}", *(["Partitioned"] if partitioned else [])]
 
     def take(self, scope: Scope) -> str | None:
-        """Reads the cookie, and shows an inner middleware its own."""
+        """Reads the session cookie, and restores the cookie name for an inner middleware."""
         cookies = cookies_of(scope)
         if inner := cookies.get(self._inner_name):
             line = header(scope, b"cookie")

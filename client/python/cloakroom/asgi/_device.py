@@ -21,7 +21,7 @@ def header_finder(scope: Scope) -> Callable[[str], str]:
 
 
 def contents(scope: Scope) -> Contents:
-    """Only the application sees a body or a socket's messages."""
+    """Returns the visible parts of a request. Only the application sees bodies and messages."""
     length = header(scope, b"content-length")
     is_empty = scope["type"] == "http" and not header(scope, b"transfer-encoding") and (
         length == "0" or (not length and scope.get("method") in ("GET", "HEAD")))
@@ -38,7 +38,7 @@ async def respond(answer: Answer, send: Send) -> None:
 
 
 async def answer_proof(device: DeviceCheck, room: Sender, scope: Scope, send: Send) -> bool:
-    """Returns False if the request is for the application."""
+    """Answers a device proof. Returns False for any other request."""
     if not device.is_proof(scope.get("method"), scope["path"], header_finder(scope)):
         return False
     query = scope.get("query_string", b"").decode("latin-1")

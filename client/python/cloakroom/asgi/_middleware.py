@@ -26,7 +26,7 @@ def _device(scope: Scope) -> Mapping[str, str]:
 
 
 def _is_automatic(scope: Scope) -> bool:
-    """Socket.IO polls and an EventSource reconnects by itself, which is no use of the session."""
+    """Whether this is a Socket.IO or EventSource request, which does not count as activity."""
     return b"EIO=" in scope.get("query_string", b"") or (
         scope.get("method") == "GET" and header(scope, b"accept") == "text/event-stream")
 
@@ -105,7 +105,7 @@ class SessionMiddleware:
             await self.app(scope, receive if before_headers else log_out_and_receive,
                            commit_and_send)
         except Exception:
-            # The framework's error page is made further out, and would lack the new id.
+            # An outer middleware builds the framework's error page, which would lack the new id.
             if before_headers and (cookie := session.cookie) and cookie.value:
                 headers = [("content-type", "text/plain"),
                            self._cookie.line(scope, cookie, session._core.is_guest)]
@@ -118,7 +118,7 @@ class SessionMiddleware:
             raise
         finally:
             session._core.can_send_cookie = False
-        await session._finish()  # the changes of a stream, a background task or a WebSocket
+        await session._finish()  # Save changes made by a stream, a background task or a WebSocket.
 
     def _new_session(self, scope: Scope) -> Session:
         session = Session(self._sessions)
@@ -143,7 +143,7 @@ class SessionMiddleware:
         if not isinstance(inner, Session) or inner._room.namespace != session._room.namespace:
             headers = self._cookie.rename_inner(headers)
         elif inner is session and self._cookie.is_deleted_by(headers):
-            session.clear()  # with a signed cookie, that is a logout
+            session.clear()  # Deleting the cookie is a logout, as with Starlette's signed cookies.
         cookie = await session._finish(not session._core.hold and not is_shared(headers))
         if cookie:
             line = self._cookie.line(scope, cookie, session._core.is_guest)

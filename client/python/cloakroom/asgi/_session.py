@@ -9,7 +9,7 @@ from .._errors import NoSession
 from .._wire import Plan, T
 from ..core import AsyncSession, AsyncSessions, Cookie
 
-# Starlette's guides log in by writing this key. Without the option `user`, it names nobody.
+# The key that Starlette's guides set at login. It names a user only with the option `user`.
 LOGIN_KEY = "user"
 
 
@@ -22,7 +22,7 @@ class Session(AsyncSession, dict[str, Any]):
         self.accessed = self._cleared = False
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """A copy or a pickle has only the data."""
+        """Copies and pickles of a session contain only its data."""
         return dict, (dict(self),)
 
     @property
@@ -39,10 +39,10 @@ class Session(AsyncSession, dict[str, Any]):
         return self._room
 
     def mark_accessed(self) -> None:
-        """Starlette calls this from version 1 on."""
+        """Marks the session as used. Starlette calls this method from version 1 on."""
         self.accessed = True
 
-    mark_modified = mark_accessed  # changes are found at any depth
+    mark_modified = mark_accessed  # No flag is needed: changes are detected at any depth.
 
     def clear(self) -> None:
         """Starlette's way to log out. The stored session ends with the next call or the commit."""
@@ -57,12 +57,12 @@ class Session(AsyncSession, dict[str, Any]):
 
     async def logout(self, *, keep_data: bool = False) -> None:  # type: ignore[override]
         if keep_data and not self._core.user and not self._sessions._store.naming:
-            self.pop(LOGIN_KEY, None)  # the server does not know of this login
+            self.pop(LOGIN_KEY, None)  # This login exists only in the data, not on the server.
             await self._store_user()
         await super().logout(keep_data=keep_data)
 
     async def _store_user(self) -> None:
-        """Stores a logout that so far is only in the data, or refuses such a login."""
+        """Saves a logout that was made by changing the data. A login made that way raises."""
         if (self._cleared or self._sessions._user_in(self) != self._named
                 or self._changes_login_key()):
             await self._run(self._save_user())
@@ -77,7 +77,8 @@ class Session(AsyncSession, dict[str, Any]):
                 and self._core.changes_key(LOGIN_KEY, self))
 
     def _save_user(self) -> Plan[bool]:
-        """A signed cookie from before a login stays logged out, so the old id must end at once."""
+        """Replaces the id at login, so that an earlier cookie stays logged out, as a signed cookie
+        would."""
         if not self._changes_login_key():
             return (yield from super()._save_user())
         is_logout = not self.get(LOGIN_KEY)
@@ -89,7 +90,7 @@ class Session(AsyncSession, dict[str, Any]):
         except NoSession:
             if not is_logout:
                 raise
-            yield from self._core.logout()  # this reaches a session that has another id by now
+            yield from self._core.logout()  # A logout works even if the session has a newer id.
             self._drop()
         return True
 

@@ -20,16 +20,16 @@ _CODES = {"ended": 4401, "reauth": 4409, "unavailable": 4503}
 # To a client of graphql-ws, 4409 is a fatal protocol error. After 4403 it reconnects.
 _GRAPHQL_CODES = _CODES | {"reauth": 4403}
 SOCKET = "cloakroom.socket"
-_CLEANUP_S = 5  # after which an application that ignores the disconnect is cancelled
+_CLEANUP_S = 5  # How long an application may ignore a disconnect before it is cancelled.
 
 
 class _Refused(Exception):
-    """The watch has ended at once, so the application must not start."""
+    """The watch ended at the handshake, so the application must not start."""
 
 
 async def watch_session(scope: Scope) -> None:
-    """A session middleware calls this for a CloakroomSocketMiddleware further out. So the watched
-    session is the very one that the application sees."""
+    """Starts the watch of an outer CloakroomSocketMiddleware. The session middleware calls this, so
+    that the watched session is the one that the application sees."""
     socket, session = scope.get(SOCKET), scope.get("session")
     if socket and not socket.watch and isinstance(session, DeviceCalls):
         socket.watch = await socket.watcher.watch(session, socket.ended.set_result)
@@ -39,7 +39,7 @@ async def watch_session(scope: Scope) -> None:
 
 
 class _Socket:
-    """Passes messages on until the watch ends, and none afterwards."""
+    """Relays WebSocket messages until the session's watch ends."""
 
     def __init__(self, watcher: AsyncWatcher, codes: Mapping[str, int], scope: Scope,
                  receive: Receive, send: Send) -> None:
@@ -49,7 +49,8 @@ class _Socket:
         self.watch: AsyncWatch | None = None
         self.ended: asyncio.Future[Reason] = asyncio.Future()
         self.accepted = False
-        self._incoming: asyncio.Future[Message] | None = None  # outlasts a cancelled `receive`
+        # The pending read, which survives a cancelled `receive`.
+        self._incoming: asyncio.Future[Message] | None = None
         self._turn = asyncio.Lock()
 
     async def receive(self) -> Message:
@@ -65,7 +66,7 @@ class _Socket:
         return message
 
     async def send(self, message: Message) -> None:
-        if self.ended.done():  # an error would make Channels skip the consumer's `disconnect`
+        if self.ended.done():  # An error would make Channels skip the consumer's `disconnect`.
             return await asyncio.sleep(0)
         if message["type"] == "websocket.accept":
             self.accepted, self._subprotocol = True, message.get("subprotocol")
@@ -75,8 +76,9 @@ class _Socket:
         await asyncio.wait([other, self.ended], return_when=asyncio.FIRST_COMPLETED)
 
     async def close(self) -> None:
-        with contextlib.suppress(Exception):  # each server has its own error for a closed socket
-            if not self.accepted:  # a refused handshake would tell the browser no reason
+        with contextlib.suppress(Exception):  # Each server has its own error for a closed socket.
+            # Accept first, because a rejected handshake cannot give the browser a reason.
+            if not self.accepted:
                 chosen = {"subprotocol": self._subprotocol} if self._subprotocol else {}
                 await self._send({"type": "websocket.accept", **chosen})
             await self._send(self._closing("websocket.close"))
@@ -94,9 +96,9 @@ class _Socket:
 
 
 class CloakroomSocketMiddleware:
-    """Goes outside or inside of the session middleware: that of Channels, or that of this package.
-    The socket's watch is `scope["cloakroom.watch"]`. `close_codes` replaces the codes of some
-    reasons, and the other options are those of AsyncWatcher."""
+    """Closes WebSockets when their session ends. Place it outside or inside the session middleware
+    of Channels or of this package. The socket's watch is `scope["cloakroom.watch"]`. `close_codes`
+    replaces the codes of some reasons, and the other options are those of AsyncWatcher."""
 
     def __init__(self, app: App, *, check_every: float = 10, max_outage: float = 30,
                  close_codes: Mapping[str, int] | None = None) -> None:

@@ -12,12 +12,13 @@ from django.db import close_old_connections
 
 from .._checker import Reason
 
-_SETTLE_S = 1  # for the request that changes the password to update its own session
+_SETTLE_S = 1  # The time that a request gets to update its own session after a password change.
 
 
 def _is_refused(session: SessionBase, user: Any) -> bool:
-    """Whether pages see an anonymous user. Only Django's own way to find users is known."""
-    from django.contrib.auth.backends import ModelBackend  # needs the loaded applications
+    """Whether Django would treat the user as anonymous. Only ModelBackend's lookup is checked."""
+    # Imported late, because Django's apps must be loaded first.
+    from django.contrib.auth.backends import ModelBackend
     path = session.get(auth.BACKEND_SESSION_KEY)
     backend = auth.load_backend(path) if path in settings.AUTHENTICATION_BACKENDS else None
     return (isinstance(backend, ModelBackend) and type(backend).get_user is ModelBackend.get_user
@@ -49,7 +50,7 @@ def _outdated(sessions: list[SessionBase]) -> dict[int, set[str]]:
 
 
 def _settle(session: SessionBase, valid: set[str]) -> Reason:
-    """Ends the session, unless its own request has given it the new hash."""
+    """Ends the session, unless its own request has stored the new password hash."""
     core, current = session._core, session._new_core()
     current.hold = core.hold
     data = session._room._run(current.open(core.token)) if core.token else {}

@@ -1,5 +1,5 @@
 """Tells the session what Channels does not tell an engine: whether a cookie reaches the browser,
-and which device asks. Importing this module needs Channels."""
+and which device sent the request. Importing this module needs Channels."""
 
 import contextlib
 import functools
@@ -26,14 +26,15 @@ _FOLLOWED = "cloakroom.followed"
 
 
 def _follow_requests(application: Any) -> None:
-    """Notes each request at the outermost part of Channels that gets it."""
+    """Patches a Channels class to track each request in the outermost layer that sees it."""
     call = application.__call__
 
     async def follow(self: Any, scope: Scope, receive: Receive, send: Send) -> Any:
         if _FOLLOWED in scope or "headers" not in scope:
             return await call(self, scope, receive, send)
         context, options = Context(), device_settings()
-        context.is_shared = scope.get("type") == "http"  # a socket's login may come days later
+        # Sockets do not share the request's start time, since they may log in days later.
+        context.is_shared = scope.get("type") == "http"
         with contextlib.ExitStack() as end:
             end.callback(setattr, context, "is_shared", False)
             scope[_FOLLOWED] = True
@@ -96,9 +97,10 @@ async def _resolve_session(self: Any) -> None:
         session._core.can_send_cookie, session._core.hold = False, Hold(session._core.store)
     self.real_send = note_headers
     _check_device(session, self.scope)
-    # A socket's device cookie expires, so its session cannot wait for the first use.
+    # Load a socket's session now rather than lazily, because its device cookie expires.
     if SOCKET in self.scope or (session._device and session._core.hold):
-        await database_sync_to_async(session._opened)()  # the switch may query the database
+        # Load in a thread, because a migration may query the database.
+        await database_sync_to_async(session._opened)()
         await watch_session(self.scope)
 
 

@@ -1,5 +1,6 @@
-"""Tells the session what Django does not tell an engine: which device asks, that a user logs in,
-and whether a cookie reaches the browser. Sessions of other engines pass through unchanged."""
+"""Tells the session what Django does not tell an engine: which device sent the request, when a user
+logs in, and whether a cookie reaches the browser. Sessions of other engines pass through
+unchanged."""
 
 import contextlib
 from typing import Any
@@ -21,7 +22,7 @@ from ._session import SessionStore
 
 
 class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
-    """In place of Django's, it gives meta also to sessions that do not come from `auth.login`."""
+    """Replaces Django's middleware, to record device metadata even without `auth.login`."""
 
     def process_request(self, request: Any) -> Any:
         answer = super().process_request(request)
@@ -31,8 +32,8 @@ class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
 
 
 def _store_login(request: Any = None, **_: Any) -> None:
-    """Runs within `auth.login`, where the view can still catch a refusal. Token logins send the
-    signal too, but leave the session unmodified."""
+    """Saves the login within `auth.login`, where the view can still catch a refusal. Token logins
+    send the signal too, but leave the session unmodified."""
     session = getattr(request, "session", None)
     if not isinstance(session, SessionStore) or not session.modified:
         return
@@ -80,12 +81,13 @@ def _process_request(self: Any, request: Any) -> Any:
     session._session_key, session._core.is_skipped = None, True
     response = response_with(session._room._run(
         session._device.answer(request.headers.get, request.META.get("QUERY_STRING", ""))))
-    response._has_been_logged = True  # 403 and 503 are steps of the protocol
+    # Keep Django from logging 403 and 503, which are normal in the binding protocol.
+    response._has_been_logged = True
     return response
 
 
 def _process_response(self: Any, request: Any, response: Any) -> Any:
-    """Django sends no cookie with a server error, even if the browser's key has been replaced."""
+    """Sets a replaced session cookie even after a server error, where Django would not."""
     session = getattr(request, "session", None)
     if not isinstance(session, SessionStore) or not isinstance(response, HttpResponseBase):
         return _django_process_response(self, request, response)
@@ -99,7 +101,8 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
         elif not (isinstance(error, SessionInterrupted) and session._core.state is SUPERSEDED):
             raise
     if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
-        with contextlib.suppress(Error, *CLIENT_ERRORS):  # the response reports a failure already
+        # Ignore store errors, because the response is already an error page.
+        with contextlib.suppress(Error, *CLIENT_ERRORS):
             session._undo_login()
     if session._core.has_two_ids:
         session._room._run(session._core.settle_cookie())
@@ -116,7 +119,7 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
     return response
 
 
-# Other receivers must find the login stored, and must not hear of one that is refused.
+# Run first: other receivers must find the login stored, and must not see a rejected one.
 auth.user_logged_in.connect(_store_login)
 with auth.user_logged_in.lock:
     auth.user_logged_in.receivers.insert(0, auth.user_logged_in.receivers.pop())

@@ -1,4 +1,4 @@
-"""Reads the sessions of Django's engines `cache`, `db` and `cached_db`, for the switch."""
+"""Reads the sessions of Django's engines `cache`, `db` and `cached_db`, to migrate them."""
 
 import functools
 from collections.abc import Callable
@@ -43,15 +43,16 @@ def _also_in_async_views(method: Callable[P, T]) -> Callable[P, T]:
 
 
 class OldEngines:
-    """The mark of a database row is a key in Cloakroom, because the cache of such a site may be
-    local to each process. Cookies must be alphanumeric, or they could name other cache keys."""
+    """The sessions of Django's own engines. A database row's migration marker is a Cloakroom key,
+    because the site's cache may be per-process. Cookies must be alphanumeric, or they could name
+    other cache keys."""
 
     def __init__(self, room: Callable[[], Cloakroom]) -> None:
         self._room = room
 
     @property
     def _cache(self) -> Any:
-        # The client inside of django-redis raises errors even under IGNORE_EXCEPTIONS.
+        # Returns the cache, or django-redis's inner client, which ignores IGNORE_EXCEPTIONS.
         backend = caches[settings.SESSION_CACHE_ALIAS]
         return getattr(backend, "client", backend)
 
@@ -103,7 +104,7 @@ class OldEngines:
         if not cookie.isalnum():
             return
         if row := self._row(cookie):
-            if connections[self._table.db].in_atomic_block:  # a rollback would restore the row
+            if connections[self._table.db].in_atomic_block:  # A rollback would restore the row.
                 self.mark(cookie, ((row.expire_date - timezone.now()).days + 2) * 86400)
             row.delete()
         self._cache.delete((cached_db if row else cache).KEY_PREFIX + cookie)

@@ -16,7 +16,7 @@ _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 
 
 def _own_sessions(user: str) -> list[SessionStore]:
-    """Saving a user has no request, so this finds the device that must stay logged in."""
+    """Finds the current request's sessions, which stay logged in. The signal has no request."""
     return [each for each in request_sessions(user) if isinstance(each, SessionStore)]
 
 
@@ -24,15 +24,16 @@ def _end_other_devices(user: str) -> None:
     own = next((each for each in _own_sessions(user) if each._core.can_send_cookie), None)
     try:
         cloakroom().end_all_devices(user, keep=None if own is None else own._core.token)
-    except _STORE_ERRORS as error:  # Django still refuses their cookies
-        warn("The devices of a user with a new password stay in the list", error)
+    except _STORE_ERRORS as error:  # Django still rejects the other devices' cookies.
+        warn("Cannot end a user's other sessions after a password change", error)
 
 
 def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **_: Any) -> None:
-    """Acts only where it is certain that Django will refuse the user's other sessions."""
+    """Ends the user's other sessions, but only if Django is certain to reject them."""
     if created or getattr(instance, "_password", None) is None:
         return
-    from django.contrib.auth.base_user import AbstractBaseUser  # needs the loaded applications
+    # Imported late, because Django's apps must be loaded first.
+    from django.contrib.auth.base_user import AbstractBaseUser
     if not (isinstance(instance, auth.get_user_model())
             and type(instance).get_session_auth_hash is AbstractBaseUser.get_session_auth_hash
             and (update_fields is None or "password" in update_fields)

@@ -1,5 +1,5 @@
-"""Follows each request from before its first middleware. Django tells an engine of no request, and
-any code can make a SessionStore."""
+"""Tracks each request from before its first middleware. Django does not pass the request to a
+session engine, and any code can create a SessionStore."""
 
 from collections.abc import Callable
 from typing import Any
@@ -15,7 +15,7 @@ from ._settings import device_settings, option
 
 
 def header_finder(request: Any) -> Callable[[str], Any]:
-    """`request.headers` would first copy them all."""
+    """Returns a header lookup function. `request.headers` would first copy all headers."""
     return lambda name: request.META.get(f"HTTP_{name.upper().replace('-', '_')}")
 
 
@@ -34,7 +34,7 @@ def response_with(answer: Answer) -> Any:
 
 
 def _contents(request: Any) -> Contents:
-    """Reads no body, and takes only what Django has cached for the application."""
+    """Returns the request's contents that Django has cached, without reading the body."""
     cached = vars(request)
     values = [request.path, request.META.get("QUERY_STRING", ""), *request.COOKIES.values()]
     if form := cached.get("_post"):
@@ -66,7 +66,7 @@ def _get_response(self: Any, request: Any) -> Any:
     (context, presented), response = _begin(request), None
     try:
         response = _django_get_response(self, request)
-    except RefreshPending as error:  # the error page uses the session too
+    except RefreshPending as error:  # The error page raised too, because it uses the session.
         response = response_with(unavailable(error))
     finally:
         _end(context, presented, response)

@@ -46,7 +46,7 @@ def _usual_lifetime(data: Data) -> Lifetime:
 
 
 def _refresh(cache: Data, before: Data, now: Data) -> None:
-    """Updates the keys that only others have changed. A save would otherwise restore them."""
+    """Updates cached keys that only other requests changed, so that a save cannot revert them."""
     for key in before.keys() | now.keys():
         if cache.get(key, ...) == before.get(key, ...) != now.get(key, ...):
             if key in now:
@@ -57,7 +57,7 @@ def _refresh(cache: Data, before: Data, now: Data) -> None:
 
 def _twin(method: Callable[Concatenate[Any, P], T]
           ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
-    """A method as a coroutine. It runs in a thread, as the twins of Django's own caches do."""
+    """Wraps a method as a coroutine that runs in a thread, like Django's async cache methods."""
     async def twin(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> T:
         result: T = await sync_to_async(getattr(self, method.__name__))(*args, **kwargs)
         return result
@@ -69,16 +69,16 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     _session_cache: Data
 
     def __init__(self, session_key: str | None = None) -> None:
-        if type(self) is SessionStore:  # the base class would import the serializer each time
+        if type(self) is SessionStore:  # The base class would import the serializer each time.
             self._session_key, self.accessed, self.modified = session_key, False, False
         else:
             super().__init__(session_key)
         self._cookie = self._session_key
         self._core = self._new_core()
-        self._deleted: str | None = None  # this session's key, after `delete`
-        # After a login or `create`: the data that a server error leaves to this session.
+        self._deleted: str | None = None  # The session's former key, once `delete` has been called.
+        # The data to fall back to if a server error follows a login or `create`.
         self._fallback: Data | None = None
-        self._has_new_password = False  # saved by this request
+        self._has_new_password = False  # Whether this request has saved a new password.
         note_session(self)
 
     @functools.cached_property
@@ -87,13 +87,13 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     @property
     def _room(self) -> Cloakroom:  # type: ignore[override]
-        """A session that held the client could be neither copied nor pickled."""
+        """Looks up the client on each use, because storing it would break copying and pickling."""
         return configured()[0]
 
     @property
     def session_key(self) -> str | None:
-        """Once the data name a new user, this is the key that the login will have. A socket of the
-        wrong device gets a key that is never stored, because consumers expect one after a save."""
+        """The session key, or the key that a pending login will get. A socket of the wrong device
+        gets a key that is never stored, because consumers expect one after a save."""
         core, data = self._core, getattr(self, "_session_cache", {})
         if (data and core.names_new_user(data) if core.token
                 else core.refused and not core.can_send_cookie):
@@ -108,7 +108,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         data = _native(self._room._run(core.open(key)))
         if core.token != key:
             self._session_key = core.token
-        if user not in ("", core.user):  # saving the cached data would undo the logout
+        if user not in ("", core.user):  # Saving the cached data would undo the logout.
             self._session_cache = data
         elif user and (cache := self._users_data()):
             _refresh(cache, before, data)
@@ -124,7 +124,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._core.require_cookie()
         self._admit()
         self._get_session(no_load=True)
-        if self._session_key and self._session_key == self._cookie:  # that session lives on
+        # The cookie's original session stays valid.
+        if self._session_key and self._session_key == self._cookie:
             self._fallback = {}
         self._session_key = None
         self.save()
@@ -141,7 +142,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._write(functools.partial(self._core.commit, force=True))
         except NoSession as error:
             raise UpdateError from error
-        if self._core.state is SUPERSEDED:  # or a middleware would set the old cookie again
+        # Raise, or a middleware would set the replaced cookie again.
+        if self._core.state is SUPERSEDED:
             raise UpdateError
 
     def delete(self, session_key: str | None = None) -> None:
@@ -159,7 +161,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._drop()
 
     def cycle_key(self) -> None:
-        # After a password change, the sockets of a copy of the cookie must close too.
+        # Replaces the key. After a password change, sockets with the old cookie also close.
         is_reauth, self._has_new_password = self._has_new_password, False
         try:
             self._write(functools.partial(self._core.renew, is_reauth=is_reauth), revert=True)
@@ -168,17 +170,17 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self.modified = True
 
     def is_empty(self) -> bool:
-        # Django deletes the cookie of an empty session. That of an ended one stays: it tells why
-        # it has ended, and the browser may have got a newer one from another request.
+        # Whether Django should delete the cookie. An ended session keeps it: `why_ended` needs it,
+        # and another request may have sent the browser a newer one.
         return bool(super().is_empty() and (
             self.modified or settings.SESSION_SAVE_EVERY_REQUEST or not self._cookie))
 
     @classmethod
     def clear_expired(cls) -> None:
-        """The server does that by itself."""
+        """Does nothing, because the server removes expired sessions itself."""
 
     def increment(self, key: str, by: int = 1) -> int:
-        """Adds to an integer in the server, so that no concurrent addition is lost."""
+        """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         try:
             self._write(self._core.commit)
             self[key] = value = self._room._run(self._core.increment(key, by))
@@ -186,7 +188,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             raise SessionInterrupted(_ENDED) from error
         return value
 
-    # From Django 5.1 on, the base class has such twins of load, exists, create, save and delete.
+    # Async variants. From Django 5.1 on, the base class adds load, exists, create, save and delete.
     aflush = _twin(flush)
     acycle_key = _twin(cycle_key)
     aincrement = _twin(increment)
@@ -200,7 +202,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _new_core(self) -> RequestSession:
         _, store, switch = configured()
-        # A method would make each session a reference cycle, which only the collector frees.
+        # Prefer a plain function: a bound method would put each session in a reference cycle.
         is_usual = (self.get_expiry_age.__module__ == self.get_session_cookie_age.__module__
                     == SessionBase.__module__)
         return RequestSession(store, _usual_lifetime if is_usual else self._own_lifetime,
@@ -221,19 +223,19 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
                 self._session_key = self._cookie = self._core.guest_cookie
 
     def _admit(self) -> None:
-        """Finds out whether the request is a guest, for calls that need no data."""
+        """Runs the device check, for calls that would not otherwise load the session."""
         if self._device and not self._core.token:
             self.load()
 
     def _own_lifetime(self, data: Data) -> Lifetime:
         if isinstance(data.get(EXPIRY), str):
             return _usual_lifetime(data)
-        probe = copy.copy(self)  # a subclass may read the session to choose its age
+        probe = copy.copy(self)  # A subclass may read the session to choose its age.
         probe._session_cache = data
         return int(probe.get_expiry_age())
 
     def _login(self) -> None:
-        """Django keeps the key of a user who logs in again."""
+        """Saves a login. As in Django, a user who logs in again keeps the session key."""
         core = self._opened()
         if user := core.store.user_of(self._session):
             self._write(core.login_again if user == core.user else
@@ -246,7 +248,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._session_key, self._session_cache = self._core.token, _native(self._fallback)
 
     def _write(self, operation: Callable[[Data], Plan[None]], revert: bool = False) -> None:
-        """With `revert`, any failure discards the unsaved changes: they were for the new key."""
+        """Runs a write. With `revert`, a failure discards changes meant for the new key."""
         core, data = self._opened(), storable(self._session)
         token, user = core.token, core.user
         anonymous = core.stored() if not user and core.names_new_user(data) else {}
@@ -267,7 +269,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         if self._session_key is None and self._core.token is not None:
             self._core.fork()
         elif self._session_key not in (self._core.token, self._deleted):
-            self.load()  # `clear` fills the cache without a load
+            self.load()  # `clear` fills the cache without a load.
         return self._core
 
     def _store_login(self) -> None:

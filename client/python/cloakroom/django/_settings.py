@@ -1,4 +1,4 @@
-"""The setting CLOAKROOM."""
+"""Reads and validates the Django setting CLOAKROOM."""
 
 import functools
 import json
@@ -46,7 +46,7 @@ def _client() -> Any:
     client = option("CLIENT")
     if client is None:
         cache = caches[settings.SESSION_CACHE_ALIAS]
-        # django-redis and Django's own RedisCache have these attributes.
+        # django-redis has the attribute `client`, and Django's own RedisCache has `_cache`.
         for inner in (getattr(cache, "client", None), getattr(cache, "_cache", None)):
             if inner is not None and hasattr(inner, "get_client"):
                 return inner.get_client(write=True)
@@ -84,11 +84,12 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
         raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {at!r}")
     serializer = import_string(settings.SESSION_SERIALIZER)()
     is_json = type(serializer).loads is JSONSerializer.loads
-    # Django's JSONSerializer builds this encoder anew for each value.
+    # Reuse one encoder. Django's JSONSerializer builds a new one for each value.
     dumps = (json.JSONEncoder(separators=(",", ":")).encode if type(serializer) is JSONSerializer
              else serializer.dumps)
     codec = Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
-    if apps.ready and not apps.is_installed("cloakroom.django"):  # so `check` has not warned
+    # Without the installed app, `manage.py check` has not shown the warning.
+    if apps.ready and not apps.is_installed("cloakroom.django"):
         for warning in _check_namespace():
             if not warning.is_silenced():
                 log().warning("%s %s", warning.msg, warning.hint)
@@ -124,5 +125,5 @@ def _reconfigure(setting: str, **_: Any) -> None:
 
 checks.register(_check_namespace)
 setting_changed.connect(_reconfigure)
-if settings.configured:  # the session middleware imports the engine when the server starts
+if settings.configured:  # Validate the settings at startup, when the middleware imports the engine.
     device_settings()

@@ -8,9 +8,9 @@ from flask import Flask, Request
 
 from .._presented import Contents
 
-# Keys of the environ.
-ANSWER = "cloakroom.answer"  # the response to a device's proof
-PENDING = "cloakroom.pending"  # the RefreshPending of the request's session
+# Keys in the WSGI environ.
+ANSWER = "cloakroom.answer"  # The response to a device's proof.
+PENDING = "cloakroom.pending"  # The RefreshPending error raised while opening the session.
 
 
 def is_socket(request: Request) -> bool:
@@ -21,7 +21,7 @@ def is_socket(request: Request) -> bool:
 
 
 def contents(app: Flask) -> Contents:
-    """Reads no body, and takes only what Werkzeug has cached for the application."""
+    """Returns the request's contents that Werkzeug has cached, without reading the body."""
     if not flask.has_request_context() or flask.current_app != app:
         return Contents((), (), b"")
     request = flask.request
@@ -37,8 +37,9 @@ def contents(app: Flask) -> Contents:
 
 @functools.cache
 def intercept_requests() -> None:
-    """A session interface cannot respond by itself, and a route would come after the application's
-    checks and redirects. If the interface raised, the error page would have no session."""
+    """Patches Flask to answer device proofs. A session interface cannot respond by itself, and a
+    route would run after the application's checks and redirects. If the interface raised, the error
+    page would have no session."""
     dispatch, preprocess = Flask.full_dispatch_request, Flask.preprocess_request
 
     def answer_or_dispatch(app: Flask, *args: Any) -> Any:

@@ -34,14 +34,14 @@ _RESERVED = "_user_id", "_id", "_permanent", "_remember", REMEMBER
 
 
 def _reads_prolong() -> bool:
-    """Without an application context, an update must look at the sessions to find out."""
+    """Whether reads extend sessions. False without an app context, so updates check each one."""
     return flask.has_app_context() and flask.current_app.config["SESSION_REFRESH_EACH_REQUEST"]
 
 
 def _vary_by_cookie(response: Response) -> None:
     if response.headers.getlist("Vary"):
         response.vary.add("Cookie")
-    else:  # `vary` costs several times as much
+    else:  # Adding the header directly is several times faster than `response.vary`.
         response.headers.add("Vary", "Cookie")
 
 
@@ -87,7 +87,7 @@ class CloakroomInterface(SessionInterface):
                               reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
         core.meta = self._meta(request)
         if name.startswith("__"):
-            self._flags(app)  # fails before a login can replace the id
+            self._flags(app)  # Validate the cookie's flags before a login can replace the id.
         device = self._check_device(app, request, core)
         cookie = request.cookies.get(name) or core.guest_cookie
         if ANSWER in request.environ or (self._skip and self._skip(request)):
@@ -96,7 +96,7 @@ class CloakroomInterface(SessionInterface):
             core.hold = request.environ.setdefault(_HOLD, Hold(self._store))
             core.can_send_cookie = False
         elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
-            core.hold = Hold(self._store)  # an EventSource reconnects by itself
+            core.hold = Hold(self._store)  # An EventSource reconnects by itself.
         try:
             session = CloakroomSession(app, request, self.cloakroom, core, cookie)
         except RefreshPending as error:
@@ -124,7 +124,7 @@ class CloakroomInterface(SessionInterface):
         return datetime.now(timezone.utc) + timedelta(seconds=lifetime(app, session))
 
     def save_session(self, app: Flask, session: SessionMixin, response: Response) -> None:
-        if not isinstance(session, CloakroomSession):  # open_session has failed
+        if not isinstance(session, CloakroomSession):  # open_session has failed.
             return
         if session.accessed or session.modified:
             _vary_by_cookie(response)
@@ -137,10 +137,10 @@ class CloakroomInterface(SessionInterface):
                     session._unassigned_keys())
             if core.has_two_ids:
                 self.cloakroom._run(core.settle_cookie())
-        except NoSession:  # a logout or a login has come first
+        except NoSession:  # A concurrent logout or login has ended the session.
             if core.hold and self.cloakroom._run(core.hold.may_live_on()):
                 raise
-        finally:  # an error page needs the new id too
+        finally:  # An error page needs the new id too.
             if core.state is not SUPERSEDED:
                 self._send_cookies(app, session, response)
         core.end_headers()

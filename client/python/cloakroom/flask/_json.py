@@ -19,7 +19,7 @@ def _has_default_provider() -> bool:
         # In Flask 2.2, an application can give the default provider a decoder of its own.
         return (type(app.json).__module__ == "flask.json.provider"
                 and not getattr(app, "_json_decoder", None))
-    except (RuntimeError, AttributeError):  # no application context; Flask 2.1
+    except (RuntimeError, AttributeError):  # There is no application context, or this is Flask 2.1.
         return False
 
 

@@ -28,8 +28,8 @@ def _needs_proof(data: Mapping[str, Any]) -> bool:
 
 
 class RememberMe:
-    """Lives for one request. It steers Flask-Login by the key `_remember`: with "clear" that
-    ignores and deletes its cookie, and with None it leaves the cookie alone.
+    """One request's "remember me" state. It controls Flask-Login through the key `_remember`:
+    "clear" makes it ignore and delete its cookie, and None leaves the cookie alone.
 
     A remembered login is fresh only until the browser closes. The proof is the cookie `proof_name`,
     which has no expiry."""
@@ -37,23 +37,24 @@ class RememberMe:
     def __init__(self, session: CloakroomSession, proof_name: str, own_cookie: bool,
                  switched_at: datetime | None) -> None:
         self._session, self._config = session, session._app.config
-        self._own_cookie = own_cookie  # whether Flask-Login may use its cookie
+        self._own_cookie = own_cookie  # Whether Flask-Login may use its cookie.
         self._switched_at = switched_at
         cookies = session._request.cookies
         self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
         cookie_name = self._config.get("REMEMBER_COOKIE_NAME", "remember_token")
-        if session._core.is_skipped:  # Flask-Login would log the user in, which is a write
+        # Hide the remember cookie, or Flask-Login would log in, which writes to the session.
+        if session._core.is_skipped:
             pairs = [pair for pair in cookies.items(multi=True) if pair[0] != cookie_name]
             cookies = session._request.cookies = type(cookies)(pairs)
         self._old_cookie = None if own_cookie else cookies.get(cookie_name)
         if REMEMBER in session and not own_cookie and cookie_name not in cookies:
-            # Flask-Security asks whether the cookie is there. An empty one logs nobody in.
+            # Flask-Security checks that the remember cookie exists. An empty one logs nobody in.
             pairs = [*cookies.items(multi=True), (cookie_name, "")]
             session._request.cookies = type(cookies)(pairs)
         self._reopened = bool(
             _needs_proof(session) and session.get("_fresh")
             and not hmac.compare_digest(want_bytes(self._shown_proof), self._proof().encode()))
-        # Set while a cookie from before the switch can still become a session.
+        # Set while a remember cookie from before the migration can still become a session.
         self._claim_at: datetime | None = None
         if self._old_cookie and "_user_id" in session:
             self._remember()
@@ -63,7 +64,7 @@ class RememberMe:
         self.restrict()
 
     def restrict(self) -> None:
-        """Corrects data that come from the server."""
+        """Adjusts Flask-Login's `_fresh` and `_remember` flags in newly loaded data."""
         session = self._session
         if "_user_id" in session and (self._reopened or "_fresh" not in session):
             session["_fresh"] = False
@@ -73,7 +74,7 @@ class RememberMe:
             self._claim_at, self._reopened = None, False
 
     def storable(self, data: Data) -> Data:
-        """A missing proof is no change, so that a page that only reads writes nothing."""
+        """Keeps `_fresh` as stored after a browser restart, so read-only pages do not write."""
         return data | {"_fresh": True} if self._reopened and _needs_proof(data) else data
 
     def new_proof(self) -> str | None:
@@ -113,8 +114,8 @@ class RememberMe:
         self._session._logout()
 
     def claim(self) -> None:
-        """Logs in the user of a cookie from before the switch. It is the same on all devices of
-        the user, so it is void as soon as any device that had it is logged out."""
+        """Logs in with a remember cookie from before the migration. All of a user's devices share
+        its value, so it becomes invalid once any device that had it is logged out."""
         session = self._session
         if not self._claim_at or "_user_id" in session or not self._may_resume():
             return
@@ -169,7 +170,7 @@ class RememberMe:
                 self._noted_devices(own.handle)
 
     def _noted_devices(self, *new: str) -> set[str]:
-        """The handles in the set and in the marker, which gets those that it lacks."""
+        """Returns the handles of devices that had the old cookie, and adds them to the marker."""
         room, key = self._session._room, self._devices_key()
         handles = {*new, *(want_bytes(each).decode() for each in room.send("SMEMBERS", key))}
         marked = room._run(_markers.read(room.namespace, key))
@@ -224,7 +225,7 @@ def _log_out_socket(app: flask.Flask, **_: Any) -> None:
 
 
 def _load_remembered_user(manager: Any, cookie: str) -> object:
-    """Flask-Login has a signal for such a login, but no receiver can refuse it."""
+    """Wraps Flask-Login's login by remember cookie, because no signal receiver can reject it."""
     load_user = functools.partial(_flask_login_load, manager, cookie)
     session = getattr(flask.request, SOCKET_SESSION, flask.session)
     if remember_me := remember_me_of(session):

@@ -1,4 +1,4 @@
-"""Reads the sessions of Flask-Session, for the switch."""
+"""Reads the sessions of Flask-Session, to migrate them."""
 
 import json
 import pickle
@@ -15,7 +15,7 @@ from .._wire import Client, Word
 
 
 class FlaskSessionKeys:
-    """Finds the keys by the settings of Flask-Session."""
+    """Accesses Flask-Session's Redis keys, according to its settings."""
 
     def __init__(self, client: Client, config: Mapping[str, Any]) -> None:
         self._client, self._config = client, config
@@ -43,9 +43,10 @@ class FlaskSessionKeys:
             return None
         if value.startswith(b"{"):
             return dict(json.loads(value))
-        if value.startswith(b"\x80") and len(value) > 1:  # alone, it is msgpack's empty map
+        # Pickles start with 0x80, but that byte alone is msgpack's empty map.
+        if value.startswith(b"\x80") and len(value) > 1:
             return dict(pickle.loads(value))
-        import msgspec.msgpack  # comes with the versions of Flask-Session that write it
+        import msgspec.msgpack  # Flask-Session versions that write msgpack install msgspec.
         try:
             return dict(msgspec.msgpack.decode(value))
         except msgspec.DecodeError as error:

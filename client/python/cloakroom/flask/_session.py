@@ -17,7 +17,7 @@ from .._state import ENDED, EXPIRES, NEW
 from .._updates import note_session
 from .._wire import Plan
 
-REMEMBER = "_remember_seconds"  # a key of Flask-Login
+REMEMBER = "_remember_seconds"  # Flask-Login's key for the "remember me" duration.
 
 
 def seconds(duration: timedelta | float) -> int:
@@ -37,13 +37,13 @@ class LoginState(Protocol):
 
 
 class CloakroomSession(Devices, SecureCookieSession):
-    """What `flask.session` is under CloakroomInterface."""
+    """The type of `flask.session` when CloakroomInterface is in use."""
 
     # The `at` of the User whose password this request has checked. Its login then raises Revoked
     # if the user has been deleted or logged out everywhere since.
     auth_at: int | None = None
-    _remember_me: LoginState | None = None  # if the application has Flask-Login
-    _response: Response | None = None  # once the view has made it
+    _remember_me: LoginState | None = None  # Set if the application uses Flask-Login.
+    _response: Response | None = None  # The response, once the view has returned it.
 
     def __init__(self, app: Flask, request: Request, room: Cloakroom, core: RequestSession,
                  cookie: str | None) -> None:
@@ -53,7 +53,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._expires: int | None = data.pop(EXPIRES, None)
         self._sent_expires = self._expires
         self._logging_in = False
-        self._loaded = data  # without the keys that have been assigned since
+        self._loaded = data  # The loaded data, minus the keys that have been assigned since.
         super().__init__(data)
         self.new = core.token is None
         note_session(self)
@@ -61,12 +61,13 @@ class CloakroomSession(Devices, SecureCookieSession):
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
         self._loaded.pop(key, None)
-        # Flask-Login sets this key just before its signal, whose receivers run in any order.
+        # Flask-Login sets `_id` just before its signal, whose receivers run in any order.
         self._logging_in |= key == "_id" and self._remember_me is not None
 
     def pop(self, key: str, *default: Any) -> Any:
-        """A socket whose session is out of reach finds it empty, and so does the wrong device.
-        Both can still log out. Flask-Login also pops its key from sessions that it distrusts."""
+        """Treats removing the user as a logout, even if the session looks empty to an outdated
+        socket or the wrong device. The wrong device's `_user_id` is exempt, because Flask-Login
+        also pops it from sessions that it distrusts."""
         core = self._core
         if key == core.store.user and (core.hold and core.hold.token and not core.token
                                        or core.refused and key != "_user_id"):
@@ -74,7 +75,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         return super().pop(key, *default)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """A copy or a pickle has only the data."""
+        """Copies and pickles of a session contain only its data."""
         return SecureCookieSession, (dict(self),)
 
     @property
@@ -103,7 +104,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._replace({})
             try:
                 self.save()
-            except NoSession:  # a logout reaches further than a write
+            except NoSession:  # A logout can end a session that a write no longer reaches.
                 self._room._run(core.logout())
                 self._drop()
 
@@ -113,7 +114,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._commit(force=self.modified)
 
     def increment(self, key: str, by: int = 1) -> int:
-        """Adds to an integer in the server, so that no concurrent addition is lost."""
+        """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         self._commit()
         self[key] = value = self._room._run(self._core.increment(key, by))
         return value
@@ -127,7 +128,7 @@ class CloakroomSession(Devices, SecureCookieSession):
                     revert_on=(SessionLimit, Blocked, Revoked, CookieNotSendable))
 
     def _login(self) -> None:
-        """If the option `user` finds nobody, the old cookie must not gain the login either."""
+        """Saves a login. Replaces the id even if the option `user` finds no user."""
         core, self._logging_in = self._core, False
         if not (user := core.store.user_of(self)):
             return self.renew()
@@ -158,9 +159,9 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _write(self, operation: Callable[[Data], Plan[None]], new_cookie: bool = False,
                revert_on: tuple[type[Exception], ...] = ()) -> None:
-        """The errors `revert_on` discard the unsaved changes. Flask also saves after an error, and
-        the old id must not get what was meant for a new one."""
-        # A cookie is prolonged only after a write, which shows that its token is still the newest.
+        """Runs a write. The errors in `revert_on` discard the unsaved changes. Flask also saves
+        after an error, and the old id must not get what was meant for a new one."""
+        # A cookie is extended only after a write, which shows that its token is still the newest.
         app, core, expires = self._app, self._opened(), self._expires
         if core.can_send_cookie:
             end = app.session_interface.get_expiration_time(app, self)
@@ -194,7 +195,7 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _opened(self) -> RequestSession:
         self.accessed = True
-        # Flask-SocketIO adds these attributes after the session is opened, with any transport.
+        # Flask-SocketIO adds `sid` and `namespace` after the session is opened, with any transport.
         if {"sid", "namespace"} <= vars(self._request).keys():
             self._core.can_send_cookie = False
         return self._core

@@ -18,7 +18,7 @@ class InUse(RuntimeError):
 
 
 def configured_urls(workers: int) -> list[str]:
-    """Empty if each worker starts its own server."""
+    """Returns the URLs in CLOAKROOM_TEST_URLS, or none if each worker starts its own server."""
     urls = os.environ.get("CLOAKROOM_TEST_URLS", "").replace(",", " ").split()
     if 0 < len(urls) < workers:
         raise RuntimeError(f"Workers cannot share a server: {workers} workers need {workers} URLs "
@@ -28,9 +28,9 @@ def configured_urls(workers: int) -> list[str]:
 
 @contextlib.contextmanager
 def claim(url: str) -> Iterator[Any]:
-    """Gives the client that holds the claim. Raises RuntimeError unless the server is in test
-    mode and free."""
-    address = re.sub(r"^.*@|\?.*", "", url)  # without a password
+    """Claims a server and yields its client. Raises RuntimeError unless the server is free and in
+    test mode."""
+    address = re.sub(r"^.*@|\?.*", "", url)  # Strip the password from the URL.
     with contextlib.ExitStack() as cleanup:
         try:
             client = redis.from_url(url, client_name=_NAME, socket_timeout=TIMEOUT_S)
@@ -48,6 +48,6 @@ def claim(url: str) -> Iterator[Any]:
 
 
 def _release(client: Any) -> None:
-    """The server may notice a closed connection only after the next worker's claim."""
+    """Releases the claim explicitly, since the server may be slow to notice a disconnect."""
     with contextlib.suppress(redis.RedisError):
         client.client_setname("")

@@ -1,4 +1,4 @@
-"""Logs a user in at the test client of a framework."""
+"""Logs a user in through a framework's test client."""
 
 import email.message
 import io
@@ -20,7 +20,7 @@ def login(client: Any, user: Any, data: Mapping[str, Any] | None = None) -> None
     client  a test client of Django, Flask or Starlette, or httpx's with an ASGITransport
     user    in Django a user object; elsewhere an id, or a user of Flask-Login
     """
-    server()  # without one, the login would go to the application's real server
+    server()  # Require a test server, or the login would go to the real one.
     if hasattr(client, "force_login"):
         client.force_login(user)
         if data:
@@ -37,7 +37,7 @@ def login(client: Any, user: Any, data: Mapping[str, Any] | None = None) -> None
 
 
 def _naming(store: Store, user: object, data: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The data in which the store's option `user` finds this user."""
+    """Returns session data in which the store's option `user` finds the given user."""
     if isinstance(store.user, str):
         data = {store.user: user, **data}
     if not store.user_of(data) or store.user_of(data) != str(user):
@@ -60,7 +60,7 @@ def _flask(client: Any, user: object, data: Mapping[str, Any]) -> None:
 
 
 def _middlewares(app: Any) -> Iterator[SessionMiddleware]:
-    """Searches an application, and then those that are mounted in it."""
+    """Yields the session middlewares of an application and of the applications mounted in it."""
     if isinstance(app, SessionMiddleware):
         yield app
     elif hasattr(app, "build_middleware_stack"):
@@ -77,7 +77,7 @@ def _asgi(client: Any, app: Any, user: str | int, data: Mapping[str, Any]) -> No
     data = _naming(store.naming, user, data) if store.naming else data
     if not client.base_url.host:
         raise ValueError("The client needs a base_url, for which the cookie is set")
-    session = Session(middleware._sessions)  # it blocks, so it needs no event loop
+    session = Session(middleware._sessions)  # A blocking session needs no event loop.
     session._room = Cloakroom(server().client, store.namespace)
     scope = {"type": "http", "scheme": client.base_url.scheme, "method": "GET", "path": "/",
              "query_string": b"", "client": ("127.0.0.1", 0),

@@ -15,7 +15,7 @@ _START_S = 60
 def find_program() -> str:
     if path := os.environ.get("CLOAKROOM_SERVER"):
         return path
-    # The wheel's record also knows the folder after `pip install --user`.
+    # The wheel's file list locates the binary even after `pip install --user`.
     folders = [os.path.dirname(file.locate()) for wheel in metadata.distributions(name=_NAME)
                for file in wheel.files or () if file.name == _NAME]
     folders += [sysconfig.get_path("scripts"), *os.get_exec_path()]
@@ -30,7 +30,7 @@ def start() -> tuple["subprocess.Popen[str]", str]:
     """Returns a server that ends with this process, and its URL."""
     program, output = find_program(), ""
     try:
-        # In a session of its own, it survives a Ctrl-C in the debugger.
+        # Start a new process session, so that the server survives a Ctrl-C in the debugger.
         process = subprocess.Popen(
             [program, "--test-mode", "yes", "--port", "0", "--parent-pid", str(os.getpid())],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,

@@ -15,7 +15,7 @@ from .. import _clock, _wire
 from . import _claims, _process
 from ._setups import Command, Setups
 
-_active: list["Server"] = []  # the stores use the last one
+_active: list["Server"] = []  # The stack of active servers. Stores use the last one.
 
 
 class _Client(redis.Redis):  # type: ignore[misc]
@@ -23,7 +23,7 @@ class _Client(redis.Redis):  # type: ignore[misc]
 
     def execute_command(self, name: Any, *words: Any, **options: Any) -> Any:
         reply = super().execute_command(name, *words, **options)
-        first, *rest = name.split()  # as redis-py does
+        first, *rest = name.split()  # Split multi-word command names, as redis-py does.
         self.on_reply([first.upper(), *rest, *words], reply)
         return reply
 
@@ -38,7 +38,7 @@ class Server:
     def __init__(self, worker: int = 0) -> None:
         self._worker = worker
         self._url = ""
-        self._lock = threading.RLock()  # a live server's threads share this object
+        self._lock = threading.RLock()  # A live server's threads share this object.
         self._cleanup = contextlib.ExitStack()
         self._clients: dict[tuple[bool, bool], Any] = {}
         self._setups = Setups()
@@ -59,14 +59,14 @@ class Server:
         return self._client_like(None)
 
     def reset(self) -> None:
-        """Removes everything, and repeats the commands of set-ups that several tests share."""
+        """Empties the server, and replays the setup commands that several tests share."""
         self._connect()
         self._claim.execute_command("TEST.RESET")
         _clock.advanced_s = 0
         self._setups.repeat(self._send)
 
     def advance(self, duration: timedelta | float) -> None:
-        """Makes all that is stored older, by a timedelta or a number of seconds."""
+        """Advances the server's clock by a timedelta or a number of seconds."""
         seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
         if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
             raise ValueError(f"The duration is {duration!r}, must be 0 or more seconds")
@@ -108,7 +108,8 @@ class Server:
                 with contextlib.suppress(*[] if url == candidates[-1] else [_claims.InUse]):
                     self._claim = cleanup.enter_context(_claims.claim(url))
                     break
-            self._claim.execute_command("TEST.RESET")  # a container has the data of its last run
+            # A server in a container may still hold data from the previous run.
+            self._claim.execute_command("TEST.RESET")
             self._url, self._cleanup = url, cleanup.pop_all()
         return self._url
 
@@ -127,7 +128,7 @@ class Server:
                 claims.enter_context(_claims.claim(url))
 
     def _client_like(self, model: Any) -> Any:
-        """Applications also send commands of their own with a store's client."""
+        """Returns a test client of the same kind as `model`, which applications may also use."""
         options = getattr(getattr(model, "connection_pool", None), "connection_kwargs", {})
         is_asyncio = model is not None and _wire.is_asyncio(model)
         kind = is_asyncio, bool(options.get("decode_responses"))
@@ -167,5 +168,5 @@ def server() -> Server:
 
 
 def advance(duration: timedelta | float) -> None:
-    """Makes all that is stored older, by a timedelta or a number of seconds."""
+    """Advances the test server's clock by a timedelta or a number of seconds."""
     server().advance(duration)

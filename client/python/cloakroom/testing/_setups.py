@@ -21,7 +21,7 @@ _REVOCATIONS = "SESSION.BLOCK", "SESSION.REVOKE", "SESSION.REVOKEALL", "USER.DEL
 @dataclass
 class _Step:
     command: Command
-    issued: list[str]  # the token and the handle of the session that it has stored
+    issued: list[str]  # The token and handle of the session that the command stored.
     at_ms: int
 
 
@@ -31,7 +31,7 @@ def _text(word: Any) -> str:
 
 def _issued(command: Command, reply: Any, send: Send) -> list[str]:
     tokens = []
-    if command[0] == "SESSION.PUT":  # its reply has no token or handle
+    if command[0] == "SESSION.PUT":  # PUT's reply has no token or handle.
         tokens, reply = [_text(command[2])], send("SESSION.GET", command[2], "NODATA", "NOTOUCH")
     if command[0] not in _ISSUES or not reply:
         return []
@@ -44,7 +44,7 @@ def _renamed(words: Command, names: dict[str, str]) -> list[Any]:
 
 
 def _now_ms(send: Send) -> int:
-    """By the server's clock, since a test may have set that of this process."""
+    """Returns the server's time, since a test may have mocked the local clock."""
     seconds, microseconds = send("TIME")
     return int(seconds * 1000 + microseconds // 1000)
 
@@ -59,11 +59,11 @@ class Setups:
     def __init__(self) -> None:
         self._steps: dict[object, list[_Step]] = {}
         self._recording: list[_Step] | None = None
-        self._current: dict[str, str] = {}  # tokens and handles, by those that were recorded
+        self._current: dict[str, str] = {}  # Maps recorded tokens and handles to current ones.
 
     @contextlib.contextmanager
     def recording(self, at_end: Callable[[Callable[[], object]], object]) -> Iterator[None]:
-        """`at_end` registers a cleanup for when the tests of this set-up end."""
+        """Records a setup's commands. `at_end` registers the cleanup for after its last test."""
         outer, key = self._recording, object()
         self._recording = steps = list[_Step]()
         at_end(lambda: self._steps.pop(key, None))
@@ -77,26 +77,28 @@ class Setups:
         if self._recording is None:
             return
         issued = _issued(command, reply, send)
-        if command[0] in _CREATIONS:  # PUT stores the same token each time
+        if command[0] in _CREATIONS:  # Replay as PUT, which stores the same token each time.
             command = ["SESSION.PUT", command[1], issued[0],
                        *([""] if command[0] == "SESSION.ANON" else []), *command[2:]]
-        recorded = {now: first for first, now in self._current.items()}  # of a wider scope
+        # Map tokens from an outer setup back to their recorded values.
+        recorded = {now: first for first, now in self._current.items()}
         self._recording.append(
             _Step(_renamed(command, recorded), _renamed(issued, recorded), _now_ms(send)))
 
     def repeat(self, send: Send) -> None:
         self._current = {}
-        revoked: dict[int, int] = {}  # the new time of each revocation, by the recorded one
+        revoked: dict[int, int] = {}  # Maps each revocation's recorded time to its replayed time.
         for step in (step for steps in self._steps.values() for step in steps):
             command = _renamed(step.command, self._current)
             if index := _value_index(command, "AUTHAGE"):
-                command[index] = 0  # earlier revocations have only just been repeated
+                # Use an age of 0, as earlier revocations were only just replayed.
+                command[index] = 0
             if index := _value_index(command, "AUTHAT"):
-                # The password check keeps its age, but stays after the revocations before it.
+                # Shift AUTHAT to keep its age, but never to before an earlier revocation.
                 auth_at = int(command[index])
                 command[index] = max([auth_at + _now_ms(send) - step.at_ms,
                                       *(new + 1 for old, new in revoked.items() if old <= auth_at)])
-                time.sleep(0.002)  # so that this millisecond is not in the server's future
+                time.sleep(0.002)  # Wait, so that AUTHAT is not in the server's future.
             try:
                 reply = send(*command)
             except redis.ResponseError as error:

@@ -26,7 +26,7 @@ class _Suite(unittest.TestSuite):
         """unittest calls this before each test, after the previous class is torn down."""
         try:
             server().reset()
-        except Exception as error:  # raised from here, it would end the whole run
+        except Exception as error:  # Fail the test's setUp instead: raising here would end the run.
             vars(test)["setUp"] = mock.Mock(side_effect=error)
         if type(test) is not getattr(result, "_previousTestClass", None):
             with server()._setups.recording(test.addClassCleanup):
@@ -34,7 +34,7 @@ class _Suite(unittest.TestSuite):
 
 
 def _init_worker(*args: Any, **kwargs: Any) -> None:
-    """The server starts later, since the pool would replace a failing worker without end."""
+    """Sets up a worker. Its server starts later, or the pool would respawn failures forever."""
     runner.ParallelTestSuite.init_worker(*args, **kwargs)
     own = Server(runner._worker_id - 1)._activate()
     multiprocessing.util.Finalize(None, own.close, exitpriority=0)

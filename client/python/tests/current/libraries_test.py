@@ -1,4 +1,4 @@
-"""The stores with libraries that Debian lacks, or has only in old versions."""
+"""Tests the stores with libraries that Debian lacks, or has only in old versions."""
 
 import asyncio
 import pathlib
@@ -63,7 +63,7 @@ class FastApiTest(StoreCase, unittest.TestCase):
 
         self.browser = TestClient(app, follow_redirects=False)
 
-    def test_each_request_of_the_test_client_has_another_loop(self):
+    def test_starlette_test_client_works_with_a_new_loop_per_request(self):
         self.browser.post("/login")
         with self.browser.websocket_connect("/") as socket:
             self.assertEqual([socket.receive_json(), self.browser.get("/me").json()], ["ana"] * 2)
@@ -88,7 +88,7 @@ class FastApiTest(StoreCase, unittest.TestCase):
 
 
 class FlaskSecurityTest(StoreCase, unittest.TestCase):
-    def test_a_password_change_keeps_remember_me_as_it_was(self):
+    def test_password_change_keeps_remember_me_unchanged(self):
         app = flask.Flask(__name__)
         app.config.update(
             SECRET_KEY="made up", SQLALCHEMY_DATABASE_URI="sqlite://", WTF_CSRF_ENABLED=False,
@@ -129,7 +129,7 @@ class FakeClocksTest(StoreCase, unittest.TestCase):
 
 
 class ValkeyTest(StoreCase, unittest.IsolatedAsyncioTestCase):
-    async def test_refusals_lost_replies_and_watches(self):
+    async def test_valkey_client_handles_errors_lost_replies_and_watches(self):
         for module in (valkey, valkey.asyncio):
             client = module.Valkey(host="127.0.0.1", port=self.tap.port)
             sessions, reasons = cloakroom.AsyncSessions(client, "shop"), asyncio.Queue()

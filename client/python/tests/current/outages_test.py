@@ -1,4 +1,4 @@
-"""The clients of the README in a burst, and with a server that is down or hangs."""
+"""Tests the clients of the README in a burst, and with a server that is down or hangs."""
 
 import asyncio
 import pathlib
@@ -49,7 +49,7 @@ class OutagesTest(unittest.IsolatedAsyncioTestCase):
         return await asyncio.wrap_future(self.threads.submit(
             lambda: Sessions(client, "shop").open(self.token).increment("n")))
 
-    async def test_burst_waits_for_free_connections(self):
+    async def test_request_burst_waits_for_free_connections(self):
         counts, is_pool_full = [], _wire.is_pool_full
         for client in self.clients(timeout_s=60):
             full = threading.Event()
@@ -61,7 +61,7 @@ class OutagesTest(unittest.IsolatedAsyncioTestCase):
             counts += await pages
         self.assertEqual(sorted(counts), list(range(1, 3 * BURST + 1)))
 
-    async def test_burst_gives_up_on_a_pool_that_stays_full(self):
+    async def test_request_fails_if_the_connection_pool_stays_full(self):
         with redis.Redis("127.0.0.1", self.server.port, max_connections=1) as client:
             client.connection_pool.get_connection()
             with mock.patch("time.sleep"), self.assertRaises(redis.MaxConnectionsError):
@@ -73,7 +73,7 @@ class OutagesTest(unittest.IsolatedAsyncioTestCase):
             with self.assertRaises(redis.TimeoutError):
                 await self.visit(client)
 
-    async def test_restart_fails_only_the_requests_during_it(self):
+    async def test_server_restart_fails_only_the_requests_during_it(self):
         busy, idle = self.clients(), self.clients()
         for client in busy + idle:
             await self.visit(client)

@@ -1,4 +1,4 @@
-"""The pytest plugin in the project of docs/testing-python.md."""
+"""Tests the pytest plugin in the project of docs/testing-python.md."""
 
 from runner_test import ProjectCase
 

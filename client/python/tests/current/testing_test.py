@@ -1,4 +1,4 @@
-"""The calls of `cloakroom.testing`, and the stores under clocks that a test has set."""
+"""Tests the calls of `cloakroom.testing`, and the stores under clocks that a test has set."""
 
 import asyncio
 import functools
@@ -69,18 +69,18 @@ class WithServer(unittest.TestCase):
 
 
 class LoginTest(WithServer):
-    def test_login_in_django(self):
+    def test_login_helper_works_in_django(self):
         testing.login(client := django.test.Client(), ANA, {"cart": 3})
         self.assertEqual((client.session["cart"], len(client.session.devices())), (3, 1))
 
-    def test_login_in_flask_is_fresh(self):
+    def test_login_helper_makes_a_fresh_flask_login(self):
         client = flask_app().test_client()
         for user, name in ((User("ana"), "ana"), (7, "7")):
             testing.login(client, user)
             self.assertEqual(client.get("/").text, name)
             self.assertEqual(len(client.application.session_interface.cloakroom.devices(name)), 1)
 
-    def test_login_in_fastapi_sets_the_cookie_that_responses_replace(self):
+    def test_login_helper_sets_a_fastapi_cookie_that_responses_can_replace(self):
         for options in ({}, {"user": "id", "session_cookie": "sid"}):
             client = TestClient(fastapi_app(**options))
             for user in ("ana", "bob"):
@@ -96,7 +96,7 @@ class LoginTest(WithServer):
         testing.login(client, "ana", {"profile": {"sub": "ana"}})
         self.assertEqual(asyncio.run(client.get("/shop/")).json(), ["ana", None])
 
-    def test_login_names_what_is_missing(self):
+    def test_login_helper_explains_a_missing_client_store_or_server(self):
         for client, words in ((None, "test client"), (TestClient(fastapi.FastAPI()), "Middleware"),
                               (flask.Flask(__name__).test_client(), "CloakroomInterface")):
             self.assertRaisesRegex(TypeError, words, testing.login, client, "ana")
@@ -110,7 +110,7 @@ class SharedSetupTest(WithServer):
     def shared(self):
         return self.server._setups.recording(self.addCleanup)
 
-    def test_reset_follows_handles_across_scopes(self):
+    def test_reset_maps_handles_across_nested_shared_setups(self):
         with self.shared():
             tokens = [self.room.login(user) for user in range(3)]
             self.room.end_device(0, self.room.devices(0)[0].handle)
@@ -157,7 +157,7 @@ class ClocksTest(WithServer):
                 self.assert_lasts(seconds, lambda: stored(session.session_key))
         self.under_each_clock(check)
 
-    def test_frozen_clock_lets_set_expiry_move_the_end(self):
+    def test_set_expiry_extends_a_session_under_a_frozen_clock(self):
         with freezegun.freeze_time("2012-01-14") as clock:
             session = saved(cart=3)
             for _ in range(3):
@@ -167,7 +167,7 @@ class ClocksTest(WithServer):
                 session.save()
             self.assert_lasts(3600, lambda: stored(session.session_key))
 
-    def test_frozen_clock_keeps_a_lifetime_beyond_the_policy(self):
+    def test_lifetime_can_exceed_the_policy_under_a_frozen_clock(self):
         def check():
             testing.login(wsgi := wsgi_app.test_client(), "ana")
             self.assert_lasts(31 * 86400, lambda: wsgi.get("/").status_code == 200)
@@ -176,7 +176,7 @@ class ClocksTest(WithServer):
         wsgi_app, asgi_app = flask_app(), fastapi_app(max_age=60 * 86400)
         self.under_each_clock(check)
 
-    def test_advance_refuses_what_is_no_duration(self):
+    def test_advance_rejects_invalid_durations(self):
         for duration in (-1, timedelta(-1), "30m", float("nan")):
             self.assertRaisesRegex(ValueError, "duration", testing.advance, duration)
 
@@ -196,14 +196,14 @@ class ServerTest(unittest.TestCase):
             worker.kill()
         self.assertTrue(select.select([server], [], [], 30)[0])
 
-    def test_server_that_cannot_start_is_explained(self):
+    def test_server_start_failure_is_explained(self):
         self.assert_refuses("Install its wheel", CLOAKROOM_SERVER="", PATH="")
         self.assert_refuses("Cannot run /missing", CLOAKROOM_SERVER="/missing")
         self.assert_refuses("did not start in test mode", CLOAKROOM_SERVER="false")
         self.assert_refuses("Cannot use the test server 127",
                             CLOAKROOM_TEST_URLS=NOWHERE.replace("//", "//:password@"))
 
-    def test_urls_outside_test_mode_are_not_emptied(self):
+    def test_server_outside_test_mode_is_never_emptied(self):
         for start in (servers.cloakroom, servers.redis):
             with start() as real, redis.Redis("127.0.0.1", real.port) as client:
                 client.set("kept", 1)
@@ -211,7 +211,7 @@ class ServerTest(unittest.TestCase):
                                     CLOAKROOM_TEST_URLS=f"redis://127.0.0.1:{real.port}")
                 self.assertTrue(client.exists("kept"))
 
-    def test_urls_of_another_run_are_not_emptied(self):
+    def test_server_claimed_by_another_run_is_never_emptied(self):
         room = Cloakroom(own := redis.from_url(NOWHERE), "shop")
         with testing.Server() as first:
             token = room.login("ana")
