@@ -3,7 +3,7 @@
 require "openssl"
 require_relative "read_cases"
 
-# Where a session is used: the option record_addresses, and what the calls for devices return.
+# Tests the option record_addresses, and the addresses in device lists.
 module AddressCases
   include ReadCases
 
@@ -21,7 +21,7 @@ module AddressCases
 
   def base64url(bytes) = [bytes].pack("m0").tr("+/", "-_").delete("=")
 
-  # Registers a key, as a browser does at another store.
+  # Binds the session to a device key, as a browser would through a store that supports binding.
   def bind(key = OpenSSL::PKey::RSA.new(2048))
     _, id, _, challenge = @client.call("SESSION.BIND", @cookie).to_a.flatten
     header = { typ: "dbsc+jwt", alg: "RS256", jwk: { kty: "RSA", e: "AQAB", n: base64url(key.n.to_s(2)) } }
@@ -35,7 +35,7 @@ module AddressCases
     assert_raises(ArgumentError) { log_in_and_move(record_addresses: "no") }
   end
 
-  def test_addresses_and_the_binding_are_listed_and_remembered
+  def test_addresses_and_binding_appear_in_device_list_and_history
     policy("history", 600)
     log_in_and_move(record_addresses: true)
     bind

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# How a login tells the server when its request began.
+# Tests how a login tells the server when its request began.
 module AuthAgeCases
   include Browsing
 

@@ -14,7 +14,7 @@ require "warden"
 require "action_dispatch"
 require "cloakroom/session"
 
-# What tests/stores does not reach through HTTP, against a real server.
+# Runs a real server for the tests that tests/stores cannot express over HTTP.
 module Server
   FOLDER = Dir.mktmpdir
   PATH = File.join(FOLDER, "socket")
@@ -29,7 +29,7 @@ module Server
   LOG.each_line.find { |line| line.match?(/ready/i) } or abort "the server has not started"
 end
 
-# One browser before a store. A block is the application.
+# Simulates one browser that talks to a store. Each test passes a block as the application.
 module Browsing
   USER = "warden.user.user.key"
 
@@ -41,7 +41,7 @@ module Browsing
 
   def teardown = @redis.close
 
-  # Returns what the block returns. The browser takes a new cookie unless +cookie+ is another one's.
+  # Sends a request and returns the block's result. Keeps the response's cookie, unless +cookie+ is given.
   def visit(cookie = nil)
     result = nil
     app = lambda do |env|
@@ -59,7 +59,7 @@ module Browsing
     sent && Array(sent).join
   end
 
-  # "Log out everywhere" by somebody else than the running request.
+  # Logs a user out everywhere, as if from outside the running request.
   def revoke(user = 7) = @client.call("SESSION.REVOKE", @client.namespace, user, "ALL")
 
   def fill_cart = visit { |session| session[:cart] = 1 } && @cookie
@@ -76,7 +76,7 @@ module Browsing
 
   def later(seconds, &block) = Time.stub(:now, Time.now + seconds, &block)
 
-  # During the block, a command that has one of these words gets its error.
+  # During the block, any command that contains a key of +errors+ fails with the corresponding error.
   def refusing(errors, &block)
     real = @redis.method(:call)
     picky = lambda do |*words|

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Sessions that the application names by their id.
+# Tests sessions that the application names by their id.
 module ByIdCases
   include Browsing
 
@@ -15,7 +15,7 @@ module ByIdCases
     visit { |session, _, _, env| yield middleware(nil), request_for(env), session }
   end
 
-  def test_a_call_for_an_id_concerns_that_id
+  def test_store_calls_by_id_affect_only_that_session
     log_in
     other = stranger
     with_store do |store, request|
@@ -27,7 +27,7 @@ module ByIdCases
     assert_equal [[USER], []], [data.keys, handles(8)]
   end
 
-  def test_a_write_by_id_logs_out_and_never_in
+  def test_write_session_can_log_out_but_not_log_in
     other = stranger
     store = middleware(nil)
     assert_raises(Cloakroom::Session::NoCookie) { store.write_session(nil, other, { USER => 7 }, {}) }
@@ -36,7 +36,7 @@ module ByIdCases
     assert_equal [{ "cart" => 1 }, []], [data(other.to_s), handles(8)]
   end
 
-  def test_an_unknown_id_is_neither_found_nor_adopted
+  def test_find_session_neither_finds_nor_adopts_an_unknown_id
     log_in
     unknown = sid("a" * 32)
     with_store do |store, request|
@@ -46,7 +46,7 @@ module ByIdCases
     end
   end
 
-  def test_a_write_for_the_request_s_own_id_is_stored_at_once
+  def test_write_session_saves_the_current_session_at_once
     log_in
     with_store do |store, request, session|
       store.write_session(request, session.id, session.to_hash.merge(cart: 1), {})
@@ -55,13 +55,13 @@ module ByIdCases
     assert_equal 1, data["cart"]
   end
 
-  def test_deleting_the_request_s_own_id_logs_out
+  def test_delete_session_with_the_current_id_logs_out
     log_in("cart" => 1)
     with_store { |store, request, session| store.delete_session(request, session.id, {}) }
     assert_equal [{}, []], [data, handles]
   end
 
-  def test_a_resumed_session_gets_its_cookie_and_the_earlier_one_stays
+  def test_resuming_a_session_sets_its_cookie_and_keeps_the_previous_session
     [proc {}, proc { |session| session[:cart] }].each do |first|
       cart = (@cookie = nil) || fill_cart
       other = stranger
@@ -79,7 +79,7 @@ module ByIdCases
     assert_equal [{ "cart" => 1 }, false], [data, @cookie == unknown.to_s]
   end
 
-  def test_an_id_in_a_parameter_gets_its_cookie
+  def test_session_id_from_a_parameter_is_set_as_the_cookie
     @options[:cookie_only] = false
     id = stranger
     page = ->(env) { [200, {}, [env["rack.session"][USER].to_s]] }
@@ -87,7 +87,7 @@ module ByIdCases
     assert_equal ["8", id.to_s], [response.body, Array(response["set-cookie"]).join[/sid=([^;]*)/, 1]]
   end
 
-  def test_a_page_without_session_has_its_body_left_alone
+  def test_request_body_is_not_parsed_unless_the_session_is_used
     @options[:cookie_only] = false
     page = ->(env) { [200, {}, [env["rack.input"].read]] }
     assert_equal "a=%", Rack::MockRequest.new(store(page)).post("/", input: "a=%").body

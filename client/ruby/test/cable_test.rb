@@ -2,7 +2,7 @@
 
 require_relative "devise_test"
 
-# A socket that Devise's "remember me" cookie alone has authenticated. tests/stores has the other cases.
+# Tests a socket that Devise's "remember me" cookie alone has authenticated. tests/stores has the other cases.
 class CableTest < Minitest::Test
   # The steps in which Action Cable opens a connection.
   Base = Struct.new(:env, :reasons) do
@@ -19,7 +19,7 @@ class CableTest < Minitest::Test
 
   Connection = Class.new(Base) { include Cloakroom::Session::Cable }
 
-  def test_it_closes_with_the_remembered_device
+  def test_action_cable_closes_when_a_remembered_device_is_logged_out
     user = User.create!(email: "cable@example.org", password: "for tests")
     browser = DeviseTest::Device.new(Rails.application).log_in(user).restart
     reasons = Queue.new

@@ -1,10 +1,10 @@
 # frozen_string_literal: true
 
-# Data and cookies.
+# Tests how session data are stored and when cookies are sent.
 module DataCases
   include Browsing
 
-  def test_values_come_back_and_are_not_written_again
+  def test_session_values_round_trip_and_are_not_rewritten
     shared = "é"
     values = { "ключ" => "\xFF".b, "n" => -(2**70), "text" => "12", "no" => false, "deep" => [shared, shared, 0.5] }
     log_in(values)
@@ -13,25 +13,25 @@ module DataCases
     assert_equal :more, data["deep"].last
   end
 
-  def test_another_serializer
+  def test_serializer_option_stores_json
     @options[:serializer] = JSON
     log_in("cart" => { "é" => 1 })
     assert_includes @client.call("SESSION.GET", @cookie, "BRIEF"), '{"é":1}'
     assert_equal({ "é" => 1 }, data["cart"])
   end
 
-  def test_increment_begins_a_session
+  def test_increment_creates_a_session
     assert_equal([2, 5], [2, 3].map { |step| visit { |_, cloakroom| cloakroom.increment(:n, step) } })
     assert_equal({ "n" => 5 }, data)
   end
 
-  def test_an_active_visitor_outlives_the_absolute_end
+  def test_anonymous_session_has_no_absolute_timeout
     @options[:expire_after] = 1000
     assert_operator Cloakroom::Session::Client.pairs(@client.call("SESSION.GET", fill_cart))["abs"], :>,
                     (Time.now.to_i + (365 * 86_400)) * 1000
   end
 
-  def test_the_cookie_is_prolonged_now_and_then_by_what_was_chosen
+  def test_cookie_is_extended_occasionally_by_its_custom_lifetime
     visit { |session| session[USER] = session.options[:expire_after] = 20_000 }
     later(900) { assert_nil data && @sent }
     later(1100) do
@@ -40,7 +40,7 @@ module DataCases
     end
   end
 
-  def test_a_slow_request_does_not_prolong_a_replaced_cookie
+  def test_slow_request_does_not_extend_a_replaced_cookie
     @options[:expire_after] = 20_000
     log_in
     later(1100) do
@@ -49,7 +49,7 @@ module DataCases
     assert_nil @sent
   end
 
-  def test_a_lifetime_is_chosen_during_another_write
+  def test_expire_after_can_change_during_a_concurrent_write
     log_in
     visit do |slow|
       visit(@cookie) { |fast| fast[:cart] = 1 } if slow[USER]
@@ -59,7 +59,7 @@ module DataCases
     assert_equal 1, data["cart"]
   end
 
-  def test_a_lifetime_is_chosen_after_the_login
+  def test_expire_after_can_change_after_the_login
     log_in
     visit { |session| session.options[:expire_after] = 90 * 86_400 }
     assert_match(/expires=/, @sent)

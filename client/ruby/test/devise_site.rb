@@ -46,12 +46,12 @@ class ApplicationController < ActionController::Base
   def run = render(plain: instance_exec(request.env["cloakroom"], &request.env["test.block"]).to_json)
 end
 
-# The same in a thread of its own, with a streamed response.
+# Runs a test's block as a streaming action in a separate thread.
 class LiveController < ApplicationController
   include ActionController::Live
 
   def run
-    headers["Last-Modified"] = Time.now.httpdate # keeps Rack 2 from buffering the body for an ETag
+    headers["Last-Modified"] = Time.now.httpdate # Last-Modified keeps Rack 2 from buffering the body for an ETag.
     instance_exec(&request.env["test.block"])
   ensure
     response.stream.close

@@ -3,7 +3,7 @@
 require_relative "browsing"
 require_relative "devise_site"
 
-# Steps of DeviseTest that go around the browser.
+# Helpers for DeviseTest that bypass the browser.
 module DeviseSteps
   def end_an_unmarked_device
     @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
@@ -24,7 +24,7 @@ end
 
 # Cases of DeviseTest that concern all of a user's sessions.
 module DeviseUserCases
-  def test_no_cookie_gets_around_a_block
+  def test_remember_me_cannot_bypass_a_block
     browsers = [@laptop, device.log_in(@user).restart, remembered_elsewhere]
     @client.call("SESSION.BLOCK", "site", @user.id)
     assert_equal([[false, nil]] * 3, browsers.map { |each| [each.in?, each.cookies["remember_user_token"].presence] })
@@ -36,10 +36,10 @@ module DeviseUserCases
     @client.call("FLUSHDB")
     assert_equal [false, false], browsers.map(&:in?)
   ensure
-    @client.call("FLUSHALL") # the other cases have cookies from before the revocation
+    @client.call("FLUSHALL") # Forget the revocation, because other tests use cookies that predate it.
   end
 
-  def test_a_login_with_an_old_id_keeps_the_device_remembered
+  def test_login_with_a_superseded_id_keeps_the_device_remembered
     old = @laptop.cookies["sid"]
     @laptop.run { request.session_options[:renew] = true }
     @laptop.restart.cookies["sid"] = old
@@ -47,19 +47,19 @@ module DeviseUserCases
     assert_equal [1, true], [handles.size, @laptop.restart.in?]
   end
 
-  def test_update_all_devices_keeps_devise_s_logins
+  def test_update_all_devices_keeps_devise_logins
     phone = device.log_in(@user)
     assert_equal(2, phone.run { |cloakroom| current_user && cloakroom.update_all_devices(set: { role: "guest" }) })
     [phone, @laptop].each { |each| assert_equal ["guest", true], [each.run { session[:role] }, each.restart.in?] }
   end
 end
 
-# A whole application of Rails, above all with Devise's "remember me".
+# Tests a full Rails application, mainly Devise's "remember me".
 class DeviseTest < Minitest::Test
   include DeviseSteps
   include DeviseUserCases
 
-  # A browser.
+  # A simulated browser with its own cookies.
   class Device < ActionDispatch::Integration::Session
     def run(env = {}, &block)
       get "/", env: env.merge("test.block" => block)
@@ -86,7 +86,7 @@ class DeviseTest < Minitest::Test
 
   def cap(max, action = "evict") = @client.call("SESSION.POLICY", "site", "SET", "max", max, "on-limit", action)
 
-  def test_a_remembered_browser_stays_one_device
+  def test_remember_me_does_not_add_a_device
     cap(1, "reject")
     2.times { assert_predicate @laptop.restart, :in? }
     only, *others = @client.devices(@user.id)
@@ -95,14 +95,14 @@ class DeviseTest < Minitest::Test
     assert_nil @laptop.in? && @laptop.response.headers["set-cookie"].presence
   end
 
-  def test_only_the_ended_device_is_forgotten
+  def test_end_device_invalidates_only_its_own_remember_cookie
     handle, = handles
     phone = device.log_in(@user)
     @client.end_device(@user.id, handle)
     assert_equal [false, true], [@laptop.restart.in?, phone.restart.in?]
   end
 
-  def test_the_others_and_all
+  def test_ending_other_or_all_devices_invalidates_their_remember_cookies
     phone = device.log_in(@user)
     assert_equal(1, phone.run { request.env["cloakroom"].end_others })
     assert_equal [false, true], [@laptop.in?, phone.restart.in?]
@@ -110,26 +110,26 @@ class DeviseTest < Minitest::Test
     refute_predicate phone, :in?
   end
 
-  def test_the_cap_forgets_a_device
+  def test_session_limit_eviction_invalidates_the_remember_cookie
     cap(1)
     phone = device.log_in(@user)
     assert_equal [false, true], [@laptop.in?, phone.in?]
   end
 
-  def test_a_login_after_ending_all_does_not_revive_a_copy_of_the_cookie
+  def test_login_after_end_all_does_not_revive_a_copied_remember_cookie
     (copy = device).cookies["remember_user_token"] = @laptop.cookies["remember_user_token"]
     @laptop.run { |cloakroom| current_user.then { |user| cloakroom.client.end_all(user.id) && sign_in(user) } }
     assert_equal [false, true], [copy.in?, @laptop.in?]
   end
 
-  def test_a_response_that_ties_a_cookie_is_private
+  def test_response_that_rewrites_a_remember_cookie_is_private
     phone = device.log_in(@user, remember: false)
     phone.cookies["remember_user_token"] = remembered_elsewhere.cookies["remember_user_token"]
     phone.run { expires_in(60, public: true).then { user_signed_in? } }
     assert_equal "max-age=60, private", phone.response.headers["Cache-Control"]
   end
 
-  def test_a_cookie_from_another_store
+  def test_remember_cookie_from_the_old_store_works_until_its_device_ends
     used, unused = Array.new(2) { remembered_elsewhere }
     before = handles
     assert_predicate used, :in?
@@ -139,7 +139,7 @@ class DeviseTest < Minitest::Test
     refute_predicate unused, :in?
   end
 
-  def test_an_untied_cookie_ends_with_a_device_that_has_no_mark
+  def test_legacy_remember_cookie_ends_with_any_device_that_may_hold_it
     @client.call("SESSION.POLICY", "site", "SET", "history", 60)
     early, late = Array.new(2) { remembered_elsewhere }
     @client.end_device(@user.id, handles.first)
@@ -149,14 +149,14 @@ class DeviseTest < Minitest::Test
     assert_equal ["revoked"], @client.ended(@user.id).map(&:reason).uniq
   end
 
-  def test_a_cookie_follows_a_login_by_password
+  def test_remember_cookie_moves_to_the_session_of_a_password_login
     @laptop.restart.log_in(@user, remember: false)
     assert_equal [1, true], [handles.size, @laptop.restart.in?]
     @client.end_device(@user.id, handles.first)
     refute_predicate @laptop.log_in(@user, remember: false).restart, :in?
   end
 
-  def test_the_cookies_of_all_scopes_end_with_the_device
+  def test_remember_cookies_of_all_scopes_end_with_the_device
     [-> { @client.end_device(@user.id, handles.first) }, -> { @client.end_all("admin:#{@admin.id}") }].each do |ending|
       @laptop.log_in(@user).log_in(@admin)
       ending.call
@@ -164,7 +164,7 @@ class DeviseTest < Minitest::Test
     end
   end
 
-  def test_two_scopes
+  def test_remember_me_works_separately_for_two_scopes
     @laptop.log_in(@admin).restart
     assert_equal [true, true], [@laptop.run { admin_signed_in? }, @laptop.in?]
     @laptop.run { sign_out(:admin) }
@@ -174,7 +174,7 @@ class DeviseTest < Minitest::Test
     refute(@laptop.run { signed_in? })
   end
 
-  def test_a_websocket_authenticates_without_a_session
+  def test_remember_me_authenticates_a_websocket_without_a_session
     before = handles
     User.stub(:extend_remember_period, true) do
       assert(@laptop.restart.run("HTTP_UPGRADE" => "websocket") { user_signed_in? })
@@ -184,23 +184,23 @@ class DeviseTest < Minitest::Test
     refute_predicate @laptop, :in?
   end
 
-  def test_a_timeout_ends_a_device_that_is_not_remembered
+  def test_devise_timeout_ends_only_devices_that_are_not_remembered
     phone = device.log_in(@user, remember: false)
     User.stub(:timeout_in, -1.minute) { assert_equal [true, nil, 1], [@laptop.in?, phone.in?, handles.size] }
   end
 
-  def test_an_inactive_user_evicts_nobody
+  def test_login_of_an_inactive_user_evicts_no_session
     cap(1)
     @user.stub(:active_for_authentication?, false) { device.log_in(@user) }
     assert_predicate @laptop, :in?
   end
 
-  def test_the_nonce_stays_after_the_first_page
+  def test_csp_nonce_stays_the_same_after_the_first_page
     nonce = @laptop.response.headers["Content-Security-Policy"]
     assert_includes nonce, "'nonce-#{@laptop.run { content_security_policy_nonce }}'"
   end
 
-  def test_a_live_action_writes_before_and_after_the_headers
+  def test_live_action_can_write_before_and_after_the_headers
     sent = Queue.new
     action = proc { session[:late] = response.stream.write(session[:early] = "1").then { sent.pop } }
     _, headers, body = Site.call(Rack::MockRequest.env_for("/live", "test.block" => action))

@@ -2,7 +2,7 @@
 
 require_relative "redis_client_double" unless defined?(RedisClient)
 
-# Faults beyond the single spoiled reply of tests/stores.
+# Connection faults beyond the single corrupted reply that tests/stores covers.
 module FaultCases
   include Browsing
 
@@ -15,32 +15,32 @@ module FaultCases
     @redis.stub(:call, lossy, &block)
   end
 
-  def test_a_login_outlasts_several_lost_replies
+  def test_login_survives_several_lost_replies
     losing("SESSION.PUT", 2) { fill_cart }
     losing("SESSION.ROTATE", 2) { log_in }
     assert_equal [1, 1], [data["cart"], handles.size]
   end
 
-  def test_the_cookie_of_a_login_is_sent_although_a_later_command_fails
+  def test_login_cookie_is_sent_even_if_a_later_command_fails
     fill_cart
     @options[:expire_after] = 90 * 86_400
     losing("SESSION.TOUCH", 1) { log_in }
     assert_equal [1, 1], [data["cart"], handles.size]
   end
 
-  def test_an_interrupt_leaves_no_unread_reply
+  def test_interrupted_command_leaves_no_unread_reply
     log_in
     assert_raises(Timeout::Error) { Timeout.timeout(0.05) { @client.call("BLPOP", "nothing", 0) } }
     assert_equal [USER], data.keys
   end
 
-  def test_a_command_that_is_never_resent_gets_a_live_connection
+  def test_non_idempotent_command_replaces_a_dead_connection_first
     log_in
     Redis.new(path: Server::PATH).tap { |other| other.call("CLIENT", "KILL", "ID", @redis.call("CLIENT", "ID")) }.close
     assert_equal 1, @client.end_all(7)
   end
 
-  def test_a_redis_client_with_its_own_errors
+  def test_redis_option_accepts_a_redis_client_pool
     @options[:redis] = RedisClient.config(path: Server::PATH).new_pool
     log_in("cart" => 1)
     assert_equal(2, visit { |_, cloakroom| cloakroom.increment(:cart) })
@@ -48,25 +48,25 @@ module FaultCases
     assert_empty data
   end
 
-  def test_a_wrapper_of_the_client
+  def test_redis_option_accepts_a_wrapped_client
     @options[:redis] = SimpleDelegator.new(@redis)
     log_in
     assert_equal(1, visit { |_, cloakroom| cloakroom.end_all })
   end
 
-  def test_an_error_reply_has_no_token_and_no_cause
+  def test_server_error_has_no_token_and_no_cause
     log_in
     error = assert_raises(Redis::CommandError) { @client.call("EVAL", "return {err='ERR '..ARGV[1]}", 0, @cookie) }
     assert_match(/\AERR \(redacted\)/, error.message)
     assert_nil error.cause
   end
 
-  def test_a_cloakroom_that_lacks_a_command_is_called_old
+  def test_unknown_session_command_asks_for_a_newer_server
     error = assert_raises(Redis::CommandError) { @client.call("SESSION.FUTURE", fill_cart) }
     assert_includes error.message, "needs a newer Cloakroom"
   end
 
-  # Error reporters show this text, and so may a NoMethodError.
+  # Error reporters show the output of +inspect+, and so may a NoMethodError.
   def test_inspect_shows_no_token
     log_in
     visit do |session, cloakroom|

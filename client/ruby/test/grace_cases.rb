@@ -1,13 +1,13 @@
 # frozen_string_literal: true
 
-# What an old id sees and may do after a renewal.
+# Tests what an old id sees and may do after a renewal.
 module GraceCases
   include Browsing
 
   BEFORE = { "pending" => true, "level" => 1, "" => "", "é:~;,. " => "\xFF".b }.freeze
   AFTER = BEFORE.transform_values { nil }.merge("level" => 2, "factor" => true).freeze
 
-  # Returns the old id.
+  # Renews the session with the given changes, and returns its old id.
   def renew(changes = {}, cookie = nil)
     @cookie.tap { visit(cookie) { |session| session.options[:renew] = session.update(changes) && true } }
   end
@@ -28,34 +28,34 @@ module GraceCases
       visit { |slow| slow.options[:expire_after] = slow[USER] && renew(AFTER) && 9000 }
     end
   }.each do |name, steps|
-    define_method("test_grace_hides_#{name}") do
+    define_method("test_grace_period_hides_changes_from_#{name}") do
       old = log_in(BEFORE) && @cookie
       instance_exec(&steps)
       assert_equal [BEFORE, AFTER.compact], [seen(old), seen]
     end
   end
 
-  def test_grace_never_leads_to_the_new_id
+  def test_grace_period_never_reveals_the_new_id
     old = log_in && renew
     %i[renew expire_after].each do |name|
       assert_equal [old, nil], [visit(old) { |session| (session.options[name] = 9000) && session.id.to_s }, @sent]
     end
   end
 
-  def test_grace_shows_an_old_id_its_own_writes_and_updates
+  def test_grace_period_shows_an_old_id_its_own_writes_and_updates
     old = log_in && renew("a" => 1, "b" => 1, "n" => 10)
     assert_equal(1, visit(old) { |session, cloakroom| (session[:a] = 2) && cloakroom.increment(:n) })
     @client.update_all_devices(7, set: { b: 3 })
     assert_equal([[2, 3, 1], [2, 3, 11]], [old, @cookie].map { |id| data(id).values_at("a", "b", "n") })
   end
 
-  def test_grace_does_not_keep_a_scope_that_has_logged_out
+  def test_grace_period_does_not_keep_a_scope_that_has_logged_out
     old = log_in && visit { |_, _, warden| warden.set_user(1, scope: :staff) } && renew
     visit { |_, _, warden| warden.logout(:staff) }
     assert_equal [USER], data(old).keys
   end
 
-  def test_grace_gives_a_login_with_the_old_id_nothing_new
+  def test_grace_period_hides_new_data_from_a_login_with_the_old_id
     policy("max", 1, "on-limit", "reject")
     [proc { |session| session.options[:reauth] = true }, proc { |session| session.options[:renew] = session[USER] = 7 },
      proc { |session| renew_by_reset(session) }].each do |step|
@@ -65,19 +65,19 @@ module GraceCases
     end
   end
 
-  def test_grace_holds_for_a_socket_that_opens_with_the_old_id
+  def test_grace_period_hides_new_data_from_a_socket_with_the_old_id
     old = log_in && renew(AFTER)
     @env = { "HTTP_UPGRADE" => "websocket" }
     assert_equal([USER], visit(old) { |session| 2.times { session.send(:load!) } && session.keys })
   end
 
-  def test_grace_ends_if_the_earlier_values_do_not_fit
+  def test_grace_period_ends_if_the_earlier_values_exceed_max_bytes
     policy("max-bytes", 2000)
     old = log_in("a" => "x" * 1000) && renew("a" => "y" * 1000)
     assert_equal [{}, { "a" => "y" * 1000 }], [data(old), seen]
   end
 
-  def test_grace_ends_when_a_write_deletes_the_earlier_values
+  def test_grace_period_ends_when_a_write_deletes_the_earlier_values
     old = log_in(BEFORE) && renew(AFTER)
     Cloakroom::Session::Lifetime.stub(:real_time, Time.now.to_f + 600) { fill_cart }
     assert_empty data(old)

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# The session in a streamed body or on a WebSocket, where no cookie can be set.
+# Tests the session in a streamed body or on a WebSocket, where no cookie can be set.
 module LateCases
   include Browsing
 
@@ -8,7 +8,7 @@ module LateCases
 
   def assert_no_cookie(&block) = assert_raises(Cloakroom::Session::NoCookie, &block)
 
-  def test_late_writes_are_stored
+  def test_writes_after_the_response_are_stored
     log_in("cart" => 1)
     session, cloakroom = socket
     session[:lang] = "pt"
@@ -20,7 +20,7 @@ module LateCases
     assert_equal({ "lang" => "pt", "list" => [1, 2], "n" => 1 }, data.except(USER))
   end
 
-  def test_what_needs_a_cookie_raises_and_loses_nothing
+  def test_login_after_the_response_raises_and_loses_no_data
     before = log_in("cart" => 1)
     session, _, warden = socket
     assert_no_cookie { warden.set_user(1, scope: :staff) }
@@ -30,14 +30,14 @@ module LateCases
     assert_equal [before, before, @cookie], [session.to_hash, data, session.id.to_s]
   end
 
-  def test_a_late_write_cannot_begin_a_session
+  def test_write_after_the_response_cannot_create_a_session
     session, = socket
     assert_no_cookie { session[:cart] = 1 }
     session[:_csrf_token] = "of a streamed layout"
     assert_equal ["_csrf_token"], session.keys
   end
 
-  def test_a_late_write_after_the_end_raises
+  def test_write_after_the_response_raises_if_the_session_has_ended
     session = visit { |each| each.tap { each[USER] = 7 } }
     revoke
     assert_raises(Cloakroom::Session::Gone) { session[:cart] = 1 }
@@ -48,7 +48,7 @@ module LateCases
      proc { |session| session.options[:drop] = true }, proc { |_, _, warden| warden.logout(:user) }]
   end
 
-  def test_late_logouts_hold_although_the_id_has_changed
+  def test_logout_after_the_response_works_even_if_the_id_has_changed
     policy("tombstone", 0)
     ways_to_log_out.each do |out|
       log_in
@@ -60,7 +60,7 @@ module LateCases
     end
   end
 
-  def test_a_reload_shows_what_other_requests_have_stored
+  def test_reload_shows_what_other_requests_have_stored
     log_in
     session, = socket
     [1, 2].each do |round|
@@ -73,7 +73,7 @@ module LateCases
     assert_empty session.to_hash
   end
 
-  def test_a_reload_after_a_new_id_raises_and_a_logout_still_holds
+  def test_reload_raises_after_an_id_change_but_logout_still_works
     @options[:expire_after] = 9000
     log_in
     session, = socket
@@ -83,14 +83,14 @@ module LateCases
     assert_empty handles
   end
 
-  def test_a_first_read_after_a_new_id_shows_the_session_that_was_found
+  def test_first_read_after_an_id_change_returns_the_data_already_fetched
     log_in
     session, = visit { |*objects| objects.tap { objects[1].user } }
     visit { |other| other.options[:reauth] = true }
     assert_equal [USER], session.keys
   end
 
-  def test_a_late_commit_stores_a_change_inside_a_value_and_sets_no_cookie
+  def test_commit_after_the_response_saves_nested_changes_without_a_cookie
     @options[:expire_after] = 9000
     log_in("list" => [])
     session, _, _, env = socket
@@ -99,7 +99,7 @@ module LateCases
     assert_equal [[1], true], later(1000) { [data["list"], !@sent.nil?] }
   end
 
-  def test_a_hijack_takes_the_cookie_away
+  def test_login_raises_after_a_rack_hijack
     fill_cart
     assert_no_cookie { visit { |_, _, warden, env| warden.set_user(7) && env["rack.hijack"].call } }
     visit do |session, _, warden, env|
@@ -110,7 +110,7 @@ module LateCases
     assert_equal [{ "cart" => 2 }, []], [data, handles]
   end
 
-  def test_an_error_page_can_use_the_session
+  def test_error_page_can_use_the_session
     kept = nil
     assert_raises(IOError) { visit { |session| (kept = session) && raise(IOError) } }
     assert_equal 1, kept[:cart] = 1

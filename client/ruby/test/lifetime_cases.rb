@@ -1,10 +1,10 @@
 # frozen_string_literal: true
 
-# For how long a lifetime holds that a request has chosen.
+# Tests how long a lifetime that a request has set stays in effect.
 module LifetimeCases
   include Browsing
 
-  def test_a_clock_in_the_past_ends_no_session
+  def test_mocked_clock_in_the_past_does_not_end_sessions
     @options[:expire_after] = seconds = 90 * 86_400
     revoke
     later(-365 * 86_400) { log_in }
@@ -19,7 +19,7 @@ module LifetimeCases
     assert_in_delta seconds, @client.call("SESSION.TOUCH", @cookie) / 1000, 60
   end
 
-  def test_a_login_does_not_inherit_the_lifetime_of_an_anonymous_session
+  def test_login_does_not_inherit_the_lifetime_of_an_anonymous_session
     @options[:expire_after] = 9000
     [300, 90_000, nil].product([proc {}, :save.to_proc]) do |seconds, early|
       @cookie = nil
@@ -29,7 +29,7 @@ module LifetimeCases
     end
   end
 
-  def test_a_short_lifetime_counts_for_a_login_only_if_it_follows_it
+  def test_short_lifetime_applies_to_a_login_only_if_set_after_it
     @options[:expire_after] = 9000
     visit { |session| session[USER] = (session.options[:expire_after] = 300) && 7 }
     assert_lasts 9000
@@ -39,7 +39,7 @@ module LifetimeCases
     assert_in_delta 300, @client.call("SESSION.TOUCH", @cookie) / 1000, 60
   end
 
-  def test_a_short_lifetime_ends_with_a_second_factor_and_a_long_one_stays
+  def test_reauth_resets_a_short_lifetime_but_keeps_a_long_one
     @options[:expire_after] = 9000
     { 300 => 9000, 90_000 => 90_000 }.each do |chosen, after|
       log_in && choose(chosen)
@@ -48,7 +48,7 @@ module LifetimeCases
     end
   end
 
-  def test_a_short_lifetime_of_an_anonymous_session_holds_for_one_request
+  def test_short_lifetime_of_an_anonymous_session_applies_to_one_request
     @options[:expire_after] = 9000
     choose(300)
     assert_lasts 300
@@ -56,7 +56,7 @@ module LifetimeCases
     assert_lasts 9000
   end
 
-  def test_the_configured_lifetime_can_be_chosen_again
+  def test_expire_after_can_be_reset_to_the_configured_value
     @options[:expire_after] = 9000
     log_in
     [300, 90_000].each do |seconds|
@@ -65,13 +65,13 @@ module LifetimeCases
     end
   end
 
-  def test_the_policy_decides_again_without_a_lifetime
+  def test_expire_after_nil_restores_the_idle_timeout_of_the_policy
     log_in && choose(300) && choose(nil)
     refute_match(/expires/, @sent)
     assert_in_delta 1800, @client.call("SESSION.TOUCH", @cookie) / 1000, 60
   end
 
-  def test_the_cookie_keeps_the_option_expires
+  def test_cookie_respects_the_expires_option
     time = Time.now + 500
     visit { |session| session[:cart] = session.options[:expires] = time }
     assert_in_delta time, Time.parse(@sent[/expires=([^;]*)/, 1]), 2

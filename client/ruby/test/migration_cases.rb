@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# The option take_over.
+# Tests migration from redis-rack with the option take_over.
 module MigrationCases
   include Browsing
 
@@ -9,7 +9,7 @@ module MigrationCases
     @redis.set("rack:session:#{@cookie = id}", value.is_a?(String) ? value : Marshal.dump(value))
   end
 
-  def test_odd_cookies_are_no_session
+  def test_migration_ignores_malformed_cookies
     @options[:take_over] = true
     private_id = Rack::Session::SessionId.new(id = SecureRandom.hex(16)).private_id
     @redis.set("rack:session:#{private_id}", Marshal.dump("cart" => 1))
@@ -17,13 +17,13 @@ module MigrationCases
     assert_equal({ "cart" => 1 }, data(id))
   end
 
-  def test_a_key_of_an_early_redis_rack_without_prefix_and_end
+  def test_migration_reads_an_early_redis_rack_key_without_prefix_or_ttl
     @options[:take_over] = { prefix: nil }
     @redis.set(id = SecureRandom.hex(16), Marshal.dump(USER => 7))
     assert_equal [{ USER => 7 }, 1, nil], [data(id), handles.size, @redis.get(id)]
   end
 
-  def test_a_remembered_key_keeps_its_lifetime
+  def test_migration_keeps_the_lifetime_of_a_remembered_session
     @options.update(take_over: true, expire_after: 1000)
     @redis.set("rack:session:#{@cookie = SecureRandom.hex(16)}", Marshal.dump(USER => 7), ex: 90_000)
     data
@@ -59,11 +59,11 @@ module MigrationCases
     old_key({ USER => 7 })
     @client.end_device(7, data && handles.first)
     @redis.flushdb
-    old_key({ USER => 7 }, @cookie) # as by a slow request of an old worker
+    old_key({ USER => 7 }, @cookie) # Simulate a late write by an old worker.
     assert_empty data
   end
 
-  def test_migration_ends_with_revokeall_even_if_the_user_is_unknown
+  def test_revokeall_ends_unmigrated_sessions_even_without_a_known_user
     @client.call("SESSION.REVOKEALL", @client.namespace)
     [USER, "account"].each { |key| assert_empty old_key({ key => 7 }) && data }
   end

@@ -1,12 +1,12 @@
 # frozen_string_literal: true
 
-# Requests that pass the middleware more than once.
+# Tests requests that pass the middleware more than once.
 module NestingCases
   include Browsing
 
   def page(status = 200) = ->(env) { yield(env["rack.session"]).then { [status, {}, []] } }
 
-  # The ways from a page that runs the block to a second one, which reads the session.
+  # Builds Rack stacks in which a request runs the block, and then reaches a second page that reads the session.
   def stacks(&block)
     first = page(404, &block)
     second = page { |session| @seen = session.to_hash }
@@ -24,27 +24,27 @@ module NestingCases
     end
   end
 
-  def test_a_second_pass_cannot_undo_a_logout
+  def test_nested_middleware_cannot_undo_a_logout
     each_stack(->(session) { session[USER] && revoke }) { |sent| assert_equal ["", []], [sent, handles] }
   end
 
-  def test_a_second_pass_keeps_the_changes_of_other_requests
+  def test_nested_middleware_keeps_the_changes_of_other_requests
     each_stack(->(session) { session[USER] && visit { |fast| fast[:cart] = 2 } }) { assert_equal 2, data["cart"] }
   end
 
-  def test_a_second_pass_keeps_a_logout_of_the_first
+  def test_nested_middleware_keeps_a_logout_from_the_first_pass
     [:clear.to_proc, :destroy.to_proc].each do |out|
       each_stack(out) { assert_equal [{}, []], [@seen, handles] }
     end
   end
 
-  def test_a_login_of_the_first_application_of_a_cascade_makes_one_device
+  def test_login_in_a_rack_cascade_creates_one_device
     stack = Rack::Cascade.new([store(page(404) { |session| session[USER] = 7 }), store(page { nil })])
     @cookie = Array(Rack::MockRequest.new(stack).get("/")["set-cookie"]).join[/sid=([^;]*)/, 1]
     assert_equal [{ USER => 7 }, 1], [data, handles.size]
   end
 
-  def test_an_outer_session_keeps_its_changes_around_another_session
+  def test_nested_store_with_another_cookie_keeps_the_outer_changes
     log_in
     page = page { |session| session[:inner] = session[USER] }
     other = Rack::Session::Cloakroom.new(page, @options.merge(namespace: "other", key: "other"))
@@ -56,7 +56,7 @@ module NestingCases
     assert_equal [USER, "before", "after"], data.keys
   end
 
-  def test_a_login_can_follow_the_inner_application
+  def test_login_works_after_an_inner_application_has_run
     inner = middleware(page { |session| session[:cart] = 1 })
     visit { |_, _, _, env| inner.call(env) && env["rack.session"][USER] = 7 }
     assert_equal({ "cart" => 1, USER => 7 }, data)

@@ -1,10 +1,10 @@
 # frozen_string_literal: true
 
-# The forms in which the server sends a session.
+# Tests the reply formats in which the server sends a session.
 module ReadCases
   include Browsing
 
-  # Stores strings as they are.
+  # A serializer that stores strings unchanged.
   module Raw
     def self.dump(value) = value
     def self.load(bytes) = bytes
@@ -22,7 +22,7 @@ module ReadCases
   end
 
   # The separator is the lowest byte that the session lacks: a newline, a space, one that is not ASCII, or none.
-  def test_any_byte_may_separate_the_elements
+  def test_joined_reply_is_parsed_with_any_separator_byte
     @options.update(serializer: Raw, user: :name)
     [0, 10, 32, 92, 200, 256].each do |count|
       @cookie = nil
@@ -32,14 +32,14 @@ module ReadCases
     end
   end
 
-  def test_a_change_in_place_does_not_reach_the_loaded_bytes
+  def test_in_place_change_is_saved_with_a_pass_through_serializer
     @options[:serializer] = Raw
     visit { |session| session[:text] = +"a" }
     visit { |session, cloakroom| (session[:text] << "b").tap { cloakroom.save } << "c" }
     assert_equal({ "text" => "abc" }, data)
   end
 
-  def test_an_old_server_is_asked_once
+  def test_joined_is_tried_only_once_on_an_old_server
     log_in("é" => "\xFF".b)
     site = middleware(nil)
     with_an_old_server do |sent|
@@ -48,7 +48,7 @@ module ReadCases
     end
   end
 
-  def test_an_old_server_is_asked_again_after_a_while
+  def test_joined_is_tried_again_on_an_old_server_after_a_minute
     log_in
     joined = @client.reader.read(@cookie)
     with_an_old_server do |sent|

@@ -2,7 +2,7 @@
 
 require "yaml"
 
-# What the store leaves in the response and in the environment, and what error pages can do.
+# Tests what the store leaves in the response and in the environment, and what error pages can do.
 module ResponseCases
   include Browsing
 
@@ -13,7 +13,7 @@ module ResponseCases
     Rack::MockRequest.new(store(page)).get("/", "HTTP_COOKIE" => "sid=#{@cookie}").headers
   end
 
-  def test_a_response_with_the_cookie_is_not_for_shared_caches
+  def test_cache_control_is_private_when_the_cookie_is_set
     { nil => "max-age=0, private, must-revalidate", "max-age=9" => "max-age=9, private", "no-store" => "no-store",
       'private="a, b", no-cache' => "no-cache, private", "private, max-age=9" => "private, max-age=9" }
       .each do |given, sent|
@@ -21,7 +21,7 @@ module ResponseCases
     end
   end
 
-  def test_a_public_response_is_private_only_when_it_extends_the_cookie
+  def test_public_response_becomes_private_only_when_it_extends_the_cookie
     @options[:expire_after] = 20_000
     log_in
     headers = later(1100) { Array.new(2) { respond(PUBLIC) { nil } } }
@@ -31,14 +31,14 @@ module ResponseCases
 
   def error_page_session = nil.then { |kept| respond({}, 404) { |session| kept = session } && kept }
 
-  def test_an_error_page_keeps_what_needs_a_cookie_to_itself
+  def test_error_page_keeps_changes_in_memory_if_they_need_a_cookie
     session = error_page_session
     session[:locale] = "en"
     session[USER] = session.options[:renew] = session.options[:expire_after] = 7
     assert_equal [{ "locale" => "en", USER => 7 }, []], [session.to_hash, handles]
   end
 
-  def test_an_error_page_stores_what_it_can
+  def test_error_page_saves_changes_that_need_no_cookie
     log_in
     session = error_page_session
     session[:locale] = "en"
@@ -47,13 +47,13 @@ module ResponseCases
     assert_equal "pt", session[:locale] = "pt"
   end
 
-  def test_the_page_for_an_error_of_an_outer_middleware_does_not_raise
+  def test_error_page_of_an_outer_middleware_can_write_without_raising
     session, env = visit { |each, _, _, its| [each, its] }
     env["action_dispatch.exception"] = IOError.new
     assert_equal 1, session[:cart] = 1
   end
 
-  def test_strings_and_hashes_of_the_environment_are_serialized_as_such
+  def test_serialized_rack_environment_contains_no_session_secrets
     log_in("card" => "secret")
     visit do |session, _, _, env|
       session[:card]

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Sessions with several scopes of Warden.
+# Tests sessions with several scopes of Warden.
 module ScopeCases
   include Browsing
 
@@ -11,7 +11,7 @@ module ScopeCases
     visit { |_, _, warden| warden.set_user(1, scope: :staff) } && @cookie
   end
 
-  def test_a_second_scope_does_not_revive_the_first
+  def test_second_scope_login_does_not_revive_an_ended_session
     log_in
     assert_raises(Cloakroom::Session::Gone) do
       visit do |_, cloakroom, warden|
@@ -22,7 +22,7 @@ module ScopeCases
     assert_empty handles
   end
 
-  def test_a_second_scope_gets_a_new_id_without_grace
+  def test_second_scope_login_replaces_the_id_without_a_grace_period
     old = log_in && @cookie
     visit { |session| session["warden.user.admin.key"] = [[7], "salt"] }
     assert_equal [{}, 1], [data(old), handles.size]
@@ -30,19 +30,19 @@ module ScopeCases
     assert_equal [0, 1], [handles.size, handles("admin:7").size]
   end
 
-  def test_end_all_reaches_a_second_scope
+  def test_end_all_finds_a_user_in_a_second_scope
     cookies = [log_in && @cookie, log_in_both, log_in_both]
     assert_equal [0, 1], [@client.end_all("staff:"), @client.end_all("staff:1", except: @cookie)]
     assert_equal([1, 0, 2], cookies.map { |cookie| data(cookie).size })
   end
 
-  def test_end_all_spares_a_session_that_the_scope_has_left
+  def test_end_all_keeps_a_session_after_that_scope_has_logged_out
     log_in_both
     visit { |_, _, warden| warden.logout(:staff) }
     assert_equal [0, [USER]], [@client.end_all("staff:1"), data.keys]
   end
 
-  def test_a_second_scope_is_indexed_for_as_long_as_the_session_lives
+  def test_second_scope_is_indexed_for_as_long_as_the_session_lives
     log_in_both
     visit { |session| session.options[:expire_after] = 90 * 86_400 }
     assert_in_delta Time.now + (90 * 86_400), @client.devices("cloakroom.scope:{staff:1}").map(&:deadline).max, 60

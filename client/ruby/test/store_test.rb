@@ -27,16 +27,16 @@ CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, FaultCases, GraceCase
          LoginCases, LogoutCases, MigrationCases, NestingCases, ReadCases, ResponseCases, ScopeCases, UpdateCases,
          UpdateRaceCases, UserCases].freeze
 
-# The store of Rack.
+# Runs the shared cases against the Rack store.
 class RackTest < Minitest::Test
   include(*CASES)
 
-  def test_the_environment_passes_lint_and_can_be_merged
+  def test_rack_environment_passes_lint_and_can_be_merged
     page = Rack::Lint.new(->(env) { [200, {}, [{}.merge(env).fetch("cloakroom").devices.inspect]] })
     assert_equal "[]", Rack::MockRequest.new(store(page)).get("/").body
   end
 
-  def test_the_options_are_a_whole_hash
+  def test_session_options_support_hash_methods
     @options[:expire_after] = 9000
     visit { |session| session.options[:expire_after] = (session[USER] = 7) && 300 }
     visit { |session| session.options.merge!(expire_after: 9000) }
@@ -53,11 +53,11 @@ class RackTest < Minitest::Test
   def resume(session, id) = session.id = id
 end
 
-# The store of Rails, whose session is another class.
+# Runs the shared cases against the Rails store, which has its own session class.
 class RailsTest < Minitest::Test
   include(*CASES)
 
-  def test_a_request_that_has_not_passed_the_middleware
+  def test_commit_session_works_for_a_request_that_bypassed_the_middleware
     request = request_for(Rack::MockRequest.env_for("/", "HTTP_COOKIE" => "sid=#{fill_cart}"))
     store = middleware(nil)
     ActionDispatch::Request::Session.create(store, request, {})[:cart] += 1

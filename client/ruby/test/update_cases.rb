@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# What update_all_devices changes and refuses.
+# Tests what update_all_devices changes and refuses.
 module UpdateCases
   include Browsing
 
@@ -25,7 +25,7 @@ module UpdateCases
     assert_equal([nil, "guest"], cookies.map { |cookie| data(cookie)["role"] })
   end
 
-  def test_update_all_devices_shows_in_the_calling_request_which_does_not_repeat_it
+  def test_update_all_devices_is_visible_to_the_caller_and_not_written_again
     log_in("sudo" => 1)
     visit do |session, cloakroom|
       session[:role] = "unsaved"
@@ -36,7 +36,7 @@ module UpdateCases
     assert_equal({ "role" => 5 }, data.except(USER))
   end
 
-  def test_update_all_devices_reaches_the_request_s_unsaved_login_and_no_other_user
+  def test_update_all_devices_applies_to_an_unsaved_login_of_that_user_only
     visit do |session|
       session[USER] = 7
       [7, 8].each { |user| @client.update_all_devices(user, set: { role: user }) }
@@ -44,7 +44,7 @@ module UpdateCases
     assert_equal 7, data["role"]
   end
 
-  def test_update_all_devices_refuses_the_user_the_store_s_field_and_bad_arguments
+  def test_update_all_devices_rejects_user_keys_internal_fields_and_bad_arguments
     log_in
     [USER, "warden.user.staff.key", "cloakroom.cookie"].each do |key|
       assert_refused(key, set: { "role" => 1, key => 8 })
@@ -66,7 +66,7 @@ module UpdateCases
     end
   end
 
-  def test_update_all_devices_needs_the_store_s_options
+  def test_update_all_devices_needs_the_options_of_the_store
     @options.update(options = { user: :id, serializer: JSON })
     visit { |session| session.update(id: 7, role: "admin") }
     client = ->(given) { Cloakroom::Session::Client.new(@redis, @client.namespace, **given) }

@@ -1,13 +1,13 @@
 # frozen_string_literal: true
 
-# A request that runs during SESSION.UPDATE does not undo it.
+# Tests that a concurrent request does not undo SESSION.UPDATE.
 module UpdateRaceCases
   include Browsing
 
   ADMIN = { "role" => "admin", "sudo" => true }.freeze
   GUEST = { "role" => 0 }.freeze
 
-  # Like a serializer that encrypts, it never writes the same bytes twice.
+  # A serializer that, like an encrypting one, never writes the same bytes twice.
   module Salted
     def self.dump(value) = JSON.dump([SecureRandom.hex, value])
 
@@ -39,7 +39,7 @@ module UpdateRaceCases
     another_user: proc { |session| session[USER] = 8 },
     a_saved_login: proc { |session, cloakroom| (session[USER] = 8) && cloakroom.save }
   }.each do |name, step|
-    define_method("test_update_outlasts_#{name}") do
+    define_method("test_update_is_not_undone_by_#{name}") do
       [Marshal, JSON, Salted].each do |serializer|
         @options[:serializer] = serializer
         during_update(&step)
@@ -48,7 +48,7 @@ module UpdateRaceCases
     end
   end
 
-  def test_update_leaves_another_user_what_the_login_has_assigned
+  def test_update_does_not_override_values_set_by_the_login_of_another_user
     during_update { |session| session.update(USER => 8, role: "admin") && (session[:sudo] = true) }
     assert_equal ADMIN, rights
   end
@@ -61,7 +61,7 @@ module UpdateRaceCases
     assert_equal({ USER => 7, "late" => 1 }, data)
   end
 
-  def test_update_adds_a_key_that_a_reset_keeps_only_with_all_others
+  def test_update_adds_a_key_that_survives_a_reset_only_if_all_keys_are_restored
     { {} => GUEST, { "cart" => 1 } => {} }.each do |dropped, expected|
       @cookie = nil
       log_in(dropped)
@@ -70,7 +70,7 @@ module UpdateRaceCases
     end
   end
 
-  def test_update_outlasts_a_write_by_id
+  def test_update_is_not_undone_by_write_session
     log_in(ADMIN)
     store = middleware(nil)
     id, found = store.find_session(request = request_for({}), sid(@cookie))

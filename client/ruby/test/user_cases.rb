@@ -1,10 +1,10 @@
 # frozen_string_literal: true
 
-# How a user is named.
+# Tests how user ids are derived from session values.
 module UserCases
   include Browsing
 
-  def test_the_option_user
+  def test_user_option_accepts_a_key_or_a_callable
     [:account, ->(data) { data["account"] }].each_with_index do |rule, id|
       @options[:user] = rule
       visit { |session| session[:account] = "zoë#{id}" }
@@ -14,7 +14,7 @@ module UserCases
 
   Account = Struct.new(:id) { def to_s = "Ana" }
 
-  def test_a_user_is_an_id_and_not_a_string_form
+  def test_user_object_is_identified_by_id_and_never_by_to_s
     { USER => nil, "account" => :account }.each do |key, rule|
       @options[:user] = rule
       { Account.new(1) => "1", { id: 2, name: "Ana" } => "2", [Account.new(3), true] => "3:true" }.each do |user, name|
@@ -28,7 +28,7 @@ module UserCases
   Uuid = Struct.new(:number) { def to_s = "uuid-#{number}" }
   ObjectId = Class.new { %i[to_s to_str].each { |name| define_method(name) { "507f" } } }
 
-  def test_an_id_may_be_any_single_value
+  def test_user_id_may_be_any_value_object
     @options[:user] = :account
     [7, :ann, 7.5, true, Uuid.new(1), ObjectId.new].each do |id|
       visit { |session| session[:account] = id }
@@ -37,14 +37,14 @@ module UserCases
     end
   end
 
-  def test_a_record_without_an_id_is_no_value
+  def test_end_all_rejects_a_record_without_an_id
     records = [Class.new, Struct.new(:mail, :name)].map { |type| Class.new(type) { def to_s = "Ana" }.new }
     [*records, Struct.new(:mail).new("ana@"), { name: "Ana" }, nil].each do |record|
       assert_raises(ArgumentError) { @client.end_all(record) }
     end
   end
 
-  def test_the_client_takes_no_object_for_a_user
+  def test_client_methods_reject_a_record_in_place_of_a_user_id
     [[:devices], [:end_all], [:ended], [:end_device, "handle"]].each do |name, *more|
       assert_raises(ArgumentError) { @client.public_send(name, Account.new(1), *more) }
     end

@@ -1,5 +1,5 @@
 # frozen_string_literal: true
 
-# What Bundler loads for the gem.
+# The gem's entry point, which Bundler loads.
 require "rack/session/cloakroom"
 require "action_dispatch/session/cloakroom_store" if defined?(ActionDispatch)

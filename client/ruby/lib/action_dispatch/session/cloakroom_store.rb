@@ -6,19 +6,19 @@ require "cloakroom/session/middleware"
 
 module ActionDispatch
   module Session
-    # config.session_store :cloakroom_store, namespace: "shop"
+    # The session store for Rails: <tt>config.session_store :cloakroom_store, namespace: "shop"</tt>
     class CloakroomStore < AbstractSecureStore
       include Cloakroom::Session::Middleware
 
-      # The object of request.session.
+      # The class of request.session.
       class SessionHash < Request::Session
         include Cloakroom::Session::SessionHooks
 
-        # Rails would show the id, also in the message of a NoMethodError.
+        # Hides the session id, which Rails would otherwise show, even in a NoMethodError's message.
         def inspect = loaded? ? to_hash.inspect : super
       end
 
-      # The object of request.session_options, where Rails also shows the id.
+      # The class of request.session_options, through which Rails also exposes the session id.
       class Options < Request::Session::Options
         include Cloakroom::Session::OptionHooks
 

@@ -4,16 +4,16 @@ module Cloakroom
   module Session
     # Tells the server when a login's request began, so that a later "log out everywhere" refuses the login.
     class AuthAge
-      # Timecop and stubs replace only the module's own copy of this method.
+      # The real clock. Timecop and stubs replace only the singleton method Process.clock_gettime.
       CLOCK = Process.instance_method(:clock_gettime).bind(Process)
       # Milliseconds until a server that has refused AUTHAGE is asked again, because it may have been upgraded.
       PAUSE = 60_000
       private_constant :CLOCK, :PAUSE
 
-      # Monotonic milliseconds.
+      # Returns the monotonic time in milliseconds.
       def self.now = CLOCK.call(Process::CLOCK_MONOTONIC, :float_millisecond)
 
-      # Yields the option for a request that began at +began+. Yields again if the server lacks AUTHAGE.
+      # Yields the AUTHAGE option for a request's start time. Yields again with AUTHAT if the server is too old.
       def with_option(redis, began)
         return yield auth_at(redis, began) if @refused_at && AuthAge.now < @refused_at + PAUSE
 

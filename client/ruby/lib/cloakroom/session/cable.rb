@@ -2,16 +2,16 @@
 
 module Cloakroom
   module Session
-    # Include it in an Action Cable connection, which then closes when the user's session ends.
+    # Include this module in an Action Cable connection to close it when the user's session ends.
     module Cable
-      # Counts as a use of the session, which an open socket does not. Returns whether the server has confirmed that.
+      # Restarts the session's idle timeout, which an open socket does not. Returns whether the server confirmed it.
       def touch_session = !@cloakroom_watch.nil? && cloakroom_exchange.watcher.touch(@cloakroom_watch)
 
       private
 
       def cloakroom_exchange = env[Exchange::KEY]
 
-      # The record is the one from which the application takes its user.
+      # Watches the same session record from which the application takes its user.
       def handle_open
         start_watch do |watcher, on_end|
           record = cloakroom_exchange.core.record
@@ -22,7 +22,7 @@ module Cloakroom
         websocket.alive? ? super : unwatch_session
       end
 
-      # This follows +connect+, in which Devise may have accepted a "remember me" cookie in place of a session.
+      # Runs after +connect+, in which Devise may have accepted a "remember me" cookie in place of a session.
       def send_welcome_message
         device = env[RememberMe::KEY]&.device if defined?(Session::RememberMe) && !@cloakroom_watch
         start_watch { |watcher, on_end| watcher.watch_device(*device, &on_end) } if device

@@ -13,7 +13,7 @@ module Cloakroom
     # An address from which a session was used, and the time of its last use.
     RecentAddress = Struct.new(:address, :seen)
 
-    # A session in the list of a user.
+    # An entry in a user's list of active sessions.
     Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta, :bound, :addresses)
 
     # A session that has ended, as the policy +history+ remembers it.
@@ -21,9 +21,9 @@ module Cloakroom
 
     # The sessions of one namespace. It needs no request, so jobs and admin pages can use it.
     class Client
-      # The entry of a session's meta that ties "remember me" cookies to it: a unique mark, and their seconds.
+      # The metadata key that ties "remember me" cookies to a session. It holds a unique mark and their lifetime.
       REMEMBER = "cloakroom.remember"
-      # The entry that marks a session which only served to test for a revocation.
+      # The metadata key that marks a trial session, created only to check for a revocation.
       PROBE = "cloakroom.probe"
       NOTES = [REMEMBER, ScopeIndex::NOTE].freeze
       TIMES = %i[created seen deadline ended].freeze
@@ -41,7 +41,7 @@ module Cloakroom
         Thread.current[:cloakroom_request] = outer
       end
 
-      # A name under which the store keeps a record of its own about +user+. A hash tag puts it in the user's slot.
+      # The user name for the store's internal records about +user+. A hash tag puts it in that user's slot.
       def self.reserved(purpose, user)
         name = user.to_s.b
         "cloakroom.#{purpose}:#{name.include?("}") ? name : "{#{name}}"}".byteslice(0, 1024)
@@ -56,12 +56,12 @@ module Cloakroom
         @reader = Reader.new(@connection, namespace)
       end
 
-      # The sessions of a user, the last used first. +current+ is the token of "this device".
+      # The sessions of a user, most recently used first. +current+ is the token of "this device".
       def devices(user, current: nil)
         list(Users.name_of(user), *(["CURRENT", stored(current)] if current)).map { |reply| build(Device, reply) }
       end
 
-      # The whole meta of a user's sessions, the last used first.
+      # The full metadata of a user's sessions by handle, most recently used first.
       def meta_by_handle(user) = list(user).to_h { |each| [each["handle"], Client.pairs(each["meta"])] }
 
       def end_device(user, handle)
@@ -72,8 +72,8 @@ module Cloakroom
         ended
       end
 
-      # Returns how many sessions have ended. +except+ is the token of one that stays. A socket also passes its
-      # +handle+, because that token may be outdated.
+      # Logs a user out everywhere, and returns the number of ended sessions. +except+ is the token of a session to
+      # keep. A socket also passes its +handle+, because its token may be outdated.
       def end_all_devices(user, except: nil, handle: nil)
         user = Users.name_of(user)
         kept = except ? ["EXCEPT", stored(except)] : []
@@ -97,7 +97,7 @@ module Cloakroom
         words = ["SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles]
         connection.insist(*words, "NOSYNC")
       rescue Redis::CommandError => e
-        e.message.include?("'NOSYNC'") ? connection.insist(*words) : raise # a server before 0.4.0
+        e.message.include?("'NOSYNC'") ? connection.insist(*words) : raise # Servers before 0.4.0 lack NOSYNC.
       end
 
       def why_ended(token)
@@ -110,7 +110,7 @@ module Cloakroom
         endings.map { |reply| build(Ending, reply) }.reject { |ending| ending.meta.key?(PROBE) }
       end
 
-      # The names of version 0.3.0.
+      # Aliases for the method names of version 0.3.0.
       alias end_all end_all_devices
       alias why why_ended
       alias ended ended_devices
@@ -138,10 +138,11 @@ module Cloakroom
         current if current && current.namespace.to_s == namespace.to_s
       end
 
-      # The server does not know the id that a request's response is going to set.
+      # Maps a request's pending id, which the server does not know yet, to the stored token.
       def stored(token) = request&.stored_token(token.to_s) || token
 
-      # A device without a mark may hold any "remember me" cookie that is not tied yet. The server keeps the time.
+      # Revokes all "remember me" cookies that are not tied to a session, if the device may hold one of them. The server
+      # remembers the time of the revocation.
       def revoke_untied_cookies(user, handle)
         meta = meta_by_handle(user)[handle]
         return unless meta && meta[REMEMBER].to_s.empty?

@@ -33,7 +33,7 @@ module Cloakroom
 
       private
 
-      # A serializer that encrypts never writes the same bytes twice.
+      # Compares decoded values too, because an encrypting serializer never writes the same bytes twice.
       def same_value?(old, bytes)
         value = decode(old)
         again = encode(value)

@@ -22,7 +22,7 @@ module Cloakroom
         @watcher = Watcher.new(client, **options.slice(:check_every, :max_outage))
       end
 
-      # The session of an id, or nil.
+      # Returns the session with the given id, or nil.
       def find(id, browser)
         return unless Ids::FORMAT.match?(id.b)
 
@@ -40,7 +40,7 @@ module Cloakroom
         Client.pairs(client.connection.call("SESSION.POLICY", client.namespace))[user ? "idle" : "anon-idle"]
       end
 
-      # Lets a session live for +seconds+, or logs once that it cannot. An error must not cost a new id its cookie.
+      # Extends a session to +seconds+, or warns once that it cannot. Errors only warn, so a new cookie is still sent.
       def cover(record, seconds, browser)
         return if seconds.nil? || record.last_for(seconds) || @reported
 
@@ -73,7 +73,7 @@ module Cloakroom
         record
       end
 
-      # A key that outlives the default cookie was remembered, and keeps its lifetime.
+      # Converts an old session. A key that outlives the default cookie means "remember me", and keeps its TTL.
       def import(data, seconds)
         cookie = Lifetime.new(lifetime)
         stamp = lifetime.positive? && cookie.choose(seconds) ? cookie.stamp : {}

@@ -15,12 +15,12 @@ module Cloakroom
     # The session has ended, or its user was logged out, since the request began.
     class Gone < Redis::CommandError; end
 
-    # The session has another token by now.
+    # The session's token has been replaced by a newer one.
     class Replaced < Gone
       def seconds_ago = message[/\d+/].to_i / 1000.0
     end
 
-    # The names in the manual, and in the packages of other languages.
+    # Aliases that match the manual and the packages for other languages.
     SessionLimit = LimitReached
     NoSession = Gone
 
@@ -30,7 +30,7 @@ module Cloakroom
                  "REPLACED" => Replaced }.freeze
       # Seconds between attempts while a login moves the session to another shard.
       PAUSES = [0.01, 0.05, 0.25].freeze
-      # Seconds for which #insist goes on after the first lost reply.
+      # How many seconds #insist keeps retrying after the first lost reply.
       PATIENCE = 3
       TOKEN_BYTES_MIN = 22
       private_constant :ERRORS, :PAUSES, :PATIENCE, :TOKEN_BYTES_MIN
@@ -40,10 +40,10 @@ module Cloakroom
         @auth_age = AuthAge.new
       end
 
-      # For an idempotent command, which the Redis client may resend.
+      # Sends an idempotent command, which the Redis client may resend.
       def call(*words) = deliver(words) { |redis, bytes| redis.call(*bytes) }
 
-      # For a command that must not run twice. The PING replaces a connection that has died while it was idle.
+      # Sends a command that must not run twice. The PING replaces a connection that has died while it was idle.
       def once(*words)
         deliver(words) do |redis, bytes|
           ping(redis)
@@ -51,7 +51,7 @@ module Cloakroom
         end
       end
 
-      # For an idempotent command whose outcome decides which cookie is valid. Resends it after a lost reply, and
+      # Sends an idempotent command whose outcome decides which cookie is valid. Resends it after a lost reply, and
       # after the errors in +despite+. A login passes +began+, the AuthAge.now at the start of its request.
       def insist(*words, despite: %w[UNCERTAIN], began: nil)
         began ? call_with_age(words, began) : call(*words)
@@ -70,8 +70,8 @@ module Cloakroom
 
       private
 
-      # The Redis client must not resend the command, because the age would be out of date. The PING connects,
-      # which +without_reconnect+ of redis-rb 5 may do with the errors of another library.
+      # Sends a login without the client's retries, which would send a stale age. A PING connects first, because
+      # connecting inside redis-rb 5's +without_reconnect+ may raise another library's errors.
       def call_with_age(words, began)
         deliver(words) do |redis, bytes|
           ping(redis) if redis.respond_to?(:connected?) && !redis.connected?
@@ -79,7 +79,7 @@ module Cloakroom
         end
       end
 
-      # The words go as bytes, because redis-rb 4 cannot join text with binary strings.
+      # Converts arguments to bytes, because redis-rb 4 cannot join text with binary strings.
       def binary(words) = words.map { |word| (text = word.to_s).ascii_only? ? text : text.b }
 
       def deliver(words)
@@ -94,7 +94,7 @@ module Cloakroom
         raise ERRORS.fetch(code, e.class), without_tokens(reply, bytes), cause: nil
       end
 
-      # An error reply may quote its command. For an unknown session command, only Cloakroom redacts the arguments.
+      # Removes tokens from an error. Unlike Cloakroom, Redis quotes the arguments of an unknown session command.
       def without_tokens(reply, words)
         message = reply.partition(", with args").first
         words.each { |word| message.gsub!(word, "(redacted)") if word.bytesize >= TOKEN_BYTES_MIN }
@@ -133,7 +133,7 @@ module Cloakroom
       def ping(redis)
         redis.call("PING")
       rescue Redis::CommandError
-        nil # A refusal also shows that the connection works.
+        nil # An error reply to PING also shows that the connection works.
       end
     end
   end

@@ -17,7 +17,7 @@ require_relative "users"
 
 module Cloakroom
   module Session
-    # The change needs a new cookie, which the response cannot carry. The stored session is as it was.
+    # Raised when a change needs a new cookie that the response cannot set. The stored session is unchanged.
     class NoCookie < StandardError
       def initialize(message = "this change of the session needs a new cookie, which the response cannot set") = super
     end
@@ -29,17 +29,17 @@ module Cloakroom
     class Core
       attr_reader :loaded_mark
 
-      # +browser+ has its +cookie+, +meta+ for the list of devices, and +warn+, which logs a line.
+      # Opens a session. +browser+ provides +cookie+, +meta+ for the device list, and +warn+ for logging.
       def self.open(config, id, browser) = new(config, config.find(id, browser), browser)
 
       def initialize(config, record, browser)
         @config = config
         @storage = Storage.new(config, record, browser)
-        @ids = {} # the next id, for each user
+        @ids = {} # The next session id to issue for each user.
         @loaded_mark = mark
       end
 
-      # Another core that begins with what this one knows, or nil if the record may end with this one.
+      # Returns a copy of this session state, or nil if the session may end with it because its id is still unsent.
       def copy(config, browser) = (Core.new(config, record.dup, browser) unless @storage.undelivered?)
 
       def inspect = "#<#{self.class}>"
@@ -52,18 +52,18 @@ module Cloakroom
 
       def refresh(insist:) = @storage.refresh(insist: insist)
 
-      # Notes an Update, if the stored session is one of those that it has changed.
+      # Applies an Update to the request's copy of the session, if the update affected it.
       def updated(update)
         @storage.updated(update) if user && (user == update.user || @config.users.names(data).include?(update.user))
       end
 
-      # Ends a session whose id no browser has got.
+      # Ends the session if its id was never sent to a browser.
       def close = @storage.close
 
       # Who is logged in according to the server.
       def user = record.user
 
-      # A copy of the stored data. Keys that name a user count only if the server has one.
+      # Returns a copy of the stored data, without user keys unless the server has a logged-in user.
       def data
         data = @config.codec.load(parked? ? {} : @storage.fields)
         user ? data : @config.users.strip(data)
@@ -101,18 +101,18 @@ module Cloakroom
 
       def changed?(data) = dump(data) != @storage.fields
 
-      # Deletes +keys+ and ends the login. The id and the other keys stay. With +partly+ the user stays too.
+      # Deletes +keys+ and ends the login. The id and the other keys stay. With +partly+, only deletes the keys.
       def logout(keys, partly: false)
         return @storage.destroy if parked?
 
-        @ids[nil] = @ids.delete(user) unless partly # a renewal keeps the id that the application has seen
+        @ids[nil] = @ids.delete(user) unless partly # A renewal keeps the id that the application has seen.
         @storage.log_out(keys, partly: partly)
       rescue Gone
         destroy
       end
 
-      # Kills the id and drops the data. A user's session is parked under an id that nobody knows, so that #renew or
-      # #login can keep the device. Otherwise it ends with the request.
+      # Invalidates the id and drops the data. A logged-in session moves to a secret id, so that #renew or #login can
+      # keep the device. Without either call, it ends with the request.
       def reset
         user ? settle { @storage.park } : destroy
       rescue Redis::CommandError
@@ -127,8 +127,8 @@ module Cloakroom
       # Lets the session outlive its own cookie, so that "remember me" cookies with this mark can end with it.
       def remember(mark, seconds) = @remember = "#{mark} #{seconds}"
 
-      # Stores what can be stored without harm to the browser's cookie. A login of another user is made in a copy of
-      # the session, so that it can be refused here, and #close can take it back.
+      # Saves whatever does not invalidate the browser's cookie. A new user logs in on a copy of the session, so that
+      # the login can be rejected here, and #close can undo it.
       def save(data)
         fields = dump(data)
         return settle { @storage.log_in_copy(id, fields, @login) } if new_user?
@@ -161,7 +161,7 @@ module Cloakroom
 
       def dump(data) = @config.codec.dump(data, @storage.baseline)
 
-      # The entries are stored before the session, and again whenever its absolute end may move.
+      # Indexes the session's other Warden users before it is saved, and again whenever its lifetime may grow.
       def index_scopes(owner, data, chosen)
         others = @config.users.names(data) - [owner]
         note = ScopeIndex.dump(others)
@@ -171,7 +171,7 @@ module Cloakroom
         others.each { |other| terms.cover(ScopeIndex.new(@config.client).add(other, owner)) }
       end
 
-      # Returns whether the cookie has been prolonged.
+      # Saves the session, and returns whether the cookie was extended.
       def write(fields, chosen, keep_empty)
         if record.token.nil? then create(fields) if fields.any? || keep_empty || new_user?
         elsif new_id? then replace_id(fields, chosen)
@@ -182,7 +182,7 @@ module Cloakroom
         false
       end
 
-      # A token that may have been replaced is never sent again, so a cookie that cannot wait needs a renewal.
+      # Extends the cookie. A possibly replaced token is never resent, so a new lifetime may require a renewal.
       def prolong(fields, chosen)
         wanted = chosen || lifetime.due?
         current = @storage.prolong(fields)
@@ -203,12 +203,12 @@ module Cloakroom
 
       def create(fields) = settle { @storage.create(id, fields, @login) }
 
-      # A move to another shard has no grace period, so the id keeps its slot unless the application has seen the next.
+      # Renews the id within its slot, unless the next id was already shown: moving shards allows no grace period.
       def rotate(fields, grace)
         settle { @storage.renew(@ids[user] || Ids.generate((user if grace.zero?) || record.token), fields, grace) }
       end
 
-      # Runs a write after which no login or renewal is pending.
+      # Runs a write, and then clears the pending login or renewal.
       def settle
         yield
         @ids.clear

@@ -6,7 +6,7 @@ require_relative "state"
 
 module Cloakroom
   module Session
-    # A session's old ids, and what they see during their grace period. An object never changes.
+    # A session's old ids, and what they see during their grace period. Instances are immutable.
     #
     # A request that renews the id may be passing a second factor, and later requests build on that. So each write
     # keeps the values that it replaces, and an old id sees those.
@@ -19,7 +19,7 @@ module Cloakroom
     # When a view is deleted, its digest gets a "!", and that id opens no session. Versions 0.3.0 and 0.4.0 keep the
     # views but add none, and 0.2.0 reads only the numbers.
     class Grace
-      # +expiry+ is in unix seconds. +earlier+ has the values that the old id sees instead of the stored ones.
+      # +expiry+ is in Unix seconds. +earlier+ has the values that the old id sees instead of the stored ones.
       View = Struct.new(:expiry, :earlier) do
         def self.parse(expiry, *pairs)
           pairs = pairs.map { |pair| pair.split(".", -1).map { |part| part.unpack1("m") } }
@@ -29,7 +29,7 @@ module Cloakroom
         def dump = [expiry, *earlier.map { |pair| pair.compact.map { |part| [part].pack("m0") }.join(".") }].join(",")
       end
       IDS = /:\S*/
-      IDS_MAX = 8 # as many as the server remembers
+      IDS_MAX = 8 # How many replaced ids the server remembers per session.
       CLOCK_SKEW = 60
       private_constant :View, :IDS, :IDS_MAX, :CLOCK_SKEW
 
@@ -41,7 +41,7 @@ module Cloakroom
         new((views.map(&:first) - digests) + digests, views.to_h { |digest, *rest| [digest, View.parse(*rest)] })
       end
 
-      # The part of the field that belongs to the Lifetime.
+      # Removes the grace-period data from the lifetime field.
       def self.strip(field) = field&.sub(IDS, "")
 
       def initialize(digests, views)
@@ -56,7 +56,7 @@ module Cloakroom
       # Whether writes must keep the values that they replace.
       def views? = !@views.empty?
 
-      # Returns nil unless +token+ is an old id.
+      # Returns SUPERSEDED or ENDED if +token+ is one of the old ids, and nil otherwise.
       def state_of(token)
         return if none?
 
@@ -85,13 +85,13 @@ module Cloakroom
         edit(only ? @views.slice(digest(only)) : @views) { |earlier| earlier.merge(changes.slice(*earlier.keys)) }
       end
 
-      # Deletes the views that have expired by +time+.
+      # Deletes the earlier values of old ids whose grace period has ended by +time+.
       def expire(time = Lifetime.real_time)
         expired = @views.select { |_, view| view.expiry < time }.keys
         Grace.new(@digests.map { |each| expired.include?(each) ? "!#{each}" : each }, @views.except(*expired))
       end
 
-      # Returns +field+ with these old ids in place of its own.
+      # Returns the lifetime field with its grace-period data replaced by this object's.
       def dump(field)
         return Grace.strip(field) if none?
 

@@ -2,12 +2,12 @@
 
 module Cloakroom
   module Session
-    # A write that keeps the Grace up to date. It is conditional, and is repeated if the session changes concurrently.
+    # A write that also updates what old ids see. It is conditional, and is retried after a concurrent change.
     class GuardedWrite
       ATTEMPTS = 50
       private_constant :ATTEMPTS
 
-      # The version that the write has changed.
+      # The session revision to which the write was applied.
       attr_reader :base
 
       # Runs the block again while it fails with VERCONFLICT, and tells it whether it is a retry.
@@ -29,7 +29,7 @@ module Cloakroom
         @grace = grace
       end
 
-      # Yields the version on which the write depends and the arguments for its fields, and returns the reply.
+      # Runs the write. Yields the expected version and the field arguments, and returns the reply.
       def run(&block)
         GuardedWrite.retrying do |again|
           @base = @record.latest if again
@@ -37,7 +37,7 @@ module Cloakroom
         end
       end
 
-      # The Revision after the write. If others have written too, it is the base, so that the next write reads again.
+      # The Revision after the write. After a concurrent write, returns the old one, so that the next write rereads.
       def result(version) = version > base.version + 1 ? base : Revision.new(version, base.fields.merge(@sent).compact)
 
       private

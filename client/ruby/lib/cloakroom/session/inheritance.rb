@@ -9,7 +9,7 @@ module Cloakroom
         @record = record
       end
 
-      # Returns +wanted+, with the server's present state of the keys that the request has left alone.
+      # Returns the fields to copy, with the server's current values for keys that the request has not changed.
       def fields(wanted, login)
         return wanted unless login && @record.token
         return from_user(wanted, login) if @record.user
@@ -24,8 +24,9 @@ module Cloakroom
 
       def changed(wanted) = wanted.reject { |name, bytes| @record.fields[name] == bytes }
 
-      # The next user may be another one, so what the login has assigned stays. Warden's hooks assign inside its values.
-      # A token that no longer reaches the session may not learn new values, so it loses the keys that have changed.
+      # Chooses the fields to copy from a logged-in session. Keys that the login assigned stay, as the user may differ,
+      # and so do Warden's, which its hooks change in place. An invalid token must not learn new values, so it loses the
+      # keys that have changed.
       def from_user(wanted, login)
         names = (wanted.keys - changed(wanted).keys - login.written).reject { |name| name.start_with?("warden.") }
         return wanted if names.empty?
@@ -38,7 +39,8 @@ module Cloakroom
         stored = @client.reader.by_handle(@record.user, @record.handle)&.fields or return []
         names.reject { |name| stored[name] == @record.fields[name] }
       rescue Redis::CommandError => e
-        e.message.match?(/\A(?:ERR|NOPERM)|needs version/) ? [] : raise # update_all_devices is unavailable too
+        # Without SESSION.READ, update_all_devices cannot have changed anything.
+        e.message.match?(/\A(?:ERR|NOPERM)|needs version/) ? [] : raise
       end
     end
   end

@@ -16,7 +16,7 @@ module Cloakroom
       # Unix seconds that agree with the server's clock, even where a test has replaced Time.now.
       def self.real_time = Process.clock_gettime(Process::CLOCK_REALTIME)
 
-      # A test's browser may follow either clock.
+      # Computes a cookie's expiry from the later of the real and the mocked clock, since a test may use either.
       def self.cookie_end(seconds) = [Time.now, Time.at(real_time)].max + seconds
 
       def self.of(options)
@@ -35,7 +35,7 @@ module Cloakroom
 
       def short? = (@chosen || @default) < @default
 
-      # Returns whether +wanted+ is another lifetime.
+      # Sets a custom lifetime, and returns whether it differs from the current one.
       def choose(wanted)
         return false if wanted.nil? || wanted == (@chosen || @default)
 
@@ -47,7 +47,7 @@ module Cloakroom
         seconds && Time.now.to_i >= @due.to_i
       end
 
-      # The field for a cookie that is sent now. It is not due during +grace+, when requests may have the old token.
+      # The lifetime field for a cookie sent now. It is not resent during +grace+, when requests may have the old id.
       def stamp(grace = 0)
         return {} unless seconds || @chosen || grace.positive?
 

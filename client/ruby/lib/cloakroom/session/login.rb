@@ -4,7 +4,7 @@ module Cloakroom
   module Session
     # A login that is not stored yet. Core#login describes the members.
     Login = Struct.new(:user, :began, :fresh, :capped, :written) do
-      # Stores a new session. PUT always applies the cap, so a login without one begins as an anonymous session.
+      # Stores a new session. PUT always applies the session limit, so an exempt login starts as an anonymous session.
       def create(blank, id, fields, terms)
         return promote(blank.create(Ids.generate(user), nil, {}), id, fields, terms) unless capped
 

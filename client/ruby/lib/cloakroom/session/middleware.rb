@@ -73,7 +73,7 @@ module Cloakroom
         exchange.stored_id || generate_sid
       end
 
-      # Rack goes on with the commit if it gets any id.
+      # Deletes a session. Rack continues with the commit as long as this returns any id.
       def delete_session(request, id, options)
         exchange = exchange(request)
         (exchange&.own?(id) ? exchange : OtherSession.new(@config, id)).delete
@@ -106,7 +106,7 @@ module Cloakroom
         session
       end
 
-      # A cookie that the server does not know counts as none.
+      # An unknown session cookie is treated as if there were no cookie.
       def current_session_id(request)
         exchange = exchange(request)
         exchange ? exchange.stored_id : super

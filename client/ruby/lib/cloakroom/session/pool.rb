@@ -9,7 +9,7 @@ module Cloakroom
 
       def initialize(options)
         @connect = -> { Redis.new(options) }
-        @connect.call # only checks the URL, because a forked test worker may yet set its own REDIS_URL
+        @connect.call # Only validates the URL. A forked test worker may still set its own REDIS_URL.
         @idle = []
         @lock = Mutex.new
       end

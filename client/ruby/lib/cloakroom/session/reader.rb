@@ -50,7 +50,7 @@ module Cloakroom
       # The first byte is the separator. String#split takes " " for any run of whitespace.
       def split(joined) = joined.split(joined.start_with?(" ") ? / / : joined[0], -1).drop(1)
 
-      # For servers before version 0.4.0.
+      # Reads a session without JOINED, for servers before version 0.4.0.
       def read_named(token, options)
         reply = @connection.call("SESSION.GET", token, *options, "NS", @namespace) or return
         *head, meta, fields = Client.pairs(reply).values_at("user", "version", "handle", "meta", "fields")

@@ -16,7 +16,7 @@ module Cloakroom
 
       def self.find(client, token, from = nil) = new(client, token).reload(from)
 
-      # Makes a session that no browser gets, and to which the cap does not apply.
+      # Creates an internal session, which no browser gets and which is exempt from the session limit.
       def self.internal(client, user, *options)
         reply = client.connection.call("SESSION.CREATE", client.namespace, user, "MAX", 0, "EVICT", *options)
         new(client, Client.pairs(reply)["token"], user)
@@ -47,7 +47,7 @@ module Cloakroom
         @state = State::NEW
       end
 
-      # Returns nil if the session has ended. The session records the address +from+.
+      # Reads the session again, and records the client address +from+. Returns nil if it has ended.
       def reload(from = nil)
         elements = read(from) or return
         revision = Revision.parse(elements)
@@ -77,7 +77,7 @@ module Cloakroom
 
       def inspect = "#<#{self.class} #{handle}>"
 
-      # Returns whether the session was live. The handle reaches it even if other requests have replaced the token.
+      # Ends the session, by handle if its token has been replaced. Returns whether it was live.
       def destroy
         return true if @connection.insist(*command("DESTROY")).positive?
         return false unless user && handle
@@ -92,8 +92,8 @@ module Cloakroom
         user && handle && !@connection.call("SESSION.CHECK", @client.namespace, "USERS", 1, user, handle).first.nil?
       end
 
-      # Moves the absolute end if it comes within +seconds+. Returns false if a preset does not let the session live so
-      # long. Only the decision to ask the server depends on the clock of this machine.
+      # Extends the absolute timeout if it would expire within +seconds+. Returns false if a preset does not let the
+      # session live so long. Only the decision to ask the server depends on the clock of this machine.
       def last_for(seconds)
         enough = (seconds - [seconds / 20.0, 60].min) * 1000
         return true if @deadline && @deadline >= (Lifetime.real_time * 1000) + enough
@@ -111,7 +111,7 @@ module Cloakroom
 
       def read(from) = @client.reader.read(token, from: from)
 
-      # The id whose view of the Grace applies, or nil.
+      # The id that determines which grace-period values this record sees, or nil.
       def viewer = token
 
       def adopt(revision)
@@ -136,7 +136,7 @@ module Cloakroom
         self
       end
 
-      # Notes the replaced values, because the request may still renew the id.
+      # Records the overwritten values, which the old id must keep seeing if the request renews the session later.
       def written(fields, changes)
         @earlier ||= {}
         changes.each_key { |name| @earlier[name] = @fields[name] unless @earlier.key?(name) }

@@ -4,16 +4,17 @@ require_relative "guarded_write"
 
 module Cloakroom
   module Session
-    # The writes of a Record. They take all fields as they shall be, and send the difference. They raise Gone if the
-    # session has ended. Each is safe to resend, except for #increment, which is never resent.
+    # The writes of a Record. They take the desired fields, and send only the difference. They raise Gone if the session
+    # has ended. Each is safe to resend, except for #increment, which is never resent.
     module RecordWrites
-      # The id is random, so a reply of nil means that an earlier attempt has stored the session.
+      # Creates the session. Its id is random, so a nil reply means that an earlier attempt already stored it.
       def create(id, user, fields, *options, began: nil)
         reply = @connection.insist("SESSION.PUT", @client.namespace, id, user, "NX", *options,
                                    *Record.counted("FIELDS", fields), began: began)
         stored({ "token" => id, "version" => 1 }.merge(Client.pairs(reply || [])), user, fields)
       rescue Redis::CommandError => e
-        Record.new(@client, id).destroy if e.message.start_with?("NOREPLICAS") # it is stored in spite of the error
+        # After NOREPLICAS, the session is stored despite the error.
+        Record.new(@client, id).destroy if e.message.start_with?("NOREPLICAS")
         raise
       end
 
@@ -32,8 +33,8 @@ module Cloakroom
         @revision = write.result(@version)
       end
 
-      # Returns false if the write has met another request's change of the Lifetime. A request that has tried to renew
-      # an old id passes its +grace+, because that id must not see the changes.
+      # Saves the changes. Returns false if another request changed the lifetime field meanwhile. A request that tried
+      # to renew an old id passes its +grace+, because that id must not see the changes.
       def update(fields, *options, grace: nil)
         changes = changes(fields)
         if grace || @revision.grace.views? || options.any? || changes.key?(Lifetime::FIELD)
@@ -68,7 +69,7 @@ module Cloakroom
 
       private
 
-      # With nil for a field to delete.
+      # Returns the changed fields. A nil value deletes its field.
       def changes(wanted)
         changes = wanted.reject { |name, value| @fields[name] == value }
         (@fields.keys - wanted.keys).each { |name| changes[name] = nil }
@@ -77,7 +78,7 @@ module Cloakroom
 
       def without_grace(wanted) = Record.changing(@revision.with_grace(changes(wanted), Grace::NONE))
 
-      # An old id sees only the logouts of scopes, and those of its own writes that are no renewal.
+      # Builds a write that is hidden from old ids, except for scope logouts and an id's own plain saves.
       def guarded(changes, seconds)
         logouts = changes.select { |name, value| value.nil? && @client.users.key?(name) }
         writer = viewer unless seconds
@@ -88,10 +89,10 @@ module Cloakroom
         end
       end
 
-      # What this request has already overwritten. A scope that has logged out stays so.
+      # The values that this request has already overwritten, without user keys, so that logouts stay in effect.
       def replaced_values = @earlier.to_h.reject { |name, _| name == Lifetime::FIELD || @client.users.key?(name) }
 
-      # Keeps the counter's value for old ids. If this id sees an earlier value, it returns that plus +step+.
+      # Preserves a counter's value for old ids. For an old id, returns the value that it sees plus +step+.
       def prepare_increment(name, step)
         seen = nil
         write = GuardedWrite.new(self, @revision, {}) do |base|
@@ -104,7 +105,7 @@ module Cloakroom
         seen
       end
 
-      # Returns the Revision that it has changed.
+      # Sends a conditional SESSION.SET, and returns the revision to which it was applied.
       def set(write, names, options)
         names |= [Lifetime::FIELD]
         @version = write.run do |version, words|

@@ -8,7 +8,7 @@ module Cloakroom
     class Revision
       attr_reader :version, :fields, :grace, :user, :handle, :notes
 
-      # Uses up the +elements+ of Reader#read.
+      # Parses the result of Reader#read, consuming the array.
       def self.parse(elements)
         user, version, handle, meta_size = elements.shift(4)
         notes = named(elements.shift(2 * meta_size.to_i)).slice(*Client::NOTES)
@@ -34,16 +34,16 @@ module Cloakroom
 
       NONE = new(0, {}.freeze).freeze
 
-      # The field of the Lifetime, without the Grace.
+      # The lifetime field without its grace-period data.
       def stamp = Grace.strip(fields[Lifetime::FIELD])
 
       # The fields as +token+ sees them.
       def view(token) = grace.none? ? fields : fields.merge(grace.earlier(token), { Lifetime::FIELD => stamp }).compact
 
-      # The application's values of these names, with nil for an absent key.
+      # Returns the stored values of the given session keys, with nil for an absent key.
       def values(names) = (names - [Lifetime::FIELD]).to_h { |name| [name, fields[name]] }
 
-      # Returns +changes+, and the change that stores +grace+.
+      # Returns +changes+, plus any change needed to store the grace-period data.
       def with_grace(changes, grace)
         field = grace.dump(changes.fetch(Lifetime::FIELD, stamp))
         field == fields[Lifetime::FIELD] ? changes.except(Lifetime::FIELD) : changes.merge(Lifetime::FIELD => field)

@@ -21,12 +21,12 @@ module Cloakroom
         @client = client
       end
 
-      # Returns the Record of the new entry.
+      # Adds an index entry from +user+ to +owner+, and returns its Record.
       def add(user, owner)
         Record.internal(@client, Client.reserved("scope", user), "IDLE", Lifetime::LONGEST, "META", 1, "owner", owner)
       end
 
-      # The handles of the sessions, by owner.
+      # Returns the handles of the sessions that have +user+ in a secondary scope, by owner.
       def find(user)
         owners = @client.meta_by_handle(Client.reserved("scope", user)).values.map { |meta| meta["owner"] }.uniq
         owners.filter_map do |owner|

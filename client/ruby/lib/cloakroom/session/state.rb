@@ -4,17 +4,17 @@ module Cloakroom
   module Session
     # What a request knows about its session. All packages use these names, which docs/stores.md defines.
     module State
-      NEW = :new               # not stored yet
+      NEW = :new               # The session is not stored yet.
       ANONYMOUS = :anonymous
       LOGGED_IN = :logged_in
-      SUPERSEDED = :superseded # another request has renewed the id
-      ENDED = :ended           # somebody else has ended it, or has replaced the id without a grace period
-      UNKNOWN = :unknown       # the reply to a login or renewal was lost
+      SUPERSEDED = :superseded # Another request has renewed the id.
+      ENDED = :ended           # Someone else has ended the session, or replaced its id without a grace period.
+      UNKNOWN = :unknown       # The reply to a login or renewal was lost.
 
       # The state of a stored session under its current id.
       def self.of(user) = user ? LOGGED_IN : ANONYMOUS
 
-      # Whether the id is invalid or may be. Sending it again could count as token reuse.
+      # Whether the id is or may be invalid. Sending it again could count as token reuse.
       def self.lost?(state) = [ENDED, UNKNOWN].include?(state)
     end
   end

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # Carries out what the Core decides. It holds the request's record, and knows which token the browser has.
+    # Performs the Core's writes. It holds the request's session record, and tracks which token the browser has.
     class Storage
       attr_reader :record
       attr_accessor :terms
@@ -10,15 +10,15 @@ module Cloakroom
       def initialize(config, record, browser)
         @config = config
         @browser = browser
-        @delivered = record&.token # the token that is known outside of this request
-        @replaced = []             # records that end when the cookie of their successor is sent
+        @delivered = record&.token # The token that is known outside of this request.
+        @replaced = []             # Replaced sessions, which end once the new cookie is sent.
         start(record)
       end
 
-      # The application's fields.
+      # The session's fields, without the store's own.
       def fields = record.fields.except(Lifetime::FIELD)
 
-      # The fields against which the request's changes are found. A request may put them back after a reset.
+      # The baseline fields for detecting the request's changes. After a reset, these are the fields from before it.
       def baseline = parked? ? @before_reset : record.fields
 
       # Notes an Update that the server has made, so that it does not count as a change of this request.
@@ -28,8 +28,8 @@ module Cloakroom
 
       def parked? = !@parked.nil? && @parked == record.token
 
-      # Reads the session again, and returns whether it has. One that lives on under another id keeps its record, so
-      # that a logout still reaches it. With +insist+, that raises Gone.
+      # Reads the session again, and returns whether it did. If the session continues under another id, keeps the old
+      # record so that a logout still works, or raises Gone with +insist+.
       def refresh(insist:)
         return false if record.token.nil? || parked?
 
@@ -58,8 +58,8 @@ module Cloakroom
         record.update(wanted) if wanted != record.fields
       end
 
-      # Also stores the terms. Returns false if another request may have replaced the token, which changes the
-      # field of the Lifetime.
+      # Saves the fields, timeouts and metadata. Returns false if the lifetime field has changed meanwhile, because
+      # another request may then have replaced the token.
       def prolong(wanted)
         record.update(stamped(wanted), *terms.options(record.user)) && !record.superseded?
       end
@@ -79,7 +79,7 @@ module Cloakroom
         # The session has ended, as when a form is sent twice. A revoked login is refused again.
         return create(id, wanted, login, replace: parked?) unless record.superseded?
 
-        # The session holds what the old id must not see, so a new one takes its place.
+        # Replace the session with a new one, because it holds data that the superseded id must not see.
         terms.resend_notes
         login.capped &&= login.user != record.user
         create(id, wanted, login)
@@ -125,7 +125,7 @@ module Cloakroom
         record.state = State::ENDED if ended
       end
 
-      # The response is about to leave. Returns whether the browser needs the token.
+      # Finishes the session just before the response is sent. Returns whether the browser needs a new cookie.
       def deliver
         end_replaced
         @delivered = record.token
@@ -157,7 +157,7 @@ module Cloakroom
         login ? login.create(blank, id, wanted, terms) : blank.create(id, nil, wanted, *terms.options_for_new_id(nil))
       end
 
-      # Returns false if the id is no longer the session's.
+      # Logs the existing session in. Returns false if its id is no longer current.
       def log_in_in_place(id, wanted, login)
         terms.cover(login.promote(record, id, stamped(wanted), terms))
         true

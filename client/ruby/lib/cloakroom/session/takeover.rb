@@ -4,11 +4,11 @@ module Cloakroom
   module Session
     # The sessions that redis-rack and redis-actionpack have left in plain keys.
     class Takeover
-      # Their ids. This also keeps a cookie from naming any other key.
+      # The format of redis-rack's session ids. Checking it keeps a cookie from naming any other key.
       ID = /\A\h{22,}\z/
-      # How much longer than a kept key its mark lives, in seconds: workers with the old store prolong the key.
+      # How many seconds a migration marker outlives the old key, which old workers may keep extending.
       MARGIN = 30 * 86_400
-      # The errors that a later attempt would meet again.
+      # The codes of permanent errors, for which retrying a migration is pointless.
       REFUSALS = %w[REVOKED SESSLIMIT BLOCKED TOOBIG QUOTA USERMISMATCH WRONGTYPE].freeze
       # What the option +user+ or the serializer raises for data of another shape. Too many keys overflow the stack.
       DATA_ERRORS = [ArgumentError, TypeError, NameError, IndexError, EncodingError, SystemStackError].freeze
@@ -18,7 +18,7 @@ module Cloakroom
       # The old session's data cannot be stored.
       class Unreadable < StandardError; end
 
-      # Runs a call of a serializer, which may have errors of its own. Their messages may quote the data.
+      # Runs a serializer call, and replaces its errors, because their messages may quote session data.
       def self.converting
         yield
       rescue StandardError => e
@@ -35,8 +35,8 @@ module Cloakroom
         @serializer = serializer
       end
 
-      # Yields the data of the old key and its seconds to live; the block returns the user and the options of the new
-      # session. Returns that session, also if another request has made it.
+      # Migrates an old key. Yields its data and TTL; the block returns the user and the options of the new session.
+      # Returns that session, even if another request created it.
       def move(token, browser, &block)
         return unless ID.match?(token)
 
@@ -58,15 +58,15 @@ module Cloakroom
         yield
         true
       rescue Redis::CommandError, Unreadable, *DATA_ERRORS => e
-        return false if e.message.start_with?("NOSESSION") # the id has a tombstone
+        return false if e.message.start_with?("NOSESSION") # The old session was logged out, so its id has a tombstone.
         raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*REFUSALS)
 
-        reason = DATA_ERRORS.any? { |type| e.is_a?(type) } ? "its data raise #{e.class}" : e.message
+        reason = DATA_ERRORS.any? { |type| e.is_a?(type) } ? "reading it raises #{e.class}" : e.message
         browser.warn("an old session cannot migrate: #{reason}")
         false
       end
 
-      # Returns the old key, if there is one.
+      # Imports the token's old key, and returns the key's name if it exists.
       def import(token)
         key, value = keys(token).lazy.map { |name| [name, @connection.call("GET", name)] }.find(&:last)
         return key if key.nil? || marked?(token)
@@ -84,16 +84,17 @@ module Cloakroom
         put(token, user, *options, "AUTHAT", @auth_at)
       end
 
-      # It may hold a login that the store does not see, and only SAVE refuses it after SESSION.REVOKEALL.
+      # Anonymous data may hold a login that the store cannot see. Only SAVE rejects it after SESSION.REVOKEALL.
       def store_anonymous(token, options)
         @connection.call("SESSION.SAVE", @client.namespace, token, "NX", *options, "AUTHAT", @auth_at)
       rescue Redis::CommandError => e
-        e.message.start_with?("ERR", "NOPERM") ? put(token, nil, *options) : raise # a server before 0.4.0
+        # Servers before 0.4.0 lack SESSION.SAVE.
+        e.message.start_with?("ERR", "NOPERM") ? put(token, nil, *options) : raise
       end
 
       def put(token, user, *options) = @connection.call("SESSION.PUT", @client.namespace, token, user, "NX", *options)
 
-      # Earlier versions know only the key. The empty session outlasts FLUSHDB.
+      # Marks a session as migrated with a key, which older workers check, and a session, which survives FLUSHDB.
       def mark(token, ttl)
         seconds = ttl == -1 ? Lifetime::LONGEST : [ttl + MARGIN, Lifetime::LONGEST].min
         @connection.call("SET", mark_key(token), 1, "EX", seconds)
@@ -112,7 +113,7 @@ module Cloakroom
 
       def mark_key(token) = "#{keys(token).first}:moved"
 
-      # No cookie can name it, because Ids::FORMAT has no colon.
+      # The id of a migration marker. No cookie can match it, because valid session ids have no colon.
       def mark_id(token) = "moved:#{@client.namespace}:#{Digest::SHA256.hexdigest(token)}"
     end
   end

@@ -15,7 +15,7 @@ module Cloakroom
         @changes = {}
       end
 
-      # Meta outlives a logout, so the notes of an anonymous session are blanked.
+      # Metadata survives a logout, so a login clears the store's own entries from an anonymous session.
       def after_login(anonymous:)
         Terms.new(@config, @browser).tap { |terms| @notes.each_key { |name| terms[name] = "" } if anonymous }
       end
@@ -38,15 +38,15 @@ module Cloakroom
         true
       end
 
-      # For a new session that continues this one.
+      # Marks all internal metadata as unsaved, so that a successor session gets it too.
       def resend_notes = @changes = @notes.dup
 
       def notes_changed? = @changes.any?
 
-      # The seconds for which the session lives without use, or nil for those of the policy.
+      # The session's idle timeout in seconds, or nil for the policy's default.
       def idle(user) = [*lifetime.seconds, *(self[Client::REMEMBER].split.last&.to_i if user)].max
 
-      # The absolute end limits a login. An anonymous session has none, and lasts as long as the cookie.
+      # Builds the timeout and metadata options. An anonymous session has no absolute limit and follows its cookie.
       def options(user, meta = {})
         seconds = idle(user)
         timeout = seconds || (@config.policy_idle(user) if @to_policy)
@@ -56,7 +56,7 @@ module Cloakroom
 
       def options_for_new_id(user) = options(user, @browser.meta)
 
-      # Moves the absolute end of +record+ if that would cut the lifetime.
+      # Extends the absolute timeout of +record+ if it would cut the session's lifetime short.
       def cover(record) = @config.cover(record, idle(record.user), @browser)
     end
   end

@@ -17,7 +17,7 @@ module Cloakroom
         @removed = Array(remove).map { |key| name(key) } | (values.keys - @fields.keys)
       end
 
-      # Returns how many sessions have the change.
+      # Applies the update, and returns the number of updated sessions.
       def run
         check_keys
         shared = shared_sessions
@@ -40,12 +40,12 @@ module Cloakroom
         raise ArgumentError, "a session's key must be a string or a symbol, not #{key.class}"
       end
 
-      # The owner and handle of each session in which the user has a further scope.
+      # The owner and handle of each session in which the user is logged in under a secondary scope.
       def shared_sessions = ScopeIndex.new(@client).find(user).flat_map { |owner, handles| [owner].product(handles) }
 
       def keys = @fields.keys + @removed
 
-      # The values as a request will load them.
+      # The new values, decoded as a request will load them.
       def values = @client.codec.load(@fields)
 
       def check_keys
@@ -56,14 +56,14 @@ module Cloakroom
         refuse(keys.select { |key| @users.key?(key) || names?(values.slice(key)) })
       end
 
-      # A callable for the option +user+ may fail on a part of a session.
+      # Whether partial session data identify a user. A callable +user+ option may raise on partial data.
       def names?(part)
         @users.names(part) != @users.names({})
       rescue StandardError
         false
       end
 
-      # Only the stored data show which keys a callable reads, and whether the client has the store's options.
+      # Tries the update on each session. Only real data reveal which keys +user+ reads, or a wrong serializer.
       def check_sessions(devices)
         devices.each do |owner, handle|
           fields = @client.reader.by_handle(owner, handle)&.fields.to_h.except(Lifetime::FIELD)
@@ -76,7 +76,7 @@ module Cloakroom
         return if same_users?(data, after)
 
         refuse(keys.reject { |key| same_users?(data, data.except(key).merge(after.slice(key))) })
-        refuse(keys) # They change the user only together.
+        refuse(keys) # No single key changes the user, but their combination does.
       end
 
       def same_users?(before, after)

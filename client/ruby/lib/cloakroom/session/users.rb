@@ -8,14 +8,14 @@ module Cloakroom
       MAIN_SCOPES = %w[default user].freeze
       private_constant :WARDEN_KEY, :MAIN_SCOPES
 
-      # The name for an id. The string form of a record would not do: two users may share it, and it may change.
+      # Converts a user id to a string. A record's +to_s+ is rejected: two users may share it, and it may change.
       def self.name_of(id)
         return id.to_s if id.is_a?(Integer) || id.respond_to?(:to_str) || value?(id)
 
         raise ArgumentError, "a user's id must be a string, a number or a value such as a UUID, not #{id.class}"
       end
 
-      # Whether +id+ is one value with a text of its own. Such an object equals its copy, which a record does not.
+      # Whether +id+ is a value object with a meaningful +to_s+. Such an object equals its copy, unlike a record.
       def self.value?(id)
         return false if !id || id.is_a?(Hash) || id.is_a?(Array) || id.respond_to?(:id)
         return false if id.respond_to?(:members) && id.members.size > 1
@@ -34,7 +34,7 @@ module Cloakroom
 
       def warden_key?(key) = !scope(key).nil?
 
-      # Warden can have one name for each scope.
+      # Returns the logged-in users. Warden can have one per scope.
       def names(data)
         names = @rule ? [id(@rule.call(data) || "")] : warden(data)
         names.delete("")
@@ -62,7 +62,7 @@ module Cloakroom
         end
       end
 
-      # Devise stores [[id], salt], and Warden by default the user itself.
+      # Extracts the user id. Devise stores [[id], salt], while Warden by default stores the user object.
       def id(value)
         case value
         when String then value

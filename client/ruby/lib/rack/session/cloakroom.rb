@@ -4,7 +4,7 @@ require "cloakroom/session/middleware"
 
 module Rack
   module Session
-    # use Rack::Session::Cloakroom, namespace: "shop"
+    # The session middleware for Rack: <tt>use Rack::Session::Cloakroom, namespace: "shop"</tt>
     class Cloakroom < Abstract::PersistedSecure
       include ::Cloakroom::Session::Middleware
 

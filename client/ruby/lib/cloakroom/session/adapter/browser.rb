@@ -27,16 +27,16 @@ module Cloakroom
 
       def socket? = request.get_header("HTTP_UPGRADE").to_s.casecmp?("websocket")
 
-      # Notes that the cookie's id was replaced so many seconds ago.
+      # Records how many seconds ago the cookie's id was replaced.
       def replaced(seconds) = @awaits_cookie = seconds < COOKIE_IN_TRANSIT
 
       # Whether a handshake has arrived before the response with the new cookie.
       def awaits_cookie? = @awaits_cookie == true
 
-      # Whether both have the same cookie for the same namespace.
+      # Whether two middlewares use the same cookie for the same namespace.
       def same?(other) = name == other.name
 
-      # Whether both are the same request before stores with the same options.
+      # Whether two middlewares handle the same request with the same options.
       def identical?(other) = request.env.equal?(other.request.env) && setup == other.setup
 
       def takes_cookie?
@@ -46,7 +46,7 @@ module Cloakroom
 
       def meta = @meta.call(request).compact.transform_values { |value| value.to_s.byteslice(0, 512) }
 
-      # The +ip+ of the meta. If the option +meta+ loads the session, that read gets nil instead of recursing.
+      # The client's address from the metadata. If the option +meta+ loads the session, the nested call returns nil.
       def address
         return @address if defined?(@address)
 

@@ -2,8 +2,8 @@
 
 module Cloakroom
   module Session
-    # Follows what the application does to the session object and its options. Once no cookie can be set, each change
-    # is stored at once or raises. An error page must still be shown, so what it cannot store only stays in the object.
+    # Tracks the application's changes to the session object and its options. Once no cookie can be set, each change is
+    # saved at once or raises. An error page must still render, so its unsavable changes only stay in memory.
     class Changes
       LIFETIMES = %i[expire_after max_age].freeze
       COOKIE_OPTIONS = [:renew, :reauth, *LIFETIMES].freeze
@@ -40,7 +40,7 @@ module Cloakroom
         end
       end
 
-      # The lifetime that this request has chosen, or nil. A short one that precedes a login was not meant for it.
+      # The lifetime that this request chose, or nil. A short lifetime set before a login does not apply to the login.
       def lifetime(default)
         seconds = Lifetime.of(@contents.options)
         return unless @asked || seconds != default
@@ -84,7 +84,7 @@ module Cloakroom
         raise
       end
 
-      # Rails makes a CSRF token for each layout, also for a streamed one, and expects no error.
+      # Ignores a new CSRF token without a session: Rails creates one even in a streamed layout, and expects no error.
       def worth_saving?(data, before)
         core = @exchange.core
         return false if error_page? && @logins.declare(data).then { core.needs_cookie?(data) }

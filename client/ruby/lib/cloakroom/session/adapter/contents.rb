@@ -17,7 +17,7 @@ module Cloakroom
 
       def data = Contents.storable(session.to_hash)
 
-      # Whether it is the store that is changing the session object.
+      # Whether the store itself, rather than the application, is changing the session object.
       def restoring? = @restoring
 
       def restore(wanted)

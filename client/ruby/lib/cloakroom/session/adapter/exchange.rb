@@ -51,17 +51,17 @@ module Cloakroom
       # Whether the commit has found that the response must set the cookie.
       def cookie? = @cookie
 
-      # Whether a further middleware with this +browser+ can leave the session to this one.
+      # Whether a nested middleware can share this middleware's session.
       def serves?(browser) = @stage == :open && @browser.identical?(browser)
 
-      # Whether this middleware still has to store its session, and a further one with this +browser+ has another.
+      # Whether a nested middleware uses a different session while this one is still open.
       def surrounds?(browser) = @stage == :open && !@browser.same?(browser)
 
-      # The core for a further middleware, if that must not read the session again: after a logout by somebody else,
-      # the data that it inherits would look like a login.
+      # Copies the session state for a second middleware with the same cookie. That must not read the session again:
+      # after a concurrent logout, the data that it inherits would look like a login.
       def core_for(config, browser) = (@core&.copy(config, browser) if @browser.same?(browser))
 
-      # Runs Rack's load, which returns the id and the data. A further load, or one on a socket, asks the server again.
+      # Runs Rack's load, which returns the id and the data. A repeated load, or one on a socket, asks the server again.
       # The exception is the load with which Rails ends a reset.
       def load
         synchronize do
@@ -86,10 +86,10 @@ module Cloakroom
 
       def stored_id = (token = core.record.token) && Rack::Session::SessionId.new(token)
 
-      # Whether +id+ means this request's session. In the commit, it may be that of another middleware's session object.
+      # Whether +id+ refers to this request's session. During the commit, Rack may pass another middleware's id.
       def own?(id) = committing? || id.nil? || core.id?(id.to_s)
 
-      # Goes on with the session that has this id. An unknown id is not adopted: a loaded session is renewed instead.
+      # Switches to the session that has this id. An unknown id is not adopted: a loaded session is renewed instead.
       def resume(id)
         synchronize do
           next if opened? && core.id?(id&.to_s)
@@ -99,7 +99,7 @@ module Cloakroom
         end
       end
 
-      # Rack asks for this at session.destroy, and during the commit for the options +drop+ and +renew+.
+      # Deletes the session. Rack calls this for session.destroy, and at commit for the options +drop+ and +renew+.
       def delete
         synchronize do
           next if committing? && !contents.options[:drop]
@@ -110,7 +110,7 @@ module Cloakroom
         end
       end
 
-      # Stores the session ahead of the commit. A refused login leaves the session object too.
+      # Saves the session before the commit. A rejected login is also removed from the session object.
       def save
         synchronize do
           data = contents.data
@@ -139,7 +139,7 @@ module Cloakroom
         end
       end
 
-      # Returns false if the session has ended meanwhile. Only a login makes that an error.
+      # Saves the session at commit. If it has ended meanwhile, returns false, or raises if the request logged in.
       def write(data)
         logins.prepare(@written = data, keep_empty: @shown)
         return changes.without_cookie(data) if response.over? || (contents.options[:defer] &&= !core.new_id?)

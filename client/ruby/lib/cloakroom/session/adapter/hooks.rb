@@ -6,7 +6,7 @@ module Cloakroom
     module SessionHooks
       attr_accessor :exchange
 
-      # The two classes and their versions have different methods.
+      # Hooks only the methods that exist, which differ between Rack, Rails and their versions.
       def self.included(type)
         (%i[[]= store] & type.instance_methods).each do |name|
           type.define_method(name) do |key, value|
@@ -25,7 +25,7 @@ module Cloakroom
       def id = @exchange.id
     end
 
-    # The same for the session's options. A copy that Hash#merge has made has no Exchange.
+    # Reports changes of the session's options to the Exchange. A copy made by Hash#merge has no Exchange.
     module OptionHooks
       attr_writer :exchange
 
@@ -34,8 +34,8 @@ module Cloakroom
       end
     end
 
-    # For a String or Hash in the environment that refers to the Exchange. Error reporters and job queues serialize
-    # such values, and get the +plain+ one, without the session's id and data.
+    # Makes a String or Hash in the Rack environment serialize as its +plain+ value, without the Exchange. Error
+    # reporters and job queues serialize such values, and must not get the session's id or data.
     module Plain
       def marshal_dump = plain
 

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # Turns what a request does to the keys that name users into the logins, renewals and logouts of the core.
+    # Translates changes to the session's user keys into logins, renewals and logouts.
     #
     # Warden's +set_user+ assigns its key and sets +renew+, and Devise's +bypass_sign_in+ only assigns it. Both
     # are seen here, whereas Warden's callbacks miss the second and can be switched off.
@@ -20,7 +20,7 @@ module Cloakroom
         stored({})
       end
 
-      # Takes +data+ as the state with which later ones are compared. The session object has a copy of its own.
+      # Records +data+ as the baseline for detecting changes. The session object has its own copy.
       def stored(data)
         @before = data
         @names = @users.names(data)
@@ -40,13 +40,13 @@ module Cloakroom
         log_out([key, key.sub(/\.key\z/, ".session")] - data.keys)
       end
 
-      # Whether somebody has logged in, which includes another scope and the same user again.
+      # Whether the request has made a login, including one in another scope or a repeated one by the same user.
       def made?(data = @contents.data, names = @users.names(data))
         options[:reauth] || (names - @names).any? ||
           @assigned.any? { |key| data.key?(key) && (again?(key, data) || dump(data[key]) != dump(@before[key])) }
       end
 
-      # Tells the core what the session calls for, and returns the user that it is to have. Sends nothing.
+      # Declares any pending login or renewal to the core, and returns the resulting user. Sends no command.
       def declare(data = @contents.data)
         names = @users.names(data)
         user = core.user
@@ -79,14 +79,14 @@ module Cloakroom
 
       def namespace = @config.client.namespace
 
-      # The token under which the server knows +id+, if that is this session's.
+      # Returns the stored token for +id+, if +id+ refers to this request's session.
       def stored_token(id) = (core.record.token if core.id?(id))
 
       def device_ended(handle)
         @exchange.discard if @exchange.opened? && handle == core.record.handle
       end
 
-      # This request has logged the user out everywhere, so a login that follows is later than that.
+      # Records this request's own "log out everywhere", so that it does not reject a later login in the request.
       def all_ended(user, except)
         @revoked << user
         return unless @exchange.opened? && [core.user, *@users.names(data)].include?(user)
@@ -94,7 +94,7 @@ module Cloakroom
         @exchange.discard unless except && core.id?(except)
       end
 
-      # This request has changed a user's sessions. A session that is not opened yet will load the change.
+      # Applies update_all_devices to the request's own session. An unopened session loads the change later.
       def all_updated(update)
         @exchange.synchronize do
           next unless @exchange.opened? && @users.names(data).include?(update.user)
@@ -120,7 +120,8 @@ module Cloakroom
       def log_out(keys)
         @logged_out = @users.names(data).none?(core.user)
         core.logout(keys, partly: !@logged_out)
-        @contents.restore(@users.strip(data)) if @logged_out && @exchange.sent? # the other scopes would need a new id
+        # Log out the other scopes too, because keeping them would need a new id.
+        @contents.restore(@users.strip(data)) if @logged_out && @exchange.sent?
       end
 
       # Whether assigning the same value is a login. Gems for a second factor note it in the session and call
@@ -134,8 +135,8 @@ module Cloakroom
         @users.names(options[:renew] ? data.except(*@assigned) : data) & @names
       end
 
-      # The grace of the old id, or nil if the id stays. An old id can still write, so there is
-      # none if an anonymous session's keys change: that may be a login which the option +user+ does not describe.
+      # The old id's grace period, or nil if the id stays. An old id can still write, so it gets no grace period if an
+      # anonymous session changes: that may be a login which the option +user+ does not detect.
       def grace(owner, data, made)
         return owner && 0 if core.parked?
         return 0 if made

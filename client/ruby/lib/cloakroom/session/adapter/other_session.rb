@@ -2,8 +2,8 @@
 
 module Cloakroom
   module Session
-    # A session that the application names by its id, and that is not the request's. No cookie can reach its browser,
-    # so it keeps its id, and neither begins nor gains a user.
+    # A session other than the request's, which the application accesses by id. No cookie can reach its browser, so it
+    # cannot be created, renewed or logged in.
     class OtherSession
       KEY = "cloakroom.other_sessions"
 
@@ -21,10 +21,10 @@ module Cloakroom
 
       def inspect = "#<#{self.class}>"
 
-      # Returns nil if there is no such session.
+      # Returns the session's data, or nil if there is no such session.
       def data = (@core.data.tap { @seen = @core.record.fields } if reopen.record.token)
 
-      # Returns whether the data are stored.
+      # Saves the session's data, and returns whether they were stored.
       def write(data)
         return false unless reopen.record.token
 
@@ -39,7 +39,7 @@ module Cloakroom
 
       def delete = reopen.destroy
 
-      # The core asks for these where it would ask the browser.
+      # Stand-ins for the Browser methods that the core calls.
       def cookie = nil
 
       def meta = {}
@@ -60,7 +60,7 @@ module Cloakroom
         @seen &&= @core.record.fields
       end
 
-      # Returns the data that stay. Other scopes would need a new id, and a session that has ended keeps nothing.
+      # Logs out all scopes, since keeping one would need a new id. Returns the remaining data, if the session is live.
       def log_out(data)
         rest = @users.strip(data)
         @core.logout(@core.data.keys - rest.keys)

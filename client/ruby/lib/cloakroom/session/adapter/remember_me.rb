@@ -43,7 +43,7 @@ module Cloakroom
         @exchange = exchange
         @client = exchange.client
         @request = exchange.browser.request
-        @admitted = {} # the ties of the cookies that have logged in, by mapping
+        @admitted = {} # The owner and mark of each remember cookie that has logged in, by Devise mapping.
       end
 
       def storable? = @exchange.cookie_possible? && !@request.get_header("HTTP_UPGRADE")&.casecmp?("websocket")
@@ -61,7 +61,7 @@ module Cloakroom
         true
       end
 
-      # Ties the browser's cookies to the session. The block stores that, and returns whether it has.
+      # Ties the browser's remember cookies to the session. The block saves the session, and returns whether it did.
       def commit
         owner = @exchange.logins.declare or return yield
         resumed = resumed_ties | stray_ties
@@ -86,7 +86,7 @@ module Cloakroom
 
       private
 
-      # Concurrent requests of one session must choose the same mark.
+      # Generates the mark that ties remember cookies to a session. Concurrent requests must choose the same one.
       def new_mark = (@exchange.core.record.handle unless @exchange.core.new_id?) || SecureRandom.hex(16)
 
       def session_key(mapping) = "warden.user.#{mapping.name}.key"
@@ -110,8 +110,8 @@ module Cloakroom
         used
       end
 
-      # The ties of cookies whose user has got this session in another way: by the password, or from a worker with
-      # version 0.2.0. A cookie whose device has ended is deleted, so that it is looked up only once.
+      # The owner and mark of each remember cookie whose user logged in another way: by password, or at a 0.2.0 worker.
+      # A cookie whose device has ended is deleted, so that it is looked up only once.
       def stray_ties
         (ties.compact.to_a - @admitted.to_a).filter_map do |mapping, tie|
           next if tie.last == @exchange.core.loaded_mark || !logged_in?(mapping)
@@ -122,13 +122,13 @@ module Cloakroom
         end
       end
 
-      # The tie of each cookie that the browser has, or nil, by mapping.
+      # Maps each Devise scope to the owner and mark in its remember cookie, or to nil if the cookie has none.
       def ties
         mappings = ::Devise.mappings.values.select { |mapping| mapping.rememberable? && cookie(mapping) }
         mappings.to_h { |mapping| [mapping, cookie(mapping)[3]] }
       end
 
-      # The scopes whose cookie is new, or belongs to a session that this one succeeds.
+      # The scopes whose remember cookie is new, or belongs to a session that this one replaces.
       def to_tie(current, resumed)
         ties.select do |mapping, tie|
           next logged_in?(mapping) unless tie
@@ -137,23 +137,24 @@ module Cloakroom
         end.keys
       end
 
-      # The handles of the user's sessions that have this mark, the last used first.
+      # The handles of the user's sessions that are tied to a remember cookie, most recently used first.
       def remembered(user, mark)
         @client.meta_by_handle(user).select { |_, meta| meta[Client::REMEMBER]&.start_with?("#{mark} ") }.keys
       end
 
-      # Of the sessions that several tabs resume at once, the last one stays.
+      # Ends the sessions that a remembered login replaces. If several tabs log in at once, the last one stays.
       def end_predecessors(old, current)
         handles = remembered(*old).drop(old == current ? 1 : 0)
         return if handles.empty?
 
         @client.log_out_handles(old.first, handles)
       rescue Redis::BaseError => e
-        @exchange.browser.warn("a remembered device may be listed twice: #{e.message}") # the cookie must still be sent
+        # Only warn, because the new cookie must still be sent.
+        @exchange.browser.warn("a remembered device may be listed twice: #{e.message}")
       end
 
-      # Whether the user is blocked, or the cookie is older than a revocation that concerns it. The server only tells
-      # by refusing a login.
+      # Whether the user is blocked, or was revoked after the remember cookie was issued. This takes a trial login,
+      # because the server reveals it only by rejecting one.
       def revoked?(user, cookie)
         options = ["AUTHAT", (issued(cookie).to_r * 1000).ceil, "IDLE", 1, "META", 1, Client::PROBE, 1]
         names = cookie[3] ? [user] : [user, Client.reserved("untied", user)]

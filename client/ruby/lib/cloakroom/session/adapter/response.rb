@@ -2,13 +2,13 @@
 
 module Cloakroom
   module Session
-    # Whether a cookie can still reach the browser, and that it reaches nobody else.
+    # Tracks whether the response can still set a cookie, and keeps that cookie out of shared caches.
     class Response
       # The headers that override Cache-Control in a CDN or a reverse proxy.
       OVERRIDES = /(?:cdn-cache-control|\Asurrogate-control|\Ax-accel-expires)\z/i
       DIRECTIVE = /[^\s,"](?:[^\n,"]|"[^"]*")*/
       SHARING = /\A(?:public|private|s-maxage)\b/i
-      # What Rack::ETag sets by default.
+      # The Cache-Control value that Rack::ETag sets by default.
       UNCACHED = "max-age=0, private, must-revalidate"
       private_constant :OVERRIDES, :DIRECTIVE, :SHARING, :UNCACHED
 
@@ -19,13 +19,14 @@ module Cloakroom
         request.set_header("rack.hijack", -> { hijack.call.tap { @over = true } }) if hijack
       end
 
-      # Whether the headers are gone, or the application has taken over the connection.
+      # Whether the headers have been sent, or the application has taken over the connection.
       def over? = @over || !@request.get_header("rack.hijack_io").nil?
 
-      # Error pages are rendered outside of the session's middleware, so after the commit. Rails also raises there.
+      # Whether an error page is rendering. That happens outside the session middleware, after the commit, where Rails
+      # may also raise.
       def error? = @status.to_i >= 400 || @request.has_header?("action_dispatch.exception")
 
-      # The store has set a cookie.
+      # Records that the store has set a cookie, so the response must be private.
       def personal! = @personal = true
 
       # Runs the commit. By convention, the status -1 says that the application answers on the socket itself.

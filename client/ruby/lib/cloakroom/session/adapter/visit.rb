@@ -36,7 +36,7 @@ module Cloakroom
         as_user(0) do
           record = core.record
           handle = record.handle if record.held? && !client.reader.older_server?
-          # With a token that has been replaced, this device would count as one of the others.
+          # If this device's token has been replaced, the server would end this session along with the others.
           raise Gone, "the session has ended, or has another id" unless handle || record.live?
 
           client.end_all_devices(user, except: record.token, handle: handle)
@@ -55,16 +55,16 @@ module Cloakroom
         client.why_ended(id) if Ids::FORMAT.match?(id.b)
       end
 
-      # The user's sessions that have ended, the newest first.
+      # The user's sessions that have ended, newest first.
       def ended_devices = as_user([]) { client.ended_devices(user) }
 
-      # The names of version 0.3.0.
+      # Aliases for the method names of version 0.3.0.
       alias end_others end_other_devices
       alias end_all end_all_devices
       alias why why_ended
       alias ended ended_devices
 
-      # Adds to an integer in the server, so that requests at the same time all count.
+      # Atomically adds to an integer on the server, so that no concurrent increment is lost.
       def increment(key, step = 1)
         @exchange.synchronize do
           session = @exchange.contents.session
@@ -81,7 +81,7 @@ module Cloakroom
 
       def core = @exchange.core
 
-      # A login of this request counts, so it is stored first.
+      # Runs the block for the session's user, after saving any pending login.
       def as_user(otherwise, &block)
         @exchange.synchronize do
           @exchange.logins.declare
@@ -90,7 +90,7 @@ module Cloakroom
         end
       end
 
-      # Returns nil if the server does not have the value that the request sees.
+      # Increments a value on the server. Returns nil if the stored value is not the one that the request sees.
       def add_in_server(key, step)
         @exchange.logins.declare
         return if core.record.token.nil? || core.parked? || core.new_user?

@@ -15,7 +15,7 @@ module Cloakroom
 
       def live? = !current.nil?
 
-      # Raises Replaced if an anonymous socket cannot reach the login that its browser has by now.
+      # Ends the session. Raises Replaced if the socket is anonymous and its browser has logged in since.
       def destroy = super || (!user && !head.nil?)
 
       def command(name, *words)

@@ -12,14 +12,14 @@ module Cloakroom
     class WatchList
       include MonitorMixin
 
-      # It has no token, because a renewal replaces that. The mark changes with each password check.
+      # A watched login. It holds no token, because renewals replace that. +mark+ changes with each password check.
       Watch = Struct.new(:user, :handle, :mark, :on_end)
       PAIRS_MAX = 1000
 
       def initialize
         super
         @by_handle = {}
-        @unanswered = {}.compare_by_identity # since when each watch has waited for an answer
+        @unanswered = {}.compare_by_identity # When each unanswered check began.
         @queues = %i[prompt sweep].to_h { |name| [name, Set.new.compare_by_identity] }
         @queued = new_cond
       end
@@ -32,7 +32,7 @@ module Cloakroom
         end
       end
 
-      # Returns whether the watch was in the list.
+      # Removes a watch, and returns whether it was in the list.
       def delete(watch)
         synchronize do
           siblings = @by_handle[watch.handle]

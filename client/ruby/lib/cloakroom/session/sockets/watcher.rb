@@ -104,7 +104,7 @@ module Cloakroom
         in { handle: } then @list.prompt(handle)
         end
       rescue JSON::ParserError, EncodingError, NoMatchingPatternError
-        nil # The message is not the server's.
+        nil # Ignore messages that the server did not publish.
       end
 
       # The pause after a sweep spaces out retries, and merges the requests of several shards to check everything.
@@ -114,7 +114,7 @@ module Cloakroom
         sleep(rand(0.5..1) * [PAUSE, @check_every].min) if pause && queue == :sweep
       end
 
-      # Returns the marks: nil for a session that has ended, and 0 where the server could not tell.
+      # Checks a batch of sessions, and returns their marks: nil if one has ended, and 0 if the server cannot tell.
       def check(connection, batch, *options)
         marks = ask(connection, batch, options)
         batch.zip(marks) do |watch, mark|
@@ -141,7 +141,7 @@ module Cloakroom
         report(e)
       end
 
-      # Logs each kind of error once, unless a retry cures it.
+      # Logs each kind of error once, except for temporary errors.
       def report(error)
         return if error.is_a?(Redis::BaseConnectionError) || error.message.start_with?(*TRANSIENT)
 
