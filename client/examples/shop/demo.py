@@ -1,5 +1,5 @@
-"""Runs three shards, the example site and the console on loopback, with made-up people. A port that
-is taken, or 0, gives way to a free one. Ctrl-C ends everything, and deletes the data."""
+"""Runs three shards, the example site and the console on loopback, with sample users. If a port is
+taken or is 0, a free one is used. Ctrl-C stops everything and deletes the data."""
 
 import argparse
 import contextlib
@@ -53,28 +53,29 @@ def is_free(port: int) -> bool:
 
 
 def node_ports(first: int) -> range:
-    """Each node also takes the ports 1000 and 10000 above its own."""
+    """Finds free ports for the nodes. Each also uses the ports 1000 and 10000 above its own."""
     while not first or not all(is_free(first + node + above) for node in range(NODES)
                                for above in (0, 1000, 10000)):
-        first = random.randrange(10000, 22000)  # all stay below those that the kernel hands out
+        first = random.randrange(10000, 22000)  # Keeps all ports below the ephemeral range.
     return range(first, first + NODES)
 
 
 def end(*_: object) -> None:
-    for each in SIGNALS:  # a second Ctrl-C must not interrupt the cleaning up
+    for each in SIGNALS:  # A second Ctrl-C must not interrupt the cleanup.
         signal.signal(each, signal.SIG_IGN)
     sys.exit()
 
 
 class Programs(contextlib.ExitStack):
-    """Children, which are stopped in reverse order. They also end if this process is killed."""
+    """Manages child processes and stops them in reverse order. They also exit if this process is
+    killed."""
 
     def __init__(self) -> None:
         super().__init__()
         self.names: dict[int, str] = {}
 
     def start(self, name: str, ready: str, *command: object, **environment: str) -> str:
-        """Returns the first output that matches the pattern `ready`."""
+        """Starts a program and returns its first output that matches the pattern `ready`."""
         inherited = {key: value for key, value in os.environ.items() if key != "REDISCLI_AUTH"}
         child = self.enter_context(subprocess.Popen(
             ["setpriv", "--pdeathsig", "TERM", *map(str, command)], text=True,
@@ -120,7 +121,7 @@ def run(programs: Programs, options: argparse.Namespace) -> None:
         proxy = programs.enter_context(Https(int(site.rpartition(":")[2]), site_port))
         site, binding = proxy.url, BINDING.format(flags=" ".join(proxy.flags))
     listen = f"{HOST}:{options.console_port if is_free(options.console_port) else 0}"
-    # With an account, the console learns the other nodes before anybody has logged in.
+    # Given an account, the console discovers the other nodes before anyone logs in.
     console = programs.start("the console", URL, CLI, "-p", ports[0], "--user", "support",
                              "console", "--listen", listen,
                              REDISCLI_AUTH=passwords["SUPPORT_PASSWORD"])

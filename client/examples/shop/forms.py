@@ -1,4 +1,4 @@
-"""What people type into the shop, and what it accepts."""
+"""The shop's forms and their validation rules."""
 
 from flask_wtf import FlaskForm
 from wtforms import EmailField, PasswordField, StringField

@@ -1,4 +1,5 @@
-"""HTTPS for the demo, because Chromium binds no session over plain HTTP, not even on localhost."""
+"""HTTPS for the demo, because Chromium does not bind sessions over plain HTTP, not even on
+localhost."""
 
 import base64
 import contextlib
@@ -13,7 +14,8 @@ import threading
 from typing import Any
 
 HOST = "127.0.0.1"
-# Software keys stand in for hardware, and may sign more often than a few times in ten minutes.
+# Makes Chromium use software keys instead of hardware keys, and lifts its limit of a few signatures
+# per ten minutes.
 FEATURES = ("DeviceBoundSessions:RefreshQuota/false,"
             "EnableBoundSessionCredentialsSoftwareKeysForManualTesting")
 
@@ -34,7 +36,7 @@ def make_certificate(folder: str) -> list[str]:
 
 
 class Https(socketserver.ThreadingTCPServer):
-    """A proxy on loopback with a new certificate, for a Chromium that is started with `flags`."""
+    """A TLS proxy on loopback. Chromium trusts its new certificate if started with `flags`."""
 
     daemon_threads = allow_reuse_address = True
     request_queue_size = 64

@@ -1,5 +1,5 @@
-"""usage: seed.py HOST:PORT...: gives a store the accounts of the demo, and made-up people. It can
-be repeated. The environment has the passwords:
+"""usage: seed.py HOST:PORT...: creates the demo's accounts and sample users. It is safe to run
+again. It reads the passwords from the environment:
 
   STORE_PASSWORD    of the accounts default and admin
   SHOP_PASSWORD     of the account shop, which the site uses
@@ -33,7 +33,7 @@ AGENTS = [
 
 
 def add_person(store: Cloakroom, name: str, password_hash: str) -> str:
-    """Makes a user with two devices and one that has logged out. Returns the id."""
+    """Creates a user with two active sessions and one ended session. Returns the user id."""
     email = f"{name.lower()}@example.org"
     if user := store.find_user("email", email) or store.find_user("username", name):
         return user.id

@@ -1,4 +1,4 @@
-"""A shop that keeps its sessions, users and friendships in Cloakroom, and nothing anywhere else."""
+"""An example shop with Cloakroom as its only database for sessions, users and friendships."""
 
 import secrets
 import threading
@@ -24,8 +24,8 @@ import forms
 NAMESPACE = "shop"
 PRICES = {"coat": 120, "hat": 35, "umbrella": 24}
 FOR_VISITORS = ("home", "add_to_cart", "remove_from_cart", "sign_up", "log_in")
-TRIES_MAX = 10  # of a user's password, in a minute
-STREAMS_MAX = 56  # each holds a thread of the server
+TRIES_MAX = 10  # Password attempts per user and minute.
+STREAMS_MAX = 56  # Each event stream occupies a server thread.
 REASONS = {"logout": "you asked for it",
            "revoked": "this session was ended from another device",
            "support": "our support has ended this session",
@@ -40,7 +40,7 @@ NOBODY = HASHER.hash(secrets.token_hex())
 app = flask.Flask(__name__, static_folder=None)
 app.config.update(SESSION_COOKIE_NAME="shop", SESSION_COOKIE_SAMESITE="Lax",
                   PERMANENT_SESSION_LIFETIME=timedelta(days=14), WTF_CSRF_TIME_LIMIT=None)
-# Files need no session, so they are served also while the store is away.
+# Static files need no session, so they are served even while the store is down.
 app.wsgi_app = SharedDataMiddleware(  # type: ignore
     app.wsgi_app, [("/static", f"{app.root_path}/static")])
 session = cast(CloakroomSession, flask.session)
@@ -57,7 +57,7 @@ def go(view: str, message: str = "", kind: str = "done") -> Page:
     return flask.redirect(flask.url_for(view), 303)
 
 
-# Every request
+# Hooks that run for every request
 
 @app.before_request
 def identify() -> Page | None:
@@ -75,7 +75,8 @@ def identify() -> Page | None:
     return None
 
 
-CSRFProtect(app)  # after identify(), because the forms of an ended session would fail its check
+# The CSRF check must run after identify(), because it would reject the forms of an ended session.
+CSRFProtect(app)
 
 
 @app.after_request
@@ -89,7 +90,8 @@ def protect(response: flask.Response) -> flask.Response:
 
 @app.errorhandler(HTTPException)
 def explain(error: HTTPException) -> Page:
-    """Leaves the session alone: neither an outage nor another site's form logs anybody out."""
+    """Renders an error page without changing the session, so that neither an outage nor a
+    cross-site form logs anyone out."""
     title, text, status = error.name, error.description, error.code or 500
     cause = getattr(error, "original_exception", None)
     if isinstance(error, CSRFError):
@@ -100,7 +102,7 @@ def explain(error: HTTPException) -> Page:
             title = "This page is not available"
         elif isinstance(cause, Partial):
             title = "That has worked only in part"
-        else:  # UNCERTAIN, a lost connection, or a refusal of one command out of several
+        else:  # The cause is UNCERTAIN, a lost connection, or one rejected command out of several.
             title = "That may or may not have worked"
     return render_template("error.html", title=title, text=text), status
 
@@ -132,7 +134,7 @@ def remove_from_cart(item: str) -> Page:
 # Logging in
 
 def is_password(user: User | None, password: str) -> bool:
-    """Computes a hash also for a user who does not exist."""
+    """Verifies a password. Computes a hash even if the user does not exist."""
     tries = f"{NAMESPACE}:tries:{user.id if user else ''}"
     count = store().send("INCR", tries)
     store().send("EXPIRE", tries, 60, "NX")
@@ -150,12 +152,13 @@ def try_login(email: str, password: str) -> bool:
     user = store().find_user("email", email)
     if not is_password(user, password) or user is None:
         return False
-    # The password can be changed while its hash is computed. By `at`, the store then refuses.
+    # If the password changed during verification, `auth_at` makes the store reject the login.
     session.auth_at = user.at
     session["user"], session.permanent = user.id, True
-    session.pop("csrf_token", None)  # whoever has planted the visitor's cookie knows it
+    # An attacker who planted the visitor's cookie would know the CSRF token.
+    session.pop("csrf_token", None)
     try:
-        session.save()  # replaces the token, and keeps the cart
+        session.save()  # Saving the login replaces the session token and keeps the cart.
     except Revoked:
         return False
     return True
@@ -163,7 +166,7 @@ def try_login(email: str, password: str) -> bool:
 
 @app.errorhandler(Blocked)
 def refuse_login(error: Blocked) -> Page:
-    """Only the right password leads here, so a stranger does not learn of the block."""
+    """Reports a block. Only the correct password triggers it, so strangers learn nothing."""
     return go("log_in", "Your account is blocked. Please contact our support.", "problem")
 
 
@@ -237,7 +240,8 @@ def events() -> Page:
     """Server-sent events that tell static/session.js when this device is logged out."""
     if "user" not in session:
         return flask.Response("data: ended\n\n", mimetype="text/event-stream")
-    session.save()  # a failure after this view would drop the response without closing it
+    # Save now: a failure after this view would drop the response without closing it.
+    session.save()
     if not streams.acquire(blocking=False):
         return flask.Response("retry: 10000\n\n", mimetype="text/event-stream")
     ended = threading.Event()
@@ -245,7 +249,7 @@ def events() -> Page:
 
     def stream() -> Iterator[str]:
         while not (ended.is_set() or stopping.is_set()):
-            yield ":\n\n"  # only a write shows that the browser has left
+            yield ":\n\n"  # Only a write can detect that the browser has disconnected.
             ended.wait(1)
         yield f"data: {watch.reason or 'unavailable'}\n\n"
 
@@ -274,8 +278,9 @@ def change_password() -> Page:
                              if_version=g.user.version)
         except (VersionConflict, NoUser):
             return go("account", "Not changed: another device has changed the account.", "problem")
-        session.end_other_devices()  # only now, or the old password could log in afterwards
-        session.renew()  # a stolen copy of this device's cookie ends too
+        # End other devices after the change, or the old password could still log in afterwards.
+        session.end_other_devices()
+        session.renew()  # Renewing the id invalidates any stolen copy of this device's cookie.
         session.save()
         return go("account", "Your password is changed, and your other devices are logged out.")
     return render_template("form.html", title="Change password", form=form,
@@ -287,10 +292,11 @@ def delete_account() -> Page:
     form = forms.DeleteAccount()
     if is_confirmed(form):
         g.if_it_fails = "Friendships may be gone. If you can log in, delete the account again."
-        store().clear_friends(g.user.id)  # first, while the user can still try again
-        store().delete_user(g.user.id)  # also ends all sessions
+        # Remove friendships first, while the user can still log in and retry.
+        store().clear_friends(g.user.id)
+        store().delete_user(g.user.id)  # Deleting the user also ends all of their sessions.
         session.clear()
-        store().clear_friends(g.user.id)  # requests that have come meanwhile
+        store().clear_friends(g.user.id)  # Remove friend requests that arrived meanwhile.
         return go("home", "Your account is deleted.")
     return render_template("form.html", title="Delete account", form=form, danger=True,
                            note="This ends your logins and friendships, and cannot be undone.")
@@ -314,7 +320,7 @@ def friends() -> Page:
     if form.validate_on_submit():
         other = store().find_user("username", form.username.data, fields=[])
         if other and other.id != g.user.id:
-            store().add_friend(g.user.id, other.id, ask=True)  # asks, or accepts a request
+            store().add_friend(g.user.id, other.id, ask=True)  # Sends or accepts a friend request.
             return go("friends")
         form.username.errors.append("Nobody else has that name.")
     return render_template("friends.html", title="Friends", form=form, people=people)
@@ -323,5 +329,5 @@ def friends() -> Page:
 @app.post("/friends/<int(max=9007199254740991):other>/remove")
 def remove_friend(other: int) -> Page:
     if str(other) != g.user.id:
-        store().remove_friend(g.user.id, other)  # also declines or withdraws a request
+        store().remove_friend(g.user.id, other)  # Also declines or withdraws a friend request.
     return go("friends")

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Serves the example shop. STORE_USER and STORE_PASSWORD name its account in Cloakroom. SITE_SECRET
-signs forms; without it, those that are open in a browser expire at a restart."""
+signs forms; without it, forms that are open in a browser expire at a restart."""
 
 import argparse
 import os
@@ -51,7 +51,7 @@ def main() -> None:
     try:
         client = cloakroom.any_node(options.nodes, username=env("STORE_USER"),
                                     password=env("STORE_PASSWORD"), **tls)
-        # The history tells why a session has ended. An eleventh device ends the oldest.
+        # Record why sessions end, and let an eleventh login evict the user's oldest session.
         client.execute_command("SESSION.POLICY", NAMESPACE, "SET", "history", "30d", "max", 10)
     except (redis.RedisError, ValueError) as error:
         sys.exit(f"The site cannot use Cloakroom at {' '.join(options.nodes)}: {error}\n"

@@ -1,5 +1,5 @@
-"""usage: traffic.py HOST:PORT...: logs half of the made-up people in and out, so that the
-console's plots move. STORE_PASSWORD is that of the account admin."""
+"""usage: traffic.py HOST:PORT...: logs half of the sample users in and out, so that the console's
+plots show activity. STORE_PASSWORD is the admin account's password."""
 
 import contextlib
 import math
@@ -16,7 +16,7 @@ from shop import NAMESPACE
 
 
 def step(store: Cloakroom, tokens: list[str]) -> None:
-    """The number of sessions follows a wave of about a minute."""
+    """Logs a user in or out, so that the session count rises and falls about once a minute."""
     if tokens and len(tokens) > random.gauss(15 + 12 * math.sin(time.monotonic() / 10), 3):
         store.logout(tokens[0])
         del tokens[0]
@@ -33,7 +33,7 @@ def main(nodes: list[str]) -> None:
     tokens: list[str] = []
     print("running", flush=True)
     while True:
-        with contextlib.suppress(Error, redis.RedisError):  # the demo invites killing nodes
+        with contextlib.suppress(Error, redis.RedisError):  # Users of the demo may kill nodes.
             step(store, tokens)
         time.sleep(random.expovariate(4))
 

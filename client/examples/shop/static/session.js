@@ -3,7 +3,7 @@ let events;
 
 function listen() {
   events?.close();
-  if (document.hidden) return; // a browser has only six connections for all tabs of a site
+  if (document.hidden) return; // All tabs of a site share only six connections.
   events = new EventSource('/events');
   events.onmessage = ({ data }) => data === 'ended' && location.assign('/login');
   // The browser reconnects by itself, except after an error page.
@@ -12,5 +12,5 @@ function listen() {
 
 addEventListener('pageshow', listen);
 document.addEventListener('visibilitychange', listen);
-// This page's own logout must not be interrupted.
+// Close the event stream on navigation, so that it cannot interrupt this page's own logout.
 addEventListener('beforeunload', () => events?.close());
