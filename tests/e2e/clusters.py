@@ -1,6 +1,7 @@
 """Clusters of real processes on this machine."""
 
 import contextlib
+import functools
 import json
 import shutil
 import subprocess
@@ -192,3 +193,13 @@ class ShardsCase(ClusterCase):
     def add(member: Node, nodes: list[Node], *arguments: str) -> None:
         for node in nodes:
             node.start("--cluster-join", f"{member.host}:{member.link_port}", *arguments)
+
+
+@functools.cache
+def shared_shards(count: int) -> list[Node]:
+    """Returns a cluster without replicas that all cases of a script share. Each case must use its
+    own namespaces, and leave the nodes running."""
+    owner = ShardsCase()
+    unittest.addModuleCleanup(owner.doCleanups)
+    unittest.addModuleCleanup(shared_shards.cache_clear)
+    return owner.grow(count, 0)

@@ -39,7 +39,7 @@ class CablesTest(ClusterCase):
         wait_for(lambda: all(is_whole(node, 3) for node in self.nodes))
         self.assertEqual(len({node.call("GET", "k") for node in self.nodes}), 1)
 
-    def test_a_primary_that_is_cut_off_answers_nobody(self) -> None:
+    def test_partitioned_primary_serves_no_reads_or_writes(self) -> None:
         stays = self.first.connect_within()
         self.assertEqual(stays.call("SET", "k", "old"), b"OK")
         self.first.unplug()
@@ -61,7 +61,7 @@ class CablesTest(ClusterCase):
         self.assert_heals()
         client.close()
 
-    def test_a_replica_that_is_cut_off_admits_nobody_who_has_logged_out(self) -> None:
+    def test_partitioned_replica_does_not_return_a_destroyed_session(self) -> None:
         stays = self.others[0].connect_within()
         self.addCleanup(stays.close)
         stays.call("CONFIG", "SET", "replica-reads", "yes")

@@ -5,23 +5,23 @@ import itertools
 import typing
 import unittest
 
-from clusters import ShardsCase, nodes_of, shard_of
+from clusters import Node, ShardsCase, nodes_of, shard_of, shared_shards
 from holdings import named
 from on_disk import wait_for
 from resp import Connection, ReplyError, decode, encode
 from slow import slow
 
 RELAY = "return redis.call(unpack(ARGV))"
+NUMBERS = itertools.count()
+NAMESPACES = (f"ns{number}" for number in itertools.count())
 
 
-class LogoutsTest(ShardsCase):
-    def start(self, replicas: int = 0) -> None:
-        """Starts two shards. Their primaries are the first two nodes."""
-        nodes = self.grow(2 * (1 + replicas), replicas)
+class LogoutsCase(ShardsCase):
+    def use(self, nodes: list[Node]) -> None:
+        """Connects to a cluster of two shards. Their primaries come first in `self.nodes`."""
         shards = [nodes_of(nodes, shard) for shard in sorted({shard_of(node) for node in nodes})]
         self.nodes = [node for rank in zip(*shards) for node in rank]
         self.nodes[0].manage("rebalance", "--stop")
-        self.numbers = itertools.count()
         self.ranges = self.nodes[0].call("CLUSTER", "SLOTS")
         self.client = self.connect(self.nodes[0])
 
@@ -31,13 +31,23 @@ class LogoutsTest(ShardsCase):
         client.send(*line.split())
         return client
 
-    def test_two_shards(self) -> None:
-        self.start()
-        checks = [name for name in dir(self) if name.startswith("check_")]
-        for name, via in itertools.product(checks, (0, 1)):
-            with self.subTest(name, via=via):
-                self.client = self.connect(self.nodes[via])
-                getattr(self, name)(f"{name}-{via}")
+    def id_at(self, node: int) -> str:
+        """An unused id whose slot that node serves."""
+        while True:
+            name = f"application-made-id-{next(NUMBERS):06}"
+            slot = self.client.call("CLUSTER", "KEYSLOT", name)
+            if any(first <= slot <= last and primary[1] == self.nodes[node].client_port
+                   for first, last, primary, *_ in self.ranges):
+                return name
+
+    def pipeline(self, *lines: str) -> list[typing.Any]:
+        self.client.send_bytes(b"".join(encode(line.split()) for line in lines))
+        return [decode(self.client.read_raw()) for _ in lines]
+
+
+class ClusterChanges(LogoutsCase):
+    def start(self, replicas: int = 0) -> None:
+        self.use(self.grow(2 * (1 + replicas), replicas))
 
     @slow
     def test_session_list_pagination_misses_no_session_when_slots_move(self) -> None:
@@ -154,20 +164,16 @@ class LogoutsTest(ShardsCase):
         self.assertTrue(self.client.call("SESSION.GET", new))
         self.assertEqual(self.pipeline(f"SESSION.GET {old}", f"SESSION.GET {new}"), [None, None])
 
-    def id_at(self, node: int) -> str:
-        """An unused id whose slot that node serves."""
-        while True:
-            name = f"application-made-id-{next(self.numbers):06}"
-            slot = self.client.call("CLUSTER", "KEYSLOT", name)
-            if any(first <= slot <= last and primary[1] == self.nodes[node].client_port
-                   for first, last, primary, *_ in self.ranges):
-                return name
 
-    def pipeline(self, *lines: str) -> list[typing.Any]:
-        self.client.send_bytes(b"".join(encode(line.split()) for line in lines))
-        return [decode(self.client.read_raw()) for _ in lines]
+class TwoShards(LogoutsCase):
+    entry = 0  # the node that the client connects to
 
-    def check_pipelined_logouts_complete_after_the_client_disconnects(self, ns: str) -> None:
+    def setUp(self) -> None:
+        self.use(shared_shards(2))
+        self.client = self.connect(self.nodes[self.entry])
+
+    def test_pipelined_logouts_complete_after_the_client_disconnects(self):
+        ns = next(NAMESPACES)
         ids = [self.id_at(number % 2) for number in range(20)]
         self.pipeline(*(f"SESSION.PUT {ns} {each} {each}" for each in ids))
         leaving = self.connect(self.nodes[0])
@@ -175,7 +181,8 @@ class LogoutsTest(ShardsCase):
         leaving.close()
         wait_for(lambda: not any(self.pipeline(*(f"SESSION.GET {each}" for each in ids))))
 
-    def check_session_revoke_except_keeps_a_session_that_moves_to_another_shard(self, ns):
+    def test_session_revoke_except_keeps_a_session_that_moves_to_another_shard(self):
+        ns = next(NAMESPACES)
         old, new = self.id_at(0), self.id_at(1)
         for way in range(10):
             self.client.call("SESSION.PUT", ns, old, "ana")
@@ -188,7 +195,8 @@ class LogoutsTest(ShardsCase):
             self.assertEqual(self.client.call("SESSION.DESTROY", new), 1)
             old, new = self.id_at(0), self.id_at(1)
 
-    def check_session_scan_paginates_a_slot_with_thousands_of_sessions(self, ns: str) -> None:
+    def test_session_scan_paginates_a_slot_with_thousands_of_sessions(self):
+        ns = next(NAMESPACES)
         self.client.call("SESSION.PUT", ns, self.id_at(0), "{shop}0")
         self.client.call("SESSION.PUT", ns, self.id_at(1), "{shop}1")
         for first in range(2, 12_002, 1000):
@@ -199,7 +207,8 @@ class LogoutsTest(ShardsCase):
             users += [session[1] for session in page]
         self.assertEqual((len(users), len(set(users))), (12_002, 12_002))
 
-    def check_refused_login_evicts_nothing(self, ns: str) -> None:
+    def test_refused_login_evicts_nothing(self):
+        ns = next(NAMESPACES)
         user, device, visitor, taken = (self.id_at(node) for node in (0, 0, 0, 1))
         self.client.call("SESSION.POLICY", ns, "SET", "max", 1)
         for token, owner in ((device, user), (visitor, ""), (taken, "")):
@@ -210,7 +219,8 @@ class LogoutsTest(ShardsCase):
                              error)
             self.assertTrue(self.client.call("SESSION.GET", device))
 
-    def check_login_over_the_session_quota_evicts_nothing(self, ns: str) -> None:
+    def test_login_over_the_session_quota_evicts_nothing(self):
+        ns = next(NAMESPACES)
         device, visitor, other = (self.id_at(node) for node in (0, 0, 1))
         for token, owner in ((device, "ana"), (visitor, ""), (other, "ben")):
             self.client.call("SESSION.PUT", ns, token, owner)
@@ -220,7 +230,8 @@ class LogoutsTest(ShardsCase):
         self.assertTrue(self.client.call("SESSION.GET", device))
         self.assertEqual(len(named(self.client.call(*login, "ben"))[b"evicted"]), 1)
 
-    def check_login_over_the_memory_quota_evicts_nothing(self, ns: str) -> None:
+    def test_login_over_the_memory_quota_evicts_nothing(self):
+        ns = next(NAMESPACES)
         device, visitor = self.id_at(0), self.id_at(0)
         self.client.call("SESSION.POLICY", ns, "SET", "max", 1, "max-memory", 20_000)
         for token, owner in ((device, "ana"), (visitor, "")):
@@ -229,7 +240,8 @@ class LogoutsTest(ShardsCase):
         self.assertRegex(self.client.raw(*login, "x" * 15_000), b"^-QUOTA max-memory")
         self.assertEqual(len(named(self.client.call(*login, "x"))[b"evicted"]), 1)
 
-    def check_session_put_on_another_shard_rejects_a_login_time_before_a_revocation(self, ns):
+    def test_session_put_on_another_shard_rejects_a_login_time_before_a_revocation(self):
+        ns = next(NAMESPACES)
         user, stray = self.id_at(0), self.id_at(1)
         token = self.client.call("SESSION.CREATE", ns, user, "AUTHAT", 1_600_000_000_000)[1]
         self.client.call("SESSION.REVOKE", ns, user, "ALL", "EXCEPT", token)
@@ -238,7 +250,8 @@ class LogoutsTest(ShardsCase):
         self.assertRegex(self.client.raw(*put, 1_700_000_000_000), b"^-REVOKED")
         self.client.call(*put, (int(self.client.call("TIME")[0]) + 2) * 1000)
 
-    def check_pipelined_session_put_cannot_recreate_an_evicted_session(self, ns: str) -> None:
+    def test_pipelined_session_put_cannot_recreate_an_evicted_session(self):
+        ns = next(NAMESPACES)
         user, stray = self.id_at(1), self.id_at(0)
         self.client.call("SESSION.PUT", ns, stray, user)
         self.client.send_bytes(encode(["SESSION.CREATE", ns, user, "MAX", "1", "EVICT"])
@@ -246,7 +259,8 @@ class LogoutsTest(ShardsCase):
         self.client.read()
         self.assertRegex(self.client.read_raw(), b"^-NOSESSION")
 
-    def check_logout_with_an_id_from_before_reauthentication_counts_as_token_reuse(self, ns):
+    def test_logout_with_an_id_from_before_reauthentication_counts_as_token_reuse(self):
+        ns = next(NAMESPACES)
         self.client.call("SESSION.POLICY", ns, "SET", "on-reuse", "revoke")
         for last in (0, 1):
             old, between, new = self.id_at(0), self.id_at(1), self.id_at(last)
@@ -256,7 +270,8 @@ class LogoutsTest(ShardsCase):
             self.client.call("SESSION.DESTROY", old)
             wait_for(lambda: self.client.call("SESSION.GET", new) is None)
 
-    def check_session_excluded_from_a_revocation_can_still_rotate_across_shards(self, ns):
+    def test_session_excluded_from_a_revocation_can_still_rotate_across_shards(self):
+        ns = next(NAMESPACES)
         user, away, back = self.id_at(0), self.id_at(1), self.id_at(0)
         token = self.client.call("SESSION.CREATE", ns, user)[1]
         self.client.call("BLPOP", ns, "0.1")  # a transit shifts the login time by its duration
@@ -265,41 +280,47 @@ class LogoutsTest(ShardsCase):
         self.client.call("SESSION.ROTATE", away, "TO", back)
         self.assertTrue(self.client.call("SESSION.GET", back))
 
-    def check_pipeline_keeps_its_order_when_a_session_changes_shards(self, ns: str) -> None:
+    def test_pipeline_keeps_its_order_when_a_session_changes_shards(self):
+        ns = next(NAMESPACES)
         user, old, new = self.id_at(0), self.id_at(1), self.id_at(0)
         replies = self.pipeline(f"SESSION.PUT {ns} {old} {user}", f"SESSION.ROTATE {old} TO {new}",
                                 f"SESSION.INCR {new} cart 4", f"SESSION.DESTROY {old}",
                                 f"SESSION.GET {new}")
         self.assertEqual(replies[2:], [4, 1, None])
 
-    def check_pipelined_revoke_ends_a_session_just_created_on_another_shard(self, ns: str) -> None:
+    def test_pipelined_revoke_ends_a_session_just_created_on_another_shard(self):
+        ns = next(NAMESPACES)
         user, stray = self.id_at(0), self.id_at(1)
         replies = self.pipeline(f"SESSION.PUT {ns} {stray} {user}",
                                 f"SESSION.REVOKE {ns} {user} ALL", f"SESSION.GET {stray}")
         self.assertEqual(replies[1:], [1, None])
 
-    def check_pipelined_watch_guards_its_transaction(self, ns: str) -> None:
+    def test_pipelined_watch_guards_its_transaction(self):
+        ns = next(NAMESPACES)
         key, other = self.id_at(0), self.id_at(1)
         for between, outcome in ((f"GET {key}", [b"OK"]), (f"SET {key} 1", None)):
             replies = self.pipeline(f"GET {other}", f"WATCH {key}", between,
                                     "MULTI", f"SET {key} {ns}", "EXEC")
             self.assertEqual(replies[-1], outcome)
 
-    def check_pipelined_session_get_sees_an_eviction_by_another_shard(self, ns: str) -> None:
+    def test_pipelined_session_get_sees_an_eviction_by_another_shard(self):
+        ns = next(NAMESPACES)
         user, first, second = self.id_at(0), self.id_at(0), self.id_at(1)
         replies = self.pipeline(f"SESSION.POLICY {ns} SET max 1",
                                 f"SESSION.PUT {ns} {first} {user}",
                                 f"SESSION.PUT {ns} {second} {user}", f"SESSION.GET {first}")
         self.assertIsNone(replies[3])
 
-    def check_pipelined_friend_check_sees_changes_made_through_the_other_user(self, ns):
+    def test_pipelined_friend_check_sees_changes_made_through_the_other_user(self):
+        ns = next(NAMESPACES)
         home, other = self.id_at(0), self.id_at(1)
         check = f"FRIEND.CHECK {ns} {other} {home}"
         self.assertEqual(self.pipeline(f"FRIEND.ADD {ns} {home} {other}", check,
                                        f"FRIEND.CLEAR {ns} {other}", check),
                          [b"friends", [b"friends"], 0, [b"none"]])
 
-    def check_scripts_cannot_list_or_revoke_sessions_that_span_shards(self, ns: str) -> None:
+    def test_scripts_cannot_list_or_revoke_sessions_that_span_shards(self):
+        ns = next(NAMESPACES)
         user = self.id_at(0)
         self.client.call("SESSION.CREATE", ns, user)
         self.client.call("SESSION.PUT", ns, self.id_at(1), user)
@@ -308,15 +329,18 @@ class LogoutsTest(ShardsCase):
                 self.client.call("EVAL", RELAY, 1, user, f"SESSION.{verb}", ns, user, *rest)
         self.assertEqual(self.client.call("SESSION.REVOKE", ns, user, "ALL"), 2)
 
-    def check_split_transaction_cannot_create_and_revoke_a_session_on_different_shards(self, ns):
+    def test_split_transaction_cannot_create_and_revoke_a_session_on_different_shards(self):
+        ns = next(NAMESPACES)
         user, stray = self.id_at(0), self.id_at(1)
         self.client.call("CLUSTER", "SET", "MULTI", "SPLIT")
+        self.addCleanup(self.client.call, "CLUSTER", "SET", "MULTI", "REFUSE")
         replies = self.pipeline("MULTI", f"SESSION.PUT {ns} {stray} {user}",
                                 f"SESSION.REVOKE {ns} {user} ALL", "EXEC", f"SESSION.GET {stray}")
         self.assertIn("CROSSSLOT", str(replies[3]))
         self.assertIsNone(replies[4])
 
-    def check_session_revoke_finds_a_session_that_exec_or_eval_created_on_another_shard(self, ns):
+    def test_session_revoke_finds_a_session_that_exec_or_eval_created_on_another_shard(self):
+        ns = next(NAMESPACES)
         user, first, second = self.id_at(0), self.id_at(1), self.id_at(1)
         self.assertEqual(self.pipeline("MULTI", f"SESSION.PUT {ns} {first} {user}", "EXEC",
                                        f"SESSION.REVOKE {ns} {user} ALL")[3], 1)
@@ -325,13 +349,15 @@ class LogoutsTest(ShardsCase):
             f"EVALSHA {sha} 1 {second} SESSION.PUT {ns}-lua {second} {user}",
             f"SESSION.REVOKE {ns}-lua {user} ALL")[1], 1)
 
-    def check_session_put_in_a_transaction_cannot_bypass_the_session_limit(self, ns: str) -> None:
+    def test_session_put_in_a_transaction_cannot_bypass_the_session_limit(self):
+        ns = next(NAMESPACES)
         user, stray = self.id_at(0), self.id_at(1)
         replies = self.pipeline(f"SESSION.POLICY {ns} SET max 1", f"SESSION.CREATE {ns} {user}",
                                 "MULTI", f"SESSION.PUT {ns} {stray} {user}", "EXEC")
         self.assertIn("CROSSSLOT", str(replies[4]))
 
-    def check_cross_shard_logout_by_old_id_works_in_transactions_but_not_in_scripts(self, ns):
+    def test_cross_shard_logout_by_old_id_works_in_transactions_but_not_in_scripts(self):
+        ns = next(NAMESPACES)
         old, new = self.id_at(0), self.id_at(1)
         self.pipeline(f"SESSION.PUT {ns} {old} ana", f"SESSION.ROTATE {old} TO {new}")
         with self.assertRaisesRegex(ReplyError, "CROSSSLOT"):
@@ -340,7 +366,8 @@ class LogoutsTest(ShardsCase):
                                 f"SESSION.GET {new}")
         self.assertEqual(replies[3:], [[1, b"PONG"], None])
 
-    def check_token_reuse_revokes_a_session_that_has_changed_shards_twice(self, ns: str) -> None:
+    def test_token_reuse_revokes_a_session_that_has_changed_shards_twice(self):
+        ns = next(NAMESPACES)
         self.client.call("SESSION.POLICY", ns, "SET", "on-reuse", "revoke")
         for form in ("GET {}", "TOUCH {}", "ROTATE {}", "DESTROY {}", f"PUT {ns} {{}} ana"):
             old, between, new = self.id_at(0), self.id_at(1), self.id_at(0)
@@ -351,21 +378,24 @@ class LogoutsTest(ShardsCase):
             self.assertNotIn("UNCERTAIN", str(replies[0]))
             self.assertIsNone(replies[1], form)
 
-    def check_memory_estimate_of_a_transaction_does_not_move_a_session(self, ns: str) -> None:
+    def test_memory_estimate_of_a_transaction_does_not_move_a_session(self):
+        ns = next(NAMESPACES)
         old, new = self.id_at(0), self.id_at(1)
         self.nodes[0].call("CONFIG", "SET", "maxmemory", "1000gb")
+        self.addCleanup(self.nodes[0].call, "CONFIG", "SET", "maxmemory", 0)
         replies = self.pipeline(f"SESSION.PUT {ns} {old} ana", "MULTI",
                                 f"SESSION.ROTATE {old} TO {new}", "EXEC", f"SESSION.INCR {old} n 1")
         self.assertIn("CROSSSLOT", str(replies[3]))
         self.assertEqual(replies[4], 1)
 
-    def check_session_that_keeps_changing_shards_is_listed_once_and_can_be_revoked(self, ns):
+    def test_session_that_keeps_changing_shards_is_listed_once_and_can_be_revoked(self):
+        ns = next(NAMESPACES)
         tags = [self.id_at(0), self.id_at(1)]
 
         def renew(old: str) -> None:
             device = self.connect(self.nodes[0])
             for hop in itertools.count():
-                new = f"{{{tags[hop % 2]}}}{next(self.numbers)}"
+                new = f"{{{tags[hop % 2]}}}{next(NUMBERS)}"
                 reply = device.raw("SESSION.ROTATE", old, "TO", new)
                 if not reply.startswith(b"-"):
                     old = new
@@ -385,6 +415,10 @@ class LogoutsTest(ShardsCase):
             self.assertEqual(self.pipeline(form.format(ns, handle)), [reply])
             self.assertEqual(self.client.call("SESSION.LIST", ns, "ana")[1], [])
             renewing.result()
+
+
+class TwoShardsViaSecondNode(TwoShards):
+    entry = 1
 
 
 if __name__ == "__main__":

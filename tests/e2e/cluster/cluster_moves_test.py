@@ -436,7 +436,7 @@ class MovesTest(MovesCase):
         holdings.check(self.connect(self.nodes[0]))
 
     @slow
-    def test_the_source_s_primary_dies(self) -> None:
+    def test_slot_migration_survives_a_crash_of_the_source_primary(self) -> None:
         self.survive_crash(self.source, 1)
 
     @slow
@@ -448,7 +448,7 @@ class MovesTest(MovesCase):
         self.survive_crash(self.source, 2)
 
     @slow
-    def test_all_nodes_of_the_target_die(self) -> None:
+    def test_slot_migration_survives_a_crash_of_all_target_nodes(self) -> None:
         self.survive_crash(self.target, 2)
 
 

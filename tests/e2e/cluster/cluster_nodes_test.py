@@ -109,7 +109,7 @@ class ClusterTest(ClusterCase):
                 self.assertTrue(error.startswith(("UNCERTAIN", "CLUSTERDOWN")), error)
 
     @slow
-    def test_no_failover_brings_an_ended_session_back(self) -> None:
+    def test_failover_never_brings_back_a_destroyed_session(self) -> None:
         nodes = self.form()
         ended = []
         for _ in range(4):
@@ -129,7 +129,7 @@ class ClusterTest(ClusterCase):
             primary.start()
             wait_for(lambda: is_whole(other, 3))
 
-    def test_a_planned_failover_costs_no_error(self) -> None:
+    def test_planned_failover_causes_no_client_errors(self) -> None:
         nodes = self.form()
         nodes[0].keep_primaries()
         writers = [Writer(node, f"w{number}") for number, node in enumerate(nodes)]
@@ -233,7 +233,7 @@ class ClusterTest(ClusterCase):
         self.assertEqual(witness.call("GET", "k"), b"v")
         self.assertEqual(other.call("DBSIZE"), 1)
 
-    def test_one_node_recovers_the_data_of_a_lost_cluster(self) -> None:
+    def test_cluster_recover_rebuilds_a_cluster_from_one_surviving_node(self) -> None:
         nodes = self.form()
         self.assertEqual(nodes[0].call("SET", "k", "v"), b"OK")
         wait_for(lambda: len({each["newest"] for each in nodes[0].status()["nodes"]}) == 1)

@@ -49,7 +49,7 @@ class ReplicaReads(ShardsCase):
         self.assert_reads_extend(aware, token)
         self.assert_reads_extend(self.connect(self.primary), token)
 
-    def test_each_read_sees_the_change_before_it(self) -> None:
+    def test_replica_reads_see_every_acknowledged_session_change(self) -> None:
         self.login()
         one, other = map(self.connect, self.replicas)
         for user in range(200):

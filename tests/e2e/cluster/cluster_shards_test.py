@@ -329,7 +329,7 @@ class ShardsTest(ShardsCase):
         self.assertEqual(first.call("DBSIZE"), 50000)
 
     @slow
-    def test_both_nodes_of_a_shard_die_and_return(self) -> None:
+    def test_shard_recovers_after_both_of_its_nodes_crash(self) -> None:
         nodes = self.grow(4, 1)
         wait_for(lambda: is_whole(nodes[0], 4))
         votes = [each["shard"] for each in nodes[0].status()["nodes"] if each["voter"]]

@@ -8,13 +8,14 @@ import typing
 import unittest
 
 import servers
-from clusters import ShardsCase, is_level, shard_of
+from clusters import ShardsCase, is_level, shard_of, shared_shards
 from holdings import named
 from on_disk import InFolder, wait_for
 from resp import Connection, encode, send_all
 from slow import slow
 
 IDS = (f"application-made-id-{number:06}" for number in itertools.count())
+NAMESPACES = (f"ns{number}" for number in itertools.count())
 
 
 def logins(client: Connection, ns: str, user: str) -> typing.Iterator[bytes]:
@@ -37,21 +38,20 @@ def pages(client: Connection, *command: str | int) -> typing.Iterator[typing.Any
         yield page
 
 
-class Checks(unittest.TestCase):
-    def run_checks(self, client: Connection, suffix: str = "") -> None:
-        for name in [name for name in dir(self) if name.startswith("check_")]:
-            with self.subTest(name + suffix):
-                getattr(self, name)(client, name[6:20] + suffix)
+def assert_blocked(case: unittest.TestCase, client: Connection, ns: str, user: str) -> None:
+    case.assertEqual({reply[:8] for reply in logins(client, ns, user)}, {b"-BLOCKED"})
+    case.assertEqual(client.call("SESSION.LIST", ns, user)[1], [])
 
-    def assert_blocked(self, client: Connection, ns: str, user: str) -> None:
-        self.assertEqual({reply[:8] for reply in logins(client, ns, user)}, {b"-BLOCKED"})
-        self.assertEqual(client.call("SESSION.LIST", ns, user)[1], [])
 
-    def check_session_block_ends_all_sessions_and_refuses_new_logins(self, client, ns):
+class Cases:
+    """The cases that run both on one server and on three shards."""
+
+    def test_session_block_ends_all_sessions_and_refuses_new_logins(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
         client.call("SESSION.POLICY", ns, "SET", "history", "1d")
         count = sum(reply.startswith(b"*") for reply in logins(client, ns, "ana"))
         self.assertEqual((count, client.call("SESSION.BLOCK", ns, "ana")), (42, 42))
-        self.assert_blocked(client, ns, "ana")
+        assert_blocked(self, client, ns, "ana")
         for _ in range(6):
             self.assertRegex(client.raw("SESSION.PUT", ns, next(IDS), "ana", "AUTHAT", 1),
                              b"^-BLOCKED")
@@ -64,7 +64,8 @@ class Checks(unittest.TestCase):
         self.assertEqual({reply[:1] for reply in logins(client, ns, "ana")}, {b"*"})
         self.assertRegex(client.raw("SESSION.CREATE", ns, "ana", "AUTHAT", 1), b"^-REVOKED")
 
-    def check_user_blocks_are_listed_and_expire(self, client: Connection, ns: str) -> None:
+    def test_user_blocks_are_listed_and_expire(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
         users = {f"user{number}".encode() for number in range(30)}
         for user in users:
             client.call("SESSION.BLOCK", ns, user, "REASON", "spam", "FOR", 600)
@@ -78,7 +79,8 @@ class Checks(unittest.TestCase):
             self.assertEqual(named(client.call("SESSION.BLOCKED", ns, "USER", each[b"user"])), each)
             self.assertAlmostEqual(each[b"until"] - each[b"since"], 600_000, delta=100)
 
-    def check_user_delete_keeps_a_block_but_erases_its_reason(self, client, ns):
+    def test_user_delete_keeps_a_block_but_erases_its_reason(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
         client.call("USER.CREATE", ns, "ana", "FIELDS", 1, "email", "ana@example.org")
         client.call("SESSION.BLOCK", ns, "ana", "REASON", "chargebacks", "FOR", 600)
         before = named(client.call("SESSION.BLOCKED", ns, "USER", "ana"))
@@ -87,7 +89,8 @@ class Checks(unittest.TestCase):
         self.assertEqual(named(client.call("SESSION.BLOCKED", ns, "USER", "ana")),
                          {**before, b"reason": b""})
 
-    def check_session_scan_and_revokematch_select_sessions_by_their_filters(self, client, ns):
+    def test_session_scan_and_revokematch_select_sessions_by_their_filters(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
         for number in range(200):
             user = "" if number % 4 == 0 else f"user{number % 7}"
             client.call("SESSION.PUT", ns, next(IDS), user, "META", 3, "ip", f"10.0.0.{number}",
@@ -104,7 +107,9 @@ class Checks(unittest.TestCase):
         self.assertRegex(client.raw("SESSION.REVOKEMATCH", ns, "META", 0), b"^-ERR .* is required")
         self.assertRegex(client.raw("SESSION.REVOKEMATCH", ns, "IP", "10.0.0"), b"^-ERR IP must")
 
-    def check_session_history_reports_when_it_was_truncated(self, client, ns):
+    def test_session_history_reports_when_it_was_truncated(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
+
         def after(logouts: int, limit: int) -> tuple[int, int]:
             client.call("SESSION.POLICY", ns, "SET", "history", "1d", "history-max", limit)
             for each in itertools.islice(IDS, logouts):
@@ -121,9 +126,9 @@ class Checks(unittest.TestCase):
         self.assertEqual(after(0, 100), (0, 0))
 
 
-class OneServer(InFolder, Checks):
-    def test_checks(self) -> None:
-        self.run_checks(self.start())
+class OneServer(InFolder, Cases):
+    def new_client(self) -> Connection:
+        return self.start()
 
     def test_application_accounts_cannot_block_or_unblock_users(self) -> None:
         client = self.start()
@@ -146,7 +151,7 @@ class OneServer(InFolder, Checks):
         client.call("SESSION.BLOCK", "web", "bob")
         client = self.restart()
         for user in ("ana", "bob"):
-            self.assert_blocked(client, "web", user)
+            assert_blocked(self, client, "web", user)
 
     def test_user_block_expiry_publishes_no_keyspace_event(self) -> None:
         client = self.start("--notify-keyspace-events", "KEA")
@@ -155,17 +160,24 @@ class OneServer(InFolder, Checks):
         self.assertEqual([client.read() for _ in range(4)][-1][2], b"__keyspace@0__:key")
 
 
-class Shards(ShardsCase, Checks):
-    @slow
-    def test_checks(self) -> None:
-        for number, node in enumerate(self.grow(3, 0)[:2]):
-            self.run_checks(self.connect(node), str(number))
+@slow
+class ThreeShards(ShardsCase, Cases):
+    entry = 0  # the node that the client connects to
 
+    def new_client(self) -> Connection:
+        return self.connect(shared_shards(3)[self.entry])
+
+
+class ThreeShardsViaSecondNode(ThreeShards):
+    entry = 1
+
+
+class ClusterChanges(ShardsCase):
     @slow
     def test_user_blocks_and_session_history_survive_resharding_and_a_restore(self) -> None:
         def check(client: Connection) -> None:
             for user in users:
-                self.assert_blocked(client, "web", user)
+                assert_blocked(self, client, "web", user)
                 reply = named(client.call("SESSION.ENDED", "web", user, "WITHCUT"))
                 self.assertEqual((len(reply[b"sessions"]), reply[b"cut"]), (25, 1))
                 block = named(client.call("SESSION.BLOCKED", "web", "USER", user))

@@ -5,7 +5,7 @@ import itertools
 import pathlib
 import unittest
 
-from clusters import Node, ShardsCase, is_level, primary_of, shard_of
+from clusters import Node, ShardsCase, is_level, primary_of, shard_of, shared_shards
 from device_keys import DeviceKey, base64url
 from holdings import named
 from on_disk import InFolder, wait_for
@@ -16,6 +16,7 @@ from slow import slow
 
 KEY, THIEF = DeviceKey(), DeviceKey()
 IDS = (f"application-made-id-{number:06}" for number in itertools.count())
+NAMESPACES = (f"ns{number}" for number in itertools.count())
 
 
 class Browser:
@@ -60,13 +61,11 @@ def listed(client: Connection, ns: str, user: str = "ana") -> dict:
     return named(client.call("SESSION.LIST", ns, user)[1][0])
 
 
-class Checks(unittest.TestCase):
-    def run_checks(self, client: Connection, suffix: str = "") -> None:
-        for number, name in enumerate(name for name in dir(self) if name.startswith("check_")):
-            with self.subTest(name + suffix):
-                getattr(self, name)(client, f"ns{number}{suffix}")
+class Cases:
+    """The cases that run both on one server and on three shards."""
 
-    def check_device_binding_registers_and_refreshes_with_es256_and_rs256(self, client, ns):
+    def test_device_binding_registers_and_refreshes_with_es256_and_rs256(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
         for key in (KEY, DeviceKey("RS256")):
             browser = Browser(client, ns)
             self.assertTrue(browser.admits(b""))
@@ -76,7 +75,8 @@ class Checks(unittest.TestCase):
                 self.assertTrue(browser.refresh(key).is_enforced() and browser.admits(first))
             self.assertFalse(browser.admits(Browser(client, ns).bind().cookie))
 
-    def check_device_binding_rejects_replayed_and_forged_proofs(self, client, ns):
+    def test_device_binding_rejects_replayed_and_forged_proofs(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
         browser = Browser(client, ns)
         self.assertRegex(browser.raw(THIEF.register("guessed")), rb"^\$-1")
         browser.prove(registration := KEY.register(browser.challenge))
@@ -91,7 +91,8 @@ class Checks(unittest.TestCase):
         self.assertIsNone(client.call("SESSION.PROVE", "other", browser.id))
         self.assertTrue(browser.is_enforced())
 
-    def check_device_binding_survives_rotation_and_ends_at_logout(self, client, ns):
+    def test_device_binding_survives_rotation_and_ends_at_logout(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
         client.call("SESSION.POLICY", ns, "SET", "history", "1d", "max-bytes", 40)
         browser = Browser(client, ns, token=next(IDS)).bind()
         for options in ((), ("REAUTH",), ("USER", "ana"), *(("TO", next(IDS)) for _ in range(5))):
@@ -115,7 +116,8 @@ class Checks(unittest.TestCase):
         ended = named(client.call("SESSION.ENDED", ns, "ana")[0])
         self.assertEqual((ended[b"bound"], ended[b"meta"]), (1, [b"a", b"d"]))
 
-    def check_recent_addresses_are_listed_and_can_be_used_to_revoke_sessions(self, client, ns):
+    def test_recent_addresses_are_listed_and_can_be_used_to_revoke_sessions(self) -> None:
+        client, ns = self.new_client(), next(NAMESPACES)
         client.call("SESSION.POLICY", ns, "SET", "history", "1d")
         token = client.call("SESSION.CREATE", ns, "ana", "META", 1, "ip", "10.0.0.1")[1]
         self.assertNotIn(b"addresses", listed(client, ns))
@@ -134,9 +136,9 @@ class Checks(unittest.TestCase):
                          session[b"addresses"])
 
 
-class OneServer(InFolder, Checks):
-    def test_checks(self) -> None:
-        self.run_checks(self.start())
+class OneServer(InFolder, Cases):
+    def new_client(self) -> Connection:
+        return self.start()
 
     def test_session_prove_explains_an_invalid_proof_and_binds_nothing(self) -> None:
         browser = Browser(self.start(), "web")
@@ -251,12 +253,19 @@ class OneServer(InFolder, Checks):
         self.assertRegex(client.raw("SESSION.BIND", foreign.token), b"^-NOSESSION")
 
 
-class Clusters(ShardsCase, Checks):
-    @slow
-    def test_checks(self) -> None:
-        for number, node in enumerate(self.grow(3, 0)[:2]):
-            self.run_checks(self.connect(node), f"-{number}")
+@slow
+class ThreeShards(ShardsCase, Cases):
+    entry = 0  # the node that the client connects to
 
+    def new_client(self) -> Connection:
+        return self.connect(shared_shards(3)[self.entry])
+
+
+class ThreeShardsViaSecondNode(ThreeShards):
+    entry = 1
+
+
+class ClusterChanges(ShardsCase):
     @slow
     def test_device_binding_is_enforced_by_replicas_and_survives_a_failover(self) -> None:
         nodes = self.form(3, "--replica-reads", "yes")

@@ -7,7 +7,7 @@ import typing
 import unittest
 
 import servers
-from clusters import Node, ShardsCase, is_level, nodes_of, shard_of
+from clusters import Node, ShardsCase, is_level, nodes_of, shard_of, shared_shards
 from holdings import named
 from on_disk import info, wait_for
 from resp import Connection, ReplyError
@@ -25,7 +25,7 @@ def now_ms() -> int:
     return int(time.time() * 1000)
 
 
-class Cases(unittest.TestCase):
+class SessionsCase(unittest.TestCase):
     client: Connection
 
     def call(self, name: typing.Any, *words: typing.Any) -> typing.Any:
@@ -43,13 +43,11 @@ class Cases(unittest.TestCase):
     def reasons(self, ns: str, user: str) -> list[bytes]:
         return [named(record)[b"reason"] for record in self.call("ENDED", ns, user)]
 
-    def run_checks(self) -> None:
-        for name in sorted(vars(Cases)):
-            if name.startswith("check_"):
-                with self.subTest(name):
-                    getattr(self, name)()
 
-    def check_session_save_and_load_accept_short_ids(self) -> None:
+class Cases:
+    """The cases that run both on one server and on three shards. Each has its own namespace."""
+
+    def test_session_save_and_load_accept_short_ids(self) -> None:
         for short_id in ROUNDS:
             handle = self.call("SAVE", "wiki", short_id, "USER", "ana", "FIELDS", 1, "cart", 3)[1]
             self.call("SAVE", "wiki", short_id, "IFHANDLE", handle, "FIELDS", 1, "cart", "hat")
@@ -58,7 +56,7 @@ class Cases(unittest.TestCase):
             self.assertEqual(self.call("DESTROY", short_id, "NS", "wiki"), 1)
             self.assertIsNone(self.call("SAVE", "wiki", short_id, "IFHANDLE", handle))
 
-    def check_session_rotate_logs_in_and_updates_fields_atomically(self) -> None:
+    def test_session_rotate_logs_in_and_updates_fields_atomically(self) -> None:
         self.call("POLICY", "login", "SET", "strict-login", "yes", "preset", "aal1")
         for i in range(16):
             old = self.put("login", "", "FIELDS", 2, "cart", 3, "next", "/")
@@ -77,7 +75,7 @@ class Cases(unittest.TestCase):
             self.assertIsNone(self.call("GET", old))
             self.assertEqual(self.call("DESTROY", old), 0, "the id is from before the login")
 
-    def check_a_renewed_id_is_one_device(self) -> None:
+    def test_repeated_rotation_keeps_a_single_session_with_the_same_handle(self) -> None:
         began = now_ms()
         token = self.put("renew", "ana")
         first = named(self.call("GET", token))
@@ -96,7 +94,7 @@ class Cases(unittest.TestCase):
         self.refused("NOSESSION", "ROTATE", token, "TO", new_id())
         self.refused("NOSESSION", "ROTATE", old, "TO", token)
 
-    def check_session_rotate_rejects_a_target_id_that_was_already_used(self) -> None:
+    def test_session_rotate_rejects_a_target_id_that_was_already_used(self) -> None:
         token = self.put("known", "ana")
         self.refused("ERR TO has 5 characters", "ROTATE", token, "TO", "short")
         for _ in ROUNDS:
@@ -108,7 +106,7 @@ class Cases(unittest.TestCase):
             self.assertEqual(self.call("GET", live, "BRIEF"), [b"bob", 1])
         self.assertEqual(self.call("GET", token, "BRIEF"), [b"ana", 1])
 
-    def check_logout_with_an_old_id_ends_the_rotated_session(self) -> None:
+    def test_logout_with_an_old_id_ends_the_rotated_session(self) -> None:
         for _ in ROUNDS:
             ids = [self.put("slow", "ana"), new_id(), new_id(), new_id()]
             for old, new in itertools.pairwise(ids):
@@ -122,7 +120,7 @@ class Cases(unittest.TestCase):
             self.assertEqual(self.call("DESTROY", planted), 0)
             self.assertIsNotNone(self.call("GET", token))
 
-    def check_logout_keeps_the_session_fields_and_rejects_late_writes(self) -> None:
+    def test_logout_keeps_the_session_fields_and_rejects_late_writes(self) -> None:
         old = self.call("CREATE", "out", "ana", "FIELDS", 1, "role", "cook")[1]
         token = self.call("ROTATE", old, "GRACE", 60_000)[1]
         self.assertEqual(self.call("SET", token, "LOGOUT", "DEL", 1, "role", "FIELDS", 1, "flash",
@@ -141,14 +139,14 @@ class Cases(unittest.TestCase):
         token = self.call("ROTATE", token, "USER", "bob", "IFVER", 2)[1]
         self.assertEqual(self.call("SET", token, "FIELDS", 1, "role", "guest"), 6)
 
-    def check_absolute_timeout_is_measured_from_the_login(self) -> None:
+    def test_absolute_timeout_is_measured_from_the_login(self) -> None:
         token = self.put("abs", "ana", "ABS", 100)
         self.assertEqual(self.call("SET", token, "IDLE", 500, "ABS", 1000), 1)
         session = named(self.call("GET", token))
         self.assertEqual(session[b"abs"] - session[b"created"], 1000_000)
         self.assertEqual(session[b"deadline"] - session[b"seen"], 500_000)
 
-    def check_session_revokeall_rejects_logins_authenticated_before_it(self) -> None:
+    def test_session_revokeall_rejects_logins_authenticated_before_it(self) -> None:
         checked_at = now_ms() - 1000
         self.assertEqual(self.call("REVOKEALL", "all"), 0)
         for i in ROUNDS:
@@ -157,7 +155,7 @@ class Cases(unittest.TestCase):
             self.refused("REVOKED", "ROTATE", self.put("all", ""), "USER", i, "AUTHAT", checked_at)
         self.call("CREATE", "all", "ana", "AUTHAT", now_ms() + 1000)
 
-    def check_session_history_records_why_each_session_ended(self) -> None:
+    def test_session_history_records_why_each_session_ended(self) -> None:
         self.call("POLICY", "why", "SET", "history", "1h", "on-reuse", "revoke")
 
         def login(*options: typing.Any) -> bytes:
@@ -187,7 +185,7 @@ class Cases(unittest.TestCase):
         self.call("POLICY", "why", "SET", "history", 0)
         self.assertEqual(self.reasons("why", "ana"), [])
 
-    def check_session_history_is_limited_per_user_and_deleted_with_the_user(self) -> None:
+    def test_session_history_is_limited_per_user_and_deleted_with_the_user(self) -> None:
         self.call("POLICY", "short", "SET", "history", "1h")
         tokens = [self.put("short", "7") for _ in range(150)]
         self.call("DESTROY", *tokens[:30])
@@ -197,7 +195,18 @@ class Cases(unittest.TestCase):
         self.assertEqual({self.call("WHY", token) for token in tokens}, {None})
 
 
-class OneServer(Cases):
+class OneServer(SessionsCase, Cases):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.server = cls.enterClassContext(servers.cloakroom())
+
+    def setUp(self) -> None:
+        self.client = self.server.connect()
+        self.addCleanup(self.client.close)
+        wait_for(lambda: info(self.client, "loading") == "0")
+
+
+class FreshServer(SessionsCase):
     def start(self, *arguments: typing.Any, **options: typing.Any) -> servers.Server:
         server = servers.cloakroom(*arguments, **options)
         self.addCleanup(server.stop)
@@ -205,10 +214,6 @@ class OneServer(Cases):
         self.addCleanup(self.client.close)
         wait_for(lambda: info(self.client, "loading") == "0")
         return server
-
-    def test_the_cases(self) -> None:
-        self.start()
-        self.run_checks()
 
     def test_slowlog_hides_session_ids_chosen_by_the_client(self) -> None:
         self.start("--slowlog-log-slower-than", 0)
@@ -268,27 +273,29 @@ class OneServer(Cases):
         self.assertEqual(self.call("DESTROY", old), 1)
 
 
-class ThreeShards(Cases, ShardsCase):
+class ThreeShards(SessionsCase, ShardsCase, Cases):
+    def setUp(self) -> None:
+        self.node = shared_shards(3)[0]
+        self.client = self.connect(self.node)
+
     def is_scattered(self, ns: str) -> bool:
         return named(self.call("STATS", ns))[b"scattered"] == 1
 
     def test_scattered_flag_is_set_only_while_user_sessions_span_shards(self) -> None:
-        nodes = self.grow(3, 0)
-        self.client = self.connect(nodes[0])
-        self.run_checks()
-
         self.call("POLICY", "far", "SET", "history", "1h")
         self.call("CREATE", "far", "ana")
         self.assertFalse(self.is_scattered("far"))
         tokens = [self.put("far", "ana") for _ in ROUNDS]
         wait_for(lambda: self.is_scattered("far"))
-        self.assertIn("scattered: far ", nodes[0].manage("status"))
+        self.assertIn("scattered: far ", self.node.manage("status"))
         self.call("DESTROY", *tokens)
-        wait_for(lambda: "far" not in nodes[0].status()["scattered"])
+        wait_for(lambda: "far" not in self.node.status()["scattered"])
         self.assertEqual(self.reasons("far", "ana"), [b"logout"] * len(tokens))
         self.put("far", "ana")
         self.assertEqual(len(self.call("LIST", "far", "ana")[1]), 2)
 
+
+class SlotMigration(SessionsCase, ShardsCase):
     @slow
     def test_slot_migration_keeps_history_revocations_and_rotated_ids(self) -> None:
         nodes = self.grow(2, 1)

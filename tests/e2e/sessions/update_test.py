@@ -7,7 +7,7 @@ import select
 import unittest
 
 import servers
-from clusters import ShardsCase
+from clusters import shared_shards
 from holdings import named
 from moving_slots import MovesCase
 from on_disk import InFolder
@@ -168,10 +168,7 @@ class Logs(Sessions, InFolder):
 class ThreeShards(Cases, unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        owner = ShardsCase()
-        cls.addClassCleanup(owner.doCleanups)
-        cls.server = owner.grow(3, 0)[0]
-        cls.server.keep_primaries()
+        cls.server = shared_shards(3)[0]
 
 
 @slow

@@ -66,7 +66,7 @@ class ClockTest(ReplicaCase):
         left = client.call("PTTL", "login")
         self.assertTrue(1_700_000 < left <= 1_800_000, left)
 
-    def test_setting_the_clock_logs_nobody_out(self) -> None:
+    def test_wall_clock_changes_do_not_expire_sessions(self) -> None:
         server, client = self.start_with_clock("--timeout", "300")
         idle = server.connect()
         self.addCleanup(idle.close)

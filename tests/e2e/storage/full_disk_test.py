@@ -116,7 +116,7 @@ class FullDiskTest(InFolder):
         except ReplyError:
             return False
 
-    def test_a_full_disk_refuses_writes_and_takes_them_again(self):
+    def test_writes_fail_on_a_full_disk_and_resume_when_space_is_available(self):
         with self.small_disk() as mount:
             client = self.start("--save", "", "--auto-aof-rewrite-percentage", "0", folder=mount)
             client.call("SET", "before", "1")
