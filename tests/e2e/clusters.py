@@ -77,7 +77,7 @@ class Node:
                  and self.info("session_reads_local") != before)
 
     def keep_primaries(self) -> None:
-        """From now on, a primary that the machine pauses is not replaced."""
+        """Raises the failover timeout, so that a briefly paused primary is not replaced."""
         self.call("CLUSTER", "SET", "FAILOVER-TIMEOUT", 60_000)
 
     def info(self, name: str) -> str:
@@ -124,6 +124,15 @@ def primary_of(nodes: list[Node]) -> Node:
 
 
 class ClusterCase(unittest.TestCase):
+    # By default a cluster keeps its primaries, so that a busy machine causes no failover. Set this
+    # before forming the cluster if a primary fails, or if the test shows that none is replaced.
+    needs_failover = False
+
+    def create_cluster(self, first: Node) -> None:
+        first.call("CLUSTER", "CREATE")
+        if not self.needs_failover:
+            first.keep_primaries()
+
     def form(self, count: int = 3, *arguments: str) -> list[Node]:
         """A cluster of that many nodes, whose copies are all in step."""
         nodes = [Node() for _ in range(count)]
@@ -136,7 +145,7 @@ class ClusterCase(unittest.TestCase):
         """Starts the nodes, and makes them a cluster whose copies are all in step."""
         first = nodes[0]
         first.start(*arguments)
-        first.call("CLUSTER", "CREATE")
+        self.create_cluster(first)
         for node in nodes[1:]:
             node.start("--cluster-join", f"{first.host}:{first.link_port}", *arguments)
         wait_for(lambda: are_whole(nodes))
@@ -179,7 +188,7 @@ class ShardsCase(ClusterCase):
         for node in nodes:
             self.addCleanup(self.end, node)
         nodes[0].start("--cluster-replicas", str(replicas))
-        nodes[0].call("CLUSTER", "CREATE")
+        self.create_cluster(nodes[0])
         self.add(nodes[0], nodes[1:])
         wait_for(lambda: all(is_level(node, count // (replicas + 1)) for node in nodes))
         return nodes

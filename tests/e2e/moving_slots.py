@@ -18,6 +18,7 @@ class MovesCase(ShardsCase):
     @classmethod
     def setUpClass(cls) -> None:
         owner = ShardsCase()
+        owner.needs_failover = True  # some cases kill primaries
         cls.addClassCleanup(owner.doCleanups)
         cls.nodes = owner.grow(4, 1)
 

@@ -58,13 +58,12 @@ class SameRightsTest(ShardsCase):
             self.addCleanup(self.end, node)
         first = self.nodes[0]
         first.start()
-        first.call("CLUSTER", "CREATE")
+        self.create_cluster(first)
         self.add(first, self.nodes[1:3])
         self.nodes[3].start("--cluster-join", f"{first.host}:{first.link_port}",
                             "--user", "default", "on", "nopass", *NARROW)
         wait_for(lambda: is_level(first, 2))
         self.admin = self.connect(first)
-        self.admin.call("CLUSTER", "SET", "FAILOVER-TIMEOUT", 60_000)  # a pause is no failure
         self.admin.call("ACL", "SETUSER", "admin", "on", ">pw", "~*", "&*", "+@all")
         self.admin.call("ACL", "SETUSER", "narrow", "on", ">pw", *NARROW)
         for node in self.nodes:

@@ -77,6 +77,7 @@ class ClusterAccountsTest(ShardsCase):
         wait_for(lambda: clients[1].call("ACL", "USERS") == [b"ana", b"default"])
 
     def test_cluster_accounts_survive_node_restarts(self) -> None:
+        self.needs_failover = True
         nodes = self.form(3)
         nodes[1].kill()
         nodes[2].call("ACL", "SETUSER", "admin", "on", ">pw", "~*", "&*", "+@all")

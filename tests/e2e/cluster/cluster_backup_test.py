@@ -60,6 +60,7 @@ class ClusterBackupTest(ShardsCase):
 
     @slow
     def test_cluster_backup_saves_the_remaining_shards_if_one_is_down(self) -> None:
+        self.needs_failover = True
         nodes = self.grow(2, 0)
         wait_for(lambda: is_level(nodes[1], 2))
         nodes.pop(0).kill()  # the only voter, so moves cannot be stopped

@@ -16,6 +16,8 @@ ENDLESS = "table.insert({}, -2147483647, 1)"
 
 
 class BusyTest(ClusterCase):
+    needs_failover = True
+
     def setUp(self) -> None:
         secret = self.enterContext(tempfile.NamedTemporaryFile(buffering=0))
         secret.write(os.urandom(32).hex().encode())

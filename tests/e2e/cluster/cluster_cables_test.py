@@ -14,6 +14,8 @@ from resp import Connection, ReplyError
 
 
 class CablesTest(ClusterCase):
+    needs_failover = True
+
     @classmethod
     def setUpClass(cls) -> None:
         cables.lay_cables()

@@ -65,7 +65,7 @@ class ImportTest(ShardsCase):
             self.addCleanup(self.end, node)
         nodes[0].start("--import-rdb", dump, "--cluster-replicas", "0")
         wait_for(lambda: nodes[0].info("loading") == "0")
-        nodes[0].call("CLUSTER", "CREATE")
+        self.create_cluster(nodes[0])
         self.add(nodes[0], nodes[1:])
         wait_for(lambda: is_level(nodes[0], 3))
         cluster = self.connect(nodes[2])
@@ -87,6 +87,7 @@ class ImportTest(ShardsCase):
 
     @slow
     def test_live_import_from_redis_survives_resharding_and_failover(self) -> None:
+        self.needs_failover = True
         nodes = self.grow(4, 1)
         bridge = self.bridge("--replicaof", "127.0.0.1", self.redis.port,
                              "--copy-out", f"redis://127.0.0.1:{nodes[0].port}")

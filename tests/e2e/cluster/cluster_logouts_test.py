@@ -79,6 +79,7 @@ class ClusterChanges(LogoutsCase):
 
     @slow
     def test_write_after_an_interrupted_cross_shard_rotation_survives_a_restart(self) -> None:
+        self.needs_failover = True
         self.start()
         user, old, new = self.id_at(1), self.id_at(0), self.id_at(1)
         self.client.call("SESSION.PUT", "web", old, user)

@@ -74,7 +74,6 @@ class ClusterTest(ClusterCase):
 
     def test_cluster_aware_clients_are_redirected_to_the_primary(self) -> None:
         nodes = self.form()
-        nodes[0].keep_primaries()
         primary = primary_of(nodes)
         other = next(node for node in nodes if node is not primary)
         client = Connection(other.client_port)
@@ -87,6 +86,7 @@ class ClusterTest(ClusterCase):
 
     @slow
     def test_writes_continue_after_any_node_is_killed(self) -> None:
+        self.needs_failover = True
         nodes = self.form()
         writers = [Writer(node, f"w{number}") for number, node in enumerate(nodes)]
         for writer in writers:
@@ -110,6 +110,7 @@ class ClusterTest(ClusterCase):
 
     @slow
     def test_failover_never_brings_back_a_destroyed_session(self) -> None:
+        self.needs_failover = True
         nodes = self.form()
         ended = []
         for _ in range(4):
@@ -131,7 +132,6 @@ class ClusterTest(ClusterCase):
 
     def test_planned_failover_causes_no_client_errors(self) -> None:
         nodes = self.form()
-        nodes[0].keep_primaries()
         writers = [Writer(node, f"w{number}") for number, node in enumerate(nodes)]
         for writer in writers:
             writer.start()
@@ -149,6 +149,7 @@ class ClusterTest(ClusterCase):
             self.assertEqual((writer.errors, writer.lost), ([], 0))
 
     def test_paused_primary_returns_no_stale_data_when_it_resumes(self) -> None:
+        self.needs_failover = True
         nodes = self.form()
         primary = primary_of(nodes)
         other = next(node for node in nodes if node is not primary)
@@ -163,6 +164,7 @@ class ClusterTest(ClusterCase):
 
     @slow
     def test_long_script_does_not_trigger_a_failover(self) -> None:
+        self.needs_failover = True
         nodes = self.form()
         primary = primary_of(nodes)
         other = next(node for node in nodes if node is not primary)
@@ -184,6 +186,7 @@ class ClusterTest(ClusterCase):
 
     @slow
     def test_keys_command_succeeds_on_a_primary_with_many_keys(self) -> None:
+        self.needs_failover = True
         client = primary_of(self.form()).connect()
         self.addCleanup(client.close)
         for batch in range(200):
@@ -193,6 +196,7 @@ class ClusterTest(ClusterCase):
 
     @slow
     def test_delayed_replica_is_never_promoted(self) -> None:
+        self.needs_failover = True
         nodes = self.form(2)
         delayed = Node()
         self.addCleanup(self.end, delayed)
@@ -218,6 +222,7 @@ class ClusterTest(ClusterCase):
         return status["shards"][0]["primary"] == status["self"]
 
     def test_failover_works_with_two_data_nodes_and_a_witness(self) -> None:
+        self.needs_failover = True
         nodes = self.form(2)
         witness = Node()
         self.addCleanup(self.end, witness)
@@ -234,6 +239,7 @@ class ClusterTest(ClusterCase):
         self.assertEqual(other.call("DBSIZE"), 1)
 
     def test_cluster_recover_rebuilds_a_cluster_from_one_surviving_node(self) -> None:
+        self.needs_failover = True
         nodes = self.form()
         self.assertEqual(nodes[0].call("SET", "k", "v"), b"OK")
         wait_for(lambda: len({each["newest"] for each in nodes[0].status()["nodes"]}) == 1)
@@ -257,6 +263,7 @@ class ClusterTest(ClusterCase):
     @slow
     def test_joining_node_replaces_a_node_that_just_died(self) -> None:
         """The two must not both count, as if there were nodes for a second shard."""
+        self.needs_failover = True
         stays, _, dead = self.form()
         fresh = Node()
         self.addCleanup(self.end, fresh)
@@ -271,6 +278,7 @@ class ClusterTest(ClusterCase):
 
     @slow
     def test_cluster_forget_works_while_another_node_is_down(self) -> None:
+        self.needs_failover = True
         nodes = self.form()
         leaves, dead, stays = nodes
         self.assertEqual(leaves.call("SET", "k", "v"), b"OK")
@@ -297,6 +305,7 @@ class ClusterTest(ClusterCase):
 
     @slow
     def test_cluster_keeps_its_data_when_all_nodes_restart_at_once(self) -> None:
+        self.needs_failover = True
         nodes = self.form()
         self.assertEqual(nodes[0].call("SET", "k", "v"), b"OK")
         wait_for(lambda: len({each["newest"] for each in nodes[0].status()["nodes"]}) == 1)

@@ -16,7 +16,6 @@ class ReplicaReads(ShardsCase):
         self.nodes = self.form(3, "--replica-reads", "yes")
         for node in self.nodes:
             self.addCleanup(node.kill)  # a stop would hand its role over first
-        self.nodes[0].keep_primaries()
         self.primary = primary_of(self.nodes)
         self.replicas = [node for node in self.nodes if node is not self.primary]
         self.writer = self.connect(self.primary)

@@ -28,6 +28,8 @@ def moment() -> str:
 
 
 class ClusterRecoveryTest(ShardsCase):
+    needs_failover = True
+
     def begin(self, *arguments: str) -> Node:
         node = Node()
         self.addCleanup(self.end, node)

@@ -39,6 +39,8 @@ def describe(client, key):
 
 
 class RenamesTest(ShardsCase):
+    needs_failover = True
+
     def setUp(self):
         self.nodes = self.grow(3, 0)
         self.client = self.connect(self.nodes[0])

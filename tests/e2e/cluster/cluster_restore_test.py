@@ -184,6 +184,7 @@ class RestoreTest(ShardsCase):
 
     @slow
     def test_interrupted_restore_resumes_after_a_failover_only_with_the_same_options(self) -> None:
+        self.needs_failover = True
         source, client = self.serve()
         call_all(client, [("SET", number, number) for number in range(100)])
         self.create(source)
@@ -233,7 +234,7 @@ class RestoreTest(ShardsCase):
             self.addCleanup(self.end, node)
             node.under = ("prlimit", "--data=200000000")
         nodes[0].start("--cluster-replicas", "0")
-        nodes[0].call("CLUSTER", "CREATE")
+        self.create_cluster(nodes[0])
         self.add(nodes[0], nodes[1:])
         wait_for(lambda: is_level(nodes[0], 4))
         self.run_tool(["prlimit", "--data=60000000",

@@ -78,6 +78,7 @@ class ClusterRingTest(ShardsCase):
 
     @slow
     def test_cluster_recovery_keeps_the_slot_placement_mode(self) -> None:
+        self.needs_failover = True
         for shards, placement in ((2, "ring"), (1, "ring"), (1, "ranges")):
             nodes = self.grow(shards, 0)
             nodes[0].manage("set", "--placement", placement)

@@ -56,7 +56,6 @@ class TwoShardsTest(ScriptsCase):
         former = ShardsCase()
         cls.addClassCleanup(former.doCleanups)
         cls.nodes = former.grow(4, 1)
-        cls.nodes[0].keep_primaries()
         shards = [nodes_of(cls.nodes, each["id"]) for each in cls.nodes[0].status()["shards"]]
         cls.primaries, cls.replicas = zip(*shards)
 
@@ -224,6 +223,8 @@ class TwoShardsTest(ScriptsCase):
 
 
 class ChangesTest(ScriptsCase):
+    needs_failover = True
+
     @slow
     def test_scripts_and_notification_settings_survive_restarts_resharding_and_failover(self):
         nodes = self.form(3)

@@ -330,6 +330,7 @@ class ShardsTest(ShardsCase):
 
     @slow
     def test_shard_recovers_after_both_of_its_nodes_crash(self) -> None:
+        self.needs_failover = True
         nodes = self.grow(4, 1)
         wait_for(lambda: is_whole(nodes[0], 4))
         votes = [each["shard"] for each in nodes[0].status()["nodes"] if each["voter"]]
@@ -367,6 +368,7 @@ class ShardsTest(ShardsCase):
 
     @slow
     def test_drained_shard_can_be_stopped_and_a_dead_shard_can_be_abandoned(self) -> None:
+        self.needs_failover = True
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
         names = [f"key:{i}" for i in range(300)]

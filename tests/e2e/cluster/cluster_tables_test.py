@@ -73,6 +73,7 @@ class Members(threading.Thread):
 
 
 class TablesCase(ShardsCase):
+    needs_failover = True
     nodes: list[Node]
 
     @contextlib.contextmanager

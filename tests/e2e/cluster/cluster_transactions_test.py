@@ -44,6 +44,7 @@ class TransactionsTest(ShardsCase):
             wait_for(lambda: transact(client, [("EXISTS", *KEYS)]).startswith(b"*"))
 
     def test_split_transactions_work_across_three_shards(self):
+        self.needs_failover = True
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
         self.assertRegex(transact(client, COUNT_ALL), b"CROSSSLOT .* CLUSTER SET MULTI SPLIT")

@@ -21,6 +21,8 @@ def handles(client: Connection, ns: str, user: str) -> set[bytes]:
 
 
 class UsersTest(ShardsCase):
+    needs_failover = True
+
     def test_session_limits_and_revocations_apply_across_shards(self) -> None:
         self.nodes = self.grow(3, 0)
         self.clients = [self.connect(node) for node in self.nodes]

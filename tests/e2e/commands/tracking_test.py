@@ -209,6 +209,7 @@ class ClusterTest(ShardsCase):
 
     @slow
     def test_tracking_flushes_client_caches_soon_after_the_primary_stops_responding(self) -> None:
+        self.needs_failover = True
         primary, replica = self.form(2)  # the replica cannot take over
         cache = Cache(self, replica.connect())
         cache.call("GET", "k")

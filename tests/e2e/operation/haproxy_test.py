@@ -58,7 +58,6 @@ class Proxy(TlsCase, ClusterCase):
 
     def test_haproxy_follows_a_planned_failover_and_keeps_open_connections(self) -> None:
         nodes = self.set_up()
-        nodes[0].keep_primaries()
         self.await_targets(old := primary_of(nodes))
         subscriber = self.enterContext(contextlib.closing(self.connect()))
         subscriber.call("SUBSCRIBE", "news")
@@ -70,6 +69,7 @@ class Proxy(TlsCase, ClusterCase):
 
     @slow
     def test_haproxy_serves_reads_and_backups_right_after_any_node_dies(self) -> None:
+        self.needs_failover = True
         nodes = self.set_up()
         token = nodes[0].insist("SESSION.CREATE", "shop", "ana")[1]
         nodes[0].insist("SESSION.REVOKE", "shop", "bob", "ALL")  # waits for the replicas
@@ -86,7 +86,6 @@ class Proxy(TlsCase, ClusterCase):
     @slow
     def test_haproxy_disconnects_the_clients_of_a_frozen_primary(self) -> None:
         nodes = self.set_up()
-        nodes[0].keep_primaries()
         self.await_targets(primary := primary_of(nodes))
         client = self.enterContext(contextlib.closing(self.connect()))
         primary.server.process.send_signal(signal.SIGSTOP)
@@ -100,7 +99,6 @@ class Proxy(TlsCase, ClusterCase):
         hidden.server.stop()
         hidden.start("--admin-port", "0")
         wait_for(lambda: are_whole(nodes))
-        nodes[0].keep_primaries()
         # The topology may list the restarted node as in sync before it has caught up.
         failover = nodes[0].cli("failover", f"{hidden.host}:{hidden.port}")
         wait_for(lambda: subprocess.run(failover, timeout=120).returncode == 0

@@ -180,6 +180,7 @@ class Cluster(ClusterCase):
         self.assertEqual(text in cli(nodes[0].port, "doctor"), is_shown)
 
     def test_cluster_secret_and_copyout_warnings_appear_on_all_nodes(self) -> None:
+        self.needs_failover = True
         file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "secret")
         file.touch(0o600)
         file.write_text("old" * 11)

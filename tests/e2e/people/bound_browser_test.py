@@ -127,6 +127,7 @@ class BoundBrowserTest(ClusterCase):
 
     @slow
     def test_device_binding_rejects_stolen_cookies_and_keeps_the_owner_logged_in(self):
+        self.needs_failover = True
         nodes = self.form(3)
         self.open_site(nodes)
         owner, thief = self.owner, self.thief

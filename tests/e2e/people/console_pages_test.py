@@ -383,6 +383,7 @@ class Pages(ShardsCase):
         self.assertEqual(page.texts("td:first-child, td button") + page.errors(), ["1"])
 
     def test_console_access_list_merges_all_nodes_and_names_unreachable_ones(self):
+        self.needs_failover = True
         nodes = self.grow(3, 0)
         populate(nodes[0].insist)
         page = self.open(nodes[0].port)
@@ -491,6 +492,7 @@ class Pages(ShardsCase):
         page.sees("Your login has ended")
 
     def test_console_blocks_users_and_ends_sessions_across_shards(self):
+        self.needs_failover = True
         nodes = self.grow(3, 0)
         call = nodes[0].insist
         populate(call)
@@ -524,6 +526,7 @@ class Pages(ShardsCase):
         self.close_dialog("matches-remain")
 
     def test_console_shows_cluster_totals_and_keeps_working_when_nodes_fail(self):
+        self.needs_failover = True
         nodes = self.grow(6, 1)
         call = nodes[0].insist
         populate(call)

@@ -33,6 +33,7 @@ class StandaloneTest(ReplicaCase):
 
 class ClusterTest(ClusterCase):
     def test_disconnected_replica_needs_no_full_sync_after_a_failover(self):
+        self.needs_failover = True
         nodes = self.form(3, *SMALL_BACKLOG)
         first = primary_of(nodes)
         second, away = (node for node in nodes if node is not first)

@@ -170,7 +170,7 @@ class Cluster(ShardsCase):
         for node in nodes:
             self.addCleanup(self.end, node)
         nodes[0].start("--cluster-replicas", "1", "--audit-log", "audit.log")
-        nodes[0].call("CLUSTER", "CREATE")
+        self.create_cluster(nodes[0])
         self.add(nodes[0], nodes[1:], "--audit-log", "audit.log")
         wait_for(lambda: is_level(nodes[0], 2))
         expected: collections.Counter[tuple[str, str]] = collections.Counter()

@@ -121,6 +121,7 @@ class OneServer(ReplicaCase):
 class SeveralShards(ShardsCase):
     @slow
     def test_session_check_partial_returns_results_from_the_reachable_shards(self) -> None:
+        self.needs_failover = True
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
         client.call("SESSION.PUT", "scattered", "an-id-outside-the-slot-of-ana", "ana")

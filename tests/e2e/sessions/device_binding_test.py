@@ -268,6 +268,7 @@ class ThreeShardsViaSecondNode(ThreeShards):
 class ClusterChanges(ShardsCase):
     @slow
     def test_device_binding_is_enforced_by_replicas_and_survives_a_failover(self) -> None:
+        self.needs_failover = True
         nodes = self.form(3, "--replica-reads", "yes")
         primary = primary_of(nodes)
         nodes.remove(primary)

@@ -316,6 +316,7 @@ class TlsTest(ToolCase, certificates.TlsCase):
 class ClusterTest(ToolCase, ShardsCase):
     @slow
     def test_sessions_revoke_completes_after_the_primary_fails(self) -> None:
+        self.needs_failover = True
         nodes = self.grow(4, 1)
         primary, replica = nodes_of(nodes, shard_of(nodes[0]))
         send_all(self.connect(primary), [

@@ -33,7 +33,6 @@ class LoginAge(ClusterCase):
 
     def test_authage_includes_the_time_that_a_login_waits_to_be_forwarded(self) -> None:
         nodes = self.form()
-        nodes[0].keep_primaries()
         primary = primary_of(nodes)
         replica = next(node for node in nodes if node is not primary)
         client, admin = replica.connect(), replica.connect()

@@ -171,6 +171,7 @@ class FullDiskTest(InFolder):
 class ClusterTest(ClusterCase):
     @slow
     def test_primary_with_a_full_disk_fails_over_to_a_replica(self) -> None:
+        self.needs_failover = True
         nodes = [Node() for _ in range(3)]
         for node in nodes:
             subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100m", "tmpfs", node.folder],

@@ -150,7 +150,6 @@ class Shards(ShardsCase):
     @slow
     def test_shard_evicts_session_history_to_make_room_for_incoming_slots(self):
         nodes = self.grow(2, 0)
-        nodes[0].keep_primaries()
         clients = [self.connect(node) for node in nodes]
         clients[0].call("SESSION.POLICY", "shop", "SET", "history", "90d", "tombstone", 0)
         for client in clients:

@@ -75,6 +75,7 @@ class Cluster(ShardsCase):
 
     @slow
     def test_last_surviving_node_keeps_last_backup_time_and_can_be_backed_up(self) -> None:
+        self.needs_failover = True
         nodes = self.form(3)
         primary = primary_of(nodes)
         primary.call("SET", "key", "value")

@@ -155,6 +155,7 @@ class ClusterTest(ShardsCase):
 
     @slow
     def test_slow_fsync_during_promotion_causes_no_second_failover(self):
+        self.needs_failover = True
         nodes = self.form_preloaded()
         old = primary_of(nodes)
         new = next(node for node in nodes if node is not old)
@@ -169,6 +170,7 @@ class ClusterTest(ShardsCase):
 
     @slow
     def test_primary_with_a_hung_disk_fails_over_to_a_replica(self):
+        self.needs_failover = True
         nodes = self.form_preloaded()
         hung = primary_of(nodes)
         other = next(node for node in nodes if node is not hung)
