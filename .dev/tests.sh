@@ -58,7 +58,7 @@ prepare_tests() {
 run_tests() {
   local preset=$1
   shift
-  local status=0 log=build/$preset/Testing/Temporary/LastTest.log
+  local skips status=0 log=build/$preset/Testing/Temporary/LastTest.log
   # The deepest reply of a script needs more stack in unoptimized code.
   [[ ! $preset =~ ^(asan|fuzz)$ ]] || ulimit -Ss 65536
   rm -f "$log"
@@ -66,10 +66,12 @@ run_tests() {
     -j $((2 * $(nproc) + 1)) --output-on-failure --no-tests=error --no-label-summary "$@" |
     tee -a "${results:-/dev/null}" || status=$?
   [ -f "$log" ] || return "$status"
-  awk -f .dev/skipped_cases.awk "$log" | tee -a "${results:-/dev/null}"
-  # ctest shows nothing of what passed; but a simulation proves as much as it met.
-  grep -aE '^([0-9]+ seeds[,:]|records |dropped |kills |delays )|: found by seed [0-9]+: ' "$log" |
-    sed '1i What the simulations met, and the seeds that found the planted bugs:' || true
+  skips=$(awk -f .dev/skipped_cases.awk "${results:-/dev/null}" "$log")
+  echo "$skips" >>"${results:-/dev/null}"
+  if [ "${CLOAKROOM_SIM_STATS:-0}" != 0 ]; then  # ctest hides the output of tests that pass
+    grep -aE '^([0-9]+ seeds[,:]|records |dropped |kills |delays )|: found by seed [0-9]+: ' "$log" |
+      sed '1i Statistics of the simulations, and the seeds that found the planted bugs:' || true
+  fi
   return "$status"
 }
 
@@ -81,7 +83,8 @@ check() {
   run_tests "$@" || has_failed=1
 }
 
-# Makes ./dev end with the line "N passed, N failed, N skipped", even if a build fails.
+# Makes ./dev end with the skips and their reasons, the failed tests, and the line
+# "N passed, N failed, N skipped", even if a build fails.
 end_with_summary() {
   results=$(mktemp) has_failed=0
   trap 'summarize $?' EXIT
@@ -90,6 +93,9 @@ end_with_summary() {
 summarize() {
   local passed failed skipped
   read -r passed failed skipped < <(awk -v status=$(($1 || has_failed)) -f .ci/count_tests.awk "$results")
+  awk '/^skipped [0-9a-z].*: / { print }
+       /^\t *[0-9]+ - / && !/\(Skipped\)/ { failed = failed " " $3 }
+       END { if (failed) print "failed:" failed }' "$results"
   rm -f "$results"
   echo "$passed passed, $failed failed, $skipped skipped"
   exit $((failed > 0))
@@ -191,7 +197,7 @@ run_stores() {
         if command -v micromamba >/dev/null; then
           on_platform=$platform check "${stores[@]}" -L '^python$'
         else
-          echo "$platform needs micromamba" >&2
+          echo "skipped $platform: needs micromamba" >>"$results"
         fi
         ;;
       boot3) CLOAKROOM_BOOT=3 check "${stores[@]}" -R '^(stores_spring|package_java)$' ;;

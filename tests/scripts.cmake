@@ -9,6 +9,10 @@ set(programs cloakroom-server cloakroom-cli)
 
 # cloakroom_script(NAME LABELS SCRIPT [ARGUMENT...]) has ctest run a Python script below tests/.
 function(cloakroom_script name labels script)
+  file(STRINGS ${script} uses_unittest REGEX "unittest\\.main\\(")
+  if(uses_unittest AND script MATCHES "_test.py$")
+    list(APPEND ARGN -v)  # prints the reasons for skips
+  endif()
   add_test(NAME ${name} COMMAND ${CLOAKROOM_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN}
            WORKING_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
   set(environment CLOAKROOM_BUILD=${PROJECT_BINARY_DIR} PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/e2e)
@@ -141,17 +145,17 @@ endfunction()
 set(python sh -c [[exec "${CLOAKROOM_PYTHON:-/usr/bin/python3}" -B "$@"]] sh)  # the platform's
 cloakroom_package_test(package_node node npm test)
 cloakroom_package_test(package_python python env PYTHONPATH=.:../../tests/e2e ${python} -m unittest
-                       discover -s tests -p *_test.py)
+                       discover -s tests -p *_test.py -v)
 cloakroom_package_test(package_python_current python env PYTHONPATH=.:tests:../../tests/e2e
                        ${PROJECT_SOURCE_DIR}/build/python/bin/python -B -m unittest discover
-                       -s tests/current -p *_test.py)
+                       -s tests/current -p *_test.py -v)
 cloakroom_label(package_python_current pypi)
 cloakroom_package_test(upstream_django python ${python}
-                       ${CMAKE_CURRENT_SOURCE_DIR}/stores/django/upstream_test.py)
-cloakroom_package_test(package_php php python3 -B -m unittest discover -s tests -p *_test.py)
-cloakroom_package_test(package_ruby ruby ruby -I lib test/store_test.rb)
+                       ${CMAKE_CURRENT_SOURCE_DIR}/stores/django/upstream_test.py -v)
+cloakroom_package_test(package_php php python3 -B -m unittest discover -s tests -p *_test.py -v)
+cloakroom_package_test(package_ruby ruby ruby -I lib test/store_test.rb -v)
 cloakroom_package_test(package_java java env PYTHONPATH=../../tests/e2e:../../tests/stores python3 -B
-                       -m unittest discover -s tests -p *_test.py)
+                       -m unittest discover -s tests -p *_test.py -v)
 
 # The Helm chart. Without helm and the programs of Kubernetes these are skipped.
 foreach(part render kubernetes)

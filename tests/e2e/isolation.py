@@ -10,14 +10,13 @@ SKIPPED = 77  # tests/CMakeLists.txt tells ctest what this exit code means
 
 def own_spaces(*kinds: str) -> list[str]:
     """The command that runs another in name spaces of these kinds, which are options of unshare."""
-    refused = ""
     for user in ("--fork", "--map-root-user"):  # root needs no user name space
         command = ["unshare", user, *kinds]
         tried = subprocess.run([*command, "true"], capture_output=True, text=True, check=False)
         if tried.returncode == 0:
             return command
-        refused += tried.stderr
-    raise unittest.SkipTest(f"this machine allows no name spaces: {refused}")
+        refused = " ".join(tried.stderr.split())
+    raise unittest.SkipTest(f"this machine does not allow Linux namespaces: {refused}")
 
 
 def isolate(*kinds: str) -> None:

@@ -119,7 +119,7 @@ def need_model():
     version = subprocess.run(["redis-server", "--version"], capture_output=True, text=True,
                              check=True).stdout
     if " v=7.0." not in version:
-        raise unittest.SkipTest(f"redis-server 7.0 is the model, and this is {version.strip()}")
+        raise unittest.SkipTest(f"needs redis-server 7.0, but found {version.strip()}")
 
 
 def redis(*arguments):

@@ -18,6 +18,26 @@ TOLD = ["2000 seeds: records 9, recoveries 5", "100 seeds: 7 entries in images, 
         "2000 seeds, 12.1 hours of virtual time, 9 records", "delays 4, blocks 5",
         "SyncSkipped: found by seed 1: 39 was promised, 25 is there"]
 
+# Programs that skip cases, in the output format of each test runner.
+SKIPPING = {
+    "python": """python3 - -v <<END
+import unittest
+class Cases(unittest.TestCase):
+    def test_a(self): pass
+    def test_b(self): self.skipTest("needs Redis 8")
+    def test_c(self): self.skipTest("needs Redis 8")
+    def test_d(self): self.skipTest("isn't root")
+unittest.main()
+END""",
+    "gtest": "echo 'a_test.cc:7: Skipped\nneeds jemalloc\n[  SKIPPED ] A.Test (0 ms)\n"
+             "[==========] 2 tests from 1 test suite ran.\n[  SKIPPED ] 1 test, listed below:'",
+    "node": "echo 'ok 1 - a # SKIP needs Node 20\n﹣ b (2.1ms) # needs Node 22\n"
+            "# tests 3\n# skipped 2'",
+    "ruby": "echo '  1) Skipped:\nA#test_a [a.rb:7]:\nneeds Rails 8\n\n"
+            "2 runs, 1 assertions, 0 failures, 0 errors, 1 skips'",
+    "script": "echo needs helm; exit 77",
+    "silent": "exit 77"}
+
 
 def install(folder, stubs):
     """Puts ./dev into the folder, and shell scripts with these names and bodies."""
@@ -95,9 +115,31 @@ class DevTest(unittest.TestCase):
     def setUpClass(cls):
         cls.quick, cls.all = Run("test"), Run("test", "all")
 
-    def test_what_the_simulations_met_is_printed(self):
-        self.assertEqual([line for line in TOLD if line not in self.all.lines], [])
-        self.assertNotIn("[ RUN      ] A.Test", self.all.lines)
+    def test_simulation_statistics_are_printed_only_on_request(self):
+        self.assertEqual([line for line in TOLD if line in self.quick.lines + self.all.lines], [])
+        lines = Run("test", environment={"CLOAKROOM_SIM_STATS": "1"}).lines
+        self.assertEqual([line for line in TOLD if line not in lines], [])
+        self.assertNotIn("[ RUN      ] A.Test", lines)
+
+    def test_summary_gives_the_reason_for_each_skip_and_names_failed_tests(self):
+        tests = "".join(f"add_test({name} ../../{name}.sh)\nset_tests_properties({name} PROPERTIES "
+                        "SKIP_RETURN_CODE 77 LABELS e2e)\n" for name in SKIPPING)
+        run = Run("test", ctest=f'exec {shutil.which("ctest")} "$@"',
+                  ninja=f"echo '{tests}add_test(unit false)' >$2/CTestTestfile.cmake",
+                  **{f"{name}.sh": body for name, body in SKIPPING.items()})
+        self.assertCountEqual(run.lines[-8:-2], [
+            "skipped 3 of 4 cases in python: needs Redis 8; isn't root",
+            "skipped 1 of 2 cases in gtest: needs jemalloc",
+            "skipped 2 of 3 cases in node: needs Node 20; needs Node 22",
+            "skipped 1 of 2 cases in ruby: needs Rails 8",
+            "skipped all cases in script: needs helm",
+            "skipped all cases in silent: no reason given"], run.output)
+        self.assertEqual(run.lines[-2:], ["failed: unit", "4 passed, 1 failed, 9 skipped"])
+
+    def test_ctest_asks_unittest_for_the_reasons_of_skips(self):
+        tests = pathlib.Path(BUILD, "tests/CTestTestfile.cmake").read_text()
+        for name in ("e2e_cron", "e2e_peers", "stores_install", "package_python", "package_php"):
+            self.assertRegex(tests, rf'add_test\(\W*{name}\b.* "-v"\)')
 
     def test_the_sanitizer_s_runtime_is_of_the_version_of_clang(self):
         for version, number in (("14.0.6", 14), ("19.1.7", 19)):
@@ -269,7 +311,7 @@ class CiTest(unittest.TestCase):
                 for at, script in enumerate(scripts)))
             (folder / "dev").write_text(
                 '#!/bin/sh\n[ "$1" = test ] || exit 0\nctest && awk -f '
-                ".dev/skipped_cases.awk Testing/Temporary/LastTest.log")
+                ".dev/skipped_cases.awk /dev/null Testing/Temporary/LastTest.log")
             (folder / "dev").chmod(0o755)
             done = subprocess.run([folder / ".ci/run"], capture_output=True, text=True, timeout=60)
             return done.returncode, done.stdout.splitlines()[line]

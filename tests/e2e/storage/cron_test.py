@@ -148,7 +148,7 @@ class Cron(InFolder):
                        capture_output=True, timeout=60)
         self.assertEqual(dump(self.in_redis(file)), dump(client))
 
-    @unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no servers")
+    @unittest.skipUnless(peers.programs(), "needs Redis 8 or Valkey 9 in CLOAKROOM_PEERS")
     def test_rdb_files_with_hash_field_expiry_load_in_redis_and_valkey(self) -> None:
         client = self.start()
         peers.Load(1, expires=False).write(client, 2000)

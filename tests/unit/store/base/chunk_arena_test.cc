@@ -66,7 +66,7 @@ TEST(ChunkArenaTest, ChunksAreApart) {
 // Purging soon leaves only a small share of free memory. No slice returns more than its limit.
 TEST(ChunkArenaTest, PurgesInSlices) {
   ChunkArena arena;
-  if (FromMalloc(arena)) GTEST_SKIP();
+  if (FromMalloc(arena)) GTEST_SKIP() << "sanitizer builds allocate chunks with malloc";
   std::vector<void*> chunks;
   for (size_t i = 0; i < 8 * kChunks; ++i) chunks.push_back(arena.Allocate(Use::kWhole));
   for (size_t i = 0; i < chunks.size(); ++i)
@@ -84,7 +84,7 @@ TEST(ChunkArenaTest, PurgesInSlices) {
 // and a slice of Purge does not do more for it.
 TEST(ChunkArenaTest, WholeRegionsGoInSlicesToo) {
   ChunkArena arena;
-  if (FromMalloc(arena)) GTEST_SKIP();
+  if (FromMalloc(arena)) GTEST_SKIP() << "sanitizer builds allocate chunks with malloc";
   constexpr size_t kRegions = 4;
   std::vector<void*> chunks;
   for (size_t i = 0; i < kRegions * kChunks; ++i) chunks.push_back(arena.Allocate(Use::kWhole));
@@ -102,7 +102,7 @@ TEST(ChunkArenaTest, WholeRegionsGoInSlicesToo) {
 // New chunks fill the fullest region, so a table that shrinks leaves whole regions behind.
 TEST(ChunkArenaTest, FillsTheFullestRegion) {
   ChunkArena arena;
-  if (FromMalloc(arena)) GTEST_SKIP();
+  if (FromMalloc(arena)) GTEST_SKIP() << "sanitizer builds allocate chunks with malloc";
   std::vector<void*> chunks;
   for (size_t i = 0; i < 2 * kChunks; ++i) chunks.push_back(arena.Allocate(Use::kWhole));
   for (size_t i = 0; i < kChunks - 1; ++i) arena.Free(chunks[i]);  // of the first all but one
@@ -135,7 +135,7 @@ void FreeAll(ChunkArena& arena, const std::vector<char*>& chunks) {
 // A process that is no longer small uses the huge page that is ready, and asks for the next one.
 TEST(ChunkArenaTest, ALargeProcessGrowsByHugePages) {
   ChunkArena arena;
-  if (FromMalloc(arena)) GTEST_SKIP();
+  if (FromMalloc(arena)) GTEST_SKIP() << "sanitizer builds allocate chunks with malloc";
   int heard = 0;
   arena.OnWantsHugePage([&heard] { ++heard; });
   std::vector<char*> chunks = AllocateRegions(arena, ChunkArena::kSmallRegions - 1);
@@ -169,7 +169,7 @@ TEST(ChunkArenaTest, ALargeProcessGrowsByHugePages) {
 // own.
 TEST(ChunkArenaTest, SplitPagesCountAsMappingsToo) {
   ChunkArena arena;
-  if (FromMalloc(arena)) GTEST_SKIP();
+  if (FromMalloc(arena)) GTEST_SKIP() << "sanitizer builds allocate chunks with malloc";
   arena.set_mappings_max(6);
   std::vector<char*> chunks = AllocateRegions(arena, ChunkArena::kSmallRegions);
   for (int i = 0; i < 2; ++i) {
@@ -222,7 +222,7 @@ class MappingsTaken {
 // again.
 TEST(ChunkArenaTest, WithoutMappingsLeftItGoesOn) {
   ChunkArena arena;
-  if (FromMalloc(arena)) GTEST_SKIP();
+  if (FromMalloc(arena)) GTEST_SKIP() << "sanitizer builds allocate chunks with malloc";
   constexpr size_t kRegions = 8;
   std::vector<char*> chunks = AllocateRegions(arena, kRegions);
   const MappingsTaken taken;
