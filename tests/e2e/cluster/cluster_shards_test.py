@@ -309,8 +309,8 @@ class ShardsTest(ShardsCase):
             nodes[0].call("CLUSTER", "FORGET", node.call("CLUSTER", "MYID"))
         wait_for(lambda: is_level(nodes[0], 2))
         for site in sites:
+            wait_for(lambda: site.done > 100)
             self.assertEqual(site.end(), {})
-            self.assertGreater(site.done, 100)
 
     @slow
     def test_shard_can_be_added_while_all_keys_are_being_overwritten(self) -> None:
