@@ -6,39 +6,9 @@
 
 #include "store/base/check.h"
 #include "store/base/time.h"
+#include "store/table/value_tag.h"
 
 namespace cloakroom {
-
-/// The type of an entry's value. Snapshots store these numbers: never reuse one. An entry can hold
-/// numbers up to 7, and only types below 4 can be compressed.
-enum class ValueType : uint8_t {
-  kString = 0,
-  kHash = 1,
-  kSet = 2,
-  kSession = 3,
-  kTombstone = 4,
-  kUserIndex = 5,
-  kList = 6,
-  kSortedSet = 7,
-};
-
-/// The format of the value bytes. Snapshots store these numbers: never reorder them. All numbers
-/// are taken, so a type may assign its own meaning to those that are not shared between types.
-///   kPlain   the value itself, or a compact collection
-///   kRaw     a string written by APPEND or SETRANGE (OBJECT ENCODING reports raw)
-///   kIntset  a sorted array of integers
-///   kTable   a pointer to a Collection, which the entry owns
-///   kText    a string written by INCRBYFLOAT (OBJECT ENCODING never reports int)
-///   kWide    a compact hash or sorted set that has or had a long element. OBJECT ENCODING
-///            reports Redis's large encoding
-///   kTimed, kTimedWide   like kPlain and kWide, for a compact hash with field deadlines
-enum class Encoding : uint8_t { kPlain, kRaw, kIntset, kTable, kText, kWide, kTimed, kTimedWide };
-
-/// Whether a value is compressed. This is local to each server. Only strings, hashes and sessions
-/// can be compressed.
-///   kIncompressible  plain, after a failed attempt to compress it
-///   kCompressed      an uncompressed prefix, a zstd block with the rest, and a CompressedTrailer
-enum class ValueForm : uint8_t { kPlain = 0, kCompressed = 8, kIncompressible = 12 };
 
 /// The last bytes of a compressed value.
 struct CompressedTrailer {
@@ -56,13 +26,13 @@ struct CompressedTrailer {
 ///
 ///   0      6              7       10        11          13
 ///   +------+--------------+-------+---------+-----------+---------------------+-----+-------+
-///   | dead | type|enc|arm | clock | keysize | valuesize | (u32 key, u32 value)| key | value |
+///   | dead | tag  | armed | clock | keysize | valuesize | (u32 key, u32 value)| key | value |
 ///   +------+--------------+-------+---------+-----------+---------------------+-----+-------+
-///     u48    u4   u3  u1    u24      u8        u16        only when keysize = 255
+///     u48    u7     u1      u24      u8        u16        only when keysize = 255
 ///
 /// The long form has 4-byte sizes, for keys of at least 255 bytes or values of at least 64 KiB. An
-/// entry stays long when its value shrinks. Byte 6 is never 0xFF: see SlabHeap. The four type bits
-/// are the sum of a ValueForm and a ValueType.
+/// entry stays long when its value shrinks. Byte 6 is never 0xFF: see SlabHeap. For the tag, see
+/// TagCodes.
 class Entry {
  public:
   static constexpr uint32_t kHeaderBytes = 13;
@@ -107,26 +77,18 @@ class Entry {
     return at == kNoDeadline || now < at;
   }
 
-  [[nodiscard]] ValueType type() const {
-    return static_cast<ValueType>(bytes_[6] & ((bytes_[6] & kHasForm) == 0 ? 7 : 3));
-  }
-  [[nodiscard]] Encoding encoding() const { return static_cast<Encoding>((bytes_[6] >> 4) & 7); }
+  [[nodiscard]] ValueType type() const { return tag().type; }
+  [[nodiscard]] Encoding encoding() const { return tag().encoding; }
   /// Also resets the form to kPlain. Precondition: the entry is not compressed.
   void set_type(ValueType type, Encoding encoding) {
-    DCHECK(static_cast<uint8_t>(type) < 8 && static_cast<uint8_t>(encoding) < 8 && !compressed());
-    bytes_[6] = static_cast<uint8_t>((bytes_[6] & kArmed) | static_cast<uint8_t>(type) |
-                                     static_cast<uint8_t>(encoding) << 4);
+    DCHECK(!compressed());
+    set_tag({type, encoding, ValueForm::kPlain});
   }
 
-  [[nodiscard]] ValueForm form() const {
-    return static_cast<ValueForm>((bytes_[6] & kHasForm) == 0 ? 0 : bytes_[6] & kFormBits);
-  }
-  [[nodiscard]] bool compressed() const { return (bytes_[6] & kFormBits) == kHasForm; }
+  [[nodiscard]] ValueForm form() const { return tag().form; }
+  [[nodiscard]] bool compressed() const { return form() == ValueForm::kCompressed; }
   /// Only a Table sets the form, because it counts compressed entries.
-  void set_form(ValueForm form) {
-    DCHECK(static_cast<uint8_t>(type()) < 4 && encoding() != Encoding::kTimedWide);
-    bytes_[6] = static_cast<uint8_t>((bytes_[6] & ~kFormBits) | static_cast<uint8_t>(form));
-  }
+  void set_form(ValueForm form) { set_tag({type(), encoding(), form}); }
 
   /// Whether the expiry wheel has a timer for this entry. Only the table uses this.
   [[nodiscard]] bool armed() const { return (bytes_[6] & kArmed) != 0; }
@@ -201,17 +163,19 @@ class Entry {
   [[nodiscard]] size_t BlockBytes() const { return FixedBytes() + value_size(); }
 
  private:
-  // Bits of byte 6.
-  static constexpr uint8_t kArmed = 128;
-  static constexpr uint8_t kHasForm = 8;  // the form is not kPlain
-  static constexpr uint8_t kFormBits = 12;
-
+  static constexpr uint8_t kArmed = 128;  // a bit of byte 6
   static constexpr uint32_t kKeySizeAt = 10;
   static constexpr uint32_t kValueSizeAt = 11;
   static constexpr uint32_t kLong = 255;
 
   [[nodiscard]] static size_t HeaderBytes(bool is_long) {
     return is_long ? kLongHeaderBytes : kHeaderBytes;
+  }
+
+  [[nodiscard]] const ValueTag& tag() const { return kTagCodes.TagOf(bytes_[6]); }
+  void set_tag(ValueTag tag) {
+    DCHECK(tag.IsPossible());
+    bytes_[6] = static_cast<uint8_t>((bytes_[6] & kArmed) | kTagCodes.CodeOf(tag));
   }
 
   Entry() = delete;
