@@ -9,6 +9,7 @@
 #include "redis_compat/dispatch/unknown_command.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/features.h"
+#include "store/collections/value_types.h"
 #include "store/keyspace/restore_mark.h"
 
 namespace cloakroom {
@@ -96,10 +97,16 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
   return std::nullopt;
 }
 
-Result<void> CommandGate::CheckSequences() const {
-  if (server_.cluster == nullptr) return {};
-  return CheckSupport(server_.cluster->topology(), Feature::kSequences,
-                      "lists and sorted sets need");
+Result<void> CommandGate::CheckNodesApply(OpKind kind) const {
+  const Topology* const topology =
+      server_.cluster == nullptr ? nullptr : server_.cluster->topology();
+  if (topology == nullptr) return {};
+  const std::optional<CollectionOp> op = CollectionOpOf(kind);
+  if (!op) return {};
+  const CollectionType::Since since = TypeOf(op->type).since();
+  const Feature feature{since.node_build};
+  if (AllSupport(*topology, feature)) return {};
+  return CheckSupport(topology, feature, fmt::format("{} need", since.plural));
 }
 
 bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {

@@ -61,8 +61,8 @@ class CommandGate {
                                                    : predicate(*command.spec, args.size());
   }
 
-  /// Checks that all nodes of the cluster, if there is one, can read lists and sorted sets.
-  [[nodiscard]] Result<void> CheckSequences() const;
+  /// Checks that all nodes of the cluster, if there is one, have the type that an op needs.
+  [[nodiscard]] Result<void> CheckNodesApply(OpKind kind) const;
 
  private:
   const Registry& registry_;

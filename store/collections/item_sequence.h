@@ -9,6 +9,7 @@
 
 #include "store/collections/collection.h"
 #include "store/collections/collection_edit.h"
+#include "store/collections/collection_type.h"
 #include "store/collections/compact.h"
 #include "store/collections/item_tree.h"
 #include "store/op/op_reader.h"
@@ -19,6 +20,8 @@ namespace cloakroom {
 /// stored in its entry:
 ///
 ///   count varint | items in the format of compact.h
+
+inline constexpr CollectionType::Since kSequencesSince{4, 5, "lists and sorted sets"};
 
 /// `count` consecutive items, starting at index `first`.
 struct ItemRange {

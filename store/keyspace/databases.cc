@@ -169,7 +169,7 @@ void Databases::EditCollection(const Op& op, const KeyRef& key) {
   const uint8_t dictionary = was_compressed ? entry->trailer().dictionary : 0;
   if (was_compressed) entry = table.Expand(key, entry, 0);
   if (!is_new) table.WillChange(key);
-  if (is_new && IsSequence(known->type)) had_sequences_ = true;
+  if (is_new) newest_type_ = std::max(newest_type_, known->type);
 
   CollectionEdit edit(EditContext(time_), known->type, table, key, entry);
   const bool any_left = database.Apply(op, key, edit);
@@ -252,7 +252,7 @@ void Databases::Load(uint32_t db, const KeyRef& key, TimeMs deadline,
                      FunctionRef<Entry*(Table&, const CollectionEdit::Context&)> make) {
   Database& database = Writable(db);
   Entry* const entry = make(*database.table(), EditContext(time_));
-  if (IsSequence(entry->type())) had_sequences_ = true;
+  newest_type_ = std::max(newest_type_, entry->type());
   InitClock(*entry);
   database.Adopt(key, *entry);
   if (NamespaceCounts* const counts = CountsOf(db)) counts->Add(key);

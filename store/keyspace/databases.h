@@ -62,8 +62,8 @@ class Databases {
 
   /// The time of the current or last applied record. Ops treat data expired by then as absent.
   [[nodiscard]] TimeMs time() const { return time_; }
-  /// Whether a list or sorted set has ever existed.
-  [[nodiscard]] bool had_sequences() const { return had_sequences_; }
+  /// The highest type number that a key has ever had.
+  [[nodiscard]] ValueType newest_type() const { return newest_type_; }
   void AdvanceTo(TimeMs time) {
     // Invariant: the log's time never goes back. Expired data may already be freed.
     CHECK(time >= time_);
@@ -160,7 +160,7 @@ class Databases {
   uint64_t expired_keys_ = 0;
   uint64_t expired_fields_ = 0;
   std::string scratch_;
-  bool had_sequences_ = false;
+  ValueType newest_type_ = ValueType::kString;
   NamespaceCounts users_{kUsersDb};
   NamespaceCounts friend_lists_{kFriendsDb};
   NamespaceCounts blocks_{kBlocksDb};

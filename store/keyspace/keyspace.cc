@@ -127,7 +127,7 @@ bool Keyspace::AnyFieldHasDeadline(TimeMs now) const {
   return found;
 }
 
-bool Keyspace::HadListsOrSortedSets() const { return impl_->databases.had_sequences(); }
+ValueType Keyspace::NewestType() const { return impl_->databases.newest_type(); }
 
 TimeMs Keyspace::MeanDeadline(uint32_t db) const {
   const Table* const table = impl_->TableAt(db);

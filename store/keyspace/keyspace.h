@@ -64,8 +64,8 @@ class Keyspace {
   [[nodiscard]] size_t SizeWithFieldDeadlines(uint32_t db) const;
   /// Whether any field that is live at `now` has a deadline. O(hashes with expired fields).
   [[nodiscard]] bool AnyFieldHasDeadline(TimeMs now) const;
-  /// Whether a list or sorted set has existed since startup. O(1).
-  [[nodiscard]] bool HadListsOrSortedSets() const;
+  /// The highest type number that a key has had since startup. O(1).
+  [[nodiscard]] ValueType NewestType() const;
   /// The mean deadline of the keys that have one. 0: no key has one.
   [[nodiscard]] TimeMs MeanDeadline(uint32_t db) const;
   [[nodiscard]] bool HasRows() const;

@@ -124,7 +124,7 @@ void WriteBatch::ListSplice(uint32_t db, const KeyRef& key, uint64_t index, uint
   if (elements.empty()) return ListRemove(db, key, index, removed);
   Prefix(OpKind::kListSplice, db, key, {index, removed, elements.size()});
   for (const std::string_view element : elements) AppendSized(bytes_, element);
-  has_sequences_ = true;
+  RecordPut(OpKind::kListSplice);
 }
 
 void WriteBatch::ListRemove(uint32_t db, const KeyRef& key, uint64_t index, uint64_t count) {
@@ -135,7 +135,7 @@ void WriteBatch::SortedAdd(uint32_t db, const KeyRef& key,
                            std::span<const std::string_view> members_scores) {
   CHECK(members_scores.size() % 2 == 0);
   Elements(OpKind::kSortedAdd, db, key, members_scores.size() / 2, members_scores);
-  has_sequences_ = has_sequences_ || !members_scores.empty();
+  if (!members_scores.empty()) RecordPut(OpKind::kSortedAdd);
 }
 
 void WriteBatch::SortedRemove(uint32_t db, const KeyRef& key,

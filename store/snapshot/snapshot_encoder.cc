@@ -17,12 +17,17 @@ namespace {
 
 constexpr size_t kBlockBytes = 64 << 10;  // A block is closed once its items reach this size.
 
-uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
+uint32_t FormatForFeatures(const Keyspace& keys, std::string_view origin) {
   if (keys.HasBlocks() || keys.sessions().used_incident_features()) return 6;
   if (keys.HasRows() || keys.sessions().used_store_features()) return 5;
-  if (keys.HadListsOrSortedSets()) return 4;
   if (!origin.empty()) return 3;
   return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().quotas().any() ? 2 : 1;
+}
+
+uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
+  const CollectionType* const type = FindCollectionType(keys.NewestType());
+  return std::max(FormatForFeatures(keys, origin),
+                  type == nullptr ? 1 : type->since().snapshot_format);
 }
 
 }  // namespace
