@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "store/base/coding.h"
+#include "store/collections/value_types.h"
 
 namespace cloakroom {
 
@@ -81,6 +82,7 @@ void BlockedClients::Add(Connection& connection, Args args) {
   const auto [at, is_new] = waiters_.try_emplace(&connection);
   if (!is_new) return;
   ClientState& client = connection.client;
+  awaited_types_[static_cast<size_t>(client.wait.pop().type)] = true;
   for (const std::string_view key :
        args.all().subspan(client.wait.pop().first_key, client.wait.pop().keys)) {
     Lines::value_type& line =
@@ -112,19 +114,18 @@ void BlockedClients::Remove(Connection& connection) {
 // Detecting keys that can unblock a waiting client.
 
 void BlockedClients::WillApply(const Op& op) {
-  if (op.kind == OpKind::kListSplice) {
-    MarkReady(op.db, ValueType::kList, op.key);
-  } else if (op.kind == OpKind::kSortedAdd) {
-    MarkReady(op.db, ValueType::kSortedSet, op.key);
+  if (const std::optional<CollectionOp> edit = CollectionOpOf(op.kind)) {
+    if (edit->effect == CollectionOp::Effect::kPut) MarkReady(op.db, edit->type, op.key);
   } else if (op.kind == OpKind::kRename || op.kind == OpKind::kCopy) {
-    MarkReady(op.db2, ValueType::kList, op.key2);
-    MarkReady(op.db2, ValueType::kSortedSet, op.key2);
+    for (size_t type = 0; type < kValueTypesMax; ++type)
+      MarkReady(op.db2, static_cast<ValueType>(type), op.key2);
   } else if (op.kind == OpKind::kSwapDb) {
     for (Lines::value_type& line : lines_) MarkReady(line);
   }
 }
 
 void BlockedClients::MarkReady(uint32_t db, ValueType type, std::string_view key) {
+  if (!awaited_types_[static_cast<size_t>(type)]) return;
   const auto line = lines_.find(NameOf(db, type, key));
   if (line != lines_.end()) MarkReady(*line);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bitset>
 #include <cstddef>
 #include <deque>
 #include <list>
@@ -21,7 +22,7 @@
 
 namespace cloakroom {
 
-/// The clients blocked on lists or sorted sets, in one FIFO queue (a Line) per key. While any are
+/// The clients blocked on collections, in one FIFO queue (a Line) per key. While any are
 /// blocked, each op that may create such a key costs a lookup. A client keeps its queue positions
 /// while its command runs again.
 class BlockedClients final : private ChangeObserver {
@@ -72,6 +73,7 @@ class BlockedClients final : private ChangeObserver {
   ConnectionQueues& queues_;
   ReplyWriter& replies_;
   Lines lines_;
+  std::bitset<kValueTypesMax> awaited_types_;  // by any client so far
   std::unordered_map<Connection*, Places> waiters_;
   std::deque<std::string> ready_;  // keys of lines_
   std::string name_;               // scratch buffer of NameOf

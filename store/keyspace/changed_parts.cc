@@ -7,6 +7,7 @@
 #include "store/base/coding.h"
 #include "store/collections/collection.h"
 #include "store/collections/value_types.h"
+#include "store/keyspace/list_mirror.h"
 #include "store/op/session_history_op.h"
 #include "store/op/session_place_op.h"
 #include "store/sessions/session_space.h"
@@ -98,11 +99,13 @@ bool ChangedParts::Take(std::string& name) {
   return true;
 }
 
-void ChangedParts::BeginMirror(const std::string& name) { mirrors_[name] = {}; }
+void ChangedParts::BeginMirror(const std::string& name, ValueType type) {
+  if (type == ValueType::kList) mirrors_[name] = std::make_unique<ListMirror>();
+}
 
-ListMirror* ChangedParts::FindMirror(const std::string& name) {
+ValueMirror* ChangedParts::FindMirror(const std::string& name) {
   const auto found = mirrors_.find(name);
-  return found == mirrors_.end() ? nullptr : &found->second;
+  return found == mirrors_.end() ? nullptr : found->second.get();
 }
 
 void ChangedParts::RecordFlushed(uint32_t db) {
@@ -160,9 +163,9 @@ void ChangedParts::RecordValue(const Op& op) {
       return type->ReadOp(op, entry, [&](const Element& element) {
         Add({.kind = PartKind::kElement, .db = op.db, .key = op.key, .element = element.name});
       });
-    if (ListMirror* const mirror = FindMirror(part.Name())) {
+    if (ValueMirror* const mirror = FindMirror(part.Name())) {
       mirror->WillApply(op, *entry);
-      part.kind = PartKind::kListChanges;
+      part.kind = PartKind::kMirrored;
     }
   }
   switch (op.kind) {

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
@@ -11,7 +12,7 @@
 #include "store/base/hash.h"
 #include "store/base/slot_set.h"
 #include "store/keyspace/keyspace.h"
-#include "store/keyspace/list_mirror.h"
+#include "store/keyspace/value_mirror.h"
 #include "store/sessions/change_observer.h"
 
 namespace cloakroom {
@@ -19,15 +20,15 @@ namespace cloakroom {
 /// Identifies a part of the state. Sending a part always sends its current value.
 struct StatePart {
   enum class Kind : uint8_t {
-    kKey,          // a whole key, or its deletion
-    kElement,      // an element of a large collection
-    kBytes,        // bytes of a large string
-    kDeadline,     // the deadline of a large value
-    kListChanges,  // the changes that a large list's ListMirror has recorded
-    kSession,      // `key` is a SessionKey
-    kRevoked,      // when the sessions of the user `key` in the namespace `element` were revoked
-    kPolicy,       // the policy of the namespace `key`
-    kHistory,      // the history of the user `key` in the namespace `element`, or a loss
+    kKey,       // a whole key, or its deletion
+    kElement,   // an element of a large collection
+    kBytes,     // bytes of a large string
+    kDeadline,  // the deadline of a large value
+    kMirrored,  // the changes that a ValueMirror has recorded
+    kSession,   // `key` is a SessionKey
+    kRevoked,   // when the sessions of the user `key` in the namespace `element` were revoked
+    kPolicy,    // the policy of the namespace `key`
+    kHistory,   // the history of the user `key` in the namespace `element`, or a loss
   };
   Kind kind = Kind::kKey;
   uint32_t db = 0;
@@ -65,10 +66,11 @@ class ChangedParts final : public ChangeObserver {
   [[nodiscard]] bool Take(std::string& name);
   [[nodiscard]] size_t size() const { return recorded_.size() + taken_.size(); }
 
-  /// Starts a new ListMirror for the large list `name`. It lasts until that key is listed again.
-  void BeginMirror(const std::string& name);
-  /// Returns nullptr if the key is listed to be sent whole, or is not a large list.
-  [[nodiscard]] ListMirror* FindMirror(const std::string& name);
+  /// Starts a new ValueMirror for the large value `name`, if its type needs one. The mirror lasts
+  /// until that key is listed again.
+  void BeginMirror(const std::string& name, ValueType type);
+  /// Returns nullptr if the key is listed to be sent whole, or needs no mirror.
+  [[nodiscard]] ValueMirror* FindMirror(const std::string& name);
 
   /// Databases that were flushed or swapped. They must be flushed in the copy first.
   std::set<uint32_t> flushed;
@@ -100,7 +102,7 @@ class ChangedParts final : public ChangeObserver {
   bool overrun_ = false;
   Names recorded_;
   Names taken_;  // Take removes from here; when it is empty, the two sets are swapped
-  std::map<std::string, ListMirror> mirrors_;  // by the names of their keys
+  std::map<std::string, std::unique_ptr<ValueMirror>> mirrors_;  // by the names of their keys
 };
 
 }  // namespace cloakroom

@@ -6,12 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "store/op/op_reader.h"
-#include "store/table/entry.h"
+#include "store/keyspace/value_mirror.h"
 
 namespace cloakroom {
-
-class CopySink;
 
 /// Tracks how much of a large list a live copy has received. List elements have no names, so
 /// their changes cannot be listed like those of other collections. The mirror instead tracks
@@ -23,17 +20,12 @@ class CopySink;
 /// A push or pop only moves these boundaries. A busy queue therefore costs no memory here, and
 /// elements that are pushed and popped between two pieces are never sent. Changes inside the
 /// copied range are buffered until they are sent.
-///
-/// Unlike other parts, a piece must arrive exactly once. If one may be lost, start a new mirror.
-class ListMirror {
+class ListMirror final : public ValueMirror {
  public:
-  /// Records an op that is about to change `list`.
-  void WillApply(const Op& op, const Entry& list);
-  /// Whether the copy has no element to keep. The next piece then begins a new key.
-  [[nodiscard]] bool empty() const { return begin_ == end_; }
-  /// Sends about `bytes_max` of missing data. Returns true if the copy then equals `list`.
-  ///   deadline  see CopySink
-  bool SendPiece(uint32_t db, const Entry& list, size_t bytes_max, TimeMs deadline, CopySink& sink);
+  void WillApply(const Op& op, const Entry& list) override;
+  [[nodiscard]] bool empty() const override { return begin_ == end_; }
+  bool SendPiece(uint32_t db, const Entry& list, size_t bytes_max, TimeMs deadline,
+                 CopySink& sink) override;
 
  private:
   /// A change within the copied part. It replaces at least one element.

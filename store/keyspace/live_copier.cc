@@ -120,14 +120,14 @@ bool LiveCopier::Send(const std::string& name, TimeMs now, CopySink& sink) {
   const Entry* const entry = keys_.Find(part.db, keys_.Ref(part.key), now);
   if (entry == nullptr || !IsSentInParts(*entry)) {
     SendWhole(part, entry, now, sink);
-  } else if (part.kind == PartKind::kListChanges) {
+  } else if (part.kind == PartKind::kMirrored) {
     large_.try_emplace(StatePart{.db = part.db, .key = part.key}.Name());
     return false;
   } else if (part.kind != PartKind::kKey) {
     SendChanged(part, *entry, now, sink);
   } else {
     large_.insert_or_assign(name, Progress{});
-    if (entry->type() == ValueType::kList) changes_.BeginMirror(name);
+    changes_.BeginMirror(name, entry->type());
     return false;
   }
   return true;
@@ -162,11 +162,11 @@ bool LiveCopier::SendPieceOf(const std::string& name, Progress& progress, TimeMs
     SendWhole(part, entry, now, sink);
     return true;
   }
-  ListMirror* mirror = nullptr;
-  if (entry->type() == ValueType::kList) {
+  ValueMirror* mirror = nullptr;
+  if (entry->type() != ValueType::kString && TypeOf(entry->type()).named() == nullptr) {
     mirror = changes_.FindMirror(name);
     if (mirror == nullptr) return true;
-    progress = {.begun = !mirror->empty(), .type = ValueType::kList};
+    progress = {.begun = !mirror->empty(), .type = entry->type()};
   }
   TimeMs deadline = kNoDeadline;
   if (!progress.begun) {

@@ -20,8 +20,8 @@ namespace cloakroom {
 /// concurrent changes. Both yield StatePart names, which the caller takes in any order that
 /// suits the destination and passes to Send.
 ///
-/// A part is sent as its current absolute value, so resending it is harmless. Large lists are
-/// the exception: see ListMirror. When nothing is left to send, the copy equals the keyspace.
+/// A part is sent as its current absolute value, so resending it is harmless. For the
+/// exception, see ValueMirror. When nothing is left to send, the copy equals the keyspace.
 class LiveCopier {
  public:
   struct Options {
