@@ -61,6 +61,12 @@ class Collection {
   return collection;
 }
 
+/// The memory of an entry's value, or of the elements that it owns.
+[[nodiscard]] inline size_t ValueBytes(const Entry& entry) {
+  return entry.encoding() == Encoding::kTable ? CollectionOf(entry)->memory().block_bytes
+                                              : entry.value_size();
+}
+
 /// Makes `entry` the owner of `collection`. Its value must have the size of a pointer.
 inline void GiveCollection(Entry& entry, std::unique_ptr<Collection> collection) {
   DCHECK(entry.encoding() == Encoding::kTable && entry.value_size() == sizeof(void*));

@@ -19,7 +19,7 @@ constexpr size_t kSampledKeysMax = 1024;
 // An empty slot range is suspicious if evenly spread keys would occupy this many of its slots.
 constexpr size_t kMissedSlotsMin = 16;
 
-class DumpInfoSink final : public RdbSink {
+class DumpInfoSink final : public IgnoringRdbSink {
  public:
   Result<void> Aux(std::string_view name, std::string_view value) override {
     int64_t number = 0;
@@ -38,13 +38,6 @@ class DumpInfoSink final : public RdbSink {
     if (info.sample.size() > kSampledKeysMax) info.sample.erase(std::prev(info.sample.end()));
     return {};
   }
-  Result<void> Part(std::span<const std::string_view> /*strings*/) override { return {}; }
-  Result<void> FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
-                                 TimeMs /*deadline*/) override {
-    return {};
-  }
-  Result<void> End() override { return {}; }
-  Result<void> Other(const RdbKey& /*key*/, std::string_view /*type*/) override { return {}; }
 
   DumpInfo info;
   int64_t saved_s = 0;

@@ -21,7 +21,7 @@ constexpr size_t kDumpReadBytes = size_t{1} << 20;
 constexpr uint64_t kDumpSyncBytes = kSyncEach / 4;
 
 /// Passes the auxiliary fields of a dump file to a callback, and skips the keys.
-class AuxSink final : public RdbSink {
+class AuxSink final : public IgnoringRdbSink {
  public:
   using Visit = std::function<Result<void>(std::string_view name, std::string_view value)>;
   explicit AuxSink(Visit visit) : visit_(std::move(visit)) {}
@@ -29,14 +29,6 @@ class AuxSink final : public RdbSink {
   Result<void> Aux(std::string_view name, std::string_view value) override {
     return visit_(name, value);
   }
-  Result<void> Begin(const RdbKey& /*key*/) override { return {}; }
-  Result<void> Part(std::span<const std::string_view> /*strings*/) override { return {}; }
-  Result<void> FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
-                                 TimeMs /*deadline*/) override {
-    return {};
-  }
-  Result<void> End() override { return {}; }
-  Result<void> Other(const RdbKey& /*key*/, std::string_view /*type*/) override { return {}; }
 
  private:
   const Visit visit_;

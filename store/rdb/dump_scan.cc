@@ -249,11 +249,11 @@ void DumpScan::OnLarge(const LargeEntry& entry) {
     AppendRdbString(head, entry.key);
     AppendRdbLength(head, entry.size);
   } else {
-    const RdbElements& elements =
+    RdbElements& elements =
         large.elements.emplace(entry.type, timed_, time_, options_.wall_offset_ms);
     AppendHead(head, elements.type(), entry.deadline);
     AppendRdbString(head, entry.key);
-    elements.AppendCount(head, entry.size);
+    elements.Begin(head, entry.size, entry.memory_bytes);
   }
   large_bytes_ += large.bytes.size();
 }

@@ -45,6 +45,19 @@ class RdbSink {
   virtual Result<void> Other(const RdbKey& key, std::string_view type) = 0;
 };
 
+/// A base for sinks that need no values.
+class IgnoringRdbSink : public RdbSink {
+ public:
+  Result<void> Begin(const RdbKey& /*key*/) override { return {}; }
+  Result<void> Part(std::span<const std::string_view> /*strings*/) override { return {}; }
+  Result<void> FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
+                                 TimeMs /*deadline*/) override {
+    return {};
+  }
+  Result<void> End() override { return {}; }
+  Result<void> Other(const RdbKey& /*key*/, std::string_view /*type*/) override { return {}; }
+};
+
 /// Calls `visit` for each collection element in the argument of RdbSink::Part.
 inline void ForEachElementIn(ValueType type, std::span<const std::string_view> strings,
                              VisitElement visit) {

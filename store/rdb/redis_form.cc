@@ -3,6 +3,7 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/number.h"
+#include "store/collections/collection.h"
 #include "store/collections/hash_value.h"
 #include "store/collections/scored.h"
 #include "store/collections/set_value.h"
@@ -25,7 +26,29 @@ void AppendListpack(std::string& out, const Entry& entry, TimeMs now,
   AppendRdbString(out, compact);
 }
 
-class RedisHash final : public RedisForm {
+/// A type that a dump stores as a count, followed by independent elements.
+class CountedForm : public RedisForm {
+ public:
+  [[nodiscard]] std::unique_ptr<ElementWriter> BeginElements(std::string& out, uint64_t count,
+                                                             size_t /*bytes*/) const final {
+    AppendRdbLength(out, count);
+    return std::make_unique<Writer>(*this);
+  }
+  virtual void AppendElement(std::string& out, const Element& element) const = 0;
+
+ protected:
+  ~CountedForm() = default;
+
+ private:
+  struct Writer final : ElementWriter {
+    explicit Writer(const CountedForm& its_form) : form(its_form) {}
+    void Append(std::string& out, const Element& each) override { form.AppendElement(out, each); }
+
+    const CountedForm& form;
+  };
+};
+
+class RedisHash final : public CountedForm {
  public:
   [[nodiscard]] std::string_view put_command() const override { return "HSET"; }
   void ForEachString(const Element& field,
@@ -56,7 +79,7 @@ class RedisHash final : public RedisForm {
   }
 };
 
-class RedisSet final : public RedisForm {
+class RedisSet final : public CountedForm {
  public:
   [[nodiscard]] std::string_view put_command() const override { return "SADD"; }
   void ForEachString(const Element& member,
@@ -86,7 +109,7 @@ class RedisSet final : public RedisForm {
   }
 };
 
-class RedisList final : public RedisForm {
+class RedisList final : public CountedForm {
  public:
   [[nodiscard]] std::string_view put_command() const override { return "RPUSH"; }
   void ForEachString(const Element& each,
@@ -113,7 +136,7 @@ class RedisList final : public RedisForm {
   }
 };
 
-class RedisSortedSet final : public RedisForm {
+class RedisSortedSet final : public CountedForm {
  public:
   [[nodiscard]] std::string_view put_command() const override { return "ZADD"; }
   void ForEachString(const Element& each,
@@ -182,19 +205,19 @@ RdbElements::RdbElements(ValueType type, std::optional<RdbDialect> timed, TimeMs
       earliest_(RdbDeadline(earliest, wall_offset_ms)),
       wall_offset_ms_(wall_offset_ms) {}
 
-void RdbElements::AppendCount(std::string& out, uint64_t count) const {
+void RdbElements::Begin(std::string& out, uint64_t count, size_t bytes) {
   if (type_ == kRdbRedisTimedHash) AppendInt(out, earliest_);
-  AppendRdbLength(out, count);
+  writer_ = form_.BeginElements(out, count, bytes);
 }
 
 // Redis precedes each field with its deadline relative to the earliest one, plus 1, or with 0 if it
 // has none. Valkey follows each value with the absolute deadline, or with -1.
-void RdbElements::Append(std::string& out, const Element& element) const {
+void RdbElements::Append(std::string& out, const Element& element) {
   const bool timed = element.deadline != kNoDeadline;
   const TimeMs deadline = timed ? RdbDeadline(element.deadline, wall_offset_ms_) : -1;
   if (type_ == kRdbRedisTimedHash)
     AppendRdbLength(out, timed ? static_cast<uint64_t>(deadline - earliest_ + 1) : 0);
-  form_.AppendElement(out, element);
+  writer_->Append(out, element);
   if (type_ == kRdbValkeyTimedHash) AppendInt(out, deadline);
 }
 
@@ -211,11 +234,11 @@ void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
   const RedisForm& form = RedisFormOf(entry.type());
   const bool timed = HasFieldDeadlines(entry, times.now);
   if (!timed && form.CompactType(entry)) return form.AppendCompact(out, entry, times.now);
-  const RdbElements elements(entry.type(), timed ? std::optional(dialect) : std::nullopt,
-                             timed ? HashNextDeadline(entry, times.now) : times.now,
-                             times.wall_offset_ms);
+  RdbElements elements(entry.type(), timed ? std::optional(dialect) : std::nullopt,
+                       timed ? HashNextDeadline(entry, times.now) : times.now,
+                       times.wall_offset_ms);
   const CollectionType& type = TypeOf(entry.type());
-  elements.AppendCount(out, type.Size(entry, times.now));
+  elements.Begin(out, type.Size(entry, times.now), ValueBytes(entry));
   type.ForEach(entry, times.now, [&](const Element& each) { elements.Append(out, each); });
 }
 

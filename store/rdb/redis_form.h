@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,6 +13,15 @@
 #include "store/table/entry.h"
 
 namespace cloakroom {
+
+/// Writes the elements of one collection into a dump.
+class ElementWriter {
+ public:
+  virtual ~ElementWriter() = default;
+  /// Appends an element without its deadline. May hold it back until a later call, but not beyond
+  /// the last.
+  virtual void Append(std::string& out, const Element& element) = 0;
+};
 
 /// How one collection type is exported to Redis, in a dump and as commands. Every method is pure
 /// virtual, so an incomplete implementation does not compile.
@@ -27,8 +37,10 @@ class RedisForm {
   /// The RDB type of a collection that is written element by element.
   ///   timed  the dialect for element deadlines; no value if no element has one
   [[nodiscard]] virtual uint8_t ElementsType(std::optional<RdbDialect> timed) const = 0;
-  /// Appends an element of such a collection, without its deadline.
-  virtual void AppendElement(std::string& out, const Element& element) const = 0;
+  /// Appends the beginning of such a collection, whose `count` elements take `bytes` of memory.
+  [[nodiscard]] virtual std::unique_ptr<ElementWriter> BeginElements(std::string& out,
+                                                                     uint64_t count,
+                                                                     size_t bytes) const = 0;
 
   /// The RDB type of `entry` in a compact encoding, or no value if it is too large for one.
   [[nodiscard]] virtual std::optional<uint8_t> CompactType(const Entry& entry) const = 0;
@@ -51,15 +63,17 @@ class RdbElements {
               TimeMs wall_offset_ms);
 
   [[nodiscard]] uint8_t type() const { return type_; }
-  /// Appends the beginning of the value. Exactly `count` elements must follow.
-  void AppendCount(std::string& out, uint64_t count) const;
-  void Append(std::string& out, const Element& element) const;
+  /// Appends the beginning of the value. Exactly `count` elements must follow, which take `bytes`
+  /// of memory.
+  void Begin(std::string& out, uint64_t count, size_t bytes);
+  void Append(std::string& out, const Element& element);
 
  private:
   const RedisForm& form_;
   const uint8_t type_;
   const TimeMs earliest_;  // by the wall clock
   const TimeMs wall_offset_ms_;
+  std::unique_ptr<ElementWriter> writer_;
 };
 
 /// The time of an export. Hash fields that have expired by `now` are omitted.

@@ -32,6 +32,7 @@ struct LargeEntry {
   Encoding encoding{};
   TimeMs deadline = kNoDeadline;
   uint64_t size = 0;  // bytes of a string, elements of a collection
+  size_t memory_bytes = 0;
 };
 
 /// Receives the output of a KeyspaceCapture. Views are valid only during the call.
