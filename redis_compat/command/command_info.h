@@ -18,7 +18,8 @@ struct KeySpec {
   bool counted = false;    // argument `begin` is the number of keys that follow
   int last = 0;            // relative to `begin`; negative: from the end
   int step = 1;
-  bool unknown = false;  // the keys are somewhere from `begin` on
+  bool unknown = false;        // the keys are somewhere from `begin` on
+  std::string_view keyword{};  // see KeyRange::keyword; it is searched from `begin` on
 };
 
 [[nodiscard]] std::vector<KeySpec> KeySpecsOf(const Command& command);

@@ -234,6 +234,13 @@ bool FindKeys(const CommandSpec& spec, Args args, std::vector<size_t>& keys) {
                   static_cast<size_t>(range.first));
     return true;
   }
+  if (!range.keyword.empty()) {
+    size_t first = 2;
+    while (first < args.size() && !args.Is(first - 1, range.keyword)) first += 2;
+    if (first >= args.size() || (args.size() - first) % 2 != 0) return false;
+    for (size_t i = 0; i < (args.size() - first) / 2; ++i) keys.push_back(first + i);
+    return true;
+  }
   if (range.first <= 0) return true;
   const auto count = static_cast<int64_t>(args.size());
   const int64_t last = range.last < 0 ? count + range.last : range.last;

@@ -114,6 +114,9 @@ struct KeyRange {
   /// The index of the argument that counts the keys after it, `counted_step` apart. 0: none.
   int count_arg = 0;
   int counted_step = 1;
+  /// If set, the keys are the first half of the arguments after this word. Only options with one
+  /// operand come before it.
+  std::string_view keyword{};
 
   /// Returns a copy of the positions with other key-specification flags.
   [[nodiscard]] constexpr KeyRange As(std::string_view its_use,

@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "store/base/result.h"
 #include "store/base/time.h"
@@ -102,12 +104,15 @@ struct Wait {
   struct Pop {
     enum Stage : uint8_t { kNone, kNotRun, kOnKeys, kForwarded, kUnblocking };
     Stage stage = kNotRun;
-    ValueType type{};      // of the keys that it waits for
-    size_t first_key = 0;  // an argument index
-    size_t keys = 0;
+    ValueType type{};              // of the keys that it waits for
+    bool only_reads = false;       // it takes nothing away from other waiting clients
+    bool ends_with_error = false;  // kUnblocking: for CLIENT UNBLOCK ERROR
+    uint32_t first_key = 0;        // an argument index
+    uint32_t keys = 0;
     size_t request_bytes = 0;
     std::optional<std::string_view> ready_key{};  // the key that woke the command
-    bool ends_with_error = false;                 // kUnblocking: for CLIENT UNBLOCK ERROR
+    /// If set, replaces the command's last arguments in all later runs, on any node.
+    std::shared_ptr<const std::vector<std::string>> pinned_args{};
   };
 
   WaitReason reason;              // cleared before each run

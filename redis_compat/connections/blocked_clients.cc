@@ -3,10 +3,37 @@
 #include <algorithm>
 #include <utility>
 
+#include "redis_compat/command/blocking.h"
+#include "redis_compat/connections/client_greeting.h"
+#include "redis_compat/resp/command_text.h"
 #include "store/base/coding.h"
 #include "store/collections/value_types.h"
 
 namespace cloakroom {
+namespace {
+
+std::string_view KeyOfLine(std::string_view name) {
+  return name.substr(sizeof(uint32_t) + sizeof(ValueType));
+}
+
+bool CanRunNow(const Connection& blocked) {
+  return blocked.queue == Connection::Queue::kSuspended ||
+         blocked.queue == Connection::Queue::kFresh;
+}
+
+/// Appends the kAmendment that replaces the last of `args` with `pinned`.
+void AppendAmendment(std::string& out, Args args, const std::vector<std::string>& pinned) {
+  std::string removed;
+  std::string appended;
+  for (const std::string_view arg : args.all().last(pinned.size())) AppendArg(removed, arg);
+  for (const std::string& arg : pinned) AppendArg(appended, arg);
+  out += kAmendment;
+  AppendInt<uint64_t>(out, removed.size());
+  AppendInt<uint64_t>(out, appended.size());
+  out += appended;
+}
+
+}  // namespace
 
 BlockedClients::BlockedClients(Dispatcher& dispatcher, Waiters& suspended, ConnectionQueues& queues,
                                ReplyWriter& replies)
@@ -32,7 +59,7 @@ void BlockedClients::Suspend(Connection& connection, const Command* command, Arg
                              size_t bytes, Queue queue) {
   ClientState& client = connection.client;
   if (client.wait.pop_stage() == Wait::Pop::kNone && command != nullptr &&
-      (command->spec->flags & kBlocking) != 0 && !client.multi.is_open)
+      MayBlock(*command->spec, args) && !client.multi.is_open)
     client.wait.pop().stage = Wait::Pop::kNotRun;
   const bool on_keys = client.wait.pop_stage() == Wait::Pop::kOnKeys && queue == Queue::kSuspended;
   if (queue == Queue::kSuspended)
@@ -82,11 +109,16 @@ void BlockedClients::Add(Connection& connection, Args args) {
   const auto [at, is_new] = waiters_.try_emplace(&connection);
   if (!is_new) return;
   ClientState& client = connection.client;
-  awaited_types_[static_cast<size_t>(client.wait.pop().type)] = true;
-  for (const std::string_view key :
-       args.all().subspan(client.wait.pop().first_key, client.wait.pop().keys)) {
-    Lines::value_type& line =
-        *lines_.try_emplace(NameOf(client.db, client.wait.pop().type, key)).first;
+  const Wait::Pop& pop = client.wait.pop();
+  awaited_types_[static_cast<size_t>(pop.type)] = true;
+  if (pop.pinned_args != nullptr) {
+    connection.blocked_bytes += kBytesPerKey * pop.pinned_args->size();
+    if (client.origin.is_forwarded)
+      AppendAmendment(connection.output.Writer(replies_.pool()), args, *pop.pinned_args);
+  }
+  for (const std::string_view key : args.all().subspan(pop.first_key, pop.keys)) {
+    Lines::value_type& line = *lines_.try_emplace(NameOf(client.db, pop.type, key)).first;
+    line.second.only_reads = pop.only_reads;
     std::list<Connection*>& clients = line.second.clients;
     // Skip a key that appears twice in the command.
     if (!clients.empty() && clients.back() == &connection) continue;
@@ -103,7 +135,7 @@ void BlockedClients::Remove(Connection& connection) {
     line->second.clients.erase(place);
     if (line->second.clients.empty()) lines_.erase(lines_.find(line->first));
     // Recheck the key: it may have elements, and the removed client may have held up its queue.
-    else if (was_first)
+    else if (was_first && !line->second.only_reads)
       MarkReady(*line);
   }
   connection.blocked_bytes = 0;
@@ -134,29 +166,45 @@ void BlockedClients::MarkReady(Lines::value_type& line) {
   if (!std::exchange(line.second.is_ready, true)) ready_.push_back(line.first);
 }
 
-void BlockedClients::Serve(FunctionRef<void(Connection&, std::string_view key)> run) {
-  const Keyspace& keys = shard_.keys();
+void BlockedClients::Serve(Run run) {
   for (; !ready_.empty(); ready_.pop_front()) {
     const std::string& name = ready_.front();
-    const auto db = LoadInt<uint32_t>(name.data());
-    const auto type = static_cast<ValueType>(name[sizeof db]);
-    const KeyRef key = keys.Ref(std::string_view(name).substr(sizeof db + 1));
-    const Connection* last = nullptr;
-    for (auto line = lines_.find(name); line != lines_.end(); line = lines_.find(name)) {
-      Connection& first = *line->second.clients.front();
-      const Entry* const entry = keys.Find(db, key, shard_.now());
-      if (first.queue == Queue::kClosing || first.queue == Queue::kClosed) {
-        Remove(first);
-      } else if (entry != nullptr && entry->type() == type &&
-                 (first.queue == Queue::kSuspended || first.queue == Queue::kFresh) &&
-                 std::exchange(last, &first) != &first) {
-        run(first, key.bytes);
-      } else {
-        // Either there is nothing to pop, or the first client cannot run yet and will retry later.
-        line->second.is_ready = false;
-        break;
-      }
-    }
+    auto line = lines_.find(name);
+    if (line == lines_.end()) continue;
+    if (line->second.only_reads)
+      ServeAll(name, {line->second.clients.begin(), line->second.clients.end()}, run);
+    else
+      ServeInOrder(name, run);
+    line = lines_.find(name);
+    if (line != lines_.end()) line->second.is_ready = false;
+  }
+}
+
+/// Tries every reader of a stream, because each may wait for a different id.
+void BlockedClients::ServeAll(std::string_view name, const std::vector<Connection*>& readers,
+                              Run run) {
+  for (Connection* const reader : readers)
+    if (waiters_.contains(reader) && CanRunNow(*reader)) run(*reader, KeyOfLine(name));
+}
+
+/// Serves clients until there is nothing to pop, or the first one cannot pop yet and will run
+/// again.
+void BlockedClients::ServeInOrder(const std::string& name, Run run) {
+  const Keyspace& keys = shard_.keys();
+  const auto db = LoadInt<uint32_t>(name.data());
+  const auto type = static_cast<ValueType>(name[sizeof db]);
+  const KeyRef key = keys.Ref(KeyOfLine(name));
+  const Connection* last = nullptr;
+  for (auto line = lines_.find(name); line != lines_.end(); line = lines_.find(name)) {
+    Connection& first = *line->second.clients.front();
+    const Entry* const entry = keys.Find(db, key, shard_.now());
+    if (first.queue == Queue::kClosing || first.queue == Queue::kClosed)
+      Remove(first);
+    else if (entry != nullptr && entry->type() == type && CanRunNow(first) &&
+             std::exchange(last, &first) != &first)
+      run(first, key.bytes);
+    else
+      return;
   }
 }
 

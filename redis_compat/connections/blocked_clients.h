@@ -43,17 +43,19 @@ class BlockedClients final : private ChangeObserver {
   /// Removes a client from the queues of all keys, if it is in any.
   void Remove(Connection& connection);
 
-  /// Whether an awaited key may have been created.
+  /// Whether an awaited key may have new elements.
   [[nodiscard]] bool any_ready() const { return !ready_.empty(); }
+  using Run = FunctionRef<void(Connection&, std::string_view key)>;
   /// Calls `run` for the clients of each ready key in FIFO order, as long as the key exists. `run`
   /// must Remove a client that is no longer blocked.
-  void Serve(FunctionRef<void(Connection&, std::string_view key)> run);
+  void Serve(Run run);
 
  private:
   using Queue = Connection::Queue;
   struct Line {
     std::list<Connection*> clients;
-    bool is_ready = false;  // its name is in ready_
+    bool is_ready = false;    // its name is in ready_
+    bool only_reads = false;  // see Wait::Pop
   };
   /// Indexed by NameOf: the database, the type and the key.
   using Lines = std::unordered_map<std::string, Line, KeyedHash, std::equal_to<>>;
@@ -66,6 +68,8 @@ class BlockedClients final : private ChangeObserver {
   [[nodiscard]] const std::string& NameOf(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(Lines::value_type& line);
+  void ServeAll(std::string_view name, const std::vector<Connection*>& readers, Run run);
+  void ServeInOrder(const std::string& name, Run run);
 
   Shard& shard_;
   CommandMeter& meter_;

@@ -74,6 +74,11 @@ inline constexpr char kRepliesLost = '\x05';
 /// From greeting version 2, this byte and a LastWrite precede every reply except to a read.
 inline constexpr char kWriteMark = '\x06';
 
+/// Sent when a blocking command begins to wait with Wait::Pop::pinned_args. The forwarding node
+/// replaces the end of the request, in case it must send that again.
+///   bytes to remove u64 | bytes to append u64 | those bytes
+inline constexpr char kAmendment = '\x08';
+
 [[nodiscard]] std::string EncodeGreeting(const ClientGreeting& greeting);
 /// Returns no value if `bytes` are malformed.
 [[nodiscard]] std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes);

@@ -97,9 +97,8 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
   return std::nullopt;
 }
 
-Result<void> CommandGate::CheckNodesApply(OpKind kind) const {
-  const Topology* const topology =
-      server_.cluster == nullptr ? nullptr : server_.cluster->topology();
+Result<void> CheckNodesApply(const ClusterControl* cluster, OpKind kind) {
+  const Topology* const topology = cluster == nullptr ? nullptr : cluster->topology();
   if (topology == nullptr) return {};
   const std::optional<CollectionOp> op = CollectionOpOf(kind);
   if (!op) return {};

@@ -61,9 +61,6 @@ class CommandGate {
                                                    : predicate(*command.spec, args.size());
   }
 
-  /// Checks that all nodes of the cluster, if there is one, have the type that an op needs.
-  [[nodiscard]] Result<void> CheckNodesApply(OpKind kind) const;
-
  private:
   const Registry& registry_;
   const Shard& shard_;
@@ -72,5 +69,8 @@ class CommandGate {
   RoleLimits role_limits_;
   std::string misroute_;  // see SetMisroute
 };
+
+/// Checks that all nodes of the cluster, if there is one, have the type that an op needs.
+[[nodiscard]] Result<void> CheckNodesApply(const ClusterControl* cluster, OpKind kind);
 
 }  // namespace cloakroom

@@ -170,7 +170,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     done = EnsureReplyFits(ctx, args, reply, start);
   if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, args);
   if (batch_.newest_put() != OpKind{} && done) [[unlikely]]
-    done = gate_.CheckNodesApply(batch_.newest_put());
+    done = CheckNodesApply(server_.cluster, batch_.newest_put());
   if (shard_.budget().limited() && done && !client.multi.in_exec && MayGrow(*command.spec))
       [[unlikely]] {
     // The log comes first, because evicted entries are lost even if the log is full.

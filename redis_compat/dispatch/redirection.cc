@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "redis_compat/command/blocking.h"
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/dispatch/footprint_set.h"
@@ -13,8 +14,8 @@ namespace cloakroom {
 
 bool AllowsStaleRead(const CommandSpec& spec, Args args, const Registry& registry,
                      ClusterControl& cluster) {
-  return (spec.flags & kReadonly) != 0 && !UsesSessions(spec) && cluster.has_fresh_copy() &&
-         !ScriptMayUseSessions(spec, args, registry, cluster.scripts());
+  return (spec.flags & kReadonly) != 0 && !UsesSessions(spec) && !MayBlock(spec, args) &&
+         cluster.has_fresh_copy() && !ScriptMayUseSessions(spec, args, registry, cluster.scripts());
 }
 
 /// The index of the first key to prefetch. 0: there is none.
@@ -30,7 +31,9 @@ size_t FirstKeyAt(const CommandSpec& spec, Args args) {
 
 std::optional<Error> Redirection(const ClientState& client, Args args, const CommandSpec& spec,
                                  const Registry& registry, ClusterControl& cluster) {
-  const size_t at = FirstKeyAt(spec, args);
+  std::vector<size_t> keys;
+  const bool by_keyword = !spec.keys.keyword.empty() && FindKeys(spec, args, keys);
+  const size_t at = by_keyword ? keys.front() : FirstKeyAt(spec, args);
   const bool stays = (spec.routing.IsNeverRedirected(args) && !client.multi.is_open) ||
                      (client.options.reads_here && AllowsStaleRead(spec, args, registry, cluster));
   if (at == 0 || !NeedsPrimary(spec) || stays) return std::nullopt;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "redis_compat/command/blocking.h"
 #include "redis_compat/dispatch/capacity.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/dispatch/script_runner.h"
@@ -56,7 +57,7 @@ Result<void> EnsureReplyFits(CommandContext& ctx, Args args, Reply& reply, size_
   const size_t bytes = reply.uncut_size() + reply.uncut_size() / 64 + kSpareBytes;
   const size_t allocated = bytes + bytes / 4;  // the allocator rounds up
   const size_t value_bytes = reply.longest_cut_value();
-  const bool can_wait = !client.multi.in_exec && (flags & kBlocking) == 0;
+  const bool can_wait = !client.multi.in_exec && !MayBlock(*ctx.command.spec, args);
   // In a transaction, the next reply may double the buffer.
   if (client.multi.in_exec && (bytes < 2 * start || 3 * allocated > budget.HardCapacity() ||
                                allocated > budget.BurstCapacityFor(client, value_bytes))) {

@@ -61,6 +61,18 @@ void ForwardedRequests::TakeAll(StringPool& pool,
   }
 }
 
+bool ForwardedRequests::AmendFront(size_t removed, std::string_view appended) {
+  if (empty()) return false;
+  Request& request = requests_[first_];
+  const size_t kept_min = request.span_at == 0 ? 0 : request.span_at + kSpanDigits;
+  if (!request.blocks || begin_ + request.bytes > sent_ || removed > request.bytes - kept_min)
+    return false;
+  text_.replace(begin_ + request.bytes - removed, removed, appended);
+  for (size_t* const offset : {&request.bytes, &sent_, &added_})
+    *offset += appended.size() - removed;
+  return true;
+}
+
 void ForwardedRequests::UpdateSpans(int64_t now_us) {
   size_t at = begin_;
   for (size_t i = first_; i < requests_.size(); at += requests_[i++].bytes) {

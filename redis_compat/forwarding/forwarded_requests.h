@@ -77,6 +77,9 @@ class ForwardedRequests {
   /// Removes all requests, passing each to `visit`. Requires !any_sent().
   void TakeAll(StringPool& pool, FunctionRef<void(std::string_view bytes, Request request)> visit);
 
+  /// Replaces the last `removed` bytes of the oldest request. Returns false unless that is a
+  /// blocking command which has been sent.
+  [[nodiscard]] bool AmendFront(size_t removed, std::string_view appended);
   /// Brings the requests' timeouts and ages up to date. Requires !any_sent().
   void UpdateSpans(int64_t now_us);
 

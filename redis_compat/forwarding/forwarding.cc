@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "redis_compat/command/blocking.h"
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/cluster/shared_scripts.h"
 #include "redis_compat/dispatch/command_gate.h"
@@ -204,7 +205,7 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
   const CommandSpec& spec = *command.spec;
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   ClientRoute& route = routes_.Of(connection);
-  const bool blocks = (spec.flags & kBlocking) != 0;
+  const bool blocks = MayBlock(spec, args);
   if (!route.order().Admit(/*alone=*/blocks || to.kind == Kind::kSends)) return Verdict::kWait;
   PrimaryChannel& channel = route.To(shard);
   if (channel.full()) [[unlikely]]

@@ -11,6 +11,7 @@
 #include "redis_compat/resp/command_text.h"
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -57,13 +58,15 @@ void PrimaryChannel::Append(std::string_view bytes, const ForwardedRequests::Req
 
 void PrimaryChannel::ForwardWithSpan(Args args, size_t span_arg, TimeMs span_ms,
                                      ForwardedRequests::Request request) {
-  const std::string span =
-      fmt::format("{:0{}}{}", span_ms, ForwardedRequests::kSpanDigits, request.blocks ? "e-3" : "");
+  const std::string span = fmt::format("{:0{}}{}", span_ms, ForwardedRequests::kSpanDigits,
+                                       request.blocks ? kForwardedTimeoutSuffix : "");
   std::string bytes = fmt::format("*{}\r\n", args.size());
   for (size_t i = 0; i < args.size(); ++i) {
     AppendArg(bytes, i == span_arg ? span : args[i]);
     if (i == span_arg) request.span_at = bytes.size() - span.size() - 2;
   }
+  if (ChannelTracking::NeedsCaching(connection_.client))
+    request.span_at += ChannelTracking::kCaching.size();
   request.moment_us = context_.clock.MonotonicUs() + (request.blocks ? span_ms : -span_ms) * 1000;
   Forward(bytes, request);
 }
@@ -73,7 +76,12 @@ void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args args,
   ClientState& client = connection_.client;
   DCHECK(order_.idle());
   const size_t timeout_arg = TimeoutArgOf(spec, args);
-  Result<TimeMs> timeout_ms = ParseTimeout(args[timeout_arg]);  // the primary refuses a wrong one
+  std::vector<std::string_view> pinned;
+  args = WithPinnedArgs(client.wait, args, pinned);
+  // An invalid timeout is forwarded unchanged, and the primary refuses it.
+  Result<TimeMs> timeout_ms = HasBlockOption(spec)
+                                  ? ParseTimeoutMs(args[timeout_arg], /*is_forwarded=*/false)
+                                  : ParseTimeout(args[timeout_arg]);
   if (client.wait.until_ms != kNoDeadline)
     timeout_ms = std::max<TimeMs>(client.wait.until_ms - context_.shard.steady(), 1);
   if (connection_.peer_ended && timeout_ms) timeout_ms = 1;  // nothing must wait for it
@@ -343,6 +351,10 @@ void PrimaryChannel::Received(size_t size_bytes) {
   std::string_view bytes(context_.read_space.data(), size_bytes);
   while (!bytes.empty()) {
     const char sign = scanner_.unfinished() ? '\0' : bytes.front();
+    if ((mark_.empty() ? sign : mark_.front()) == kAmendment) [[unlikely]] {
+      if (!TakeAmendment(bytes)) return CloseOnProtocolError();
+      continue;
+    }
     const bool is_of_tracking =
         tracking_ != nullptr &&
         (tracking_->awaits_reply() ||
@@ -392,6 +404,23 @@ bool PrimaryChannel::TakeMark(std::string_view& bytes) {
   // The reply of a former primary may come after this node has taken over.
   if (late_) context_.primaries.CheckLateWrite(shard_, last_write_);
   return true;
+}
+
+/// Consumes the next part of a kAmendment from `bytes`. Returns false if it fits no request.
+bool PrimaryChannel::TakeAmendment(std::string_view& bytes) {
+  constexpr size_t kHeaderBytes = 1 + 2 * sizeof(uint64_t);
+  const auto missing = [this] {
+    if (mark_.size() < kHeaderBytes) return kHeaderBytes - mark_.size();
+    return LoadInt<uint64_t>(&mark_[1 + sizeof(uint64_t)]) - (mark_.size() - kHeaderBytes);
+  };
+  const std::string_view piece = bytes.substr(0, missing());
+  bytes.remove_prefix(piece.size());
+  mark_ += piece;
+  if (missing() > 0) return true;
+  const std::string whole = std::exchange(mark_, {});
+  return InjectBug(Bug::kForgetsPinnedIds) ||
+         requests_.AmendFront(LoadInt<uint64_t>(&whole[1]),
+                              std::string_view(whole).substr(kHeaderBytes));
 }
 
 /// Sends the requests again once the whole kConfirm has come. A part of a gathering cannot be sent

@@ -124,6 +124,7 @@ class PrimaryChannel final : public StreamEvents {
   void Add(ForwardedRequests::Request request);
 
   [[nodiscard]] bool TakeMark(std::string_view& bytes);
+  [[nodiscard]] bool TakeAmendment(std::string_view& bytes);
   void Confirm();
   void CloseOnProtocolError();
   void Show(std::string_view piece, bool is_end);
@@ -145,7 +146,7 @@ class PrimaryChannel final : public StreamEvents {
   ForwardedRequests requests_;
   ReplyScanner scanner_;
   std::string partial_;  // an incomplete reply that must be delivered in one piece
-  std::string mark_;     // an incomplete kWriteMark or kConfirm
+  std::string mark_;     // an incomplete kWriteMark, kConfirm or kAmendment
   LastWrite last_write_;
   uint32_t hidden_ = 0;  // hidden replies received so far for the oldest request
   ClientGreeting told_;  // the client state last sent to the primary

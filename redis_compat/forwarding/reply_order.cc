@@ -40,9 +40,10 @@ bool ReplyOrder::Admit(bool alone) {
 bool ReplyOrder::HoldsPushes(bool has_partial_reply) {
   const Tracker* const tracker = TrackerOf(connection_.client);
   // A command that may wait for ever must not keep the cache stale.
-  const bool may_pass = tracker == nullptr || idle() || InjectBug(Bug::kInvalidationOvertakes) ||
-                        (tracker->last_forwarded == Tracker::Request::kWait &&
-                         (gathering_ != nullptr || unanswered() == 1));
+  const bool may_pass =
+      tracker == nullptr || idle() || InjectBug(Bug::kInvalidationOvertakes) ||
+      ((tracker->last_forwarded == Tracker::Request::kWait || connection_.client.is_blocked()) &&
+       (gathering_ != nullptr || unanswered() == 1));
   return holds_pushes_ = has_partial_reply || !may_pass;
 }
 

@@ -98,6 +98,10 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
   switch (unsupported.effect) {
     case kNothing:
       break;
+    case kUsesGroup:
+      // An earlier copy of the stream must be deleted when it gets a group.
+      if (key && args.Is(1, "CREATE")) Add(command.db, *key);
+      [[fallthrough]];
     case kAdds:
     case kTakes:
     case kWritesNoKey:

@@ -23,23 +23,28 @@ size_t AfterPairs(Args args, size_t i) {
   return i + 1 + 2 * static_cast<size_t>(pairs);
 }
 
-/// An option among the arguments of a command.
-struct ArgRun {
-  size_t end;  // the index after the option's last argument
-  bool decided;
-};
+}  // namespace
 
-ArgRun OptionAt(Args args, size_t i) {
+DecidedConditions::ArgRun DecidedConditions::OptionAt(Args args, size_t i) {
   if (IsAny(args, i, {"PXAT", "EXAT", "PX", "EX"})) return {i + 2, false};
   if (args.Is(i, "FIELDS")) return {AfterPairs(args, i + 1), false};
   if (IsAny(args, i, {"IFEQ", "IFNE", "IFDEQ", "IFDNE"})) return {i + 2, true};
   return {i + 1, IsAny(args, i, {"NX", "XX", "GT", "LT", "FNX", "FXX", "GET"})};
 }
 
-}  // namespace
+// KEEPREF, DELREF and ACKED make no difference to a stream without consumer groups.
+DecidedConditions::ArgRun DecidedConditions::StreamOptionAt(Args args, size_t i) {
+  if (IsAny(args, i, {"KEEPREF", "DELREF", "ACKED", "NOMKSTREAM"})) return {i + 1, true};
+  if (IsAny(args, i, {"LIMIT", "IDMPAUTO", "IDS"})) return {i + 2, true};
+  if (args.Is(i, "IDMP")) return {i + 3, true};
+  if (i + 1 < args.size() && IsAny(args, i, {"MAXLEN", "MINID"}))
+    return {i + (args[i + 1] == "=" ? 3 : 2), false};
+  return {args.Is(0, "XADD") ? args.size() : i + 1, false};  // XADD's fields follow its id
+}
 
 std::string_view DecidedConditions::PlainName(std::string_view name) {
   if (EqualsIgnoreCase(name, "HSETNX")) return "HSET";
+  if (EqualsIgnoreCase(name, "XDELEX")) return "XDEL";
   return EqualsIgnoreCase(name, "RESTORE-ASKING") ? "RESTORE" : name;
 }
 
@@ -49,20 +54,21 @@ Args DecidedConditions::Rewrite(Args args) {
     return Options(args, 3);
   if (args.Is(0, "HSETEX")) return Options(args, 2);
   if (args.Is(0, "MSETEX")) return Options(args, AfterPairs(args, 1));
+  if (IsAny(args, 0, {"XADD", "XTRIM", "XDELEX"})) args = Options(args, 2, StreamOptionAt);
   const std::string_view name = PlainName(args[0]);
   if (name == args[0]) return args;
-  args_.assign(args.all().begin(), args.all().end());
+  if (args.all().data() != args_.data()) args_.assign(args.all().begin(), args.all().end());
   args_[0] = name;
   return Args(args_);
 }
 
 /// Removes the conditions among the options, which begin at index `from`.
-Args DecidedConditions::Options(Args args, size_t from) {
+Args DecidedConditions::Options(Args args, size_t from, ArgRun (*option_at)(Args, size_t)) {
   const auto argv = args.all();
   size_t copied = 0;  // arguments before this index have been copied to args_ or dropped
   args_.clear();
   for (size_t i = from; i < args.size();) {
-    const ArgRun option = OptionAt(args, i);
+    const ArgRun option = option_at(args, i);
     if (option.decided) {
       for (; copied < i; ++copied) args_.push_back(argv[copied]);
       copied = option.end;

@@ -17,6 +17,9 @@ namespace cloakroom {
 ///   HSETEX k FNX FIELDS 1 f v         -> HSETEX k FIELDS 1 f v
 ///   HSETNX k f v                      -> HSET k f v
 ///   RESTORE-ASKING k 0 payload        -> RESTORE k 0 payload
+///   XADD k KEEPREF IDMP p m 1-1 f v   -> XADD k 1-1 f v
+///   XTRIM k MAXLEN = 5 LIMIT 100      -> XTRIM k MAXLEN = 5
+///   XDELEX k DELREF IDS 1 1-1         -> XDEL k 1-1
 ///
 /// HPEXPIREAT keeps its condition, because Valkey also names the fields for which it was false.
 class DecidedConditions {
@@ -28,7 +31,15 @@ class DecidedConditions {
   [[nodiscard]] static std::string_view PlainName(std::string_view name);
 
  private:
-  [[nodiscard]] Args Options(Args args, size_t from);
+  /// An option among the arguments of a command.
+  struct ArgRun {
+    size_t end;  // the index after its last argument
+    bool decided;
+  };
+
+  [[nodiscard]] static ArgRun OptionAt(Args args, size_t i);
+  [[nodiscard]] static ArgRun StreamOptionAt(Args args, size_t i);
+  [[nodiscard]] Args Options(Args args, size_t from, ArgRun (*option_at)(Args, size_t) = OptionAt);
 
   std::vector<std::string_view> args_;
 };

@@ -100,7 +100,7 @@ void ShardTarget::Commit(WriteBatch& batch) {
 }
 
 void ShardTarget::LeftOut(const RdbKey& key) {
-  if (!options_.refuse_unsupported) left_out_.Dumped(key.db, key.key, key.deadline);
+  if (!options_.refuse_unsupported) left_out_.Dumped(key);
 }
 
 void ShardTarget::EndFullSync(const RdbImport::Report& report) {

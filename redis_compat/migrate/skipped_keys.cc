@@ -20,6 +20,7 @@ bool IsOneOf(std::string_view name, std::initializer_list<std::string_view> name
 std::optional<ValueType> TypeThatIsRead(const CommandSpec& spec) {
   if (spec.group == "list") return ValueType::kList;
   if (spec.group == "sorted-set") return ValueType::kSortedSet;
+  if (spec.group == "stream") return ValueType::kStream;
   if (spec.group == "hyperloglog") return ValueType::kString;
   if (IsOneOf(spec.name, {"append", "setrange", "setbit", "bitfield", "bitop", "incr", "incrby",
                           "decr", "decrby", "incrbyfloat"}))
@@ -84,8 +85,10 @@ TimeMs SkippedKeys::StoreTime(std::string_view arg, int64_t unit_ms, TimeMs wall
   return std::clamp(FromWall(time, wall_offset_ms), shard_.newest().time_ms + 1, kDeadlineMax);
 }
 
-void SkippedKeys::Dumped(uint32_t db, std::string_view key, TimeMs deadline) {
-  Remember(db, key, {.deadline = deadline});
+void SkippedKeys::Dumped(const RdbKey& key) {
+  const bool is_stream = key.type == ValueType::kStream;
+  Remember(key.db, key.key,
+           {.type = is_stream ? std::optional(key.type) : std::nullopt, .deadline = key.deadline});
 }
 
 void SkippedKeys::ClearSlots(const SlotSet& slots) {
@@ -99,6 +102,11 @@ void SkippedKeys::Skip(uint32_t db, Args args, const UnsupportedCommand& command
   if (!key) return;
   if (command.effect == kTakes) Doubt(db, args[1]);
   if (command.effect == kStores) LeaveOut(db, *key, {.type = ValueType::kSortedSet});
+  if (command.effect != kUsesGroup) return;
+  const Entry* const entry = Stored(db, *key);
+  LeaveOut(db, *key,
+           {.type = ValueType::kStream,
+            .deadline = entry == nullptr ? InfoOf(db, *key).deadline : entry->deadline()});
 }
 
 SkippedKeys::Verdict SkippedKeys::Take(uint32_t db, Args args, const CommandSpec& spec,
@@ -141,13 +149,13 @@ SkippedKeys::Verdict SkippedKeys::Transfer(uint32_t db, Args args, std::string_v
 }
 
 SkippedKeys::Verdict SkippedKeys::Restore(uint32_t db, Args args, TimeMs wall_offset_ms) {
-  const RdbType* const type = FindDumpType(args[3]);
-  if (type == nullptr || type->value_type) {
+  if (!UnsupportedTypeIn(args[3])) {
     Remember(db, args[1], {});
     return {};
   }
   LeaveOut(db, args[1],
-           {.deadline = args[2] == "0" ? kNoDeadline : StoreTime(args[2], 1, wall_offset_ms)});
+           {.type = FindDumpType(args[3])->value_type,
+            .deadline = args[2] == "0" ? kNoDeadline : StoreTime(args[2], 1, wall_offset_ms)});
   return {.done = true, .left_out = args[1]};
 }
 

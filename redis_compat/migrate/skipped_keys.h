@@ -14,6 +14,7 @@
 #include "store/base/slot_set.h"
 #include "store/base/time.h"
 #include "store/op/write_batch.h"
+#include "store/rdb/rdb_sink.h"
 #include "store/shard/shard.h"
 
 namespace cloakroom {
@@ -21,18 +22,18 @@ namespace cloakroom {
 /// Keeps skipped keys (those of unsupported types or commands) from corrupting other keys. Each key
 /// either matches the Redis exactly or is absent:
 ///
-///   RENAME stream k          deletes k
+///   RENAME array k           deletes k
 ///   ZADD k 1 m               has no effect if k is the result of a GEOSEARCHSTORE
-///   SET stream v KEEPTTL     v gets the expiry time of the stream
+///   SET array v KEEPTTL      v gets the expiry time of the array
 ///
-/// To this end it remembers the skipped strings and sorted sets, and other skipped keys that
-/// expire.
+/// To this end it remembers the skipped strings, sorted sets and streams, and other skipped keys
+/// that expire.
 class SkippedKeys {
  public:
   explicit SkippedKeys(Shard& shard) : shard_(shard) {}
 
-  /// Records a key of an unsupported type in a dump. `deadline` is in store time.
-  void Dumped(uint32_t db, std::string_view key, TimeMs deadline);
+  /// Records a key of an unsupported type in a dump. Its deadline is in store time.
+  void Dumped(const RdbKey& key);
   /// Records the effects of skipping an unsupported command.
   void Skip(uint32_t db, Args args, const UnsupportedCommand& command);
 

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "store/base/number.h"
+#include "store/rdb/rdb_stream.h"
 
 namespace cloakroom {
 namespace {
@@ -16,19 +17,15 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"geosearchstore", kStores, "geo"},
     {"georadius", kStores, "geo", 6, true},
     {"georadiusbymember", kStores, "geo", 5, true},
-    {"xadd", kAdds, "stream"},
-    {"xdel", kAdds, "stream"},
-    {"xdelex", kAdds, "stream"},
-    {"xack", kAdds, "stream"},
-    {"xackdel", kAdds, "stream"},
-    {"xnack", kAdds, "stream"},
-    {"xclaim", kAdds, "stream"},
-    {"xautoclaim", kAdds, "stream"},
-    {"xgroup", kAdds, "stream", 2},
-    {"xsetid", kAdds, "stream"},
-    {"xtrim", kAdds, "stream"},
-    {"xcfgset", kAdds, "stream"},
-    {"xidmprecord", kAdds, "stream"},
+    {"xack", kUsesGroup, kStreamWithGroups},
+    {"xackdel", kUsesGroup, kStreamWithGroups},
+    {"xnack", kUsesGroup, kStreamWithGroups},
+    {"xclaim", kUsesGroup, kStreamWithGroups},
+    {"xautoclaim", kUsesGroup, kStreamWithGroups},
+    {"xgroup", kUsesGroup, kStreamWithGroups, 2},
+    // Redis 8.6 remembers recent messages to detect repeats, which does not affect the entries.
+    {"xcfgset", kNothing},
+    {"xidmprecord", kNothing},
     {"arset", kAdds, "array"},
     {"armset", kAdds, "array"},
     {"arinsert", kAdds, "array"},

@@ -15,6 +15,7 @@ struct UnsupportedCommand {
     kAdds,          // creates or changes a key of its type, which exists afterwards
     kTakes,         // changes a key of its type, and deletes it if it becomes empty
     kStores,        // replaces a key of any type with a sorted set that we cannot compute
+    kUsesGroup,     // shows that a stream has a consumer group, so that it cannot be copied
     kWritesNoKey,   // changes something other than a key
     kEmptiesSlots,  // deletes the keys of EmptiedSlots
     kScript,        // runs a script, whose effects are unknown
@@ -24,7 +25,7 @@ struct UnsupportedCommand {
   /// Lower case. "cluster|setslot" is a subcommand, and "json." matches all names with that prefix.
   std::string_view name;
   Effect effect = Effect::kUnknown;
-  std::string_view type{};   // type of its key: "stream", "JSON", ...
+  std::string_view type{};   // type of its key: "array", "JSON", ...
   uint8_t key = 1;           // index of the key that it writes
   bool after_store = false;  // whether options begin at `key` instead, and STORE names the key
 };

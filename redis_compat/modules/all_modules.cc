@@ -36,6 +36,8 @@ void RegisterAllModules(Registry& registry) {
   RegisterHashDeadlines(registry);
   RegisterSets(registry);
   RegisterLists(registry);
+  RegisterStreamWrites(registry);
+  RegisterStreamReads(registry);
   RegisterSortedSets(registry);
   RegisterSortedRanges(registry);
   RegisterSortedAlgebra(registry);

@@ -38,6 +38,8 @@ void RegisterHashes(Registry& registry);
 void RegisterHashDeadlines(Registry& registry);
 void RegisterSets(Registry& registry);
 void RegisterLists(Registry& registry);
+void RegisterStreamWrites(Registry& registry);
+void RegisterStreamReads(Registry& registry);
 void RegisterSortedSets(Registry& registry);
 void RegisterSortedRanges(Registry& registry);
 void RegisterSortedAlgebra(Registry& registry);

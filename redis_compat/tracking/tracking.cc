@@ -128,8 +128,7 @@ void Tracking::RecordRead(const ClientState& client, const CommandSpec& spec, Ar
 void Tracking::RecordForwarded(const ClientState& client, const CommandSpec& spec) {
   using enum Tracker::Request;
   Tracker& tracker = *TrackerOf(client);
-  tracker.last_forwarded =
-      (spec.flags & kBlocking) != 0 || spec.routing.awaits_writes ? kWait : kOther;
+  tracker.last_forwarded = spec.routing.awaits_writes ? kWait : kOther;
   const bool may_read = ReadsKeys(spec) || (spec.flags & (kRunsScripts | kRunsQueue)) != 0;
   if (may_read && tracker.tracks_reads()) {
     tracker.last_forwarded = kTrackedRead;

@@ -136,6 +136,7 @@ enum class Bug : uint8_t {
   kIgnoresBusyNotice,       // voters replace a primary that has reported a long command
   kBusyForever,             // a primary whose event loop has stopped is never replaced
   kCountsOwnStall,          // a node mistakes its own stall for others being unreachable
+  kForgetsPinnedIds,        // a waiting XREAD is sent to the next primary with its `$`
   kResendsFatalRequest,     // a request that may have crashed a primary goes to each successor
   kIgnoresHungDisk,         // a primary with a hung disk keeps its role
   kFlapsOnSlowDisks,        // a replica is promoted although its disk is no better

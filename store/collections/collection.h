@@ -62,7 +62,7 @@ class Collection {
 }
 
 /// The memory of an entry's value, or of the elements that it owns.
-[[nodiscard]] inline size_t ValueBytes(const Entry& entry) {
+[[nodiscard]] inline size_t ValueMemory(const Entry& entry) {
   return entry.encoding() == Encoding::kTable ? CollectionOf(entry)->memory().block_bytes
                                               : entry.value_size();
 }

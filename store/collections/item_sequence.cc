@@ -57,7 +57,8 @@ std::unique_ptr<Collection::Capture> ItemCollection::BeginCapture(TimeMs /*time*
 
 void ItemCollection::Append(const ItemCollection& other) {
   const ItemView items(other.tree_);
-  items.ForEach(items.all(), false, [this](std::string_view item) { tree_.Insert(size(), item); });
+  items.ForEach(items.all(), false,
+                [this](std::string_view item) { tree_.Insert(tree_.size(), item); });
 }
 
 ItemView::ItemView(const Entry* entry) {

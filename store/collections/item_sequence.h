@@ -16,8 +16,8 @@
 
 namespace cloakroom {
 
-/// Lists and sorted sets are both sequences of items. A large one is an ItemTree. A small one is
-/// stored in its entry:
+/// Lists, sorted sets and streams are sequences of items. A large one is an ItemTree. A small list
+/// or sorted set is stored in its entry:
 ///
 ///   count varint | items in the format of compact.h
 
@@ -29,7 +29,7 @@ struct ItemRange {
   size_t count = 0;
 };
 
-/// A large list or sorted set.
+/// A large list, sorted set or stream.
 class ItemCollection : public Collection {
  public:
   /// The collection of a list or sorted set that has Encoding::kTable.
@@ -44,12 +44,12 @@ class ItemCollection : public Collection {
   [[nodiscard]] ItemTree& tree() { return tree_; }
   [[nodiscard]] const ItemTree& tree() const { return tree_; }
 
-  [[nodiscard]] size_t size() const final { return tree_.size(); }
+  [[nodiscard]] size_t size() const override { return tree_.size(); }
   [[nodiscard]] Table::Memory memory() const override;
   [[nodiscard]] size_t CountBlockBytes() const final { return tree_.CountNodeBytes(); }
   bool Drain(size_t budget) final;
   /// The capture emits the elements in order.
-  [[nodiscard]] std::unique_ptr<Capture> BeginCapture(TimeMs time, TakeElement take) final;
+  [[nodiscard]] std::unique_ptr<Capture> BeginCapture(TimeMs time, TakeElement take) override;
   [[nodiscard]] bool captured() const final { return captured_; }
 
  protected:

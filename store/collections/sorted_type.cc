@@ -6,6 +6,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "store/collections/element_buffer.h"
 #include "store/collections/sorted_value.h"
 #include "store/op/write_batch.h"
 
@@ -89,10 +90,7 @@ class SortedSetType final : public NamedType {
   void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
            WriteBatch& batch) const override {
     if (elements.empty()) return;
-    std::vector<std::string_view> strings;
-    strings.reserve(2 * elements.size());
-    for (const Element& each : elements) strings.insert(strings.end(), {each.name, each.value});
-    batch.SortedAdd(db, key, strings);
+    batch.SortedAdd(db, key, NamesAndValues(elements));
     if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
   }
   void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,

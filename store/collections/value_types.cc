@@ -5,6 +5,7 @@
 #include "store/collections/list_type.h"
 #include "store/collections/set_type.h"
 #include "store/collections/sorted_type.h"
+#include "store/collections/stream_type.h"
 
 namespace cloakroom {
 
@@ -20,6 +21,8 @@ const CollectionType* FindCollectionType(ValueType type) {
       return &kListType;
     case ValueType::kSortedSet:
       return &kSortedSetType;
+    case ValueType::kStream:
+      return &kStreamType;
     case ValueType::kString:
     case ValueType::kSession:
     case ValueType::kTombstone:
@@ -51,6 +54,11 @@ std::optional<CollectionOp> CollectionOpOf(OpKind kind) {
     case OpKind::kSortedRemove:
     case OpKind::kSortedRemoveRanks:
       return CollectionOp{ValueType::kSortedSet, Effect::kRemove};
+    case OpKind::kStreamPut:
+      return CollectionOp{ValueType::kStream, Effect::kPut};
+    case OpKind::kStreamRemove:
+    case OpKind::kStreamTrim:
+      return CollectionOp{ValueType::kStream, Effect::kRemove};
     case OpKind::kPutString:
     case OpKind::kPutText:
     case OpKind::kAppendString:

@@ -8,6 +8,7 @@
 #include "store/collections/collection.h"
 #include "store/collections/value_types.h"
 #include "store/keyspace/list_mirror.h"
+#include "store/keyspace/stream_mirror.h"
 #include "store/op/session_history_op.h"
 #include "store/op/session_place_op.h"
 #include "store/sessions/session_space.h"
@@ -101,6 +102,7 @@ bool ChangedParts::Take(std::string& name) {
 
 void ChangedParts::BeginMirror(const std::string& name, ValueType type) {
   if (type == ValueType::kList) mirrors_[name] = std::make_unique<ListMirror>();
+  if (type == ValueType::kStream) mirrors_[name] = std::make_unique<StreamMirror>();
 }
 
 ValueMirror* ChangedParts::FindMirror(const std::string& name) {

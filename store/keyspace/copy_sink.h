@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "store/base/time.h"
+#include "store/op/stream_element.h"
 #include "store/table/element.h"
 #include "store/table/entry.h"
 
@@ -40,6 +41,9 @@ class CopySink {
                           std::span<const std::string_view> elements) = 0;
   /// Trims a list to the `kept` elements (at least one) that start at index `first`.
   virtual void TrimList(uint32_t db, std::string_view key, size_t first, size_t kept) = 0;
+  /// Removes from a stream the entries up to and including `trimmed`, and those with `ids`.
+  virtual void CutStream(uint32_t db, std::string_view key, StreamId trimmed,
+                         std::span<const StreamId> ids) = 0;
 
   /// Sends the current value of a session, a revocation, a policy or a user's history.
   virtual void PutSessionPart(const StatePart& part) = 0;

@@ -35,6 +35,10 @@ enum class OpKind : uint8_t {
   kSortedAdd = 20,          // count varint, then pairs of member and score (an 8-byte double)
   kSortedRemove = 21,       // count varint, then members; deletes a set that is left empty
   kSortedRemoveRanks = 22,  // as kListRemove
+  // For the elements of streams, see stream_element.h. A stream that is left empty stays.
+  kStreamPut = 23,     // count varint, then pairs of id and value; a newer id advances the head
+  kStreamRemove = 24,  // count varint, then ids; raises the head's greatest deleted id
+  kStreamTrim = 25,    // count varint (1), then an id; removes all entries up to and including it
   // Session ops start at 64: see session_op.h. Payload: varint size, bytes.
   kSessionFirst = 64,
 };

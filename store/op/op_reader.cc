@@ -4,6 +4,8 @@
 #include <cmath>
 #include <limits>
 
+#include "store/op/stream_element.h"
+
 namespace cloakroom {
 namespace {
 
@@ -19,6 +21,32 @@ TimeMs ReadDeadline(ByteReader& bytes) {
   const uint64_t deadline = bytes.Varint();
   if (deadline > static_cast<uint64_t>(kDeadlineMax)) bytes.Fail();
   return static_cast<TimeMs>(deadline);
+}
+
+void ReadElementName(ByteReader& bytes) { (void)bytes.Sized(); }
+
+void ReadPair(ByteReader& bytes) {
+  ReadElementName(bytes);
+  (void)bytes.Sized();
+}
+
+void ReadTimedField(ByteReader& bytes) {
+  ReadElementName(bytes);
+  (void)ReadDeadline(bytes);
+}
+
+void ReadScoredMember(ByteReader& bytes) {
+  ReadElementName(bytes);
+  if (!IsScore(bytes.Sized())) bytes.Fail();
+}
+
+void ReadStreamElement(ByteReader& bytes) {
+  const std::string_view name = bytes.Sized();
+  if (!IsStreamElement(name, bytes.Sized())) bytes.Fail();
+}
+
+void ReadStreamId(ByteReader& bytes) {
+  if (bytes.Sized().size() != sizeof(StreamId::Name)) bytes.Fail();
 }
 
 bool HasKey(OpKind kind) {
@@ -65,22 +93,33 @@ void OpReader::ReadPayload(Op& op) {
       op.key2 = bytes_.Sized();
       break;
     case OpKind::kHashSet:
+      ReadElements<ReadPair>(op);
+      break;
     case OpKind::kHashDeadlines:
+      ReadElements<ReadTimedField>(op);
+      break;
     case OpKind::kSortedAdd:
-      ReadElements(op, 2);
+      ReadElements<ReadScoredMember>(op);
       break;
     case OpKind::kHashDelete:
     case OpKind::kSetAdd:
     case OpKind::kSetRemove:
     case OpKind::kSortedRemove:
-      ReadElements(op, 1);
+      ReadElements<ReadElementName>(op);
+      break;
+    case OpKind::kStreamPut:
+      ReadElements<ReadStreamElement>(op);
+      break;
+    case OpKind::kStreamRemove:
+    case OpKind::kStreamTrim:
+      ReadElements<ReadStreamId>(op);
       break;
     case OpKind::kListSplice:
     case OpKind::kListRemove:
     case OpKind::kSortedRemoveRanks:
       op.offset = bytes_.Varint();
       op.removed = bytes_.Varint();
-      if (op.kind == OpKind::kListSplice) ReadElements(op, 1);
+      if (op.kind == OpKind::kListSplice) ReadElements<ReadElementName>(op);
       break;
     case OpKind::kSwapDb:
       op.db2 = ReadDb(bytes_);
@@ -101,21 +140,14 @@ void OpReader::ReadPayload(Op& op) {
   if (op.payload.size() > kSizeMax) bytes_.Fail();
 }
 
-void OpReader::ReadElements(Op& op, uint32_t parts) {
+template <void (*kReadElement)(ByteReader&)>
+void OpReader::ReadElements(Op& op) {
   const uint64_t count = bytes_.Varint();
   // Each element takes at least one byte, so an impossible count can be rejected before the loop.
-  if (count == 0 || count > bytes_.left() / parts) return bytes_.Fail();
+  if (count == 0 || count > bytes_.left()) return bytes_.Fail();
   op.count = static_cast<uint32_t>(count);
   const char* const start = bytes_.at();
-  for (uint64_t left = count; left > 0 && bytes_.ok(); --left) {
-    (void)bytes_.Sized();
-    if (op.kind == OpKind::kHashDeadlines)
-      (void)ReadDeadline(bytes_);
-    else if (parts == 2 && op.kind != OpKind::kSortedAdd)
-      (void)bytes_.Sized();
-    else if (parts == 2 && !IsScore(bytes_.Sized()))
-      bytes_.Fail();
-  }
+  for (uint64_t left = count; left > 0 && bytes_.ok(); --left) kReadElement(bytes_);
   op.payload = std::string_view(start, static_cast<size_t>(bytes_.at() - start));
 }
 

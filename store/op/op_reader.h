@@ -44,7 +44,8 @@ class OpReader {
 
  private:
   void ReadPayload(Op& op);
-  void ReadElements(Op& op, uint32_t parts);
+  template <void (*kReadElement)(ByteReader&)>
+  void ReadElements(Op& op);
 
   ByteReader bytes_;
 };

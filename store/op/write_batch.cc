@@ -147,6 +147,39 @@ void WriteBatch::SortedRemoveRanks(uint32_t db, const KeyRef& key, uint64_t firs
   if (count > 0) Prefix(OpKind::kSortedRemoveRanks, db, key, {first, count});
 }
 
+void WriteBatch::StreamAdd(uint32_t db, const KeyRef& key, StreamId id,
+                           std::span<const std::string_view> fields_values) {
+  CHECK(id != kZeroStreamId && !fields_values.empty() && fields_values.size() % 2 == 0);
+  size_t sizes[2] = {};  // the encoded sizes of all names and of all values
+  for (size_t i = 0; i < fields_values.size(); ++i)
+    sizes[i % 2] += VarintBytes(fields_values[i].size()) + fields_values[i].size();
+  Prefix(OpKind::kStreamPut, db, key, {1});
+  AppendSized(bytes_, id.name().view());
+  AppendVarint(bytes_, VarintBytes(sizes[0]) + sizes[0] + sizes[1]);
+  AppendVarint(bytes_, sizes[0]);
+  for (size_t first = 0; first < 2; ++first)
+    for (size_t i = first; i < fields_values.size(); i += 2) AppendSized(bytes_, fields_values[i]);
+  RecordPut(OpKind::kStreamPut);
+}
+
+void WriteBatch::StreamPut(uint32_t db, const KeyRef& key,
+                           std::span<const std::string_view> names_values) {
+  CHECK(names_values.size() % 2 == 0);
+  Elements(OpKind::kStreamPut, db, key, names_values.size() / 2, names_values);
+  if (!names_values.empty()) RecordPut(OpKind::kStreamPut);
+}
+
+void WriteBatch::StreamRemove(uint32_t db, const KeyRef& key, std::span<const StreamId> ids) {
+  if (ids.empty()) return;
+  Prefix(OpKind::kStreamRemove, db, key, {ids.size()});
+  for (const StreamId id : ids) AppendSized(bytes_, id.name().view());
+}
+
+void WriteBatch::StreamTrim(uint32_t db, const KeyRef& key, StreamId last) {
+  Prefix(OpKind::kStreamTrim, db, key, {1});
+  AppendSized(bytes_, last.name().view());
+}
+
 void WriteBatch::Repeat(const Op& op, const KeyRef& key) {
   if (op.kind == OpKind::kListSplice)
     Prefix(op.kind, op.db, key, {op.offset, op.removed, op.count});

@@ -14,6 +14,7 @@
 #include "store/op/ack_level.h"
 #include "store/op/op.h"
 #include "store/op/op_reader.h"
+#include "store/op/stream_element.h"
 
 namespace cloakroom {
 
@@ -75,6 +76,17 @@ class WriteBatch {
   void SortedRemove(uint32_t db, const KeyRef& key, std::span<const std::string_view> members);
   /// Removes `count` members from the rank `first` on. Deletes a set that is left empty.
   void SortedRemoveRanks(uint32_t db, const KeyRef& key, uint64_t first, uint64_t count);
+
+  /// Adds an entry to the stream at `key`, which is created if absent: field, value, field, ...
+  void StreamAdd(uint32_t db, const KeyRef& key, StreamId id,
+                 std::span<const std::string_view> fields_values);
+  /// Puts encoded elements into the stream at `key`, which is created if absent: name, value, ...
+  void StreamPut(uint32_t db, const KeyRef& key, std::span<const std::string_view> names_values);
+  /// Removes entries, and ignores absent ones.
+  void StreamRemove(uint32_t db, const KeyRef& key, std::span<const StreamId> ids);
+  /// Removes the entries up to and including `last`.
+  void StreamTrim(uint32_t db, const KeyRef& key, StreamId last);
+
   /// Copies a decoded collection op into the batch. `key` must be the op's key.
   void Repeat(const Op& op, const KeyRef& key);
 

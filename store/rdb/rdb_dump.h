@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -21,6 +22,10 @@ void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, Rdb
 
 /// The type of the value in `payload`, or nullptr if it is unknown.
 [[nodiscard]] const RdbType* FindDumpType(std::string_view payload);
+
+/// The name of the type in `payload`, if that is known but cannot be restored. O(size) for a
+/// stream.
+[[nodiscard]] std::optional<std::string_view> UnsupportedTypeIn(std::string_view payload);
 
 /// Passes the value in `payload` to `sink`, as a key without a name or deadline.
 ///   precondition  DumpIsIntact(payload)

@@ -67,6 +67,7 @@ inline constexpr uint8_t kRdbSetIntset = 11;
 inline constexpr uint8_t kRdbHashListpack = 16;
 inline constexpr uint8_t kRdbSortedListpack = 17;
 inline constexpr uint8_t kRdbListNodes = 18;
+inline constexpr uint8_t kRdbStream = 19;
 inline constexpr uint8_t kRdbValkeyTimedHash = 22;
 inline constexpr uint8_t kRdbRedisTimedHash = 24;
 
@@ -102,12 +103,12 @@ enum class RdbLayout : uint8_t {
   kZiplistMembers,    //
   kListpackMembers,   //
   kIntset,            //
-  // These are skipped:
-  kStream1,  // see rdb_skip.cc
+  kStream1,           // see rdb_stream.h
   kStream2,
   kStream3,
   kStream4,
   kStream5,
+  // These are skipped:
   kArray,  // n, 0 or 1 and a cursor, then n times: index, tag, string or 8 bytes
   kModule,
   kUnreadable,  // only the module that wrote it knows where it ends

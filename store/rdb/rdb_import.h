@@ -82,8 +82,8 @@ class RdbImport final : public RdbSink {
   bool made_ = false;  // part of the key has been added to a batch
 };
 
-/// Summarizes the skipped keys, with prefixes of the first few names: "2 of type stream, 1 of type
-/// module: jo... (db 0, stream), qu... (db 0, stream), ...".
+/// Summarizes the skipped keys, with prefixes of the first few names: "2 of type array, 1 of type
+/// module: jo... (db 0, array), qu... (db 0, array), ...".
 [[nodiscard]] std::string DescribeOthers(const RdbImport::Report& report);
 
 }  // namespace cloakroom

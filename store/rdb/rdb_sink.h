@@ -15,7 +15,7 @@ namespace cloakroom {
 struct RdbKey {
   uint32_t db = 0;
   std::string_view key;
-  ValueType type = ValueType::kString;  // meaningless in RdbSink::Other
+  ValueType type = ValueType::kString;  // kString if the type is unsupported
   TimeMs deadline = kNoDeadline;        // 1 to kDeadlineMax, or kNoDeadline
   int64_t idle_s = -1;                  // seconds since its last use; -1: unknown
   int32_t frequency = -1;               // LFU counter, 0 to 255; -1: unknown
@@ -32,16 +32,18 @@ class RdbSink {
   /// Starts a string or collection. Calls to Part and End follow. Empty collections are skipped.
   virtual Result<void> Begin(const RdbKey& key) = 0;
   /// Delivers a whole string as one item, or a collection's next elements: alternating fields and
-  /// values, members and scores (see IsScore), or plain elements. The views are valid only during
-  /// the call. If a field is repeated, its last value wins.
+  /// values, members and scores (see IsScore), ids and values (see IsStreamElement), or plain
+  /// elements. The views are valid only during the call. If a field is repeated, its last value
+  /// wins.
   virtual Result<void> Part(std::span<const std::string_view> strings) = 0;
   /// A hash field with its own deadline (Redis 7.4, Valkey 9), in unix milliseconds.
   virtual Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                          TimeMs deadline) = 0;
   virtual Result<void> End() = 0;
 
-  /// Reports a key of an unsupported type, which is skipped unless this returns an error.
-  ///   type  "stream", "array", "module"
+  /// Reports a key of an unsupported type, which is skipped unless this returns an error. A
+  /// stream's consumer groups follow its entries, so for a stream this call takes the place of End.
+  ///   type  kStreamWithGroups, "array", "module"
   virtual Result<void> Other(const RdbKey& key, std::string_view type) = 0;
 };
 

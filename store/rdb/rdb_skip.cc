@@ -54,13 +54,6 @@ void RdbSkipper::Start(RdbLayout layout) {
     case RdbLayout::kArray:
       stage_ = Stage::kCount;
       return;
-    case RdbLayout::kStream1:
-    case RdbLayout::kStream2:
-    case RdbLayout::kStream3:
-    case RdbLayout::kStream4:
-    case RdbLayout::kStream5:
-      stage_ = Stage::kStreamNodes;
-      return;
     case RdbLayout::kModule:
       stage_ = Stage::kModuleId;
       return;
@@ -140,21 +133,6 @@ RdbSkipper::Stage RdbSkipper::AfterModulePart(RdbCursor& cursor) const {
 
 void RdbSkipper::StreamUnit(RdbCursor& cursor) {
   switch (stage_) {
-    case Stage::kStreamNodes: {
-      const uint64_t nodes = cursor.Length();
-      if (!cursor.ok()) return;
-      left_ = nodes;
-      stage_ = Stage::kStreamNode;
-      break;
-    }
-    case Stage::kStreamNode:
-      cursor.SkipString();
-      cursor.SkipString();
-      if (!cursor.ok()) return;
-      --left_;
-      break;
-    case Stage::kStreamNumbers:
-      return StreamNumbers(cursor);
     case Stage::kGroup:
       return Group(cursor);
     case Stage::kPending:
@@ -221,13 +199,12 @@ void RdbSkipper::ProducerUnit(RdbCursor& cursor) {
   SkipEmptyStages();
 }
 
-void RdbSkipper::StreamNumbers(RdbCursor& cursor) {
-  SkipLengths(cursor, Since(RdbLayout::kStream2) ? 8 : 3);
-  const uint64_t groups = cursor.Length();
-  if (!cursor.ok()) return;
+bool RdbSkipper::StartGroups(RdbLayout layout, uint64_t groups) {
+  layout_ = layout;
   groups_left_ = groups;
   stage_ = Stage::kGroup;
   SkipEmptyStages();
+  return stage_ == Stage::kDone;
 }
 
 void RdbSkipper::Group(RdbCursor& cursor) {
@@ -254,7 +231,6 @@ void RdbSkipper::Consumer(RdbCursor& cursor) {
 
 /// Advances past the stages that have no items left to skip.
 void RdbSkipper::SkipEmptyStages() {
-  if (stage_ == Stage::kStreamNode && left_ == 0) stage_ = Stage::kStreamNumbers;
   if (stage_ == Stage::kPending && left_ == 0) stage_ = Stage::kConsumers;
   if (stage_ == Stage::kConsumerPending && left_ == 0) stage_ = Stage::kConsumer;
   if (stage_ == Stage::kConsumer && consumers_left_ == 0)

@@ -24,13 +24,13 @@ constexpr RdbType kTypes[] = {
     {12, "zset", ValueType::kSortedSet, kZiplistPairs},
     {13, "hash", ValueType::kHash, kZiplistPairs},
     {14, "list", ValueType::kList, kZiplists},
-    {15, "stream", std::nullopt, kStream1},
+    {15, "stream", ValueType::kStream, kStream1},
     {kRdbHashListpack, "hash", ValueType::kHash, kListpackPairs},
     {kRdbSortedListpack, "zset", ValueType::kSortedSet, kListpackPairs},
     {kRdbListNodes, "list", ValueType::kList, kNodes},
-    {19, "stream", std::nullopt, kStream2},
+    {kRdbStream, "stream", ValueType::kStream, kStream2},
     {20, "set", ValueType::kSet, kListpackMembers},
-    {21, "stream", std::nullopt, kStream3},
+    {21, "stream", ValueType::kStream, kStream3},
 };
 constexpr uint8_t kDialectsPartAt = 22;
 
@@ -39,8 +39,8 @@ constexpr RdbType kRedisTypes[] = {
     {23, "hash", ValueType::kHash, kListpackTriples},
     {24, "hash", ValueType::kHash, kPairsTimes},
     {25, "hash", ValueType::kHash, kListpackTriplesX},
-    {26, "stream", std::nullopt, kStream4},
-    {27, "stream", std::nullopt, kStream5},
+    {26, "stream", ValueType::kStream, kStream4},
+    {27, "stream", ValueType::kStream, kStream5},
     {28, "array", std::nullopt, kArray},
 };
 

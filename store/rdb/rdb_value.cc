@@ -11,6 +11,7 @@
 #include "store/base/number.h"
 #include "store/collections/scored.h"
 #include "store/rdb/compact_form.h"
+#include "store/rdb/rdb_stream.h"
 
 namespace cloakroom {
 namespace {
@@ -99,6 +100,7 @@ void RdbValueReader::Start(const RdbType& type, const RdbKey& key) {
   left_.reset();
   first_deadline_ = 0;
   held_ = 0;
+  stream_ = {};
 }
 
 Result<bool> RdbValueReader::Next(RdbCursor& cursor) {
@@ -116,7 +118,7 @@ Result<bool> RdbValueReader::Next(RdbCursor& cursor) {
     case RdbLayout::kNodes:
       return Counted(cursor);
     default:
-      return Compact(cursor);
+      return key_->type == ValueType::kStream ? StreamUnit(cursor) : Compact(cursor);
   }
 }
 
@@ -196,6 +198,58 @@ Result<void> RdbValueReader::Node(RdbCursor& cursor) {
   if (kind == kRdbPlainNode) return CompactElement(bytes);
   if (kind == kRdbListpackNode) return ReadCompact(bytes);
   return Malformed(fmt::format("expected a kind of node of a list, not {}", kind));
+}
+
+Result<bool> RdbValueReader::StreamUnit(RdbCursor& cursor) {
+  if (stream_.skips) return skipper_.Next(cursor);
+  compact_at_ = cursor.offset();
+  if (!left_) {
+    if (const uint64_t nodes = cursor.Length(); cursor.ok()) left_ = nodes;
+    return false;
+  }
+  const uint64_t nodes = *left_;
+  if (nodes == 0) return StreamNumbers(cursor);
+  TRY_VOID(StreamNode(cursor));
+  if (cursor.ok()) left_ = nodes - 1;
+  return false;
+}
+
+Result<void> RdbValueReader::StreamNode(RdbCursor& cursor) {
+  const std::string_view master_id = cursor.String(decoded_[0]);
+  const std::string_view listpack = cursor.String(decoded_[1]);
+  if (!cursor.ok()) return {};
+  Result<void> taken;
+  const Result<void> read =
+      ReadStreamNode(master_id, listpack, [&](StreamId id, std::string_view value) -> Result<void> {
+        if (id <= std::exchange(stream_.newest, id))
+          return Fail(Code::kInvalid, "expected ascending ids in a stream");
+        ++stream_.entries;
+        return taken = EmitField(id.name().view(), value, kNoDeadline);
+      });
+  if (taken && !read) return Malformed(read.error().message);
+  return taken;
+}
+
+Result<bool> RdbValueReader::StreamNumbers(RdbCursor& cursor) {
+  const auto read_id = [&cursor] { return StreamId{cursor.Length(), cursor.Length()}; };
+  const uint64_t entries = cursor.Length();
+  StreamHead head{.last = read_id(), .added = entries};
+  if (layout_ != RdbLayout::kStream1) {
+    read_id();  // the id of the first entry is already known
+    head.max_deleted = read_id();
+    head.added = cursor.Length();
+  }
+  const uint64_t groups = cursor.Length();
+  if (!cursor.ok()) return false;
+  if (entries != stream_.entries)
+    return Malformed(
+        fmt::format("expected the stream length {}, not {}", stream_.entries, entries));
+  stream_.has_groups = groups > 0;
+  stream_.skips = true;
+  TRY_VOID(EmitField(kZeroStreamId.name().view(), head.Encode(), kNoDeadline));
+  TRY_VOID(parts_.Flush());
+  TRY_VOID(stream_.has_groups ? sink_.Other(*key_, kStreamWithGroups) : sink_.End());
+  return skipper_.StartGroups(layout_, groups);
 }
 
 Result<bool> RdbValueReader::Compact(RdbCursor& cursor) {

@@ -6,9 +6,11 @@
 #include <string_view>
 #include <vector>
 
+#include "store/op/stream_element.h"
 #include "store/rdb/rdb_cursor.h"
 #include "store/rdb/rdb_format.h"
 #include "store/rdb/rdb_sink.h"
+#include "store/rdb/rdb_skip.h"
 
 namespace cloakroom {
 
@@ -51,6 +53,8 @@ class RdbValueReader {
   [[nodiscard]] Result<bool> Next(RdbCursor& cursor);
   /// Whether the value has no elements. Such a value is not passed to the sink.
   [[nodiscard]] bool empty() const { return !begun_; }
+  /// Whether the value was reported to RdbSink::Other.
+  [[nodiscard]] bool unsupported() const { return stream_.has_groups; }
 
  private:
   [[nodiscard]] Result<bool> String(RdbCursor& cursor);
@@ -58,6 +62,9 @@ class RdbValueReader {
   [[nodiscard]] Result<void> Element(RdbCursor& cursor);
   [[nodiscard]] Result<void> ScoredElement(RdbCursor& cursor);
   [[nodiscard]] Result<void> Node(RdbCursor& cursor);
+  [[nodiscard]] Result<bool> StreamUnit(RdbCursor& cursor);
+  [[nodiscard]] Result<void> StreamNode(RdbCursor& cursor);
+  [[nodiscard]] Result<bool> StreamNumbers(RdbCursor& cursor);
   [[nodiscard]] Result<bool> Compact(RdbCursor& cursor);
   [[nodiscard]] Result<void> ReadCompact(std::string_view compact);
   [[nodiscard]] tl::unexpected<Error> Malformed(std::string_view what) const;
@@ -81,6 +88,13 @@ class RdbValueReader {
   size_t held_ = 0;
   std::string field_;
   std::string value_;
+  struct StreamProgress {
+    StreamId newest;
+    uint64_t entries = 0;
+    bool has_groups = false;
+    bool skips = false;  // skipper_ reads the rest
+  } stream_;
+  RdbSkipper skipper_;
 };
 
 }  // namespace cloakroom

@@ -10,6 +10,7 @@
 #include "store/collections/value_types.h"
 #include "store/rdb/listpack_writer.h"
 #include "store/rdb/rdb_encode.h"
+#include "store/rdb/rdb_stream.h"
 
 namespace cloakroom {
 namespace {
@@ -167,11 +168,34 @@ class RedisSortedSet final : public CountedForm {
   }
 };
 
+class RedisStream final : public RedisForm {
+ public:
+  [[nodiscard]] std::string_view put_command() const override { return "XADD"; }
+  void ForEachString(const Element& entry,
+                     FunctionRef<void(std::string_view)> visit) const override {
+    visit(StreamIdText(StreamId::Of(entry.name)).view());
+    StreamFields::Of(entry.value).ForEach([&visit](std::string_view name, std::string_view value) {
+      visit(name);
+      visit(value);
+    });
+  }
+  [[nodiscard]] std::string_view remove_command() const override { return {}; }
+
+  [[nodiscard]] uint8_t ElementsType(std::optional<RdbDialect> /*timed*/) const override {
+    return kRdbStream;
+  }
+  [[nodiscard]] std::unique_ptr<ElementWriter> BeginElements(std::string& out, uint64_t count,
+                                                             size_t bytes) const override {
+    return BeginRdbStream(out, count, bytes);
+  }
+};
+
 const RedisForm* FindRedisForm(ValueType type) {
   static constexpr RedisHash kHash;
   static constexpr RedisSet kSet;
   static constexpr RedisList kList;
   static constexpr RedisSortedSet kSortedSet;
+  static constexpr RedisStream kStream;
   switch (type) {
     case ValueType::kHash:
       return &kHash;
@@ -181,6 +205,8 @@ const RedisForm* FindRedisForm(ValueType type) {
       return &kList;
     case ValueType::kSortedSet:
       return &kSortedSet;
+    case ValueType::kStream:
+      return &kStream;
     case ValueType::kString:
     case ValueType::kSession:
     case ValueType::kTombstone:
@@ -238,7 +264,7 @@ void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
                        timed ? HashNextDeadline(entry, times.now) : times.now,
                        times.wall_offset_ms);
   const CollectionType& type = TypeOf(entry.type());
-  elements.Begin(out, type.Size(entry, times.now), ValueBytes(entry));
+  elements.Begin(out, type.Size(entry, times.now), ValueMemory(entry));
   type.ForEach(entry, times.now, [&](const Element& each) { elements.Append(out, each); });
 }
 

@@ -23,15 +23,15 @@ class ElementWriter {
   virtual void Append(std::string& out, const Element& element) = 0;
 };
 
-/// How one collection type is exported to Redis, in a dump and as commands. Every method is pure
-/// virtual, so an incomplete implementation does not compile.
+/// How one collection type is exported to Redis, in a dump and as commands. Only the compact
+/// encoding is optional.
 class RedisForm {
  public:
   /// The command that adds elements. ForEachString gives each element's arguments, after the key.
   [[nodiscard]] virtual std::string_view put_command() const = 0;
   virtual void ForEachString(const Element& element,
                              FunctionRef<void(std::string_view text)> visit) const = 0;
-  /// The command that removes elements by name. Empty if elements have no names.
+  /// The command that removes elements by name. Empty unless the type is a NamedType.
   [[nodiscard]] virtual std::string_view remove_command() const = 0;
 
   /// The RDB type of a collection that is written element by element.
@@ -43,9 +43,11 @@ class RedisForm {
                                                                      size_t bytes) const = 0;
 
   /// The RDB type of `entry` in a compact encoding, or no value if it is too large for one.
-  [[nodiscard]] virtual std::optional<uint8_t> CompactType(const Entry& entry) const = 0;
+  [[nodiscard]] virtual std::optional<uint8_t> CompactType(const Entry& /*entry*/) const {
+    return std::nullopt;
+  }
   /// Appends the compact encoding. Precondition: no element that is live at `now` has a deadline.
-  virtual void AppendCompact(std::string& out, const Entry& entry, TimeMs now) const = 0;
+  virtual void AppendCompact(std::string& /*out*/, const Entry& /*entry*/, TimeMs /*now*/) const {}
 
  protected:
   ~RedisForm() = default;

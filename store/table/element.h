@@ -7,7 +7,8 @@
 
 namespace cloakroom {
 
-/// An element of a collection: a hash field, a set or sorted set member, or a list item.
+/// An element of a collection: a hash field, a set or sorted set member, a list item, or a stream's
+/// entry or head.
 struct Element {
   std::string_view name;          // unique within its collection, unless that is a list
   std::string_view value{};       // empty for types without values

@@ -15,6 +15,7 @@ enum class ValueType : uint8_t {
   kUserIndex = 5,
   kList = 6,
   kSortedSet = 7,
+  kStream = 8,
 };
 
 /// The format of the value bytes. Snapshots store these numbers: never reorder them. All numbers

@@ -140,7 +140,8 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
   app.add_flag("--finish", finish,
                "Exit once everything is copied and the source receives no writes");
   app.add_flag("--replace", options.replace, "Overwrite keys that already exist in the target");
-  app.add_option("--import-other-types", other_types, "How to handle streams and module data")
+  app.add_option("--import-other-types", other_types,
+                 "How to handle consumer groups and module data")
       ->check(CLI::IsMember({"refuse", "skip"}))
       ->capture_default_str();
   app.add_option("--retry-timeout,--patience", patience_s,

@@ -46,9 +46,10 @@ Result<std::vector<KeyCopier::Holding>> KeyCopier::Claim(uint32_t db,
 }
 
 Result<bool> KeyCopier::IsSupported(uint32_t db, std::string_view key, std::string_view payload) {
-  const RdbType* const type = FindDumpType(payload);
-  if (type != nullptr && type->value_type) return true;
-  TRY_VOID(changes_.Unsupported(db, key, type != nullptr ? type->name : "unknown type"));
+  const std::optional<std::string_view> type =
+      FindDumpType(payload) == nullptr ? "unknown type" : UnsupportedTypeIn(payload);
+  if (!type) return true;
+  TRY_VOID(changes_.Unsupported(db, key, *type));
   return false;
 }
 

@@ -5,6 +5,7 @@
 #include "redis_compat/resp/command_text.h"
 #include "store/base/check.h"
 #include "store/base/format.h"
+#include "store/collections/stream_value.h"
 #include "store/rdb/rdb_format.h"
 #include "store/rdb/rdb_session.h"
 #include "store/rdb/redis_form.h"
@@ -13,13 +14,13 @@
 namespace cloakroom {
 
 CommandSink::CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs wall_offset_ms,
-                         bool to_cluster)
+                         Target target)
     : keys_(keys),
       first_db_(first_db),
       now_(now),
       wall_offset_ms_(wall_offset_ms),
-      to_cluster_(to_cluster) {
-  if (!to_cluster_) AppendCommand(text_, {"MULTI"});
+      target_(target) {
+  if (!target_.is_cluster) AppendCommand(text_, {"MULTI"});
 }
 
 void CommandSink::Add(std::initializer_list<std::string_view> args) {
@@ -96,15 +97,24 @@ void CommandSink::PutBytes(uint32_t db, std::string_view key, uint64_t offset,
 void CommandSink::BeginElements(uint32_t db, const Entry& entry) {
   Select(db);
   collection_ = &entry;
+  elements_at_ = text_.size();
   timed_.Clear();
   BeginMany(RedisFormOf(entry.type()).put_command(), entry.key());
 }
 
 size_t CommandSink::AddElement(const Element& element) {
   const RedisForm& form = RedisFormOf(collection_->type());
-  form.ForEachString(element, [this](std::string_view arg) { AddArg(arg); });
+  const bool is_stream = collection_->type() == ValueType::kStream;
+  if (is_stream && StreamId::Of(element.name) == kZeroStreamId)
+    SetStreamHead(StreamHead::Of(element.value));
+  else
+    form.ForEachString(element, [this](std::string_view arg) { AddArg(arg); });
+  if (is_stream) {  // XADD takes only one entry
+    EndMany();
+    BeginMany(form.put_command(), collection_->key());
+  }
   if (element.deadline != kNoDeadline) timed_.Add({element.name, {}, element.deadline});
-  return many_.size();
+  return text_.size() - elements_at_ + many_.size();
 }
 
 void CommandSink::EndElements(TimeMs deadline) {
@@ -152,6 +162,28 @@ void CommandSink::TrimList(uint32_t db, std::string_view key, size_t first, size
   Add({"LTRIM", key, std::to_string(first), std::to_string(first + kept - 1)});
 }
 
+void CommandSink::CutStream(uint32_t db, std::string_view key, StreamId trimmed,
+                            std::span<const StreamId> ids) {
+  Select(db);
+  if (trimmed == kStreamIdMax)
+    Add({"XTRIM", key, "MAXLEN", "0"});
+  else if (trimmed != kZeroStreamId)
+    Add({"XTRIM", key, "MINID", StreamIdText(trimmed.Next()).view()});
+  BeginMany("XDEL", key);
+  for (const StreamId id : ids) AddArg(StreamIdText(id).view());
+  EndMany();
+}
+
+void CommandSink::SetStreamHead(const StreamHead& head) {
+  const std::string_view key = collection_->key();
+  // Redis creates a stream only by adding an entry, which MAXLEN 0 removes again.
+  if (StreamView(collection_).size() == 0) Add({"XADD", key, "MAXLEN", "0", "0-1", "", ""});
+  const StreamIdText last(head.last);
+  if (target_.is_before_redis7) return Add({"XSETID", key, last.view()});
+  Add({"XSETID", key, last.view(), "ENTRIESADDED", std::to_string(head.added), "MAXDELETEDID",
+       StreamIdText(head.max_deleted).view()});
+}
+
 // Sends a session as a hash. As in an RDB export, a plain key with the same name in database 0
 // takes precedence.
 void CommandSink::PutSessionPart(const StatePart& part) {
@@ -179,7 +211,7 @@ void CommandSink::Finish(std::string_view marker) {
     Add({"DEL", kCopyMarker});
   else
     Add({"SET", kCopyMarker, marker});
-  if (to_cluster_)
+  if (target_.is_cluster)
     Add({"CLUSTER", "EPOCHS"});
   else
     AppendCommand(text_, {"EXEC"});

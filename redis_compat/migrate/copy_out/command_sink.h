@@ -21,14 +21,18 @@ inline constexpr std::string_view kCopyMarker = "cloakroom:copy-out";
 inline constexpr std::string_view kExpireFieldCommand = "HPEXPIRE";
 
 /// Builds one transaction that sends parts of the state at `now` to a Redis. Except for
-/// kExpireFieldCommand, it uses only commands of Redis 4.
+/// kExpireFieldCommand and for streams, which need Redis 6.2, it uses only commands of Redis 4.
 class CommandSink final : public CopySink {
  public:
+  struct Target {
+    /// A cluster accepts no multi-slot transaction. The commands are then sent without MULTI and
+    /// EXEC, and the last one is CLUSTER EPOCHS.
+    bool is_cluster = false;
+    bool is_before_redis7 = false;  // its streams do not count their entries
+  };
   /// Local database `db` maps to remote database `first_db + db`.
-  ///   to_cluster  the commands go to a cluster, which accepts no multi-slot transaction.
-  ///               They are sent without MULTI and EXEC, and the last one is CLUSTER EPOCHS
   CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs wall_offset_ms,
-              bool to_cluster);
+              Target target);
 
   void Delete(uint32_t db, std::string_view key) override;
   void PutString(uint32_t db, const Entry& entry) override;
@@ -43,6 +47,8 @@ class CommandSink final : public CopySink {
   void SpliceList(uint32_t db, std::string_view key, size_t index, size_t removed,
                   std::span<const std::string_view> elements) override;
   void TrimList(uint32_t db, std::string_view key, size_t first, size_t kept) override;
+  void CutStream(uint32_t db, std::string_view key, StreamId trimmed,
+                 std::span<const StreamId> ids) override;
   void PutSessionPart(const StatePart& part) override;
 
   void FlushDb(uint32_t db);
@@ -68,13 +74,14 @@ class CommandSink final : public CopySink {
   void BeginMany(std::string_view command, std::string_view key);
   void AddArg(std::string_view arg);
   void EndMany();
+  void SetStreamHead(const StreamHead& head);
   void Expire(std::string_view key, TimeMs deadline);
 
   const Keyspace& keys_;
   const uint32_t first_db_;
   const TimeMs now_;
   const TimeMs wall_offset_ms_;
-  const bool to_cluster_;
+  const Target target_;
   std::string text_;
   uint32_t commands_ = 0;
   int64_t db_ = -1;  // the selected database, by its local number; -1: unknown
@@ -82,6 +89,7 @@ class CommandSink final : public CopySink {
   std::string many_;
   size_t many_args_ = 0;
   const Entry* collection_ = nullptr;  // between BeginElements and EndElements
+  size_t elements_at_ = 0;             // where its commands begin in text_
   ElementBuffer timed_;                // its fields whose TTLs are not sent yet
   std::vector<Guard> guards_;
 };

@@ -131,6 +131,7 @@ Result<void> RedisCopier::TakeServer(std::string_view info) {
   if (!options_.self.empty() && says("run_id:" + options_.self))
     return Fail(Code::kInvalid, "the target is this server itself");
   is_cloakroom_ = says("cloakroom_version:");
+  is_before_redis7_ = !is_cloakroom_ && (says("redis_version:5.") || says("redis_version:6."));
   if (is_cloakroom_ && says("redis_mode:cluster"))
     return Fail(Code::kInvalid,
                 "the target is the cluster-client-port of a node: use its main port instead");
@@ -271,7 +272,8 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs wall_offset_ms) {
   // Send an empty transaction periodically to check that the target still accepts writes.
   if (!work && !finishing_ && made_ms_ != 0 && now - made_ms_ < kQuietMs) return false;
 
-  CommandSink commands(keys_, options_.first_db, time, wall_offset_ms, !epochs_.empty());
+  CommandSink commands(keys_, options_.first_db, time, wall_offset_ms,
+                       {.is_cluster = !epochs_.empty(), .is_before_redis7 = is_before_redis7_});
   Transaction transaction;
   transaction.executed = !epochs_.empty();
   AddFlushes(commands, transaction);

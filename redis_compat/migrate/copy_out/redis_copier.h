@@ -147,6 +147,7 @@ class RedisCopier {
   uint32_t last_db_ = 0;                      // the last local database, whose existence is checked
   std::string marker_;                        // the marker read from the Redis
   std::map<uint32_t, uint64_t> remote_keys_;  // remote key counts, by local database
+  bool is_before_redis7_ = false;
   bool is_cloakroom_ = false;
   std::string epochs_;       // the reply to CLUSTER EPOCHS; empty: not a cluster
   uint32_t counted_db_ = 0;  // the database of a cluster whose size comes next

@@ -21,17 +21,20 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
     TRY_VOID(CommandContext::Typed(entry, keys.type));
     return PopSource{key, entry};
   }
-  if ((spec.flags & kBlocking) == 0 || client.multi.in_exec || client.connection == nullptr)
-    return PopSource{};
-  if (!is_blocked) {
-    client.wait.pop() = {.stage = Wait::Pop::kOnKeys,
-                         .type = keys.type,
-                         .first_key = keys.first,
-                         .keys = keys.count};
-    // Add 1 ms because the cached time is rounded down, and the timeout must not fire early.
-    if (timeout_ms != 0) client.wait.until_ms = ctx.shard.steady() + timeout_ms + 1;
-  }
+  if ((spec.flags & kBlocking) == 0 || !CanBlock(client)) return PopSource{};
+  if (!is_blocked) BeginKeyWait(ctx, keys, timeout_ms);
   return ctx.Suspend(await::Keys{});
+}
+
+void BeginKeyWait(const CommandContext& ctx, const PopKeys& keys, TimeMs timeout_ms) {
+  Wait& wait = ctx.client.wait;
+  wait.pop() = {.stage = Wait::Pop::kOnKeys,
+                .type = keys.type,
+                .only_reads = (ctx.command.spec->flags & kWrite) == 0,
+                .first_key = static_cast<uint32_t>(keys.first),
+                .keys = static_cast<uint32_t>(keys.count)};
+  // The iteration's time is rounded down, and the wait must not be too short.
+  if (timeout_ms != 0) wait.until_ms = ctx.shard.steady() + timeout_ms + 1;
 }
 
 Result<size_t> ParseCount(Args args, size_t i, std::string_view error) {

@@ -32,6 +32,13 @@ struct PopSource {
   const Entry* entry = nullptr;  // nullptr: none of the keys exists
 };
 
+/// Whether the client's command may wait. In a transaction or script, it times out at once.
+[[nodiscard]] inline bool CanBlock(const ClientState& client) {
+  return !client.multi.in_exec && client.connection != nullptr;
+}
+/// Records that the command waits for `keys`, before it is first suspended. 0: no timeout.
+void BeginKeyWait(const CommandContext& ctx, const PopKeys& keys, TimeMs timeout_ms);
+
 /// Finds the first key that exists. If none does, a kBlocking command is suspended until one of
 /// the keys may have been created, except in a transaction or script.
 ///   errors  kWrongType  the first existing key has another type

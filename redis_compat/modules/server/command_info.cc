@@ -30,11 +30,12 @@ void WriteKeySpec(const KeySpec& spec, Reply& reply) {
 
   static_cast<void>(reply.Bulk("begin_search"));
   static_cast<void>(reply.Map(2));
-  static_cast<void>(reply.Bulk("type"));
-  static_cast<void>(reply.Bulk("index"));
+  const bool by_keyword = !spec.keyword.empty();
+  static_cast<void>(reply.Pair("type", by_keyword ? "keyword" : "index"));
   static_cast<void>(reply.Bulk("spec"));
-  static_cast<void>(reply.Map(1));
-  static_cast<void>(reply.Bulk("index"));
+  static_cast<void>(reply.Map(by_keyword ? 2 : 1));
+  if (by_keyword) static_cast<void>(reply.Pair("keyword", spec.keyword));
+  static_cast<void>(reply.Bulk(by_keyword ? "startfrom" : "index"));
   static_cast<void>(reply.Integer(spec.begin));
 
   static_cast<void>(reply.Bulk("find_keys"));
@@ -48,7 +49,7 @@ void WriteKeySpec(const KeySpec& spec, Reply& reply) {
   static_cast<void>(reply.Bulk(spec.counted ? "firstkey" : "keystep"));
   static_cast<void>(reply.Integer(spec.counted ? 1 : spec.step));
   static_cast<void>(reply.Bulk(spec.counted ? "keystep" : "limit"));
-  static_cast<void>(reply.Integer(spec.counted ? spec.step : 0));
+  static_cast<void>(reply.Integer(spec.counted ? spec.step : by_keyword ? 2 : 0));
 }
 
 }  // namespace

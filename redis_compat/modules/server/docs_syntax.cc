@@ -18,6 +18,7 @@ bool IsAmong(std::string_view token, std::initializer_list<std::string_view> lis
 
 /// Tokens are written in capitals.
 bool IsToken(std::string_view token) {
+  if (token == "=" || token == "~") return true;
   const auto lower = [](char c) { return c >= 'a' && c <= 'z'; };
   const auto upper = [](char c) { return c >= 'A' && c <= 'Z'; };
   return std::none_of(token.begin(), token.end(), lower) &&

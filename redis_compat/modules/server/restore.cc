@@ -9,6 +9,7 @@
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/secret_args.h"
+#include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
@@ -16,6 +17,7 @@
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
+#include "store/op/op_reader.h"
 #include "store/restore/restore_target.h"
 
 namespace cloakroom {
@@ -118,6 +120,8 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
           CheckSupport(cluster->topology(), Feature::kRestoreKeepsBlocks, "keeping blocks needs"));
     return reply.Bulk(Encode(target.Contents(request.body)));
   }
+  OpReader loaded(request.operation == kLoad ? request.body : std::string_view());
+  for (Op op; cluster != nullptr && loaded.Next(op);) TRY_VOID(CheckNodesApply(cluster, op.kind));
   TRY(const bool is_new, target.Admit(request));
   RestoreStatus status = target.Status(/*with_slots=*/request.operation == kStatus);
   if (is_new) {

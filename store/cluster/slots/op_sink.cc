@@ -53,6 +53,12 @@ void OpSink::TrimList(uint32_t db, std::string_view key, size_t first, size_t ke
   out_.ListRemove(db, keys_.Ref(key), 0, first);
 }
 
+void OpSink::CutStream(uint32_t db, std::string_view key, StreamId trimmed,
+                       std::span<const StreamId> ids) {
+  if (trimmed != kZeroStreamId) out_.StreamTrim(db, keys_.Ref(key), trimmed);
+  out_.StreamRemove(db, keys_.Ref(key), ids);
+}
+
 void OpSink::PutSessionPart(const StatePart& part) {
   if (part.kind == StatePart::Kind::kSession) return PutSession(SessionKey::FromBytes(part.key));
   const SessionSpace& sessions = keys_.sessions();

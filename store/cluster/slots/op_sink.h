@@ -34,6 +34,8 @@ class OpSink final : public CopySink {
   void SpliceList(uint32_t db, std::string_view key, size_t index, size_t removed,
                   std::span<const std::string_view> elements) override;
   void TrimList(uint32_t db, std::string_view key, size_t first, size_t kept) override;
+  void CutStream(uint32_t db, std::string_view key, StreamId trimmed,
+                 std::span<const StreamId> ids) override;
   void PutSessionPart(const StatePart& part) override;
 
  private:
