@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <fstream>
 #include <iostream>
+#include <sstream>
 #include <string>
 #include <utility>
 
@@ -29,24 +30,28 @@ std::string Hex(std::string_view bytes) { return "x" + HexText(bytes); }
 class Describer final : public RdbSink {
  public:
   Result<void> Begin(const RdbKey& key) override {
-    std::cout << key.db << ' ' << TypeName(key.type) << ' ' << key.deadline << ' ' << Hex(key.key);
+    line_.str("");
+    line_ << key.db << ' ' << TypeName(key.type) << ' ' << key.deadline << ' ' << Hex(key.key);
     return {};
   }
   Result<void> Part(std::span<const std::string_view> words) override {
-    for (const std::string_view word : words) std::cout << ' ' << Hex(word);
+    for (const std::string_view word : words) line_ << ' ' << Hex(word);
     return {};
   }
   Result<void> FieldWithDeadline(std::string_view, std::string_view, TimeMs) override {
     return Fail(Code::kUnavailable, "a field with a deadline");
   }
   Result<void> End() override {
-    std::cout << '\n';
+    std::cout << line_.str() << '\n';
     return {};
   }
   Result<void> Other(const RdbKey& key, std::string_view type) override {
     std::cout << key.db << " other " << type << ' ' << Hex(key.key) << '\n';
     return {};
   }
+
+ private:
+  std::ostringstream line_;
 };
 
 Result<void> ReadFile(const char* path, RdbSink& sink) {

@@ -10,7 +10,7 @@
 
 namespace {
 
-/// Any ops of lists and sorted sets give the same, whether the sets are small or large.
+/// Any ops of lists, streams and sorted sets give the same, whether the sets are small or large.
 void ApplyToSequences(std::string_view ops) {
   using namespace cloakroom;
   KeyspaceLog small(1);
@@ -19,7 +19,7 @@ void ApplyToSequences(std::string_view ops) {
   OpReader reader(ops);
   for (Op op; reader.Next(op);) {
     const std::optional<CollectionOp> known = CollectionOpOf(op.kind);
-    if (!known || !IsSequence(known->type) || op.db != 0) continue;
+    if (!known || known->type < ValueType::kList || op.db != 0) continue;
     for (KeyspaceLog* const log : {&small, &large}) {
       log->batch.Repeat(op, log->keys.Ref(TypeName(known->type)));
       log->Apply();

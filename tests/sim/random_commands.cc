@@ -34,7 +34,8 @@ RandomCommands::Words RandomCommands::Next() {
   if (draw < 12) return OnString();
   if (draw < 21) return OnHash();
   if (draw < 25) return OnSet();
-  if (draw < 33) return OnSequence();
+  if (draw < 31) return OnSequence();
+  if (draw < 34) return OnStream();
   if (draw < 47) return OnKey();
   if (draw < 49) return OnAll();
   if (draw < 53) return OnTransaction();
@@ -145,6 +146,20 @@ RandomCommands::Words RandomCommands::OnSequence() {
       return {"ZADD", Key(), Number(20) + ".5", Any(kNames), Number(20), Value()};
     default:
       return {Any({"LPUSH", "RPUSH"}), Key(), Number(5), Value()};
+  }
+}
+
+RandomCommands::Words RandomCommands::OnStream() {
+  switch (random_.Below(8)) {
+    case 0:
+      return {"XDEL", Key(), Number(4), Number(4)};
+    case 1:
+      return {"XTRIM", Key(), "MAXLEN", Number(3)};
+    case 2:
+      return {"XSETID", Key(), Number(4), "ENTRIESADDED", Number(100)};
+    default:
+      return {"XADD", Key(), Number(4) + "-*", Any(kNames),
+              Chance(20) ? std::string(3000, 's') : Value()};
   }
 }
 

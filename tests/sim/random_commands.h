@@ -52,6 +52,7 @@ class RandomCommands {
   [[nodiscard]] Words OnHash();
   [[nodiscard]] Words OnSet();
   [[nodiscard]] Words OnSequence();
+  [[nodiscard]] Words OnStream();
   [[nodiscard]] Words OnKey();
   [[nodiscard]] Words OnAll();
   [[nodiscard]] Words OnTransaction();

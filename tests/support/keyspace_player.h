@@ -25,6 +25,7 @@ struct KeyspaceModel {
     std::set<std::string> members;
     std::vector<std::string> list;
     std::map<std::string, double> scores;
+    StreamHead head;  // a stream's elements are in `fields`
     TimeMs deadline = kNoDeadline;
 
     [[nodiscard]] std::vector<Scored> Ranked() const {
@@ -139,7 +140,8 @@ class KeyspacePlayer {
     db_ = Db();
     key_ = Key();
     const bool exists = Database().count(key_) == 1;
-    const uint64_t kind = Below(26);
+    const uint64_t kind = Below(29);
+    if (kind >= 26 && Is(ValueType::kStream)) return StreamOp();
     if (kind >= 20 && kind < 23 && Is(ValueType::kList)) return ListOp();
     if (kind >= 23 && Is(ValueType::kSortedSet)) return SortedOp();
     if (kind < 3) return Put();
@@ -289,6 +291,34 @@ class KeyspacePlayer {
       log.batch.SortedAdd(db_, Ref(), words);
     }
     if (set.scores.empty()) Database().erase(key_);
+  }
+  void StreamOp() {
+    KeyspaceModel::Value& stream = Database()[key_];
+    stream.type = ValueType::kStream;
+    StreamHead& head = stream.head;
+    const auto name_of = [](StreamId id) { return std::string(id.name().view()); };
+    const uint64_t kind = stream.fields.empty() ? 2 : Below(5);
+    const StreamId some{1 + Below(head.last.ms + 1), Below(2)};
+    if (kind == 0) {
+      log.batch.StreamRemove(db_, Ref(), {&some, 1});
+      if (stream.fields.erase(name_of(some)) == 1)
+        head.max_deleted = std::max(head.max_deleted, some);
+    } else if (kind == 1) {
+      log.batch.StreamTrim(db_, Ref(), some);
+      stream.fields.erase(stream.fields.begin(), stream.fields.upper_bound(name_of(some)));
+    } else {
+      for (const std::string& field : Names(false)) {
+        const std::string text = Text(Below(200) == 0 ? large_bytes : 60);
+        head.last = Below(2) == 0 ? head.last.Next() : StreamId{head.last.ms + 1, 0};
+        ++head.added;
+        log.batch.StreamAdd(db_, Ref(), head.last, std::vector<std::string_view>{field, text});
+        std::string& value = stream.fields[name_of(head.last)];
+        AppendVarint(value, 1 + field.size());
+        AppendSized(value, field);
+        AppendSized(value, text);
+      }
+    }
+    stream.fields[name_of({})] = head.Encode();
   }
   void WholeDatabases() {
     const uint32_t db2 = Db();

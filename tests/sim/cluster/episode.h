@@ -134,6 +134,11 @@ void UpdateFinally(Episode& episode);
 /// Of two updates with the same IFVER, exactly one succeeds, and SESSION.READ shows it.
 void UpdateByHandle(Episode& episode);
 
+// stream_episodes.cc
+
+/// A waiting XREAD misses no entry, although its stream fails over or changes shards.
+void AwaitStreamEntry(Episode& episode);
+
 // device_episodes.cc
 
 /// No fault, rotation or slot migration loses a binding or its newest cookie, or lets a proof be

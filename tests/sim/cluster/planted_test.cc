@@ -139,6 +139,10 @@ INSTANTIATE_TEST_SUITE_P(Renames, WorkloadPlantedTest,
                                          std::pair(Bug::kIgnoresNumbers, "IgnoresNumbers")),
                          kName);
 
+INSTANTIATE_TEST_SUITE_P(Streams, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kForgetsPinnedIds, "ForgetsPinnedIds")),
+                         kName);
+
 INSTANTIATE_TEST_SUITE_P(Transactions, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kRepeatsTransactionPart, "RepeatsPart")),
                          kName);

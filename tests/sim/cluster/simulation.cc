@@ -53,6 +53,7 @@ const std::vector<Workload>& Workloads() {
       {"FinalRevocations", {RevokeFinally}},
       {"LateRevocations", {RepeatRevocationElsewhere}},
       {"Blocks", {RaceBlock, RaceBlock, RaceBlock, LiftBlock}},
+      {"Streams", {AwaitStreamEntry}},
       {"Matches", {RevokeMatches}},
       {"Updates", {UpdateAllSessions, UpdateByHandle}},
       {"FinalUpdates", {UpdateFinally}},
@@ -94,7 +95,8 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
     stories.insert(stories.end(), each.stories.begin(), each.stories.end());
   // A block would make other stories' transactions fail in the namespace that they share.
   std::erase_if(stories, [](Story story) { return story == RaceBlock || story == LiftBlock; });
-  std::erase(stories, NameEvicted);  // it checks nothing under faults
+  std::erase(stories, AwaitStreamEntry);  // a slow link could delay the start of its wait
+  std::erase(stories, NameEvicted);       // it checks nothing under faults
   // These cut links, move slots or take long.
   for (const char* const name : {"Detours", "LateRevocations", "Except", "FinalRevocations",
                                  "ReplicaReads", "Sockets", "Devices", "Updates", "FinalUpdates"})
@@ -248,6 +250,8 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   const bool has_outages = options.workload.empty() ? options.fault.empty() && seed % 8 == 6
                                                     : options.workload == "Outages" || is_final;
   if (options.workload == "Evictions") options.fault = ClusterOptions::kNoFault;
+  if (options.workload == "Streams")
+    options.fault = seed % 2 == 0 ? "kill" : ClusterOptions::kNoFault;
   if (options.workload == "FinalEvictions") options.fault = "doom";
   if (options.workload == "LateRevocations") options.fault = "cut";
   if (is_final) options.fault = seed % 3 == 2 ? "doom" : "outage";

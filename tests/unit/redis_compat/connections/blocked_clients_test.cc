@@ -76,5 +76,26 @@ TEST_F(BlockedClientsTest, BlpopConsumesNoElementAfterItsClientDisconnects) {
   EXPECT_EQ(Ask(other, "LLEN k\r\n"), ":1\r\n");
 }
 
+TEST_F(BlockedClientsTest, XreadServesEveryReaderWhoseIdIsPassed) {
+  Ask(other, "XADD k 1-0 f old\r\n");
+  const SimPeerPtr ahead = Block("XREAD BLOCK 0 STREAMS k 5-0");
+  const SimPeerPtr first = Block("XREAD COUNT 1 BLOCK 0 STREAMS j k $ $");
+  const SimPeerPtr second = Block("XREAD BLOCK 0 STREAMS k 1-0");
+  Ask(other, "XADD k 2-0 f v\r\n");
+  const std::string entry = "*1\r\n*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$3\r\n2-0\r\n" + Popped('f', 'v');
+  EXPECT_EQ(ahead->Take(), "");
+  EXPECT_EQ(first->Take(), entry);
+  EXPECT_EQ(second->Take(), entry);
+}
+
+TEST_F(BlockedClientsTest, XreadKeepsItsTimeoutWhenOlderEntriesArrive) {
+  const SimPeerPtr reader = Block("XREAD BLOCK 500 STREAMS k 5-0");
+  network.Pass(300);
+  Ask(other, "XADD k 1-0 f v\r\n");
+  EXPECT_EQ(reader->Take(), "");
+  network.Pass(205);
+  EXPECT_EQ(reader->Take(), "*-1\r\n");
+}
+
 }  // namespace
 }  // namespace cloakroom

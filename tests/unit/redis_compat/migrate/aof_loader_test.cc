@@ -234,13 +234,13 @@ TEST_F(AofLoaderTest, ADamagedDumpIsTold) {
 // Data of other types is refused, or left out if the options say so. Nothing is lost silently.
 TEST_F(AofLoaderTest, UnsupportedTypesAreRefusedOrLeftOut) {
   const RdbBytes other = RdbBytes{}.Byte(7).String("list").Length(1).Length(0);
-  const std::string command = Words({"SET", "k", "v"}) + Words({"XADD", "q", "x"});
+  const std::string command = Words({"SET", "k", "v"}) + Words({"ARSET", "q", "x"});
   EXPECT_THAT(LoadParts({Dump(other), command}),
               HasSubstr("1 of type module: l... (db 0, module)"));
   EXPECT_THAT(
       LoadParts({Dump({}), command}),
       StartsWith(
-          "/aof/b: offset 27: command XADD of key ... (db 0) is for an unsupported data type"));
+          "/aof/b: offset 27: command ARSET of key ... (db 0) is for an unsupported data type"));
   PutParts({Dump(other), command});
   options.skip_other_types = true;
   EXPECT_EQ(Load("/aof"), "");

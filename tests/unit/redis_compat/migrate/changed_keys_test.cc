@@ -60,8 +60,8 @@ TEST(ChangedKeysTest, DropsNamesThatDoNotFit) {
 }
 
 TEST(ChangedKeysTest, RefusesWhatItCannotFollow) {
-  EXPECT_TRUE(RecordedFor("XADD jobs:1 1-1 f v").ends_with("skip leaves it out"));
-  EXPECT_EQ(RecordedFor("XADD jobs:1 1-1 f v", {.refuse_unsupported = false}), "");
+  EXPECT_TRUE(RecordedFor("ARSET jobs:1 1-1 f v").ends_with("skip leaves it out"));
+  EXPECT_EQ(RecordedFor("ARSET jobs:1 1-1 f v", {.refuse_unsupported = false}), "");
   EXPECT_TRUE(RecordedFor("EVAL script 0").starts_with("command EVAL replicates a script"));
 }
 

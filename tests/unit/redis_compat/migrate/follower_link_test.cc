@@ -128,9 +128,9 @@ TEST_F(FollowerLinkTest, DisconnectsFromASilentPrimary) {
 
 TEST_F(FollowerLinkTest, StopsForGoodWhereItWouldLoseData) {
   const SimPeerPtr peer = Accept();
-  peer->Send(Words({"XADD", "l", "x"}));
+  peer->Send(Words({"ARSET", "l", "x"}));
   network->Settle();
-  EXPECT_NE(stopped.find("XADD of key ..."), std::string::npos) << stopped;
+  EXPECT_NE(stopped.find("ARSET of key ..."), std::string::npos) << stopped;
   EXPECT_TRUE(link->status().stopped);
   EXPECT_EQ(link->status().error, stopped);
   EXPECT_TRUE(peer->closed);

@@ -315,9 +315,9 @@ TEST_F(FollowTest, BeginsInTheDatabaseThatTheDumpNames) {
 
 TEST_F(FollowTest, ACommandThatCannotBeExecutedEndsTheConnection) {
   Sync();
-  Say(Words({"SET", "k", "v"}) + Words({"XADD", "l", "x"}) + Words({"SET", "k", "w"}));
+  Say(Words({"SET", "k", "v"}) + Words({"ARSET", "l", "x"}) + Words({"SET", "k", "w"}));
   EXPECT_EQ(error,
-            "command XADD of key ... (db 0) is for an unsupported data type (stream); option "
+            "command ARSET of key ... (db 0) is for an unsupported data type (array); option "
             "import-other-types skip leaves such commands out");
   EXPECT_EQ(follower->state(), State::kStopped);
   EXPECT_EQ(Value("k"), "string v");

@@ -105,8 +105,8 @@ TEST_F(ShardTargetTest, ReadsChangeNothing) {
 TEST_F(ShardTargetTest, RefusesWhatItDoesNotKnow) {
   for (const auto& [words, reported] :
        std::vector<std::pair<std::vector<std::string_view>, std::string>>{
-           {{"XADD", "z", "1", "m"},
-            "command XADD of key ... (db 0) is for an unsupported data type"},
+           {{"ARSET", "z", "1", "m"},
+            "command ARSET of key ... (db 0) is for an unsupported data type"},
            {{"XGROUP", "CREATE", "xstream", "g", "$"}, "command XGROUP of key xs... (db 0)"},
            {{"GEOSEARCHSTORE", "made", "source"}, "command GEOSEARCHSTORE of key m... (db 0)"},
            {{"JSON.SET", "j", "."},
@@ -131,8 +131,8 @@ TEST_F(ShardTargetTest, RefusesWhatItDoesNotKnow) {
 // A transaction is checked as a whole. No command of it is executed if one cannot be.
 TEST_F(ShardTargetTest, RefusesATransactionAsAWhole) {
   const uint64_t records = h->Records();
-  Say(Words({"MULTI"}) + Words({"SET", "k", "v"}) + Words({"XADD", "l", "x"}) + Words({"EXEC"}));
-  EXPECT_NE(error.find("XADD of key ..."), std::string::npos) << error;
+  Say(Words({"MULTI"}) + Words({"SET", "k", "v"}) + Words({"ARSET", "l", "x"}) + Words({"EXEC"}));
+  EXPECT_NE(error.find("ARSET of key ..."), std::string::npos) << error;
   EXPECT_EQ(Value("k"), "none");
   EXPECT_EQ(h->Records(), records);
 }

@@ -63,7 +63,7 @@ TEST_F(LeftOutKeysTest, TheEmptyNameIsAKey) {
 
 TEST_F(LeftOutKeysTest, OtherKeysStay) {
   for (const std::string command :
-       {"XADD stream k", "GEORADIUS k 1 2 3 km STORE other",
+       {"ARSET stream k", "GEORADIUS k 1 2 3 km STORE other",
         "GEORADIUS z 1 2 3 km STORE k STORE other", "FT.CREATE k SCHEMA f TEXT",
         "GEOSEARCHSTORE z k", "JSON.SET j $ k", "VADD v VALUES 1 1 k", "ARSET array 0 k",
         "COPY stream k DB 1", "FUNCTION DELETE k"})
@@ -71,15 +71,15 @@ TEST_F(LeftOutKeysTest, OtherKeysStay) {
 }
 
 TEST_F(LeftOutKeysTest, CountsCommandsByName) {
-  Send("XADD stream x ; xadd stream y ; XDEL s 1");
+  Send("ARSET stream x ; arset stream y ; ARDEL s 1");
   EXPECT_EQ(target->skipped().commands, 3U);
-  EXPECT_EQ(target->skipped().by_name.at("XADD"), 2U);
+  EXPECT_EQ(target->skipped().by_name.at("ARSET"), 2U);
 }
 
 // The primary has found the key, although it is not here.
 TEST_F(LeftOutKeysTest, AStringReplacesAKeyThatIsLeftOut) {
-  EXPECT_EQ(After("XADD k x ; SET k v XX"), "string v");
-  EXPECT_EQ(After("XADD k x ; MSETEX 1 k v XX"), "string v");
+  EXPECT_EQ(After("ARSET k x ; SET k v XX"), "string v");
+  EXPECT_EQ(After("ARSET k x ; MSETEX 1 k v XX"), "string v");
   EXPECT_EQ(After(LeftOutString("k") + "SET k v IFNE w"), "string v");
 }
 
@@ -111,7 +111,7 @@ TEST_F(LeftOutKeysTest, ANameIsFreeWhenItsKeyHasGone) {
 TEST_F(LeftOutKeysTest, KeepTtlKeepsTheDeadlineOfAKeyThatIsLeftOut) {
   const std::string expire = "PEXPIREAT k " + kFar;
   for (const std::string& commands :
-       {"XADD k x ; " + expire + " ; XADD k y", "ARDEL k 0 ; " + expire,
+       {"ARSET k x ; " + expire + " ; ARSET k y", "ARDEL k 0 ; " + expire,
         "PEXPIREAT stream " + kFar + " ; COPY stream k"}) {
     EXPECT_EQ(After(commands + " ; SET k v KEEPTTL"), "string v @" + kFar) << commands;
     EXPECT_EQ(After(commands + " ; MSETEX 2 k u k v KEEPTTL"), "string v @" + kFar) << commands;
@@ -144,6 +144,19 @@ TEST_F(LeftOutKeysTest, ARestoredValueOfAnotherTypeIsLeftOut) {
   // A type of a newer server may be a hash, to which later commands add.
   Say(Words({"RESTORE", "h", "0", FromHex("1d 00 0f00 0000000000000000")}));
   EXPECT_NE(error.find("values of type 29 of dump version 15"), std::string::npos) << error;
+}
+
+TEST_F(LeftOutKeysTest, StreamWithAGroupStaysSkippedUntilItIsDeleted) {
+  const std::string grouped = "XADD k 1-1 f v ; XGROUP CREATE k g 0 ; XADD k 2-1 f v";
+  EXPECT_EQ(After(grouped), "none");
+  EXPECT_EQ(After(grouped + " ; DEL k ; XADD k 3-1 f v"), After("XADD k 3-1 f v"));
+  EXPECT_NE(Value("k"), "none");
+}
+
+TEST_F(LeftOutKeysTest, StreamOptionsOfNewerRedisAreIgnored) {
+  EXPECT_EQ(After("XADD k KEEPREF IDMP p m 1-1 a b ; XADD k IDMPAUTO p 2-1 a b ; XCFGSET k x 1 ; "
+                  "XADD k MAXLEN = 2 LIMIT 9 ACKED 3-1 LIMIT 1 ; XDELEX k DELREF IDS 1 2-1"),
+            After("XADD k 3-1 LIMIT 1 ; XSETID k 3-1 ENTRIESADDED 3 MAXDELETEDID 2-1"));
 }
 
 }  // namespace

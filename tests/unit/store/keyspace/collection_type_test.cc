@@ -1,4 +1,4 @@
-// Tests the CollectionType contract against every collection type.
+// Tests the contract of CollectionType with every type whose elements are arbitrary strings.
 
 #include <gtest/gtest.h>
 
@@ -17,7 +17,8 @@ namespace {
 std::vector<ValueType> AllCollectionTypes() {
   std::vector<ValueType> types;
   for (uint8_t number = 0; number < 16; ++number)
-    if (FindCollectionType(ValueType{number}) != nullptr) types.push_back(ValueType{number});
+    if (FindCollectionType(ValueType{number}) != nullptr && ValueType{number} != ValueType::kStream)
+      types.push_back(ValueType{number});
   return types;
 }
 

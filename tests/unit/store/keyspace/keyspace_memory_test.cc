@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "store/collections/hash_value.h"
+#include "store/collections/stream_value.h"
 #include "store/keyspace/memory_plan.h"
 #include "store/sessions/session_space.h"
 #include "tests/support/keyspace_log.h"
@@ -36,7 +37,7 @@ class RandomWrites {
       case 2:
         return AddTo(db, key, entry, ValueType::kHash);
       case 3:
-        return AddTo(db, key, entry, kOthers[random_.Below(3)]);
+        return AddTo(db, key, entry, kOthers[random_.Below(4)]);
       case 4:
       case 5:
         return batch.Delete(db, key);
@@ -61,7 +62,8 @@ class RandomWrites {
   SeededRandom& random() { return random_; }
 
  private:
-  static constexpr ValueType kOthers[] = {ValueType::kSet, ValueType::kList, ValueType::kSortedSet};
+  static constexpr ValueType kOthers[] = {ValueType::kSet, ValueType::kList, ValueType::kSortedSet,
+                                          ValueType::kStream};
 
   int64_t Small(uint64_t bound) { return static_cast<int64_t>(random_.Below(bound)); }
   std::string Bytes() {
@@ -77,12 +79,15 @@ class RandomWrites {
       words.push_back(integers ? std::to_string(Small(100'000))
                                : std::string(1 + random_.Below(20), 'a' + char(Small(26))) +
                                      std::to_string(Small(900)));
-      if (type == ValueType::kHash) words.push_back(std::string(random_.Below(70), 'v'));
+      if (type == ValueType::kHash || type == ValueType::kStream)
+        words.push_back(std::string(random_.Below(70), 'v'));
       if (type == ValueType::kSortedSet) words.push_back(std::to_string(10'000'000 + Small(999)));
     }
     const std::vector<std::string_view> views(words.begin(), words.end());
     if (type == ValueType::kHash)
       log_.batch.HashSet(db, key, views);
+    else if (type == ValueType::kStream)
+      log_.batch.StreamAdd(db, key, StreamView(entry).head().last.Next(), views);
     else if (type == ValueType::kList)
       log_.batch.ListSplice(db, key, Small(1000), Small(3), views);
     else if (type == ValueType::kSortedSet)

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "store/rdb/listpack_writer.h"
 #include "tests/support/rdb_bytes.h"
 #include "tests/support/rdb_record.h"
 
@@ -146,8 +147,8 @@ TEST(RdbReaderTest, RefusesAScoreThatIsNoNumber) {
 RdbBytes Stream(int type) {
   const std::string id(16, 'i');
   RdbBytes bytes = Key(type, "stream");
-  bytes.Length(1).String(id).String("opaque");
-  for (int i = 0; i < (type == 15 ? 3 : 8); ++i) bytes.Length(1000);
+  bytes.Length(0).Length(0);
+  for (int i = 0; i < (type == 15 ? 2 : 7); ++i) bytes.Length(1000);
   bytes.Length(2);
   for (const std::string_view group : {"busy", "idle"}) {
     bytes.String(group).Length(1).Length(2);
@@ -174,12 +175,33 @@ RdbBytes Stream(int type) {
 TEST(RdbReaderTest, PassesOverStreamsOfEachForm) {
   for (const int type : {15, 19, 21, 26, 27}) {
     RdbBytes items = Stream(type);
-    items.Raw(Key(15, "empty").Length(0).Length(0).Length(0).Length(0).Length(0).bytes);
     items.Raw(Key(0, "after").String("v").bytes);
-    EXPECT_EQ(Read(items), (Lines{"0 stream passed over: stream", "0 empty passed over: stream",
-                                  "0 after string v"}))
+    EXPECT_EQ(Read(items),
+              (Lines{"0 stream passed over: stream with consumer groups", "0 after string v"}))
         << type;
   }
+}
+
+TEST(RdbReaderTest, StreamNodeIsValidated) {
+  // Each character of `node` is an element of the listpack.
+  const auto read = [](std::string_view node, uint64_t length) {
+    std::string listpack;
+    ListpackWriter writer(listpack);
+    for (const char& each : node)
+      if (each != ' ') writer.Add({&each, 1});
+    writer.Finish();
+    RdbBytes items = Key(15, "s").Length(1).String(std::string(16, '\0')).String(listpack);
+    return Read(items.Length(length).Length(9).Length(0).Length(0)).at(0);
+  };
+  const std::string plain = read("201f0 210a4 0301gc6", 2);
+  EXPECT_TRUE(plain.starts_with("0 s stream"));
+  EXPECT_EQ(read("211f0 210a4 320b4 0301gc6", 2), plain) << "a deleted entry is skipped";
+  EXPECT_TRUE(read("201f0 210a4 210b4", 2).ends_with("ascending ids in a stream"));
+  EXPECT_TRUE(read("101f0 200a4", 1).ends_with("ascending ids in a stream"));
+  EXPECT_TRUE(read("101f0 210a4", 2).ends_with("the stream length 1, not 2"));
+  for (const char* const node :
+       {"", "201f0 210a4", "101f0 210a", "109f0", "1000 2103", "101f0 2x0a4"})
+    EXPECT_TRUE(read(node, 1).ends_with("the entries of a stream node")) << node;
 }
 
 TEST(RdbReaderTest, PassesOverArrays) {

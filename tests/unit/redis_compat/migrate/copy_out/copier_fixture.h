@@ -141,7 +141,7 @@ class CopierTest : public testing::Test {
   static constexpr std::initializer_list<Harness::RegisterFunction> kFamilies = {
       RegisterStrings, RegisterHashes,     RegisterSets,      RegisterKeys,
       RegisterExpiry,  RegisterDump,       RegisterDatabases, RegisterTransactions,
-      RegisterSession, RegisterConnection, RegisterServer};
+      RegisterSession, RegisterConnection, RegisterServer,    RegisterStreamWrites};
 
   Harness source{kFamilies, 1};
   Harness redis{kFamilies, 2};

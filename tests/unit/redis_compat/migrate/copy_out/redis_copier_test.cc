@@ -399,6 +399,30 @@ TEST_F(RandomCopyTest, ALargeListAndASortedSetFollow) {
   }
 }
 
+TEST_F(RandomCopyTest, LargeAndEmptyStreamsAreCopiedInOrder) {
+  uint64_t id = 0;
+  const auto add = [&] {
+    source.Run("XADD", "log", "MAXLEN", "700", std::to_string(++id), "f", std::string(400, 'x'));
+  };
+  for (int i = 0; i < 700; ++i) add();
+  Connect();
+  for (uint64_t round = 0; round < SeedCount(20); ++round) {
+    for (int i = 0; i < 60; ++i) {
+      add();
+      if (Below(4) == 0) source.Run("XDEL", "log", std::to_string(id - Below(700)));
+      if (Below(9) == 0) source.Run("XADD", "empty", "MAXLEN", "0", std::to_string(id), "f", "v");
+      const bool jumps = Below(50) == 0;
+      if (jumps) source.Run("XSETID", "log", std::to_string(id + 99));
+      Move();
+      if (jumps) source.Run("XSETID", "log", std::to_string(id));
+    }
+    Execute();
+    Settle();
+    if (!error.empty()) Copy();
+    ASSERT_TRUE(Found() == Expected()) << "round " << round;
+  }
+}
+
 TEST_F(RandomCopyTest, InTheEndBothHoldTheSame) {
   uint64_t keys = 0;
   uint64_t connections_gone_on = 0;

@@ -124,12 +124,14 @@ TEST(SlotSenderTest, SlotMigrationSendsChangesToLargeValuesAndTheirExpiryTimesLa
 }
 
 // If every write restarted the copy of a list, the migration of a busy list would never finish.
-TEST(SlotSenderTest, SlotMigrationFinishesWhileListsAndSortedSetsKeepChanging) {
+TEST(SlotSenderTest, SlotMigrationFinishesWhileListsSortedSetsAndStreamsKeepChanging) {
   for (uint64_t seed = 1; seed <= SeedCount(5); ++seed) {
     KeyspaceLog log;
     SeededRandom random(seed);
     const KeyRef list = log.keys.Ref("list");
     const KeyRef set = log.keys.Ref("set");
+    const KeyRef stream = log.keys.Ref("stream");
+    uint64_t id = 0;
     const auto change = [&](bool removes) {
       const std::string text = std::to_string(random.Next()) + std::string(200, 'x');
       const std::string_view element = text;
@@ -138,6 +140,9 @@ TEST(SlotSenderTest, SlotMigrationFinishesWhileListsAndSortedSetsKeepChanging) {
       const size_t index = random.Below(3) == 0 ? random.Below(size + 1) : random.Below(2) * size;
       log.batch.ListSplice(0, list, index, removes ? random.Below(2) : 0, {&element, 1});
       log.batch.SortedAdd(0, set, {{element, Scored::ValueOf(score)}});
+      log.batch.StreamAdd(0, stream, {++id, 0}, std::array<std::string_view, 2>{"field", element});
+      if (removes) log.batch.StreamTrim(0, stream, {id - 3000, 0});
+      if (removes) log.batch.StreamRemove(0, stream, std::array{StreamId{random.Below(id), 0}});
       if (removes) log.batch.ListRemove(0, list, random.Below(2) * (size - 2), random.Below(3));
       if (removes) log.batch.SortedRemoveRanks(0, set, random.Below(size / 2), 1);
       log.Apply();
@@ -145,7 +150,7 @@ TEST(SlotSenderTest, SlotMigrationFinishesWhileListsAndSortedSetsKeepChanging) {
     for (int i = 0; i < 3000; ++i) change(false);
     CopyOfSlots copy(log);
     for (int steps = 0; !copy.sender().IsCaughtUp(); ++steps) {
-      ASSERT_LT(steps, 60) << "seed " << seed;
+      ASSERT_LT(steps, 90) << "seed " << seed;
       for (int i = 0; i < 10; ++i) change(true);
       copy.Step(30'000);
     }
