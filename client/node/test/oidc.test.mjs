@@ -1,4 +1,4 @@
-// Runs the README's recipe for back-channel logout against a provider's keys on loopback.
+// Runs the recipe of docs/frameworks/oidc.md against an identity provider's keys on loopback.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -12,8 +12,8 @@ import { connect } from './server.js';
 
 globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const EVENT = 'http://schemas.openid.net/event/backchannel-logout';
-const recipe = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
-  .match(/### OIDC.*?```js\n(.*?)```/s)[1].replace("'jose'", `'${import.meta.resolve('jose')}'`);
+const recipe = readFileSync(new URL('../../../docs/frameworks/oidc.md', import.meta.url), 'utf8')
+  .match(/```js\n(.*?)```/s)[1].replace("'jose'", `'${import.meta.resolve('jose')}'`);
 const { oidc, logoutRoute } = await import(`data:text/javascript,${encodeURIComponent(recipe)}`);
 const { publicKey, privateKey } = await generateKeyPair('RS256');
 const jwks = JSON.stringify({ keys: [await exportJWK(publicKey)] });

@@ -20,6 +20,8 @@ PACKAGE = servers.ROOT / "client" / "java"
 # The first block of each language.
 BLOCKS = dict(reversed(re.findall(r"```(\w+)\n(.*?)```", (PACKAGE / "README.md").read_text("utf-8"),
                                   re.DOTALL)))
+CONTROLLER = re.search(r"(?s)// Account.java\n(.*?)```",
+                       (servers.ROOT / "docs/frameworks/spring.md").read_text("utf-8"))[1]
 QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 BOOT = "<groupId>org.springframework.boot</groupId>"
 POM = f"""<project><modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>a</artifactId>
@@ -67,7 +69,7 @@ class Projects(unittest.TestCase):
         for name, text in {
                 "pom.xml": POM % (boot, "".join((*dependencies, BLOCKS["xml"]))),
                 "src/main/resources/application.properties": BLOCKS["properties"],
-                "src/main/java/a/Account.java": f"package a;\n{BLOCKS['java']}",
+                "src/main/java/a/Account.java": f"package a;\n{CONTROLLER}",
                 "src/main/java/a/Main.java": f"package a;\n{MAIN}",
                 "app.json": json.dumps({"clients": ["any"], "command": [
                     "java", *QUICK, "-jar", "{app}/target/app.jar", "--server.address=127.0.0.1",
