@@ -68,7 +68,7 @@ class Case(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
     def write_recipe(self, language, below="", head=""):
-        """The first line of each block ends with the name of its file."""
+        """Writes the code blocks of docs/testing.md to the files that their first lines name."""
         for block in blocks(servers.ROOT / "docs" / "testing.md", language):
             path = self.folder / below / block.splitlines()[0].split()[-1]
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -102,12 +102,12 @@ class Case(unittest.TestCase):
 class PHPUnit(Case):
     COMMAND = ["php", "/usr/bin/phpunit", "--bootstrap"]
 
-    def test_recipe_for_plain_php(self):
+    def test_phpunit_example_passes_with_plain_php(self):
         self.write_recipe("php")
         self.check_recipe([*self.COMMAND, AUTOLOAD, "--stderr", "tests/SessionTest.php"],
                           "OK (1 test")
 
-    def test_recipe_for_laravel(self):
+    def test_phpunit_example_passes_with_laravel(self):
         self.write_recipe("php")
         (self.folder / "laravel.php").write_text(LARAVEL)
         with mock.patch.dict(os.environ, AUTOLOAD=str(AUTOLOAD), STORE_CLIENT="phpredis",
@@ -118,11 +118,11 @@ class PHPUnit(Case):
 class Minitest(Case):
     COMMAND = ["ruby", "-I", CLIENT / "ruby" / "lib"]
 
-    def test_recipe_for_rack(self):
+    def test_minitest_example_passes_with_rack(self):
         self.write_recipe("ruby")
         self.check_recipe([*self.COMMAND, "test/session_test.rb"], "1 runs, 2 assertions")
 
-    def test_recipe_for_parallel_rails_with_a_clock_in_the_past(self):
+    def test_minitest_example_passes_with_parallel_rails_tests_and_time_travel(self):
         self.write_recipe("ruby")
         (self.folder / "shop.rb").write_text(RAILS)
         self.expect([*self.COMMAND, "shop.rb", "--no-plugins"], "60 runs, 120 assertions",
@@ -130,7 +130,7 @@ class Minitest(Case):
 
 
 class JUnit(Case, Projects):
-    def test_recipe_for_spring_boot(self):
+    def test_junit_example_passes_with_spring_boot(self):
         self.folder = self.project("4.2.0", *map(starter, (
             "webmvc", "data-redis", "security", "webmvc-test", "security-test")))
         self.write_recipe("java", "src/test/java/a", "package a;\n")
@@ -176,13 +176,13 @@ class SetUps(SetUpCase):
                       blocks(CLIENT / "php" / "README.md", "php")[number])
         self.check_survival(self.serve("app.php", code + page, description(HERE / "php")), "/", 1)
 
-    def test_php_managed_handler(self):
+    def test_php_managed_handler_recovers_from_a_server_outage(self):
         self.check_php(0)
 
-    def test_php_drop_in_handler(self):
+    def test_php_drop_in_handler_recovers_from_a_server_outage(self):
         self.check_php(1, "session_start(); $_SESSION['uid'] = 7;")
 
-    def test_rack(self):
+    def test_rack_store_recovers_from_a_server_outage(self):
         puma = ["ruby", "/usr/bin/puma", "-t32", "-b", "tcp://127.0.0.1:{port}", "{app}/config.ru"]
         browser = self.serve("config.ru", blocks(CLIENT / "ruby" / "README.md", "ruby")[0],
                              description(HERE / "rack") | {"command": puma})
@@ -190,7 +190,7 @@ class SetUps(SetUpCase):
 
 
 class SpringSetUps(SetUpCase, Projects):
-    def test_lettuce_and_jedis(self):
+    def test_spring_store_recovers_from_a_server_outage_with_lettuce_and_jedis(self):
         jedis = "<groupId>redis.clients</groupId><artifactId>jedis</artifactId>"
         for client in ("lettuce", "jedis"):
             with (self.subTest(client),
