@@ -26,7 +26,7 @@ SECTIONS = {
         r"SESSION\.TOUCH": "sessions.md#expiration",
         r"SESSION\.ROTATE": "sessions.md#token-rotation",
         r"SESSION\.PUT": "sessions.md#custom-session-ids",
-        r"SESSION\.(LOAD|SAVE)": "drop-in.md#commands",
+        r"SESSION\.(LOAD|SAVE)": "frameworks/writing-a-store.md#a-drop-in-store",
         r"SESSION\.(DESTROY|REVOKE|REVOKEALL|REVOKEMATCH)": "sessions.md#logout",
         r"SESSION\.(BIND|PROVE)": "device-binding.md#commands",
         r"SESSION\.(BLOCK|UNBLOCK|BLOCKED)": "sessions.md#blocking-users",
