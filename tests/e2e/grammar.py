@@ -1,14 +1,15 @@
 """Random commands of the Redis families, from one line of grammar each, with coverage by option.
 
-A line is words and slots. {s} {h} {t} {l} {z} {any} are keys: mostly of strings, hashes, sets,
-lists, sorted sets, or whichever. Other slots are methods of Generator. A + after the name repeats a
+A line is words and slots. {s} {h} {t} {l} {z} {e} {any} are keys: mostly of strings, hashes, sets,
+lists, sorted sets, streams, or any. Other slots are methods of Generator. A trailing + repeats a
 slot, and a # also puts the count before. {fv+} {kv+} {sm+} repeat pairs. [WORD {slot}] is an
 option: present or not, neighbouring options in any order. <A|B> is one of the words; each counts as
 an option.
 
 Redis defines no result for two things, so no line asks for them. One is a range of members whose
 scores differ: the sorted sets {x} have only the score 0. The other is the order of equal weights in
-SORT BY ... ALPHA: that line gets only the weights.
+SORT BY ... ALPHA: that line gets only the weights. Stream ids from the clock, the amount that `~`
+trims, and the id `+` of Redis 7.4 are left to streams_test.py.
 """
 
 import itertools
@@ -173,6 +174,22 @@ SORT_RO {lzt} [BY {lookup}] [DESC] [LIMIT {count} {count}] [GET {lookup}] [STORE
 EVAL {sorter} 0 SORT {lzt} [BY {lookup}] [GET {lookup}] [STORE {l}]
 EVAL return(redis.pcall(unpack(ARGV))) 0 <LPOP|ZPOPMAX|ZSCORE> {lzt} 0
 EVAL redis.setresp(3)return(redis.pcall(unpack(ARGV))) 0 ZRANGE {z} 0 {rank} [WITHSCORES]
+XADD {e} {newid} {fv+}
+XADD {e} [NOMKSTREAM] [MAXLEN {count}] [MINID {id}] [LIMIT {count}] {newid} {fv+}
+XADD {e} MAXLEN <=|~> 100000 [LIMIT {count}] {newid} {fv+}
+XTRIM {e} [MAXLEN {count}] [MINID {id}] [LIMIT {count}]
+XTRIM {e} MAXLEN <=|~> 100000 [LIMIT {count}]
+XDEL {e} {id+}
+XLEN {e}
+XRANGE {e} {edge} {edge} [COUNT {count}]
+XREVRANGE {e} {edge} {edge} [COUNT {count}]
+XREAD [COUNT {count}] STREAMS {e} {e} {after} {after}
+XREAD BLOCK 2 [COUNT {count}] STREAMS {e} {after}
+XSETID {e} {id} [ENTRIESADDED {count}] [MAXDELETEDID {id}]
+XINFO STREAM {e}
+XINFO STREAM {e} FULL [COUNT {count}]
+EVAL return(redis.pcall(unpack(ARGV))) 0 XADD {e} {newid} {fv+}
+EVAL redis.setresp(3)return(redis.pcall(unpack(ARGV))) 0 XRANGE {e} {edge} {edge}
 DEL {any+}
 UNLINK {any+}
 EXISTS {any+}
@@ -243,7 +260,7 @@ RARE = {"FLUSHDB", "FLUSHALL", "SWAPDB", "SELECT", "MOVE", "CLIENT", "AUTH", "HE
         "COMMAND", "CONFIG", "ROLE", "DISCARD", "EXEC", "UNWATCH", "WATCH",
         "READONLY", "READWRITE"}
 # Frequent, because so many commands take elements away.
-FREQUENT = {"LPUSH", "RPUSH", "ZADD"}
+FREQUENT = {"LPUSH", "RPUSH", "ZADD", "XADD"}
 
 TOKEN = re.compile(r"\[[^\]]*\]|<[^>]*>|\{[^}]*\}|\S+")
 HUGE = [b"9223372036854775807", b"-9223372036854775808", b"9223372036854775808",
@@ -251,11 +268,13 @@ HUGE = [b"9223372036854775807", b"-9223372036854775808", b"9223372036854775808",
 BAD_NUMBERS = [b"", b"abc", b"1.5", b" 1", b"1 ", b"+1", b"01", b"-0", b"1e3", b"0x10", b"-"]
 KEYS = {"s": [b"s:%d" % i for i in range(8)], "h": [b"h:%d" % i for i in range(6)],
         "t": [b"t:%d" % i for i in range(6)], "l": [b"l:%d" % i for i in range(4)],
-        "z": [b"z:%d" % i for i in range(4)]}
+        "z": [b"z:%d" % i for i in range(4)], "e": [b"e:%d" % i for i in range(3)]}
 MISSING = [b"none:0", b"none:1"]
 EVERY_KEY = [key for keys in KEYS.values() for key in keys] + MISSING
 ODD_SCORES = (b"inf -inf +inf Infinity -0 0.1 1e300 -1e300 1.7976931348623157e308 5e-324 1e-7 1e17"
               b" 9007199254740993 4503599627370497.5 0x10 0x1p-2 +1 01 .5 5.").split()
+ODD_IDS = [b"0", b"0-0", b"0-1", b"1-", b"-1", b"1-2-3", b"1-x", b"01-01", b"", b"-", b">", b"0-*",
+           b"18446744073709551615-18446744073709551615", b"18446744073709551616"]
 BAD_SCORES = [b"nan", b"", b" 1", b"1 ", b"1e400", b"1e-400", b"abc", b"1e", b"7\0"]
 
 
@@ -272,6 +291,7 @@ class Generator:
         self.coverage = {label: 0 for labels in self.labels for label in labels}
         self.lines_with = {}  # for a set of labels, the lines that have one of them
         self.counted = 0  # how many keys the last # has given
+        self.stream_ms = 1  # the first part of the newest stream id
 
     @staticmethod
     def _labels(name, tokens):
@@ -345,6 +365,8 @@ class Generator:
             labels.append(f"{name} (garbled)")
         if name == "LPOS":  # Redis 7.0 overflows when it negates this RANK, later ones refuse it
             words = [b"-" + HUGE[0] if word == HUGE[1] else word for word in words]
+        if tokens[1:2] == ["BLOCK"] and words[2] in HUGE:  # XREAD would wait forever
+            words[2] = b"-1"
         words[0] = self._case(words[0])
         for label in labels:
             self.coverage[label] = self.coverage.get(label, 0) + 1
@@ -469,6 +491,31 @@ class Generator:
         return b"%d" % rng.choice((0, -1, rng.randint(-5, 5), rng.randint(-5, 5),
                                    rng.randint(-130, 130), rng.randint(-3000, 3000)))
 
+    def newid(self):
+        """An id for XADD, usually above all earlier ones."""
+        rng = self.rng
+        self.stream_ms += rng.randrange(2)
+        if rng.random() < 0.1:
+            return self.id()
+        return b"%d%s" % (self.stream_ms, rng.choice((b"", b"-1", b"-*", b"-*")))
+
+    def id(self):
+        """A stream id, usually near the newest one."""
+        rng = self.rng
+        if rng.random() < 0.08:
+            return rng.choice(ODD_IDS)
+        return b"%d%s" % (max(self.stream_ms - rng.randint(-2, rng.choice((3, 20))), 0),
+                          rng.choice((b"", b"-0", b"-1")))
+
+    def edge(self):
+        """One end of a range of stream ids."""
+        edge = self.rng.choice((b"-", b"+", self.id(), self.id()))
+        return b"(" + edge if self.rng.random() < 0.2 else edge
+
+    def after(self):
+        """The id after which XREAD reads."""
+        return self.rng.choice((b"$", b"0", self.id(), self.id()))
+
     def aggregate(self):
         return self.rng.choice((b"SUM", b"MIN", b"max") * 4 + (b"AVG",))
 
@@ -571,7 +618,7 @@ class Generator:
 
     def type(self):
         return self.rng.choice((b"string", b"hash", b"set", b"list", b"zset", b"STRING",
-                                b"nosuch"))
+                                b"stream", b"nosuch"))
 
     def garbage(self):
         return self.rng.choice((b"0", b"abc", b"-1", b"", b"nosuch", b"1.5"))

@@ -27,8 +27,8 @@ def named(reply: list) -> dict[bytes, typing.Any]:
 
 
 def value_of(client: Connection, kind: bytes, key: bytes) -> typing.Any:
-    """The whole value of a key of that TYPE, or None if Cloakroom lacks the type. A sorted set is a
-    list of (member, score)."""
+    """The whole value of a key of that TYPE, or None if Cloakroom cannot store it. A sorted set is
+    a list of (member, score)."""
     if kind == b"string":
         return client.call("GET", key)
     if kind == b"hash":
@@ -40,7 +40,27 @@ def value_of(client: Connection, kind: bytes, key: bytes) -> typing.Any:
     if kind == b"zset":
         scores = named(client.call("ZRANGE", key, 0, -1, "WITHSCORES"))
         return [(member, float(score)) for member, score in scores.items()]
+    if kind == b"stream" and not (stream := named(
+            client.call("XINFO", "STREAM", key, "FULL", "COUNT", 0)))[b"groups"]:
+        return {name: stream[name] for name in (b"entries", b"entries-added", b"last-generated-id",
+                                                b"max-deleted-entry-id")}
     return None
+
+
+def store_streams(client: Connection, name: str) -> list[str]:
+    """Stores a small stream, an empty one, and a large one with gaps and varying fields. Returns
+    their keys."""
+    small, empty, large = keys = [f"{kind} stream {name}" for kind in ("small", "empty", "large")]
+    fields = [("event", "added", "job", -7), ("event", "", "job", "007"), ("f", 1, "f", 1 << 40),
+              ("", bytes(range(256)))]
+    call_all(client, [
+        ("XADD", small, "*", "result", name), ("XADD", empty, "5-5", "f", "v"),
+        ("XDEL", empty, "5-5"), ("XSETID", empty, f"{1 << 63}-9", "ENTRIESADDED", 40),
+        *(("XADD", large, "MAXLEN", "~", 550, f"{number // 3}-*", *fields[number % 4])
+          for number in range(700)),
+        ("XDEL", large, *(f"{number}-1" for number in range(0, 233, 5))),
+        ("XTRIM", large, "MINID", 60)])
+    return keys
 
 
 class Holdings(unittest.TestCase):
@@ -57,6 +77,7 @@ class Holdings(unittest.TestCase):
         self.spent: dict[bytes, bytes] = {}  # the successor of each token
         self.in_grace: dict[bytes, bytes] = {}
         self.revoked: dict[str, tuple[bytes, int]] = {}  # a token of each user, and its auth_at
+        self.streams = {key: value_of(client, b"stream", key) for key in store_streams(client, ns)}
         for name in self.names:
             self.store_keys(client, name)
             self.store_sessions(client, name)
@@ -116,6 +137,8 @@ class Holdings(unittest.TestCase):
                                   ("SELECT", 3), ("GET", name), ("SELECT", 0)]),
                 [name.encode(), name.encode(), [name.encode()], -1, [b"2", b"1"], b"0.5", b"OK",
                  b"in 3", b"OK"])
+        for key, stream in self.streams.items():
+            self.assertEqual(value_of(client, b"stream", key), stream)
         for key, end in self.ends.items():
             self.assert_near(client.call("PEXPIRETIME", key), end)
             lasting, code = client.call("HPEXPIRETIME", key.replace("string", "hash", 1),

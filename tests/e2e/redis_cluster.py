@@ -52,7 +52,8 @@ def everything(client: Connection, db: int = 0) -> dict[bytes, typing.Any]:
     keys = list(set(client.call("KEYS", "*")))
     kinds = send_all(client, [("TYPE", key) for key in keys])
     reads = {b"string": ("GET",), b"hash": ("HGETALL",), b"set": ("SMEMBERS",),
-             b"list": ("LRANGE", 0, -1), b"zset": ("ZRANGE", 0, -1, "WITHSCORES")}
+             b"list": ("LRANGE", 0, -1), b"zset": ("ZRANGE", 0, -1, "WITHSCORES"),
+             b"stream": ("XRANGE", "-", "+")}
     known = [(key, kind) for key, kind in zip(keys, kinds) if kind in reads]
     values = send_all(client, [(reads[kind][0], key, *reads[kind][1:]) for key, kind in known])
     ends = send_all(client, [("PEXPIRETIME", key) for key, _ in known])

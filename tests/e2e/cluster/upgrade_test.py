@@ -28,6 +28,18 @@ class UpgradeCase(ShardsCase):
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
             return self.form(count)
 
+    def upgrade_all_but_one(self):
+        """Returns an old replica, and two upgraded nodes of which one is the primary."""
+        nodes = self.form_old(3)
+        last, *others = sorted(nodes, key=lambda node: node is primary_of(nodes))
+        for node in others:
+            node.server.stop()
+            node.start()
+            wait_for(lambda: is_whole(last, 3))
+        wait_for(lambda: self.connect(others[0]).raw("CLUSTER", "FAILOVER")
+                 and primary_of(nodes) is not last)
+        return last, others
+
     def join_one(self, member: Node) -> Node:
         node = Node()
         self.addCleanup(self.end, node)
@@ -103,6 +115,22 @@ class SeveralShards(UpgradeCase):
 
 
 class From040(SeveralShards):
+    def test_streams_are_refused_until_the_last_old_node_is_upgraded(self) -> None:
+        last, others = self.upgrade_all_but_one()
+        empty_stream = dumps.payload(15, bytes([0, 0, 5, 0, 0]))
+        writes = [("XADD", "added", "*", "f", "v"), ("RESTORE", "restored", 0, empty_stream),
+                  ("EVAL", "return redis.call('XADD', KEYS[1], '*', 'f', 'v')", 1, "scripted")]
+        for node, words in itertools.product(others, writes):
+            with self.assertRaisesRegex(ReplyError, f"upgrade .*:{last.port}", msg=words):
+                node.call(*words)
+        self.assertEqual(last.call("DBSIZE"), 0)
+        last.server.stop()
+        last.start()
+        wait_for(lambda: self.connect(last).raw(*writes[0]).startswith(b"$"))
+        for words in writes:
+            last.call(*words)
+        self.assertEqual(last.call("DBSIZE"), len(writes))
+
     def test_session_limit_holds_across_primaries_of_different_versions(self) -> None:
         """An old primary could not read a login that names the sessions to evict."""
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
@@ -179,18 +207,6 @@ class From020(SeveralShards):
 class From010(UpgradeCase):
     """The features of 0.2.0 in a cluster that still has a node of 0.1.0."""
 
-    def upgrade_all_but_one(self):
-        """Returns an old replica, and two upgraded nodes of which one is the primary."""
-        nodes = self.form_old(3)
-        last, *others = sorted(nodes, key=lambda node: node is primary_of(nodes))
-        for node in others:
-            node.server.stop()
-            node.start()
-            wait_for(lambda: is_whole(last, 3))
-        wait_for(lambda: self.connect(others[0]).raw("CLUSTER", "FAILOVER")
-                 and primary_of(nodes) is not last)
-        return last, others
-
     def test_lists_and_sorted_sets_are_rejected_until_all_nodes_are_upgraded(self) -> None:
         """It could not read them in the log."""
         last, others = self.upgrade_all_but_one()
@@ -261,6 +277,7 @@ class From010(UpgradeCase):
 
 if __name__ == "__main__":
     if not OLD_BUILD:
+        print("needs the server of a release in CLOAKROOM_OLD_BUILD")
         sys.exit(77)  # ctest then says that it was skipped
     version = subprocess.check_output([f"{OLD_BUILD}/cloakroom-server", "--version"], text=True)
     minor = re.findall(r"[ =]0\.(\d+)\.", version)[0]

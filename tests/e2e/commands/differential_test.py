@@ -38,7 +38,8 @@ CLOCKS = {"TTL": 60, "PTTL": 60_000, "EXPIRETIME": 60, "PEXPIRETIME": 60_000}
 SHAPE_ONLY = {"TIME", "ROLE"}  # ROLE tells the offset in the log, which is each server's own
 # What reads a whole value of each type, with the words behind the key.
 READS = {b"string": [b"GET"], b"hash": [b"HGETALL"], b"set": [b"SMEMBERS"],
-         b"list": [b"LRANGE", 0, -1], b"zset": [b"ZRANGE", 0, -1, b"WITHSCORES"]}
+         b"list": [b"LRANGE", 0, -1], b"zset": [b"ZRANGE", 0, -1, b"WITHSCORES"],
+         b"stream": [b"XRANGE", b"-", b"+"]}
 # What is tried on a large list and on a large sorted set, before others shrink them.
 OF_LARGE = {"l": set("LPUSH RPUSH LPOP RPOP LINDEX LSET LINSERT LREM LPOS LMOVE".split()),
             "z": set("ZADD ZINCRBY ZREM ZRANK ZREVRANK ZCOUNT ZPOPMIN ZPOPMAX".split())}
@@ -96,6 +97,9 @@ def pairs_of(items):
 def normal(words, reply, is_table):
     """The reply in a form that must be equal."""
     name = name_of(words)
+    # The tree of a stream is each server's own, and Redis 7.2 has reworded an error of XREAD.
+    reply = re.sub(rb"(radix-tree-\w+\r\n:)\d+", rb"\g<1>0", reply)
+    reply = reply.replace(b"Unbalanced XREAD", b"Unbalanced 'xread'")
     value = decode(reply)
     if isinstance(value, ReplyError):
         return reply
@@ -266,6 +270,18 @@ def sorted_(pair, words):
     compare(words, *replies)
 
 
+def stream_id_set(pair, words):
+    """Since Redis 7.2, XSETID refuses an id below the greatest deleted one."""
+    ours = pair.both[0].raw(*words)
+    if b"smaller than current max_deleted_entry_id" not in ours:
+        compare(words, ours, pair.both[1].raw(*words))
+        return
+    deleted = dict(in_pairs(pair.call("XINFO", "STREAM", words[1])[1]))[b"max-deleted-entry-id"]
+    given, least = ([*map(int, re.findall(rb"\d+", each)), 0][:2] for each in (words[2], deleted))
+    if given >= least:
+        raise Mismatch(f"{words}: refused, but the greatest deleted id is {deleted}")
+
+
 def expire_some(pair, generator):
     """Lets a few keys run out and waits, by the servers' own clocks, until they have."""
     now = max(int(seconds) * 1000 + int(us) // 1000 for seconds, us in pair.call("TIME"))
@@ -300,6 +316,10 @@ def grow(pair, generator):
                      *([change[0], key, *change[2:]] for change in changes),
                      [b"OBJECT", b"ENCODING", key]])
         read_whole(pair, key, kind)
+    key = rng.choice(KEYS["e"])
+    adds = [[b"XADD", key, generator.newid(), generator.field(), b"v"] for _ in members[:600]]
+    changes = [generator.command({"XDEL", "XRANGE", "XREVRANGE"}) for _ in range(30)]
+    flush(pair, [[b"DEL", key], *adds, *([change[0], key, *change[2:]] for change in changes)])
 
 
 def transaction(pair, other, generator, recent):
@@ -325,7 +345,7 @@ def transaction(pair, other, generator, recent):
 
 SPECIAL = {"DBSIZE": counted, "DUMP": dumped, **dict.fromkeys(DRAWN, drawn),
            **dict.fromkeys(SCANS, scanned), "SETBIT": bits_written, "BITFIELD": bits_written,
-           "SORT": sorted_, "SORT_RO": sorted_}
+           "SORT": sorted_, "SORT_RO": sorted_, "XSETID": stream_id_set}
 # Commands whose replies cannot be compared inside another reply, or that change the connection.
 APART = set(SPECIAL) | UNORDERED | UNORDERED_TABLES | set(CLOCKS) | SHAPE_ONLY | {
     "OBJECT", "MEMORY", "EXEC", "DISCARD", "FLUSHALL", "FLUSHDB", "SELECT", "HELLO", "CLIENT"}
@@ -394,7 +414,7 @@ def run_users(ours, theirs, seed, verdicts):
     admin.raw("ACL", "LOG", "RESET")
     recent = []
     rights = Rights(rng, admin, lambda: Pair(ours, theirs, rng.choice((2, 3))), compare,
-                    APART - {"SELECT", "FLUSHDB"} | {"AUTH"}, recent)
+                    APART - {"SELECT", "FLUSHDB"} | {"AUTH", "XREAD"}, recent)
     try:
         rights.run(USERS)
     except Mismatch:

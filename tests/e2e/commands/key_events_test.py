@@ -17,7 +17,7 @@ END = b"the-end-of-a-step"
 # What redis-server and we choose by chance, or answer apart.
 DRAWN = {b"SPOP", b"RANDOMKEY", b"SCAN", b"SSCAN", b"HSCAN", b"HELLO", b"MULTI", b"EXEC",
          b"DISCARD", b"WATCH", b"UNWATCH", b"CLIENT", b"QUIT", b"RESET", b"OBJECT", b"DUMP",
-         b"RESTORE", b"SHUTDOWN", b"CONFIG", b"SELECT"}
+         b"RESTORE", b"SHUTDOWN", b"CONFIG", b"SELECT", b"XSETID"}
 
 # Every command that writes, made to change something and made to change nothing.
 COMMANDS = [["" if word == '""' else word for word in command.split()]
@@ -64,6 +64,10 @@ ZADD o 0 a 0 b 0 c|ZREMRANGEBYLEX o - [a|ZREMRANGEBYLEX o - [a|ZREMRANGEBYRANK o
 ZREMRANGEBYSCORE o 1 2|ZREMRANGEBYSCORE o 0 0|ZPOPMIN no65|ZCARD no66|ZSCORE no67 a|ZRANK no68 a|
 ZRANGE no69 0 1|ZCOUNT no70 0 1|ZUNION 2 no71 no72|ZINTERCARD 1 no73|ZRANDMEMBER no74|ZSCAN no75 0|
 SORT s STORE l|SORT s BY no* GET no*->f STORE l|SORT no76 STORE l|SORT no76 STORE l|SORT_RO no77|
+XADD e 1 f v|XADD e 1 f v|XADD e MAXLEN 5 2 f v|XADD e MAXLEN 2 3 f v|XADD no78 NOMKSTREAM 1 f v|
+XDEL e 9|XDEL e 2 9|XTRIM e MINID 1|XTRIM e MAXLEN 0|XSETID e 9|XSETID e 9|XADD e2 MAXLEN 0 1 f v|
+XDEL no79 1|XTRIM no80 MAXLEN 0|XSETID no81 1|XLEN no82|XRANGE no83 - +|XREVRANGE no84 + -|
+XREAD STREAMS e 0|XINFO STREAM no85|
 DEL no31|SET x 1|SET y 1|SET z 1|DEL x none x y|UNLINK z z|EXISTS no32 k no32|TOUCH no33 k|
 TYPE no34|
 SET x 1|RENAME x y|RENAME y y|RENAME x y|SET x 2|RENAME x y|RENAMENX y y|SET x 1|RENAMENX x y|
@@ -185,7 +189,7 @@ class BesideRedis(unittest.TestCase):
             self.both("CONFIG", "SET", "notify-keyspace-events", letters)
             for line in ("SET k 1 EX 100", "HSET h f 1", "SADD s 1", "SMOVE s t 1", "GET none",
                          "RENAME k l", "HDEL h f", "DEL l", "RPUSH l 1", "SORT l STORE m", "LPOP l",
-                         "ZADD z 1 a", "ZPOPMIN z", "FLUSHALL"):
+                         "ZADD z 1 a", "ZPOPMIN z", "XADD e 1 f v", "FLUSHALL"):
                 self.both(*line.split())
 
     def test_protocol_3(self):
@@ -250,8 +254,8 @@ class BesideRedis(unittest.TestCase):
             got = [side.after(*words) for side in self.sides]
             # The times of expirations may differ by some milliseconds.
             ours, theirs = (without(b"expired", events) for _, events in got)
-            if any(word.upper().startswith(b"SORT") for word in words):
-                # It looks up weights in the order of a hash table.
+            if any(word.upper().startswith((b"SORT", b"XREAD")) for word in words):
+                # Redis's SORT looks up weights in hash order, and its XREAD each key twice.
                 ours, theirs = without(b"keymiss", ours), without(b"keymiss", theirs)
             self.assertEqual(ours, theirs, words)
             compared += len(ours)

@@ -82,9 +82,10 @@ def random_commands(draw, tag):
         ("RPUSH", key("l"), number, 1), ("LMOVE", key("l"), key("l"), "LEFT", "RIGHT"),
         ("SORT", key("l"), "STORE", key("l")), ("ZINCRBY", key("z"), "0.5", number),
         ("ZUNIONSTORE", key("z"), 2, key("z"), key("t")), ("BITOP", "NOT", key("b"), key("s")),
+        ("XADD", key("e"), "MAXLEN", number, "*", "f", number),
         ("RENAME", key("h"), key("h")), ("COPY", key("z"), key("z"), "REPLACE"),
         ("EVAL", "redis.call('INCR', KEYS[1]) redis.call('DEL', KEYS[2])", 2, key("n"), key("l")),
-        *(each for kind in "shtlz" for each in [
+        *(each for kind in "shtlze" for each in [
             draw.choice([("DEL", key(kind)), ("EXPIRE", key(kind), 4000), ("PERSIST", key(kind)),
                          ("PEXPIRE", key(kind), 0)])])]
     if draw.random() < 0.1:
@@ -204,7 +205,7 @@ class FromClusterTest(ShardsCase):
 
     def test_copy_in_follows_clusters_of_newer_redis_and_valkey(self):
         if not peers.programs():
-            self.skipTest("CLOAKROOM_PEERS names no newer Redis or Valkey")
+            self.skipTest("needs Redis 8 or Valkey 9 in CLOAKROOM_PEERS")
         for program in peers.programs():
             with self.subTest(program=program):
                 self.follow_through_everything(program)
@@ -297,14 +298,14 @@ class FromOneRedisTest(unittest.TestCase):
     def test_copy_in_reports_consumer_groups_and_skips_them_on_request(self):
         self.source.call("SET", "kept", 1)
         copy = self.copy().says("In step")
-        self.source.call("XADD", "jobs:0123456789", "*", "f", "v")
-        copy.ends(1, r"jobs:\.\.\. \(db 0, stream\).*import-other-types skip")
-        self.copy().ends(1, r"1 of type stream: jobs:\.\.\.")
+        self.source.call("XGROUP", "CREATE", "jobs:0123456789", "g", 0, "MKSTREAM")
+        copy.ends(1, r"jobs:\.\.\. \(db 0, stream with consumer groups\).*import-other-types skip")
+        self.copy().ends(1, r"1 of type stream with consumer groups: jobs:\.\.\.")
         self.source.call("SET", "replaced", 1)
         copy = self.copy("--import-other-types", "skip").says("In step")
         self.source.call("RENAME", "jobs:0123456789", "replaced")
         copy.finish()
-        self.assertRegex(copy.text(), r"Left out: re\.\.\. \(db 0, stream\)")
+        self.assertRegex(copy.text(), r"Left out: re\.\.\. \(db 0, stream with consumer groups\)")
         self.assertEqual(self.client.call("KEYS", "*"), [b"kept"])
 
     @slow

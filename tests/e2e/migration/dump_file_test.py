@@ -30,7 +30,7 @@ class DumpTest(InFolder):
             theirs.call("EXPIRE", "a", "1000")
             theirs.call("SAVE")
             shutil.copy(os.path.join(redis.folder, "dump.rdb"), self.folder)
-            theirs.call("XADD", "stream", "*", "f", "v")
+            theirs.call("XGROUP", "CREATE", "stream", "g", 0, "MKSTREAM")
             theirs.call("SAVE")
             shutil.copy(os.path.join(redis.folder, "dump.rdb"), self.folder + "/other.rdb")
         client = self.start()
@@ -50,7 +50,7 @@ class DumpTest(InFolder):
             code, text = tool(empty, "--port", servers.free_port(), "--import-rdb",
                               self.folder + "/other.rdb")
             self.assertEqual(code, 1)
-            self.assertIn("st... (db 0, stream)", text)
+            self.assertIn("st... (db 0, stream with consumer groups)", text)
             client = self.start("--import-rdb", self.folder + "/other.rdb",
                                 "--import-other-types", "skip", folder=empty)
             self.assertEqual(client.call("DBSIZE"), 4)

@@ -120,7 +120,7 @@ def shown(replies: list[typing.Any]) -> list[typing.Any]:
     return [str(reply) if isinstance(reply, ReplyError) else reply for reply in replies]
 
 
-@unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no server")
+@unittest.skipUnless(peers.programs(), "needs Redis 8 or Valkey 9 in CLOAKROOM_PEERS")
 class BesideTheirs(InFolder):
     def connect(self, server: servers.Server) -> Connection:
         client = server.connect()

@@ -10,6 +10,7 @@ import unittest
 
 from migration import rdb_test
 import servers
+from holdings import store_streams
 from on_disk import kill, wait_for
 from resp import Connection, ReplyError, encode
 
@@ -46,6 +47,7 @@ def fill(client):
             client.call("RPUSH", b"l%d" % count, *rng.choices(short, k=count))
             client.call("ZADD", b"z%d" % count,
                         *(word for i in range(count) for word in (rng.choice(rdb_test.SCORES), i)))
+        store_streams(client, "s")
         for i, key in enumerate(client.call("KEYS", "*")):
             if i % 3 == 0:
                 client.call("PEXPIREAT", key, FAR_MS + i)
@@ -77,8 +79,21 @@ def of_lists_and_sorted_sets(rng):
         ("ZREMRANGEBYLEX", "lex", f"[{member}", f"({member + 2}")))
 
 
+def of_streams(rng):
+    """A write to a stream that fill() has made, or to a new one."""
+    key, other = (f"{rng.choice(('small', 'empty', 'large', 'new'))} stream s" for _ in range(2))
+    number = rng.randrange(300)
+    return rng.choice((
+        ("XADD", key, "*", "f", number), ("XADD", key, f"{number}-*", number, "v", "f", ""),
+        ("XADD", key, "MAXLEN", rng.choice("=~"), 2 * number, "*", "f", "v"),
+        ("XTRIM", key, "MINID", rng.choice("=~"), number), ("XDEL", key, number, f"{number}-1"),
+        rng.choice((("XTRIM", key, "MAXLEN", 0), ("COPY", key, other, "REPLACE"), ("DEL", key)))))
+
+
 def random_command(rng):
     """One that changes something, mostly; an error changes nothing."""
+    if rng.random() < 0.08:
+        return of_streams(rng)
     if rng.random() < 0.25:
         return of_lists_and_sorted_sets(rng)
     key, key2 = (b"k%d" % rng.randrange(300) for _ in range(2))
@@ -277,19 +292,19 @@ class FollowTest(unittest.TestCase):
     def test_what_there_is_no_type_for_is_refused(self):
         primary, client = self.redis(*WAYS["from memory"])
         client.call("SET", "k", "v")
-        client.call("XADD", "mystream", "*", "f", "v")
+        client.call("XGROUP", "CREATE", "mystream", "g", 0, "MKSTREAM")
         server, copy = self.follow(primary)
         self.logged(server, "stopped: ")
-        self.assertIn("1 of type stream: my... (db 0, stream)", server.log())
+        self.assertIn("1 of type stream with consumer groups: my... (db 0, ", server.log())
         self.assertEqual(copy.call("DBSIZE"), 0)
         client.call("DEL", "mystream")
         server, copy = self.follow(primary)
         self.logged(server, "Full sync done")
         client.call("SET", "k2", "v")
-        client.call("XADD", "mystream", "*", "f", "v")
+        client.call("XGROUP", "CREATE", "mystream", "g", 0, "MKSTREAM")
         client.call("SET", "k3", "v")
         self.logged(server, "stopped: ")
-        self.assertIn("XADD of key my...", server.log())
+        self.assertIn("XGROUP of key my...", server.log())
         self.assertEqual(sorted(copy.call("KEYS", "*")), [b"k", b"k2"])
 
     def test_what_there_is_no_type_for_is_left_out(self):

@@ -209,14 +209,14 @@ class RecordedTest(PeersCase):
 class RenamedTest(PeersCase):
     def test_renamed_commands_replicate_under_both_names(self) -> None:
         """Redis replicates rewritten commands under their original name, and others as called."""
-        names = [word for name in ("SET", "DEL", "XADD")
+        names = [word for name in ("SET", "DEL", "XGROUP")
                  for word in ("--rename-command", name, f"my-{name}")]
         redis, client = self.connected(servers.redis(*names, "--repl-diskless-sync", "no"))
         client.call("my-SET", "old", "1")
         _, copy = self.follow(redis.port, *SKIP, *names, "--rename-command", "FLUSHALL", "")
         self.wait_for_offset(copy, 0)
         for command in ("FLUSHALL", "my-SET a 1", "my-SET b 1 EX 1000", "my-SET c 1",
-                        "PEXPIRE c -1", "my-XADD d * f v", "my-SET d 1 XX"):
+                        "PEXPIRE c -1", "my-XGROUP CREATE d g 0 MKSTREAM", "my-SET d 1 XX"):
             client.call(*command.split())
         self.wait_for_offset(copy, int(replication(client)["master_repl_offset"]))
         self.assertCountEqual(copy.call("KEYS", "*"), [b"a", b"b", b"d"])
@@ -253,7 +253,7 @@ class NewerOptionsTest(PeersCase):
                     self.assertEqual(found, expected, (program, line))
 
 
-@unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no servers")
+@unittest.skipUnless(peers.programs(), "needs Redis 8 or Valkey 9 in CLOAKROOM_PEERS")
 class RealPeersTest(PeersCase):
     def compare(self, primary: Connection, copy: Connection) -> None:
         held = settled(primary)

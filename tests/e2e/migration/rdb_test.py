@@ -121,7 +121,7 @@ def described(path):
     assert done.returncode == 0, done.stderr
     ours, others = {}, {}
     for line in done.stdout.decode().splitlines():
-        db, kind, third, *rest = line.split(" ")
+        db, kind, third, *rest = line.replace(" with consumer groups", "").split(" ")
         rest = [bytes.fromhex(word[1:]) for word in rest]
         key = int(db), rest[0]
         if kind == "other":

@@ -358,10 +358,11 @@ class ReplicationTest(ReplicaCase):
         redis = redis_server.connect()
         self.addCleanup(redis.close)
         redis.call("SET", "k", "v")
-        redis.call("XADD", "jobs", "*", "f", "v")
+        redis.call("XGROUP", "CREATE", "jobs", "g", 0, "MKSTREAM")
         _, copy = self.start()
         self.follow(copy, redis_server.port)
-        wait_for(lambda: "j... (db 0, stream)" in info(copy).get("master_link_error", ""))
+        wait_for(lambda: "j... (db 0, stream with consumer groups)"
+                 in info(copy).get("master_link_error", ""))
         copy.call("CONFIG", "SET", "import-other-types", "skip")
         self.follow(copy, redis_server.port)
         wait_for(lambda: info(copy)["master_link_status"] == "up")

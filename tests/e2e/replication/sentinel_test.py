@@ -64,7 +64,7 @@ class Transactions(ReplicaCase):
             _, copy = self.start("--replicaof", "127.0.0.1", redis.port)
             wait_for(lambda: info(copy)["master_link_status"] == "up")
             self.assertEqual(info(copy)["slave_priority"], "100")
-            theirs.call("XADD", "a stream", "*", "f", "v")
+            theirs.call("XGROUP", "CREATE", "a stream", "g", 0, "MKSTREAM")
             wait_for(lambda: info(copy)["slave_priority"] == "0")
 
 
@@ -92,7 +92,7 @@ class RealSentinel(unittest.TestCase):
     def test_sentinel_replaces_a_dead_primary_which_rejoins_as_replica(self) -> None:
         self.lose_the_primary(Watched(self, password="secret"))
 
-    @unittest.skipUnless(peers.programs(), "CLOAKROOM_PEERS names no servers")
+    @unittest.skipUnless(peers.programs(), "needs Redis 8 or Valkey 9 in CLOAKROOM_PEERS")
     def test_sentinels_of_newer_redis_and_valkey_perform_failovers(self) -> None:
         for program in map(str, peers.programs()):
             with self.subTest(program):

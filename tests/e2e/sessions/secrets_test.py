@@ -101,7 +101,7 @@ class Secrets(unittest.TestCase):
             # What a Redis has and we have not is answered as by a Redis that lacks it.
             others = [name for name in theirs.call("COMMAND", "LIST") if b"|" not in name
                       and client.call("COMMAND", "INFO", name) == [None]]
-            self.assertIn(b"xadd", others)
+            self.assertIn(b"geoadd", others)
             for other in (name.decode() for name in others):
                 with self.assertRaises(ReplyError) as refused:
                     client.call(other, "a", "b")
@@ -220,11 +220,12 @@ class Secrets(unittest.TestCase):
         key = "sess:0123456789abcdef0123456789abcdef"
         with servers.redis() as redis, servers.cloakroom("--import-other-types", "skip") as server:
             theirs, client = redis.connect(), server.connect()
-            theirs.call("XADD", key, "*", "f", "v")
+            theirs.call("XGROUP", "CREATE", key, "g", 0, "MKSTREAM")
             client.call("REPLICAOF", "127.0.0.1", redis.port)
-            wait_for(lambda: "Left out: 1 of type stream: sess:0123456..." in server.log())
-            theirs.call("XADD", key + "2", "*", "f", "v")
-            wait_for(lambda: "XADD, the first of key sess:0123456..." in server.log())
+            wait_for(lambda: "Left out: 1 of type stream with consumer groups: sess:0123456..."
+                     in server.log())
+            theirs.call("XGROUP", "CREATE", key + "2", "g", 0, "MKSTREAM")
+            wait_for(lambda: "XGROUP, the first of key sess:0123456..." in server.log())
             self.assertNotIn(key, server.log())
 
 
