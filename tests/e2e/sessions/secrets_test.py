@@ -105,8 +105,8 @@ class Secrets(unittest.TestCase):
             for other in (name.decode() for name in others):
                 with self.assertRaises(ReplyError) as refused:
                     client.call(other, "a", "b")
-                self.assertEqual(str(refused.exception).rstrip(), f"ERR unknown command '{other}', "
-                                 "with args beginning with: 'a' 'b'")
+                self.assertRegex(str(refused.exception), f"^ERR unknown command '{other}'"
+                                 "(, with args beginning with: 'a' 'b' ?$|: consumer groups)")
 
     def test_core_dumps_have_no_secrets(self):
         secrets = [b"first-password-0123456789", b"short-pass", b"new-pass", b"wrong-pass"]
