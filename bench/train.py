@@ -34,6 +34,8 @@ LOAD = {
     f"ZADD ranks {NUMBER} {NUMBER}": 1,
     "ZRANGE ranks 0 9": 1,
     "ZPOPMIN ranks": 1,
+    f"XADD events MAXLEN ~ 1000 * event waiting jobId {NUMBER}": 1,
+    "XREAD COUNT 3 STREAMS events 0": 1,
     f"EVAL return(redis.call('GET',KEYS[1])) 1 {KEY}": 1,
     f"SESSION.CREATE web {NUMBER} META 1 agent Mozilla/5.0 {FIELDS}": 1,
     f"SESSION.GET {TOKEN}": 6,

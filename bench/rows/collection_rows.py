@@ -3,7 +3,7 @@
 import functools
 import random
 
-from peers import Running  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import Peer, Running  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
 from redis_tools import CLIENTS, PIPELINE, RANDOM, pipe, pipelined_cpu_us
 from row import Row
@@ -15,6 +15,12 @@ COMMANDS: dict[str, tuple] = {
     "LPUSH": ("LPUSH", "list", ELEMENT), "LPOP": ("LPOP", "list"),
     "ZPOPMIN": ("ZPOPMIN", "zset"), "ZADD of a new score": ("ZADD", "zset", RANDOM, ELEMENT),
     "ZRANGE of 20": ("ZRANGE", "zset", 50, 69)}
+EVENTS_MAX = 10_000  # BullMQ's default length of a queue's event stream
+QUEUES = 100
+XADD = ("XADD", "events", "MAXLEN", "~", EVENTS_MAX, "*", "event", "waiting", "jobId", RANDOM)
+# The events that BullMQ adds for each successful job.
+JOB_EVENTS = ("added jobId {} name welcome", "waiting jobId {}", "active jobId {} prev waiting",
+              "completed jobId {} returnvalue null prev active")
 
 
 def run_times(context: Context) -> tuple[dict, dict]:
@@ -36,8 +42,38 @@ def run_times(context: Context) -> tuple[dict, dict]:
                                   for name, server in context.filled(fill).items()}), {}
 
 
+def run_xadd(context: Context) -> tuple[dict, dict]:
+    def turn(server: Running) -> float:
+        return pipelined_cpu_us(server, context.count(75, 2) * CLIENTS * PIPELINE, SIZE, *XADD)
+
+    return in_turns(context, 25, {name: {"cpu_us": functools.partial(turn, server)}
+                                  for name, server in context.filled(turn).items()}), {}
+
+
+def run_events(context: Context) -> tuple[dict, dict]:
+    queues = range(context.count(QUEUES, 1))
+    jobs = range(100_000, 100_000 + EVENTS_MAX * 3 // 2 // len(JOB_EVENTS))
+
+    def measure(peer: Peer) -> Figures:
+        """Each queue gets a job every 50 ms, until a third of its events have been trimmed."""
+        with peer.start() as server:
+            empty = server.rss()
+            pipe(server.port, (f"XADD bull:{queue}:events MAXLEN ~ {EVENTS_MAX} "
+                               f"{1_800_000_000_000 + 50 * job + 5 * (step // 2)}-* "
+                               f"event {event.format(job)}" for job in jobs for queue in queues
+                               for step, event in enumerate(JOB_EVENTS)))
+            kept = sum(server.call("XLEN", f"bull:{queue}:events") for queue in queues)
+            return {"bytes": (server.settled_rss() - empty) / kept}
+
+    return context.once(measure), {}
+
+
 ROWS = [
     Row("collections-p16", f"a list and a sorted set of {SIZE:,} elements of 16 B; {CLIENTS} "
         f"clients, pipeline {PIPELINE}", run_times,
         {name: f"{name}: CPU, us" for name in COMMANDS}),
+    Row("xadd-p16", f"XADD with MAXLEN ~ {EVENTS_MAX} and two fields; {CLIENTS} clients, pipeline "
+        f"{PIPELINE}", run_xadd, {"cpu_us": "CPU, us"}),
+    Row("rss-events", f"{QUEUES} streams, each with the last {EVENTS_MAX:,} events of a BullMQ "
+        "queue", run_events, {"bytes": "RSS, B per entry"}),
 ]
