@@ -20,8 +20,8 @@ BUILD = pathlib.Path(os.environ.get("CLOAKROOM_BUILD", ROOT / "build" / "release
 SKIPPED = 77
 
 PHP = ["php-cli", "php-redis", "php-predis", "php-laravel-framework", "php-igbinary", "php-msgpack",
-       "php-sqlite3", "php-symfony-framework-bundle", "php-symfony-security-bundle", "dokuwiki",
-       "phpunit"]
+       "php-sqlite3", "php-symfony-framework-bundle", "php-symfony-security-bundle",
+       "php-symfony-yaml", "dokuwiki", "phpunit"]
 RUBY = ["ruby", "ruby-redis", "ruby-redis-store", "ruby-connection-pool", "ruby-rack",
         "ruby-rackup", "ruby-rack-session", "ruby-rack-test", "ruby-webrick", "ruby-railties",
         "ruby-actionpack", "ruby-actioncable", "ruby-activerecord", "ruby-sqlite3", "ruby-bcrypt",

@@ -1,4 +1,4 @@
-"""A site without a framework, whose sessions follow "Writing a session store" in docs/clients.md.
+"""A site without a framework, whose sessions follow docs/frameworks/writing-a-store.md.
 In the mode `plain` it has a session as JSON in a key, so that there is something to take over."""
 
 import binascii
