@@ -70,6 +70,7 @@ REJECTED = {
     "CLUSTER FLUSHSLOTS", "CLUSTER REPLICATE", "CLUSTER RESET", "CLUSTER SAVECONFIG",
     "CLUSTER SET-CONFIG-EPOCH", "CLUSTER SETSLOT", "MODULE LOAD", "MODULE LOADEX", "MODULE UNLOAD",
     "PSYNC", "SCRIPT DEBUG"}
+USUAL_ERRORS = list(command_examples.DATA["causes"])
 NO_BREAK = "\N{NO-BREAK SPACE}"
 
 Table = dict[str, dict[str, Any]]  # {"CLIENT ID": its COMMAND DOCS, flags and categories}
@@ -148,13 +149,23 @@ def error_table(described: command_examples.Entry) -> str:
     return f"| Error | Cause |\n|---|---|\n{rows}"
 
 
+def errors(described: command_examples.Entry) -> str:
+    """A command's errors. Those with their usual cause link to the table that explains them."""
+    listed = described.get("errors", [])
+    own = [error for error in listed if error not in USUAL_ERRORS]
+    usual = ", ".join(f"`{error}`" for error in listed if error in USUAL_ERRORS)
+    text = error_table({"errors": own}) + "\n" if own else ""
+    if usual:
+        text += f"[{'Other errors' if own else 'Errors'}](#session-and-user-errors): {usual}.\n\n"
+    return text
+
+
 def behavior(described: command_examples.Entry) -> str:
     """The notes, replies and errors of a command."""
     notes = wrapped(described["notes"]) + "\n" if "notes" in described else ""
     replies = "".join("| `{}` | {} |\n".format(shape.replace("|", "\\|"), meaning)
                       for shape, meaning in described["replies"])
-    errors = error_table(described) + "\n" if "errors" in described else ""
-    return f"{notes}| Reply | Meaning |\n|---|---|\n{replies}\n{errors}"
+    return f"{notes}| Reply | Meaning |\n|---|---|\n{replies}\n{errors(described)}"
 
 
 def versions(described: command_examples.Entry) -> str:
@@ -196,7 +207,8 @@ def reference(table: Table) -> str:
         index += f"| {link_to(section)} | {', '.join(map(link_to, commands))} |\n"
         entries += f"\n## {section}\n"
         entries += "".join(entry(name, table[name], page) for name, page in commands.items())
-    return f"{index}\n## Common errors\n\n{error_table(command_examples.COMMON)}{entries}"
+    return (f"{index}\n## Common errors\n\n{error_table(command_examples.COMMON)}"
+            f"\n## Session and user errors\n\n{error_table({'errors': USUAL_ERRORS})}{entries}")
 
 
 def with_blocks(page: pathlib.Path, blocks: dict[str, str]) -> str:
