@@ -7,6 +7,7 @@ import unittest.mock
 
 from alerts import shortened
 from deployment import DISK, MAXMEMORY, RESIDENT_MAX, Fault
+from job_queue import JobQueue
 from ledger import Ledger, Session, Span
 from load import Client
 from meter import Sample, Usage, excess
@@ -124,6 +125,18 @@ class ClientTest(unittest.TestCase):
             client.demote([ana])
             client.read([ana])
             self.assertEqual(self.ledger.faults([Span(0, math.inf)]), faults)
+
+    def test_queue_reports_a_missing_job_only_if_it_was_replicated(self):
+        def complete_only_the_second_job(replicas):
+            event = b"*1\r\n*2\r\n+key\r\n*1\r\n*2\r\n+1-0\r\n*2\r\n+job\r\n+1\r\n"
+            queue = JobQueue(self.client(b":1\r\n:%d\r\n" % replicas, b"$-1\r\n*-1\r\n",
+                                         b":1\r\n:1\r\n", b"$-1\r\n" + event))
+            queue.step()
+            queue.step()
+            return queue.completed
+        self.assertEqual(complete_only_the_second_job(replicas=0), 1)
+        with self.assertRaisesRegex(Fault, "lost job"):
+            complete_only_the_second_job(replicas=1)
 
     def test_login_refusal_is_reported_as_a_fault(self):
         with self.assertRaisesRegex(Fault, "SESSION.CREATE got OOM"):

@@ -57,6 +57,7 @@ def summary(soak: Soak) -> str:
                             for field in ("used", "resident_peak", "disk"))
     errors = collections.Counter(code for _, code in soak.errors)
     return (f"{len(soak.events)} events, {soak.ledger.reads} checked reads, "
+            f"{soak.queue.completed} completed jobs, "
             f"{len(soak.deployment.failovers())} unplanned failovers, "
             f"{len(soak.ledger.losses)} sessions lost before they were replicated\n"
             f"peaks: {used / MAXMEMORY:.0%} of maxmemory, {resident / MB:.1f} MB resident, "

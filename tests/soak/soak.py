@@ -11,6 +11,7 @@ import typing
 
 from alerts import Prometheus
 from deployment import HISTORY, MAXMEMORY, Deployment, Fault
+from job_queue import JobQueue
 from ledger import Ledger, Session, Span
 from load import Client, Regulars
 from meter import Sample, Usage, excess, measure
@@ -31,14 +32,16 @@ class Soak:
         self.samples: list[Sample] = []
         self.shop, self.admin = self._client("shop"), self._client("default")
         self.ended: list[Session] = []  # ended sessions, which are read again after each event
-        self._load_lock, self._site_lock = threading.Lock(), threading.Lock()
+        self._load_lock, self._queue_lock, self._site_lock = (threading.Lock() for _ in range(3))
         self._regulars = Regulars(self._client("shop"), random.Random(seed))
+        self.queue = JobQueue(self._client("default"))
         self.shopper = Shopper(self.ledger, self.errors)
         self._faults: list[str] = []
         self._stopping = threading.Event()
         self._threads = [threading.Thread(target=self._repeat, args=each, daemon=True) for each in (
             (0.5, self._sample, contextlib.nullcontext()),
             (0.1, self._regulars.step, self._load_lock),
+            (0.1, self.queue.step, self._queue_lock),
             (0.5, self.shopper.step, self._site_lock))]
 
     def _client(self, account: str) -> Client:
@@ -71,7 +74,7 @@ class Soak:
 
     @contextlib.contextmanager
     def without_traffic(self) -> typing.Iterator[None]:
-        with self._load_lock, self._site_lock:
+        with self._load_lock, self._queue_lock, self._site_lock:
             yield
 
     @contextlib.contextmanager
@@ -146,6 +149,8 @@ class Soak:
         self.shop.read(self.ended)
         if self.admin.insist([f"EXISTS {' '.join(JOBS)}"])[1] != [len(JOBS)]:
             raise Fault("lost key: the key of a job is gone")
+        completed = self.queue.completed
+        self.wait("outage: the queue completes no jobs", lambda: self.queue.completed > completed)
         self._await_silence()
         self._judge()
         self.deployment.rotate_audit_logs()
