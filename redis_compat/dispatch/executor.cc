@@ -145,6 +145,89 @@ inline void Executor::Commit(const CommandContext& ctx, Args args, bool of_scrip
     RestoreAccessClock(ctx, args[static_cast<size_t>(ctx.command.spec->keys.first)]);
 }
 
+/// The state that the three steps of Call share. They are inlined, so it is never built in memory.
+struct Executor::CallState {
+  ClientState& client;
+  const Command& command;
+  const Args args;
+  std::string& out;
+  const size_t start;  // the offset of this command's reply in `out`
+  // A blocking command is counted when it starts to wait, and any other command in its last run.
+  bool is_counted;
+  const bool is_audited;
+
+  [[nodiscard]] bool of_script() const { return client.origin.is_script; }
+};
+
+/// Runs the handler, and checks that its reply and batch fit the limits of memory and the log.
+[[gnu::always_inline]] inline Result<void> Executor::RunHandler(const CallState& call,
+                                                                CommandContext& ctx, Reply& reply) {
+  Result<void> done = call.command.spec->handler(ctx, call.args, reply);
+  reply.Flush();
+  if (reply.is_cut() && reply.bytes_max() < call.client.reply.bytes_max && done) [[unlikely]] {
+    done = EnsureReplyFits(ctx, call.args, reply, call.start);
+    reply.Flush();
+  }
+  if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, call.args);
+  if (batch_.newest_put() != OpKind{} && done) [[unlikely]]
+    done = CheckNodesApply(server_.cluster, batch_.newest_put());
+  if (shard_.budget().limited() && done && !call.client.multi.in_exec &&
+      MayGrow(*call.command.spec)) [[unlikely]] {
+    // The log comes first, because evicted entries are lost even if the log is full.
+    if (!FitsLog()) done = EnsureLogSpace(shard_, ctx);
+    if (done) done = EnsureMemory(shard_, ctx, call.args, reply, call.start);
+    reply.Flush();  // the handler may have run again
+  }
+  if (done && !FitsLog()) [[unlikely]]
+    done = EnsureLogSpace(shard_, ctx);
+  return done;
+}
+
+/// Commits the batch and records what the reply must wait for, or replaces the reply with an error.
+[[gnu::always_inline]] inline void Executor::CommitOrFail(CallState& call, CommandContext& ctx,
+                                                          const Result<void>& done) {
+  if (!done) [[unlikely]] {
+    batch_.Clear();
+    call.out.resize(call.start);
+    key_events_.pending().KeepMisses(call.start);
+    AppendError(call.out, done.error());
+  } else if (!batch_.empty()) {
+    Commit(ctx, call.args, call.of_script());
+    if (ctx.on_commit != nullptr) [[unlikely]] {
+      ctx.on_commit(ctx, call.args);
+      call.is_counted = !call.client.wait.suspended();
+    }
+  }
+  if (((call.command.spec->flags & (kEndsSessions | kTableCommand)) != 0 || ctx.ends_login) && done)
+      [[unlikely]]
+    AskForSafety(ctx, call.start, call.out.size());
+  if (ctx.awaited != nullptr && done) [[unlikely]]
+    acks_.Await(*ctx.awaited, shard_.durability().promised(), call.start, call.out.size());
+}
+
+/// Reports a finished command to client tracking, the audit log, error statistics and subscribers.
+[[gnu::always_inline]] inline void Executor::Report(const CallState& call,
+                                                    const CommandContext& ctx) {
+  if ((call.of_script() ? scripts_->caller() : call.client).tracking != nullptr) [[unlikely]]
+    TrackRead(call.client, *call.command.spec, call.args);
+  if (shard_.replica_acks().readers_lag() &&
+      ReportsSessionChange(ctx, std::string_view(call.out).substr(call.start))) [[unlikely]]
+    acks_.AwaitReaders();
+  if (call.is_audited) [[unlikely]]
+    audit_.EndRun(call.of_script() ? scripts_->caller() : call.client,
+                  std::string_view(call.out).substr(call.start));
+  // A handler can succeed with an error reply. Its batch is committed then.
+  if (call.out.size() > call.start && call.out[call.start] == '-') [[unlikely]] {
+    ++call.command.stats.failed;
+    if ((call.command.spec->flags & kRunsScripts) == 0 || !scripts_->ReplyWasCounted())
+      meter_.CountError(std::string_view(call.out).substr(call.start));
+  }
+  const size_t shift = pubsub_.HasKept() ? pubsub_.Place(call.out, call.start) : 0;
+  if (shift != 0) acks_.Shift(call.start, shift);
+  if (ctx.events != nullptr) [[unlikely]]
+    key_events_.PublishPending(call.out, shift);
+}
+
 void Executor::Call(ClientState& client, Args args, const Command& command, const KeyRef& first_key,
                     const SessionKey* first_token, std::string& out) {
   const int64_t began_us = StartTiming();
@@ -159,30 +242,18 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   ctx.first_token = first_token;
   ctx.events = key_events_.ListFor(reply);
   acks_.ForgetToken();
-  // A blocking command is counted when it begins to wait, and any other in its last run.
-  bool is_counted = client.wait.pop_stage() != Wait::Pop::kOnKeys;
-  const bool is_audited = audit_.Concerns(*command.spec);
-  if (is_audited) [[unlikely]]
+  CallState call{.client = client,
+                 .command = command,
+                 .args = args,
+                 .out = out,
+                 .start = start,
+                 .is_counted = client.wait.pop_stage() != Wait::Pop::kOnKeys,
+                 .is_audited = audit_.Concerns(*command.spec)};
+  if (call.is_audited) [[unlikely]]
     BeginAudit(client, command, args);
-  Result<void> done = command.spec->handler(ctx, args, reply);
-  reply.Flush();
-  if (reply.is_cut() && reply.bytes_max() < client.reply.bytes_max && done) [[unlikely]]
-    done = EnsureReplyFits(ctx, args, reply, start);
-  if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, args);
-  if (batch_.newest_put() != OpKind{} && done) [[unlikely]]
-    done = CheckNodesApply(server_.cluster, batch_.newest_put());
-  if (shard_.budget().limited() && done && !client.multi.in_exec && MayGrow(*command.spec))
-      [[unlikely]] {
-    // The log comes first, because evicted entries are lost even if the log is full.
-    if (!FitsLog()) done = EnsureLogSpace(shard_, ctx);
-    if (done) done = EnsureMemory(shard_, ctx, args, reply, start);
-  }
-  if (done && !FitsLog()) [[unlikely]]
-    done = EnsureLogSpace(shard_, ctx);
-  reply.Flush();
-  const bool of_script = scripts_ != nullptr && scripts_->Is(client);
+  Result<void> done = RunHandler(call, ctx, reply);
   if (done && reply.is_cut()) [[unlikely]] {
-    if (of_script)
+    if (call.of_script())
       done = Fail(Code::kOutOfRange, "the reply of '{}' is larger than script-memory-max",
                   command.full_name);
     else
@@ -195,49 +266,16 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     static_cast<void>(rows_->outbox().TakeDelivery());
     key_events_.pending().Clear();
     out.resize(start);
-    if (is_audited) audit_.EndRun(client, {});
+    if (call.is_audited) audit_.EndRun(client, {});
     StopTiming();
-    if (client.wait.pop_stage() == Wait::Pop::kOnKeys && is_counted)
+    if (client.wait.pop_stage() == Wait::Pop::kOnKeys && call.is_counted)
       Observe(client, db, args, command, last_reading_us_ - began_us);
     return;
   }
-  if (!done) [[unlikely]] {
-    batch_.Clear();
-    out.resize(start);
-    key_events_.pending().KeepMisses(start);
-    AppendError(out, done.error());
-  } else if (!batch_.empty()) {
-    Commit(ctx, args, of_script);
-    if (ctx.on_commit != nullptr) [[unlikely]] {
-      ctx.on_commit(ctx, args);
-      is_counted = !client.wait.suspended();
-    }
-  }
-  if (((command.spec->flags & (kEndsSessions | kTableCommand)) != 0 || ctx.ends_login) && done)
-      [[unlikely]]
-    AskForSafety(ctx, start, out.size());
-  if (ctx.awaited != nullptr && done) [[unlikely]]
-    acks_.Await(*ctx.awaited, shard_.durability().promised(), start, out.size());
-  if ((of_script ? scripts_->caller() : client).tracking != nullptr) [[unlikely]]
-    TrackRead(client, *command.spec, args);
-  if (shard_.replica_acks().readers_lag() &&
-      ReportsSessionChange(ctx, std::string_view(out).substr(start))) [[unlikely]]
-    acks_.AwaitReaders();
-  if (is_audited) [[unlikely]]
-    audit_.EndRun(of_script ? scripts_->caller() : client, std::string_view(out).substr(start));
-  // A handler can succeed with an error reply. Its batch is committed then.
-  if (out.size() > start && out[start] == '-') [[unlikely]] {
-    ++command.stats.failed;
-    if ((command.spec->flags & kRunsScripts) == 0 || !scripts_->ReplyWasCounted())
-      meter_.CountError(std::string_view(out).substr(start));
-  }
-  const size_t shift = pubsub_.HasKept() ? pubsub_.Place(out, start) : 0;
-  if (shift != 0) acks_.Shift(start, shift);
-  if (ctx.events != nullptr) [[unlikely]]
-    key_events_.PublishPending(out, shift);
-
+  CommitOrFail(call, ctx, done);
+  Report(call, ctx);
   StopTiming();
-  if (is_counted) Observe(client, db, args, command, last_reading_us_ - began_us);
+  if (call.is_counted) Observe(client, db, args, command, last_reading_us_ - began_us);
   if ((command.spec->flags & kRunsScripts) != 0) [[unlikely]]
     scripts_->EndCall();
 }

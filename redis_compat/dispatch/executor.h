@@ -115,6 +115,10 @@ class Executor {
   [[nodiscard]] ShardForecast& forecast() { return meter_.forecast(); }
 
  private:
+  struct CallState;
+  [[nodiscard]] Result<void> RunHandler(const CallState& call, CommandContext& ctx, Reply& reply);
+  void CommitOrFail(CallState& call, CommandContext& ctx, const Result<void>& done);
+  void Report(const CallState& call, const CommandContext& ctx);
   [[nodiscard]] bool FitsLog() const {
     return batch_.empty() || shard_.HasLogSpace(batch_.bytes().size());
   }

@@ -44,7 +44,24 @@ TimeMs RankOf(const Topology& topology, NodeId self, NodeId primary) {
          });
 }
 
+/// Whether `node` has cluster-replica-no-failover set, and was not requested as the next primary.
+bool AvoidsFailover(const Topology& topology, const TopologyShard& shard, NodeId node) {
+  const TopologyNode* const found = topology.Find(node);
+  return found != nullptr && found->no_failover && node != shard.wanted;
+}
+
 }  // namespace
+
+/// The result of comparing the replicas that have answered so far.
+struct Election::Ranking {
+  Rollback rollback = Rollback::kNone;
+  NodeId best = kNoNode;
+  // Whether `best` has every promised record, because an in-sync replica has kept its incarnation.
+  bool is_complete = false;
+  TimeMs others_ms = INT32_MAX;  // how long to wait for in-sync replicas that have not answered
+  // If `best` avoids failover, it brings this replica up to date and then hands over to it.
+  NodeId successor = kNoNode;
+};
 
 bool Election::Step(Topology& next) {
   DCHECK(HasNode(next.voters, self_));
@@ -143,105 +160,110 @@ Rollback Election::RollbackOf(const Shard& state) {
   return InjectBug(Bug::kUndoesRollback) ? Rollback::kNone : furthest;
 }
 
-/// Names the next primary, if enough replicas have answered.
-///   waited_ms  since the first answer, less the head start of the voters before this one
+/// Appoints the next primary if enough replicas have answered.
+///   waited_ms  the time since the first answer, minus the head start of the earlier voters
 bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs waited_ms) {
-  Shard& state = shards_[shard.id];
-  const auto report_of = [&state](const ShardReplica& replica) -> const Report* {
-    const auto found = state.reports.find(replica.node);
-    return found == state.reports.end() ? nullptr : &found->second;
-  };
+  const Shard& state = shards_.at(shard.id);
+  const Ranking ranking = Rank(topology, shard, state);
+  if (ranking.best == kNoNode || MustWait(topology, shard, ranking, waited_ms)) return false;
+  Promote(shard, state, ranking);
+  return true;
+}
+
+Election::Ranking Election::Rank(const Topology& topology, const TopologyShard& shard,
+                                 const Shard& state) {
   // Among equally advanced replicas prefer, in this order: not delayed, requested, not the last
   // primary (which may have handed over), not avoiding failover.
-  const auto avoids = [&](const ShardReplica& replica) {
-    const TopologyNode* const node = topology.Find(replica.node);
-    return node != nullptr && node->no_failover && replica.node != shard.wanted;
-  };
-  const auto rank_of = [&](const ShardReplica& replica) {
-    const Report& report = *report_of(replica);
-    const TopologyNode* const node = topology.Find(replica.node);
+  const auto rank_of = [&](NodeId id) {
+    const Report& report = state.reports.at(id);
+    const TopologyNode* const node = topology.Find(id);
     const bool is_delayed = node != nullptr && node->delayed;
-    return std::tuple(report.last_epoch, report.last_sequence, !is_delayed,
-                      replica.node == shard.wanted, !report.led, !avoids(replica));
+    return std::tuple(report.last_epoch, report.last_sequence, !is_delayed, id == shard.wanted,
+                      !report.led, !AvoidsFailover(topology, shard, id));
   };
-  const Rollback rollback = RollbackOf(state);
-  // An in-sync replica that has kept its incarnation has every promised record.
-  bool sure = false;
-  bool lacks_in_sync = false;
-  TimeMs others_ms = INT32_MAX;  // how long those are awaited
-  ShardReplica* best_in_sync = nullptr;
-  ShardReplica* best = nullptr;
-  for (ShardReplica& replica : shard.replicas) {
-    const Report* const report = report_of(replica);
-    if (report == nullptr) {
-      lacks_in_sync = lacks_in_sync || replica.in_sync;
-      continue;
-    }
-    if (rollback == Rollback::kDone && report->rollback != rollback) continue;
-    if (best == nullptr || rank_of(*best) < rank_of(replica)) best = &replica;
-    if (rollback != Rollback::kNone) continue;  // the promises are withdrawn
+  const auto keep_better = [&](NodeId& best, NodeId other) {
+    if (best == kNoNode || rank_of(best) < rank_of(other)) best = other;
+  };
+  Ranking ranking{.rollback = RollbackOf(state)};
+  NodeId best_in_sync = kNoNode;
+  NodeId willing = kNoNode;
+  for (const ShardReplica& replica : shard.replicas) {
+    if (!state.reports.contains(replica.node)) continue;
+    const Report& report = state.reports.at(replica.node);
+    if (ranking.rollback == Rollback::kDone && report.rollback != Rollback::kDone) continue;
+    keep_better(ranking.best, replica.node);
+    if (ranking.rollback != Rollback::kNone) continue;  // a rollback voids the in-sync set
     if (!replica.in_sync && !InjectBug(Bug::kAppointsStruckOut)) continue;
-    if (report->incarnation == replica.incarnation || InjectBug(Bug::kCountsLostLog)) {
-      sure = true;
-      others_ms = std::min(others_ms, std::max(report->doubt_ms, kOthersMs));
-    }
-    if (best_in_sync == nullptr || rank_of(*best_in_sync) < rank_of(replica))
-      best_in_sync = &replica;
+    keep_better(best_in_sync, replica.node);
+    if (report.incarnation != replica.incarnation && !InjectBug(Bug::kCountsLostLog)) continue;
+    ranking.is_complete = true;
+    ranking.others_ms = std::min(ranking.others_ms, std::max(report.doubt_ms, kOthersMs));
+    if (!report.led && !AvoidsFailover(topology, shard, replica.node)) willing = replica.node;
   }
-  if (best == nullptr) return false;
-  // If only a replica that avoids failover has the newest records, it brings them to this one.
-  NodeId successor = kNoNode;
-  if (sure) {
-    if (lacks_in_sync && waited_ms < others_ms) return false;
-    // The requested replica is alive, so it gets more time.
-    const auto wanted = state.reports.find(shard.wanted);
-    bool waits = shard.wanted != kNoNode && wanted == state.reports.end();
-    // So does one that can stand in for a replica that avoids failover.
-    for (const ShardReplica& replica : shard.replicas) {
-      if (!avoids(*best_in_sync) || !replica.in_sync || avoids(replica)) continue;
-      const Report* const report = report_of(replica);
-      if (report == nullptr && replica.node != state.former) waits = true;
-      if (report != nullptr && report->incarnation == replica.incarnation && !report->led)
-        successor = replica.node;
-    }
-    waits = waits && successor == kNoNode;
-    if (waits && clock_.BootUs() - state.since_us < kQuietMs * 1000) return false;
-    best = best_in_sync;
-  } else {
+  if (!ranking.is_complete) return ranking;
+  ranking.best = best_in_sync;
+  if (AvoidsFailover(topology, shard, ranking.best)) ranking.successor = willing;
+  return ranking;
+}
+
+/// Whether the election must wait for a replica that has not answered yet.
+bool Election::MustWait(const Topology& topology, const TopologyShard& shard,
+                        const Ranking& ranking, TimeMs waited_ms) const {
+  const Shard& state = shards_.at(shard.id);
+  const int64_t elapsed_us = clock_.BootUs() - state.since_us;
+  const auto any_missing = [&](const auto& matches) {
+    return std::ranges::any_of(shard.replicas, [&](const ShardReplica& replica) {
+      return !state.reports.contains(replica.node) && matches(replica);
+    });
+  };
+  if (!ranking.is_complete) {
     // Any replica may have promised records that the others have lost, unless it left the in-sync
     // set and the best one has all records up to that moment. An operator ends the wait for a lost
     // node by removing it. After a missed rollback, any replica may have been rolled back.
-    const Report& most = *report_of(*best);
-    const bool is_late = clock_.BootUs() - state.since_us >= kForgottenUs;
-    for (const ShardReplica& replica : shard.replicas) {
-      const bool needed = rollback == Rollback::kMissed || replica.out_epoch == 0 ||
-                          std::tuple(replica.out_epoch, replica.out_sequence) >
-                              std::tuple(most.last_epoch, most.last_sequence);
+    const Report& best = state.reports.at(ranking.best);
+    return any_missing([&](const ShardReplica& replica) {
       const TopologyNode* const node = topology.Find(replica.node);
-      const bool is_forgotten = is_late && node != nullptr && node->leaves;
-      if (report_of(replica) == nullptr && needed && !is_forgotten) return false;
+      if (elapsed_us >= kForgottenUs && node != nullptr && node->leaves) return false;
+      return ranking.rollback == Rollback::kMissed || replica.out_epoch == 0 ||
+             std::tuple(replica.out_epoch, replica.out_sequence) >
+                 std::tuple(best.last_epoch, best.last_sequence);
+    });
+  }
+  if (waited_ms < ranking.others_ms && any_missing(std::mem_fn(&ShardReplica::in_sync)))
+    return true;
+  if (ranking.successor != kNoNode || elapsed_us >= kQuietMs * 1000) return false;
+  // The requested replica is alive, so it gets more time. A replica that could replace one that
+  // avoids failover also gets more time.
+  if (shard.wanted != kNoNode && !state.reports.contains(shard.wanted)) return true;
+  return AvoidsFailover(topology, shard, ranking.best) &&
+         any_missing([&](const ShardReplica& replica) {
+           return replica.in_sync && replica.node != state.former &&
+                  !AvoidsFailover(topology, shard, replica.node);
+         });
+}
+
+/// Makes the best replica the primary, and drops unconfirmed replicas from the in-sync set.
+void Election::Promote(TopologyShard& shard, const Shard& state, const Ranking& ranking) {
+  const Report& chosen = state.reports.at(ranking.best);
+  DCHECK(ranking.rollback != Rollback::kDone || chosen.rollback == Rollback::kDone);
+  for (ShardReplica& replica : shard.replicas) {
+    const bool is_confirmed = ranking.is_complete && state.reports.contains(replica.node);
+    if (replica.node == ranking.best) {
+      DCHECK(!ranking.is_complete || (replica.in_sync && ranking.rollback == Rollback::kNone));
+      replica.incarnation = chosen.incarnation;
+      replica.in_sync = true;
+      replica.out_epoch = replica.out_sequence = 0;
+    } else if (replica.in_sync && !is_confirmed && !InjectBug(Bug::kKeepsUnreachableInSync)) {
+      replica.in_sync = false;
+      replica.out_epoch = std::max<uint64_t>(chosen.last_epoch, 1);
+      replica.out_sequence = chosen.last_sequence;
     }
   }
-  DCHECK(!sure || (best->in_sync && rollback == Rollback::kNone));
-  const Report& chosen = *report_of(*best);
-  DCHECK(rollback != Rollback::kDone || chosen.rollback == Rollback::kDone);
-  for (ShardReplica& replica : shard.replicas) {
-    const bool stays = replica.in_sync && sure && report_of(replica) != nullptr;
-    if (&replica == best || !replica.in_sync || stays || InjectBug(Bug::kKeepsUnreachableInSync))
-      continue;
-    replica.in_sync = false;
-    replica.out_epoch = std::max<uint64_t>(chosen.last_epoch, 1);
-    replica.out_sequence = chosen.last_sequence;
-  }
-  shard.primary = best->node;
+  shard.primary = ranking.best;
   shard.run = chosen.run;
-  shard.wanted = successor;
-  best->incarnation = chosen.incarnation;
-  best->in_sync = true;
-  best->out_epoch = best->out_sequence = 0;
+  shard.wanted = ranking.successor;
   Log(LogLevel::kNotice, "Shard {}: node {:016x} becomes the primary of epoch {} after record {}",
       shard.id, shard.primary, EpochNumber(shard.epoch), chosen.last_sequence);
-  return true;
 }
 
 }  // namespace cloakroom

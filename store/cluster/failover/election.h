@@ -65,9 +65,15 @@ class Election {
     int64_t fenced_us = 0;  // when kFence was last sent
     std::map<NodeId, Report> reports{};
   };
+  struct Ranking;
 
   [[nodiscard]] bool IsGone(const Topology& topology, const TopologyShard& shard);
   [[nodiscard]] bool Appoint(const Topology& topology, TopologyShard& shard, TimeMs waited_ms);
+  [[nodiscard]] static Ranking Rank(const Topology& topology, const TopologyShard& shard,
+                                    const Shard& state);
+  [[nodiscard]] bool MustWait(const Topology& topology, const TopologyShard& shard,
+                              const Ranking& ranking, TimeMs waited_ms) const;
+  static void Promote(TopologyShard& shard, const Shard& state, const Ranking& ranking);
   [[nodiscard]] static Rollback RollbackOf(const Shard& state);
   void Fence(Shard& state, const TopologyShard& shard);
 
