@@ -12,6 +12,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "store/base/check.h"
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/cross_shard_logins.h"
@@ -97,11 +98,13 @@ CrossShardLogins* OtherShards::logins() const {
 }
 
 void OtherShards::ExpectLogin(std::string_view ns, std::string_view user) {
+  DCHECK(step_ < Step::kShardChosen);
   ns_ = ns;
   user_ = user;
 }
 
 Error OtherShards::Refusal(Error error) {
+  DCHECK(step_ < Step::kAgreed);
   if (error.code != Code::kRevoked || user_.empty()) return error;
   if (IsBlocked(ctx_.keys, ns_, user_, ctx_.now)) return Blocked().value();
   if (ctx_.client.multi.in_exec || !MayBeBlockedElsewhere(ns_, user_)) return error;
@@ -180,6 +183,7 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
 
 Result<void> OtherShards::AgreeToPut(std::string_view ns, const PresentedToken& token,
                                      std::string_view user) {
+  Advance(Step::kNew, Step::kAgreed);
   if ((logins() == nullptr && !ctx_.keys.HasBlocks()) || user.empty()) return {};
   const SessionSpace::Found found = ctx_.keys.sessions().Find(token.key, ctx_.now);
   if (IsLive(found) && found.view.user == user) {
@@ -196,6 +200,7 @@ Result<void> OtherShards::AgreeToPut(std::string_view ns, const PresentedToken& 
 }
 
 Result<void> OtherShards::AgreeToRotate(const PresentedToken& token) {
+  Advance(Step::kShardChosen, Step::kAgreed);
   if (logins() == nullptr && !ctx_.keys.HasBlocks()) return {};
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionSpace::Found found = FindSession(sessions, token.key, ctx_.now, token.ns);
@@ -210,6 +215,8 @@ Result<void> OtherShards::AgreeToRotate(const PresentedToken& token) {
 }
 
 void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
+  Advance(Step::kAgreed, Step::kDone);
+  DCHECK(needs_evictions_);
   auto& evictions = ctx_.client.wait.Progress<Wait::Call>().evictions;
   if (evictions == nullptr)  // StartRemoteLogin() may have scheduled the evictions already
     evictions = checks_->EvictAfter(
@@ -248,6 +255,7 @@ std::vector<std::string> OtherShards::AllowedNamespaces() const {
 }
 
 void OtherShards::FindEarlierLogin(std::string_view token) {
+  Advance(Step::kNew, Step::kRetryChecked);
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   const bool may_be_remote = options_.user || options_.to;
   if (logins() == nullptr || !may_be_remote || ctx_.client.multi.in_exec || job != 0) return;
@@ -322,6 +330,7 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
 
 Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedToken& token,
                                                                 const RotateRequest& request) {
+  Advance(Step::kRetryChecked, Step::kShardChosen);
   if (logins() == nullptr || (!request.user && !request.to) || ctx_.client.multi.in_exec)
     return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
@@ -349,12 +358,14 @@ Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedT
     if (!acked) outcome = tl::unexpected(acked.error());
   }
   job = 0;
+  step_ = Step::kAgreed;  // the other shards agreed before the job started
   needs_evictions_ = ctx_.client.wait.Progress<Wait::Call>().evictions != nullptr;
   TRY(IssuedSession login, *std::move(outcome));
   return login;
 }
 
 Result<size_t> OtherShards::EndSuccessors(StringSpan tokens) {
+  Advance(Step::kNew, Step::kEndingSuccessors);
   if (logins() == nullptr) return 0;
   const SessionSpace& sessions = ctx_.keys.sessions();
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
@@ -390,6 +401,7 @@ Result<size_t> OtherShards::EndSuccessors(StringSpan tokens) {
 }
 
 void OtherShards::HoldForSuccessors(size_t count) {
+  Advance(Step::kEndingSuccessors, Step::kDone);
   if (successors_job_ == 0) return;
   const auto poll = [cross_shard = logins(), job = successors_job_, client = ctx_.client.id,
                      count]() -> std::optional<std::string> {

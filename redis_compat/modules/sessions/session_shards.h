@@ -8,6 +8,7 @@
 #include <vector>
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "store/base/check.h"
 #include "store/base/result.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/operations/sessions/session.h"
@@ -26,6 +27,11 @@ void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns);
 ///
 /// Call the AgreeTo... functions after filling the batch. They ask other shards to check the
 /// user's block, the session limit and AUTHAT if necessary, and fail like UserChecks::Check.
+///
+/// The functions must be called in this order, which debug builds check:
+///   login     ExpectLogin, then Refusal or AgreeTo..., NeedsEvictions, Evict
+///   rotation  FindEarlierLogin, ExpectLogin, LogInRemotely, and then as for a login
+///   logout    EndSuccessors, HoldForSuccessors
 class OtherShards {
  public:
   OtherShards(CommandContext& ctx, const opt::ForOtherShards& options);
@@ -42,13 +48,17 @@ class OtherShards {
   [[nodiscard]] Error Refusal(Error error);
 
   [[nodiscard]] Result<void> AgreeToCreate(std::string_view ns, std::string_view user) {
+    Advance(Step::kNew, Step::kAgreed);
     return Agree(ns, user, std::nullopt, false);
   }
   [[nodiscard]] Result<void> AgreeToPut(std::string_view ns, const PresentedToken& token,
                                         std::string_view user);
   [[nodiscard]] Result<void> AgreeToRotate(const PresentedToken& token);
   /// Whether the approved login requires other shards to evict sessions.
-  [[nodiscard]] bool NeedsEvictions() const { return needs_evictions_; }
+  [[nodiscard]] bool NeedsEvictions() const {
+    DCHECK(step_ == Step::kAgreed);
+    return needs_evictions_;
+  }
   /// Rebuilds the reply from the handles that other shards have evicted.
   using WriteEvicted = std::function<std::string(const std::vector<SessionHandle>& evicted)>;
   /// Starts the evictions once the session at `key` is committed, and holds the reply for them.
@@ -78,6 +88,18 @@ class OtherShards {
                                                                 std::string_view user);
 
  private:
+  enum class Step : uint8_t {
+    kNew,
+    kRetryChecked,
+    kShardChosen,
+    kAgreed,
+    kEndingSuccessors,
+    kDone
+  };
+  void Advance([[maybe_unused]] Step from, Step to) {
+    DCHECK(step_ == from);
+    step_ = to;
+  }
   [[nodiscard]] CrossShardLogins* logins() const;
   [[nodiscard]] bool MayBeBlockedElsewhere(std::string_view ns, std::string_view user) const;
   [[nodiscard]] std::vector<std::string> AllowedNamespaces() const;
@@ -97,6 +119,7 @@ class OtherShards {
   uint64_t successors_job_ = 0;    // started by EndSuccessors in a transaction
   std::string_view ns_;            // see ExpectLogin
   std::string_view user_;          // the same, or the user whom other shards have checked
+  Step step_ = Step::kNew;
   bool needs_evictions_ = false;
   bool is_remote_ = false;  // the session moves to the user's shard, which checks AUTHAT
 };

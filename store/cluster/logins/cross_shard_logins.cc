@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/failover/in_sync_replicas.h"
 #include "store/cluster/logins/scattered_namespaces.h"
@@ -47,6 +48,7 @@ void CrossShardLogins::Stop() {
   for (auto& [number, job] : jobs_)
     Finish(job, TryAgain("another node has become the primary of the shard"));
   PutAway();
+  DCHECK(jobs_.empty());
   cursor_.reset();
   unsearched_.reset();
   winding_.reset();
@@ -95,6 +97,7 @@ CrossShardLogins::Job& CrossShardLogins::AddJob(Stage stage, Request request) {
 }
 
 uint64_t CrossShardLogins::Start(Request request) {
+  DCHECK(!winds_down());  // the next primary could not compute the job's token
   Job& job = AddJob(Stage::kNew, std::move(request));
   job.owner = rpc_.sessions().Find(KeyOfToken(job.request.token), shard_.now()).view.user;
   return job.number;
@@ -119,6 +122,7 @@ uint64_t CrossShardLogins::End(std::vector<SessionKey> successors,
 
 /// The outcome has an element of `evicted` for each session that has ended.
 void CrossShardLogins::EndNext(Job& job, std::vector<SessionKey> successors, size_t ended) {
+  DCHECK(job.stage == Stage::kAsks && !job.outcome);
   if (successors.empty())
     return Finish(job, IssuedSession{{}, {}, 0, 0, 0, {ended, SessionHandle()}});
   Call(job, {.operation = LoginMessage::Operation::kEnd, .next = successors.back()},
@@ -234,6 +238,8 @@ void CrossShardLogins::PutAway() {
 
 void CrossShardLogins::Settle(Job& job, Result<IssuedSession> outcome) {
   if (job.outcome) return;
+  // A login cannot succeed before its session is parked, or after its withdrawal has begun.
+  DCHECK(!outcome || (job.stage != Stage::kNew && job.stage != Stage::kRefuses));
   job.outcome = std::move(outcome);
   rpc_.woken.merge(job.waiters);
 }
@@ -272,6 +278,7 @@ void CrossShardLogins::OnTopologyChanged() {
 }
 
 void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) {
+  DCHECK(job.stage == Stage::kAsks || (job.is_parked() && message.next == job.outgoing.next));
   message.from = rpc_.shard_id;
   message.epoch = rpc_.epoch;
   message.user = job.request.user;
@@ -306,6 +313,8 @@ void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) 
 }
 
 void CrossShardLogins::OnTimeout(Job& job) {
+  // A withdrawal never times out, because only the destination knows whether it has the session.
+  DCHECK(job.stage == Stage::kAsks || job.stage == Stage::kArrives);
   if (job.stage == Stage::kAsks)
     return Finish(job, TryAgain("the shard of the session's new id has not answered"));
   Settle(job, TryAgain("the other shard has not answered. The old token will be valid "
@@ -315,6 +324,7 @@ void CrossShardLogins::OnTimeout(Job& job) {
 
 /// Makes the session inaccessible, and offers it to the other shard.
 void CrossShardLogins::Park(Job& job) {
+  DCHECK(job.stage == Stage::kNew && !job.outcome && batch_.empty());
   const PresentedToken token = job.request.token;
   if (Result<void> fits = CheckSize(token.key, job.request.merge.size()); !fits)
     return Finish(job, tl::unexpected(std::move(fits).error()));
@@ -391,6 +401,7 @@ IssuedSession CrossShardLogins::IssuedOf(const LoginAnswer& answer,
 }
 
 void CrossShardLogins::OnArrived(Job& job, const LoginAnswer& answer) {
+  DCHECK(job.stage == Stage::kArrives && !job.outcome);
   if (answer.state == LoginAnswer::State::kMade)
     return Complete(job, IssuedOf(answer, job.new_token));
   // NOSESSION may answer a retry, after the session has arrived and ended.
@@ -405,6 +416,8 @@ void CrossShardLogins::Complete(Job& job, const Result<IssuedSession>& outcome) 
   EndOutgoing(rpc_.sessions(), job.outgoing, shard_.now(), batch_);
   if (batch_.empty()) return Refuse(job);  // it has ended here
   shard_.Commit(batch_);
+  // From now on, only the destination has the session.
+  DCHECK(rpc_.sessions().FindLive(job.outgoing.parked, shard_.now()) == nullptr);
   transits_.Record(job.request.ns, job.user());
   // If a power loss undoes this record, the session is parked again, and still exists once.
   FinishAfter(CrossShardLevel(rpc_.sessions(), job.request.ns, false), job, outcome);
@@ -421,6 +434,7 @@ void CrossShardLogins::FinishAfter(AckLevel level, Job& job, const Result<Issued
 /// Has the other shard refuse the session for good, and then undoes the login. If the session lives
 /// here, that shard may instead declare its arrival final.
 void CrossShardLogins::Refuse(Job& job) {
+  DCHECK(job.is_parked());
   using Operation = LoginMessage::Operation;
   Settle(job, Fail(Code::kNoSession, "the session has ended"));
   job.stage = Stage::kRefuses;
@@ -436,6 +450,8 @@ void CrossShardLogins::Refuse(Job& job) {
 
 /// Makes the old token valid again.
 void CrossShardLogins::Undo(Job& job) {
+  // The old token may become valid again only if no client has received the new one.
+  DCHECK(job.outcome && !*job.outcome);
   DCHECK(job.is_parked() && rpc_.Serves(job.slot()));
   transits_.Record(job.request.ns, job.user());
   UndoOutgoing(rpc_.sessions(), job.outgoing, shard_.now(), batch_);

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
@@ -66,6 +67,9 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   const absl::Cleanup acted = [this] { rpc_.sessions().writer().ActFor(nullptr); };
   auto answer = Do(*message, shard_.budget().limited() && !shard_.FreeMemory());
   if (!answer) return false;
+  // The source restores its copy after a refusal, and deletes it after kMade or kFinal.
+  DCHECK(!answer->refusal || answer->state == LoginAnswer::State::kRefused);
+  DCHECK(answer->state != LoginAnswer::State::kFinal || batch_.empty());
   level_ = std::max(level_, batch_.required());
   shard_.Commit(batch_);
   if (answer->state == LoginAnswer::State::kMade)
@@ -167,6 +171,7 @@ Result<IssuedSession> LoginArrivals::Repeat(const LoginMessage& message) const {
 }
 
 std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& message) {
+  DCHECK(rpc_.Serves(message.next.slot()) && batch_.empty());
   OpReader reader(message.op);
   Op op;
   SessionPlaceOp described;

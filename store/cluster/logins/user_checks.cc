@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/session_transits.h"
 #include "store/cluster/topology/features.h"
@@ -62,6 +63,7 @@ bool UserChecks::NeedsEvictions(uint64_t client) const {
 }
 
 std::shared_ptr<const Evictions> UserChecks::EvictAfter(uint64_t client, LoginOutcome login) {
+  DCHECK(NeedsEvictions(client) && jobs_.at(client).outcome && *jobs_.at(client).outcome);
   auto node = jobs_.extract(client);
   node.key() = node.mapped().client = UINT64_MAX - node.mapped().number;
   Job& job = jobs_.insert(std::move(node)).position->second;
@@ -208,6 +210,7 @@ void UserChecks::CancelRound(Job& job) {
 }
 
 void UserChecks::Lock(Job& job) {
+  DCHECK(job.waiting.empty() && !job.outcome);
   using Operation = UserMessage::Operation;
   UserMessage message =
       MessageOf(job, job.request.cap.max == 0 ? Operation::kCheck : Operation::kLock);
@@ -228,6 +231,7 @@ CallStatus UserChecks::OnLocked(Job& job, const UserAnswer& answer) {
 }
 
 void UserChecks::Count(Job& job, TimeMs delay_ms) {
+  DCHECK(job.request.cap.max != 0 && !job.outcome);
   CancelRound(job);
   job.asked_wall = rpc_.ReadAt();
   job.asked_us = rpc_.NowUs();
@@ -280,6 +284,9 @@ void UserChecks::Decide(Job& job) {
 }
 
 void UserChecks::Evict(Job& job) {
+  // Sessions are evicted only after the login has finished and all shards have counted again.
+  DCHECK(job.evictions != nullptr && !job.login && job.waiting.empty());
+  DCHECK(job.request.cap.on_limit != OnLimit::kReject && !job.counted.empty());
   for (const auto& [shard, slot] : slots_) {
     UserMessage message = MessageOf(job, UserMessage::Operation::kEvict);
     message.actor = job.request.actor;
@@ -304,6 +311,7 @@ CallStatus UserChecks::OnEvicted(Job& job, const UserAnswer& answer) {
 }
 
 void UserChecks::Settle(Job& job, Result<void> outcome) {
+  DCHECK(!job.outcome);
   CancelRound(job);
   rpc_.calls.Cancel(CheckCallOf(job.client, kNoShard));
   job.settled_us = rpc_.NowUs();
