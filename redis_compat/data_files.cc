@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <utility>
 
-#include "redis_compat/command/versions.h"
 #include "redis_compat/merge_backups.h"
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
@@ -80,7 +79,7 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
   DumpFile file(disk, path);
   TRY_VOID(file.Open());
   DumpScan scan(shard.keys(), {.time_ms = shard.now()},
-                {.redis_version = kRedisVersion,
+                {.redis_version = settings.redis_version,
                  .wall_ms = shard.wall(),
                  .wall_offset_ms = shard.wall_offset_ms(),
                  .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis,

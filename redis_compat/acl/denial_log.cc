@@ -27,7 +27,9 @@ void DenialLog::Add(Item item) {
            each.object == item.object && each.user == item.user &&
            item.at_ms - each.at_ms <= kGroupedMs;
   });
+  item.id = same != end ? same->id : next_id_++;
   if (same != end) {
+    item.first_ms = same->first_ms;
     item.count += same->count;
     items_.erase(same);
   }

@@ -24,6 +24,8 @@ class DenialLog {
     std::string client;  // in CLIENT LIST format
     TimeMs at_ms = 0;    // the latest occurrence, by the steady clock
     uint64_t count = 1;
+    TimeMs first_ms = at_ms;  // the first occurrence
+    int64_t id = 0;           // assigned by Add
   };
 
   void Add(Item item);
@@ -40,6 +42,7 @@ class DenialLog {
 
  private:
   std::deque<Item> items_;
+  int64_t next_id_ = 0;
   size_t items_max_ = 128;
   std::array<uint64_t, 5> counts_{};
 };

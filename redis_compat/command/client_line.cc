@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "redis_compat/command/versions.h"
+
 namespace cloakroom {
 namespace {
 
@@ -34,20 +36,27 @@ std::string ClientFlags(const ClientState& client) {
 std::string ClientLine(const ClientState& client, TimeMs now) {
   return fmt::format(
       "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
-      "multi={} qbuf={} qbuf-free={} argv-mem=0 multi-mem={} rbs=0 rbp=0 obl=0 oll={} omem={} "
-      "tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={}\n",
+      "multi={} watch={} qbuf={} qbuf-free={} argv-mem=0 multi-mem={} rbs=0 rbp=0 obl=0 oll={} "
+      "omem={} tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={}\n",
       client.id, client.origin.address, client.origin.local_address, client.origin.fd,
       client.options.name, std::max<TimeMs>(0, now - client.origin.created_ms) / 1000,
       std::max<TimeMs>(0, now - client.usage.last_active_ms) / 1000, ClientFlags(client), client.db,
       client.subscriptions_of(Topic::kChannel), client.subscriptions_of(Topic::kPattern),
       client.subscriptions_of(Topic::kShard),
       client.multi.is_open ? static_cast<int64_t>(client.multi.queue.size()) : -1,
-      client.usage.query_buffer_bytes, client.usage.query_buffer_free_bytes,
+      client.multi.watched.size(), client.usage.query_buffer_bytes,
+      client.usage.query_buffer_free_bytes,
       client.multi.is_open ? client.multi.queue.memory_bytes() : 0,
       client.usage.output_buffer_bytes > 0 ? 1 : 0, client.usage.output_buffer_bytes,
       client.usage.memory_bytes, client.usage.output_buffer_bytes > 0 ? "rw" : "r",
       client.usage.last_command, client.auth.user.empty() ? "(superuser)" : client.auth.user,
       client.redirect(), client.protocol, client.options.lib_name, client.options.lib_version);
+}
+
+std::string ClientLineFor(std::string_view redis_version, std::string line) {
+  if (const size_t at = line.find(" watch="); redis_version == kOldRedisVersion && at != line.npos)
+    line.erase(at, line.find(' ', at + 1) - at);
+  return line;
 }
 
 }  // namespace cloakroom

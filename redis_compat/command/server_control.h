@@ -16,6 +16,7 @@
 #include "redis_compat/command/copy_status.h"
 #include "redis_compat/command/job_table.h"
 #include "redis_compat/command/slow_log.h"
+#include "redis_compat/command/versions.h"
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
@@ -62,10 +63,13 @@ struct ServerMetrics {
   uint64_t query_buffer_limit_disconnections = 0;
   uint64_t output_buffer_limit_disconnections = 0;
   uint64_t ops_per_sec = 0;
+  uint64_t iterations_per_sec = 0;
+  uint64_t iteration_us_per_sec = 0;
   double input_kbps = 0;
   double output_kbps = 0;
   uint64_t connected_clients = 0;
   uint64_t blocked_clients = 0;  // with a suspended command, such as during CLIENT PAUSE
+  uint64_t blocking_keys = 0;    // keys that blocked clients wait for
   uint64_t max_clients = 0;
   uint64_t evicted_clients = 0;
   uint64_t audit_dropped_lines = 0;
@@ -154,6 +158,8 @@ class OptionControl {
   [[nodiscard]] virtual TimeMs BusyThresholdMs() const = 0;
   /// The memory limit of scripts, in bytes.
   [[nodiscard]] virtual size_t ScriptMemoryMax() const = 0;
+  /// The Redis version to report: kRedisVersion or kOldRedisVersion.
+  [[nodiscard]] virtual std::string_view RedisVersion() const { return kRedisVersion; }
 };
 
 /// ACL accounts and their permissions.

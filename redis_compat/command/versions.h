@@ -6,8 +6,9 @@
 
 namespace cloakroom {
 
-/// The Redis version that HELLO and INFO report. Clients choose features by it, so it names the
-/// Redis whose replies this server imitates. INFO also reports Cloakroom's own version.
-inline constexpr std::string_view kRedisVersion = "7.0.15";
+/// The Redis version that HELLO, INFO and scripts report. Clients choose features by it.
+inline constexpr std::string_view kRedisVersion = "7.4.7";
+/// The version that `redis-version 7.0` reports instead, as Cloakroom did up to 0.4.0.
+inline constexpr std::string_view kOldRedisVersion = "7.0.15";
 
 }  // namespace cloakroom

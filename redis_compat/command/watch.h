@@ -29,6 +29,11 @@ class WatchTable final : public KeyObserver {
   void Unwatch(ClientState& client);
   /// Whether a key that the client watches has changed or expired.
   [[nodiscard]] bool Broken(const ClientState& client) const;
+  [[nodiscard]] size_t CountKeys() const {
+    size_t count = 0;
+    for (const auto& [db, keys] : databases_) count += keys.size();
+    return count;
+  }
 
   void KeyTouched(uint32_t db, std::string_view key) override;
   void DatabaseFlushed(uint32_t db) override;

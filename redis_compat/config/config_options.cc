@@ -8,6 +8,7 @@
 #include <type_traits>
 
 #include "redis_compat/command/args.h"
+#include "redis_compat/command/versions.h"
 #include "store/base/text/host_name.h"
 
 namespace cloakroom {
@@ -68,6 +69,10 @@ void ClusterJoin(Settings& settings, const OptionValue& value) {
   for (const std::string& arg : value.args)
     if (const std::optional<HostAndPort> member = SplitHostPort(arg))
       settings.cluster.join.push_back({std::string(member->host), member->port});
+}
+
+void ReportedVersion(Settings& settings, const OptionValue& value) {
+  settings.redis_version = value.number == 0 ? kOldRedisVersion : kRedisVersion;
 }
 
 void OutputLimits(Settings& settings, const OptionValue& value) {
@@ -180,6 +185,7 @@ constexpr Option kOptions[] = {
      OfCluster<&ClusterSettings::announce_bus_port>},
     {"cluster-announce-hostname", "", kHost, 0, "", 0, 0, "",
      OfCluster<&ClusterSettings::announce_hostname>},
+    {"cluster-announce-human-nodename", "", kText, kNoEffect, ""},
     {"cluster-announce-ip", "", kHost, 0, "", 0, 0, "", OfCluster<&ClusterSettings::announce_ip>},
     {"cluster-announce-port", "", kInteger, 0, "0", 0, 65535, "",
      OfCluster<&ClusterSettings::announce_port>},
@@ -225,6 +231,7 @@ constexpr Option kOptions[] = {
      Clamped<&Settings::hash_compact_entries_max>},
     {"hash-max-listpack-value", "hash-max-ziplist-value", kMemory, 0, "64", 0, kInt64Max, "",
      Clamped<&Settings::hash_compact_value_bytes_max>},
+    {"hide-user-data-from-log", "", kBool, kNoEffect, "no"},
     {"hll-sparse-max-bytes", "", kMemory, 0, "3000", 0, kInt64Max},
     {"hz", "", kInteger, kNoEffect, "10", 0, kIntMax, "", Number<&Settings::hz>},
     {"id-margin", "", kInteger, 0, "1000000", 0, int64_t{1} << 52, "", IdMargin},
@@ -250,12 +257,15 @@ constexpr Option kOptions[] = {
     {"list-compress-depth", "", kInteger, kNoEffect, "0", 0, kIntMax},
     {"list-max-listpack-size", "list-max-ziplist-size", kInteger, kNoEffect, "-2", -kIntMax - 1,
      kIntMax},
+    {"locale-collate", "", kText, kOnlyDefault, ""},
     {"log-keep", "", kKeep, 0, "0", 0, 0, "", LogKeep},
     {"logfile", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::log_file>},
-    {"loglevel", "", kChoice, 0, "notice", 0, 0, "debug verbose notice warning",
+    {"loglevel", "", kChoice, 0, "notice", 0, 0, "debug verbose notice warning nothing",
      Number<&Settings::log_level>},
     {"masterauth", "primaryauth", kText, 0, "", 0, 0, "", Text<&Settings::primary_password>},
     {"masteruser", "primaryuser", kText, 0, "", 0, 0, "", Text<&Settings::primary_user>},
+    {"max-new-connections-per-cycle", "", kInteger, kNoEffect, "10", 1, 1000},
+    {"max-new-tls-connections-per-cycle", "", kInteger, kNoEffect, "1", 1, 1000},
     {"maxclients", "", kInteger, 0, "10000", 1, kUint32Max, "", Number<&Settings::clients_max>},
     {"maxmemory", "", kMemory, 0, "0", 0, kInt64Max, "", Number<&Settings::memory_bytes_max>},
     {"maxmemory-clients", "", kMemoryPercent, 0, "auto", 0, kInt64Max, "",
@@ -292,6 +302,7 @@ constexpr Option kOptions[] = {
     {"rdb-save-incremental-fsync", "", kBool, kNoEffect, "yes"},
     {"rdbchecksum", "", kBool, kImmutable | kNoEffect, "yes"},
     {"rdbcompression", "", kBool, 0, "yes", 0, 0, "", Compression},
+    {"redis-version", "", kChoice, kImmutable, "7.4", 0, 0, "7.0 7.4", ReportedVersion},
     {"repl-backlog-size", "", kMemory, 0, "1048576", 1, kInt64Max, "",
      Number<&Settings::backlog_bytes_max>},
     {"repl-backlog-ttl", "", kInteger, kNoEffect, "3600", 0, kInt64Max},
@@ -329,6 +340,8 @@ constexpr Option kOptions[] = {
      Number<&Settings::script_bytes_max>},
     {"set-max-intset-entries", "", kInteger, 0, "512", 0, kInt64Max, "",
      Clamped<&Settings::set_intset_entries_max>},
+    {"set-max-listpack-entries", "", kInteger, kNoEffect, "128", 0, kInt64Max},
+    {"set-max-listpack-value", "", kMemory, kNoEffect, "64", 0, kInt64Max},
     {"set-proc-title", "", kBool, kImmutable | kNoEffect, "yes"},
     {"shutdown-on-sigint", "", kText, kOnlyDefault, "default"},
     {"shutdown-on-sigterm", "", kText, kOnlyDefault, "default"},

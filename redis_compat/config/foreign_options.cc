@@ -14,13 +14,11 @@ struct ForeignGroup {
 };
 
 constexpr ForeignGroup kForeignGroups[] = {
-    {"connections with TLS are always accepted a few at a time",
-     "max-new-tls-connections-per-cycle"},
     {"Cloakroom has its own cluster protocol",
      "auto-failover-on-shutdown availability-zone cluster-allow-pubsubshard-when-down "
      "cluster-allow-replica-migration cluster-announce-client-ipv4 "
      "cluster-announce-client-ipv6 cluster-announce-client-port "
-     "cluster-announce-client-tls-port cluster-announce-human-nodename cluster-blacklist-ttl "
+     "cluster-announce-client-tls-port cluster-blacklist-ttl "
      "cluster-compatibility-sample-ratio cluster-config-save-behavior cluster-databases "
      "cluster-link-sendbuf-limit cluster-manual-failover-timeout "
      "cluster-message-gossip-perc cluster-ping-interval cluster-preferred-endpoint-type "
@@ -40,7 +38,7 @@ constexpr ForeignGroup kForeignGroups[] = {
     {"one thread serves all clients, on any core",
      "aof-rewrite-cpulist aof_rewrite_cpulist bgsave-cpulist bgsave_cpulist bio-cpulist "
      "bio_cpulist server-cpulist server_cpulist events-per-io-thread "
-     "io-threads-always-active lookahead max-new-connections-per-cycle "
+     "io-threads-always-active lookahead "
      "min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply "
      "min-string-size-avoid-copy-reply-threaded prefetch-batch-max-size"},
     {"connections are plain TCP or unix sockets",
@@ -48,20 +46,19 @@ constexpr ForeignGroup kForeignGroups[] = {
      "rdma-rx-size repl-mptcp socket-mark-id"},
     {"Cloakroom has its own memory layout",
      "active-defrag-cycle-us hash-max-zipmap-entries hash-max-zipmap-value hash-seed "
-     "lazyexpire-nested-arbitrary-keys set-max-listpack-entries set-max-listpack-value "
+     "lazyexpire-nested-arbitrary-keys "
      "vm-enabled vm-max-memory vm-max-threads vm-page-size vm-pages vm-swap-file"},
     {"this data type or encoding is not supported",
      "array-slice-size array-sparse-kmax array-sparse-kmin list-max-ziplist-entries "
      "list-max-ziplist-value stream-idmp-duration stream-idmp-maxsize"},
-    {"log lines have one format, and show no values",
-     "hide-user-data-from-log log-format log-timestamp-format"},
+    {"log lines have one format", "log-format log-timestamp-format"},
     {"this report is not supported",
      "commandlog-large-reply-max-len commandlog-large-request-max-len "
      "commandlog-reply-larger-than commandlog-request-larger-than crash-memcheck-enabled "
      "key-memory-histograms slowlog-entry-max-argc slowlog-entry-max-string-len "
      "watchdog-period"},
-    {"commands and scripts answer as in Redis 7.0",
-     "client-default-resp extended-redis-compatibility locale-collate "
+    {"commands and scripts answer as in Redis 7",
+     "client-default-resp extended-redis-compatibility "
      "lua-enable-deprecated-api lua-enable-insecure-api"},
     {"it is only for Redis's own tests",
      "debug-context enable-debug-assert key-load-delay rdb-key-save-delay req-res-logfile "
@@ -76,7 +73,6 @@ struct ForeignValue {
 
 constexpr ForeignValue kForeignValues[] = {
     {"logfile", "stdout", ""},  // Redis 2.6
-    {"loglevel", "nothing", "warning"},
     {"maxmemory-policy", "allkeys-lrm", "allkeys-lru"},
     {"maxmemory-policy", "volatile-lrm", "volatile-lru"},
     {"repl-diskless-load", "flush-before-load", "disabled"},

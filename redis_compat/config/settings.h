@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "store/base/log.h"
@@ -100,6 +101,7 @@ struct Settings {
   uint32_t denials_logged_max = 128;
   bool new_users_have_channels = false;  // acl-pubsub-default
   bool protected_mode = false;
+  std::string_view redis_version;  // the full version number that clients see
 
   LogLevel log_level = LogLevel::kNotice;
   std::string log_file;   // empty: standard output

@@ -43,6 +43,7 @@ class BlockedClients final : private ChangeObserver {
   /// Removes a client from the queues of all keys, if it is in any.
   void Remove(Connection& connection);
 
+  [[nodiscard]] size_t key_count() const { return lines_.size(); }
   /// Whether an awaited key may have new elements.
   [[nodiscard]] bool any_ready() const { return !ready_.empty(); }
   using Run = FunctionRef<void(Connection&, std::string_view key)>;

@@ -96,6 +96,7 @@ class Iteration final : public ConnectionEvents {
   /// client memory are added automatically.
   void SetOutsideBytes(size_t bytes);
   [[nodiscard]] const ConnectionCounters& counters() const { return counters_; }
+  [[nodiscard]] size_t blocking_keys() const { return blocked_.key_count(); }
 
   // ConnectionEvents
   [[nodiscard]] ReadArena& arena() override {

@@ -8,7 +8,6 @@
 #include "redis_compat/command/command_trace.h"
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/command/secret_args.h"
-#include "redis_compat/command/versions.h"
 #include "redis_compat/dispatch/capacity.h"
 #include "redis_compat/dispatch/locked_keys.h"
 #include "redis_compat/dispatch/queue_probe.h"
@@ -346,6 +345,7 @@ void Executor::ResetStats() {
     command->stats = {};
     for (const auto& sub : command->subcommands) sub->stats = {};
   }
+  if (scripts_ != nullptr) scripts_->engine().ResetEvictions();
   server_.process.ResetStats();
   if (server_.warnings != nullptr) server_.warnings->Reset();
 }
@@ -391,7 +391,7 @@ ScriptRunner& Executor::scripts() {
                             audit_},
         [this](ClientState& client, Args args, const Command& command, const KeyRef& first_key,
                std::string& out) { Call(client, args, command, first_key, nullptr, out); },
-        ScriptEngine::Options{.redis_version = kRedisVersion,
+        ScriptEngine::Options{.redis_version = server_.options.RedisVersion(),
                               .memory_bytes_max = server_.options.ScriptMemoryMax()});
   // Lua's tables and buffers double as they grow, and the allocator rounds them up.
   constexpr size_t kScriptBytesMin = size_t{256} << 10;
@@ -405,7 +405,7 @@ ScriptRunner& Executor::scripts() {
 Executor::ScriptFigures Executor::script_figures() const {
   if (scripts_ == nullptr) return {};
   const ScriptEngine& engine = std::as_const(*scripts_).engine();
-  return {engine.memory_bytes(), engine.text_bytes(), engine.size()};
+  return {engine.memory_bytes(), engine.text_bytes(), engine.size(), engine.evictions()};
 }
 
 void Executor::ExecuteQueue(ClientState& client, const Command& exec, Reply& reply) {

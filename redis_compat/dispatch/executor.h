@@ -79,6 +79,7 @@ class Executor {
     size_t lua_bytes = 0;
     size_t text_bytes = 0;
     size_t scripts = 0;
+    uint64_t evictions = 0;
   };
   [[nodiscard]] ScriptFigures script_figures() const;
 

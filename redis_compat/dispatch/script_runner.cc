@@ -181,7 +181,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   client_.db = caller.db;
   client_.options.no_touch = caller.options.no_touch;
   client_.options.lag_max_ms = caller.options.lag_max_ms;
-  client_.reply.written = 0;
+  client_.reply.written = caller.reply.written;  // WAIT also covers the caller's earlier writes
 
   std::string& out = reply.out();
   const size_t start = out.size();

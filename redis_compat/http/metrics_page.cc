@@ -48,7 +48,8 @@ void AddErrors(const CommandMeter::Counters& counters, MetricsText& text) {
 void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
   const LoopMetrics& loop = source.server.process.metrics().loop;
   text.Begin(kGauge, "build_info", "Always 1. The labels have the version.");
-  text.Add(1, {{"version", kCloakroomVersion}, {"redis_version", kRedisVersion}});
+  text.Add(
+      1, {{"version", kCloakroomVersion}, {"redis_version", source.server.options.RedisVersion()}});
   text.Gauge("start_time_seconds", "Unix time at which the process started.",
              SecondsOfMs(source.started_wall_ms));
   text.Gauge("ready", "Whether clients are served, as reported by /readyz.", source.ready ? 1 : 0);

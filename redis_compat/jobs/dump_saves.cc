@@ -6,13 +6,12 @@
 #include <string_view>
 #include <utility>
 
-#include "redis_compat/command/versions.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
 
 DumpJob::Options DumpOptions(const Settings& settings) {
-  return {.redis_version = kRedisVersion,
+  return {.redis_version = settings.redis_version,
           .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis};
 }
 

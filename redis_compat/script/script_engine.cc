@@ -353,7 +353,10 @@ Result<const Script*> ScriptEngine::Load(std::string_view text, bool keep) {
   }
   if (status != 0 || !why.empty())
     return Fail(Code::kInvalid, "Error compiling script (new function): {}", why);
-  if (!keep && impl.unkept == kUnkeptMax) impl.ForgetOne();
+  if (!keep && impl.unkept == kUnkeptMax) {
+    impl.ForgetOne();
+    ++evictions_;
+  }
   const Sha1Text sha = Sha1TextOf(text);
   auto script = std::make_unique<Script>(Script{
       std::string(text), {sha.data(), sha.size()}, shebang, loading.function, keep, impl.runs});

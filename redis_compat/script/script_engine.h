@@ -78,10 +78,14 @@ class ScriptEngine {
   /// The memory used by script source text.
   [[nodiscard]] size_t text_bytes() const;
   [[nodiscard]] size_t size() const;
+  /// How many scripts Load has evicted from the cache.
+  [[nodiscard]] uint64_t evictions() const { return evictions_; }
+  void ResetEvictions() { evictions_ = 0; }
 
  private:
   struct Impl;
   std::unique_ptr<Impl> impl_;
+  uint64_t evictions_ = 0;
 };
 
 }  // namespace cloakroom

@@ -155,6 +155,19 @@ void Open(lua_State* lua, const char* name, lua_CFunction open) {
   lua_settop(lua, 1);
 }
 
+/// Pushes an `os` library that has only `clock`. Lua's other functions reach files and processes.
+int OpenOs(lua_State* lua) {
+  luaopen_os(lua);
+  lua_createtable(lua, 0, 1);
+  lua_getfield(lua, -2, "clock");
+  lua_setfield(lua, -2, "clock");
+  lua_getfield(lua, LUA_REGISTRYINDEX, "_LOADED");  // drops the registry's copy of the full library
+  lua_pushnil(lua);
+  lua_setfield(lua, -2, LUA_OSLIBNAME);
+  lua_pop(lua, 1);
+  return 1;
+}
+
 void WrapIn(lua_State* lua, const char* library, const char* name, lua_CFunction function) {
   lua_getglobal(lua, library);
   Wrap(lua, name, function);
@@ -189,6 +202,7 @@ void OpenScriptLibraries(lua_State* lua) {
   Open(lua, LUA_TABLIBNAME, luaopen_table);
   Open(lua, LUA_STRLIBNAME, luaopen_string);
   Open(lua, LUA_MATHLIBNAME, luaopen_math);
+  Open(lua, LUA_OSLIBNAME, OpenOs);
   Open(lua, "cjson", luaopen_cjson);
   Open(lua, "bit", luaopen_bit);
   Open(lua, "struct", OpenStruct);
@@ -212,8 +226,8 @@ void OpenScriptLibraries(lua_State* lua) {
 
   lua_settop(lua, 0);
   lua_pushvalue(lua, LUA_GLOBALSINDEX);
-  for (const char* const name :
-       {"redis", "table", "string", "math", "coroutine", "cjson", "bit", "struct", "cmsgpack"}) {
+  for (const char* const name : {"redis", "table", "string", "math", "os", "coroutine", "cjson",
+                                 "bit", "struct", "cmsgpack"}) {
     lua_getfield(lua, 1, name);
     Protect(lua);
     lua_setfield(lua, 1, name);

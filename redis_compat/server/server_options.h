@@ -61,6 +61,9 @@ class ServerOptions final : public OptionControl {
   [[nodiscard]] std::optional<std::string> Get(std::string_view name) const override {
     return config_.Get(name);
   }
+  [[nodiscard]] std::string_view RedisVersion() const override {
+    return config_.settings().redis_version;
+  }
   void ForEach(
       FunctionRef<void(std::string_view name, const std::string& value)> visit) const override {
     config_.ForEach(visit);

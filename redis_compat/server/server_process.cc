@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "redis_compat/config/tls_settings.h"
+#include "store/base/format.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -88,6 +89,9 @@ void ServerProcess::Sample(int64_t now_us) {
   rates_.input.Sample(parts_.iteration.counters().net_input_bytes, now_us);
   rates_.output.Sample(parts_.iteration.counters().net_output_bytes, now_us);
   // Reread the memory limit periodically, because a running container can be resized.
+  const LoopMetrics& loop = parts_.meter.metrics();
+  rates_.iterations.Sample(loop.iterations, now_us);
+  rates_.iteration_us.Sample(static_cast<uint64_t>(loop.iteration_sum_us), now_us);
   constexpr uint64_t kSamplesPerLimitCheck = 10;
   if (++samples_ % kSamplesPerLimitCheck == 0 && env_.process.ReadHeapLimit() != heap_limit_)
     ApplyMemoryOptions();
@@ -122,11 +126,14 @@ const ServerMetrics& ServerProcess::metrics() const {
   metrics_.query_buffer_limit_disconnections = counted.query_buffer_limit_disconnections;
   metrics_.output_buffer_limit_disconnections = counted.output_buffer_limit_disconnections;
   metrics_.ops_per_sec = rates_.requests.PerSecond();
+  metrics_.iterations_per_sec = rates_.iterations.PerSecond();
+  metrics_.iteration_us_per_sec = rates_.iteration_us.PerSecond();
   metrics_.input_kbps = KiloBytes(rates_.input.PerSecond());
   metrics_.output_kbps = KiloBytes(rates_.output.PerSecond());
   metrics_.connected_clients =
       parts_.clients.size() - parts_.clients.over_limit() - parts_.clients.forwarded();
   metrics_.blocked_clients = parts_.clients.CountWaiting();
+  metrics_.blocking_keys = parts_.iteration.blocking_keys();
   metrics_.stopping = parts_.shutdown.began();
   metrics_.loop = parts_.meter.metrics();
   metrics_.max_clients = parts_.settings.clients_max;
@@ -162,6 +169,15 @@ void ServerProcess::ForEachInfoField(
   visit("process_supervised", std::string(origin_.supervisor));
   visit("run_id", origin_.run_id);
   visit("tcp_port", std::to_string(MainPortOf(parts_.settings)));
+  const Settings& settings = parts_.settings;
+  const auto listener = [&](std::string_view field, std::string_view name, uint16_t port) {
+    if (port != 0 && !settings.bind.empty())
+      visit(field,
+            fmt::format("name={},bind={},port={}", name, JoinText(settings.bind, ",bind="), port));
+  };
+  listener("listener0", "tcp", settings.port);
+  if (!settings.unix_socket.empty()) visit("listener1", "name=unix,bind=" + settings.unix_socket);
+  listener("listener2", "tls", settings.tls.port);
   visit("executable", origin_.executable);
   visit("config_file", origin_.config_file);
   visit("mem_allocator", env_.process.AllocatorName());

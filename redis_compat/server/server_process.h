@@ -71,6 +71,8 @@ class ServerProcess final : public ProcessControl {
     RateMeter requests;
     RateMeter input;
     RateMeter output;
+    RateMeter iterations;
+    RateMeter iteration_us;
   };
 
   ServerEnv env_;

@@ -9,7 +9,8 @@
 namespace cloakroom {
 
 /// From most verbose to most urgent. The names match the values of the `loglevel` option.
-enum class LogLevel : uint8_t { kDebug, kVerbose, kNotice, kWarning };
+/// kNothing is only a threshold, which drops all lines.
+enum class LogLevel : uint8_t { kDebug, kVerbose, kNotice, kWarning, kNothing };
 
 /// Receives one log line, without the line break.
 using LogSink = void (*)(LogLevel level, std::string_view line);

@@ -187,7 +187,9 @@ class Rights:
         elif dice < 0.85:
             keys = self.rng.sample(EVERY_KEY, self.rng.choice((0, 0, 1)))
             words = self.runnable()
-            if not words[0].upper().startswith((b"EVAL", b"WATCH", b"UNWATCH", b"READ")):
+            # Redis 7.0 also forbids blocking commands in scripts.
+            if not words[0].upper().startswith((b"EVAL", b"WATCH", b"UNWATCH", b"READ", b"BL",
+                                                b"BR", b"BZ", b"WAIT")):
                 self.same(user, [b"EVAL", SCRIPT, b"%d" % len(keys), *keys, *words])
         elif self.same(user, [b"MULTI"]) == b"+OK\r\n":
             for _ in range(self.rng.randrange(4)):

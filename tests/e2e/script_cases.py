@@ -345,7 +345,6 @@ return redis.call('SAVE')
 return redis.call('BGSAVE')
 return redis.call('REPLICAOF', 'NO', 'ONE')
 return redis.call('MONITOR')
-return redis.call('WAIT', 0, 0)
 return redis.call('ROLE')[1]
 return redis.call('PUBLISH', 'channel', 'message')
 return redis.call('MEMORY', 'NOSUCH')
@@ -420,7 +419,8 @@ return redis.register_function('a', function() end)
 return redis.register_function
 return {type(redis.call), type(redis.pcall), type(redis.log), type(redis.sha1hex)}
 local n = {} for k in pairs(redis) do n[#n + 1] = k end table.sort(n) return n
-local n = {} for k in pairs(_G) do n[#n + 1] = k ~= 'server' and k or nil end table.sort(n) return n
+local n = {} for k in pairs(_G) do n[#n + 1] = k ~= 'server' and k ~= 'os' and k or nil end
+  table.sort(n) return n
 local n = {} for k in pairs(string) do n[#n + 1] = k end table.sort(n) return n
 local n = {} for k in pairs(table) do n[#n + 1] = k end table.sort(n) return n
 local n = {} for k in pairs(math) do n[#n + 1] = k end table.sort(n) return n

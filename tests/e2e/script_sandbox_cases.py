@@ -61,8 +61,6 @@ return package
 return require
 return require('os')
 return module
-return os
-return os.time()
 return io
 return io.open('x')
 return debug
@@ -78,7 +76,7 @@ return jit
 return ffi
 return utf8
 return bit32
-return {rawget(_G, 'os') or 'nil', rawget(_G, 'debug') or 'nil', rawget(_G, 'nothing') or 'nil'}
+return {rawget(_G, 'io') or 'nil', rawget(_G, 'debug') or 'nil', rawget(_G, 'nothing') or 'nil'}
 return _G.nothing
 return _G['nothing']
 return __redis__err__handler

@@ -12,8 +12,7 @@ namespace cloakroom {
 
 // Helpers for the list and sorted set commands that pop from the first non-empty key.
 
-// Flags and key ranges for the command tables.
-inline constexpr uint64_t kWaitsForKeys = kBlocking | kNoScript;
+// Key ranges for the command tables.
 inline constexpr KeyRange kPoppedKey = kFirstKey.As("RW access delete");
 inline constexpr KeyRange kAwaitedKeys{1, -2, 1, "RW access delete"};
 [[nodiscard]] constexpr KeyRange PoppedKeysAfter(int count_arg) {

@@ -9,6 +9,7 @@
 
 #include "redis_compat/acl/account_file.h"
 #include "redis_compat/acl/accounts.h"
+#include "redis_compat/command/client_line.h"
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/command_info.h"
 #include "redis_compat/command/context.h"
@@ -219,10 +220,15 @@ Result<void> AclLog(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t wanted, args.size() == 3 ? args.Integer(2) : 10);
   const size_t count =
       std::min(static_cast<size_t>(std::max<int64_t>(wanted, 0)), log.items().size());
+  const std::string_view version = ctx.server.options.RedisVersion();
+  const bool has_ids = version != kOldRedisVersion;
+  // The steady clock starts at wall time. Only whole seconds of drift are added, so that rounding
+  // does not change the timestamps between calls.
+  const TimeMs to_wall_ms = (ctx.shard.wall() - ctx.shard.steady()) / 1000 * 1000;
   reply.Array(count);
   for (size_t i = 0; i < count; ++i) {
     const DenialLog::Item& item = log.items()[i];
-    reply.Map(7);
+    reply.Map(has_ids ? 10 : 7);
     reply.NamedInteger("count", static_cast<int64_t>(item.count));
     reply.Pair("reason", ReasonName(item.reason));
     reply.Pair("context", item.context);
@@ -230,7 +236,13 @@ Result<void> AclLog(CommandContext& ctx, Args args, Reply& reply) {
     reply.Pair("username", item.user);
     reply.Bulk("age-seconds");
     reply.Double(static_cast<double>(ctx.shard.steady() - item.at_ms) / 1000);
-    reply.Pair("client-info", item.client);
+    reply.Pair("client-info", ClientLineFor(version, item.client));
+    if (!has_ids) continue;
+    reply.NamedInteger("entry-id", item.id);
+    reply.Bulk("timestamp-created");
+    reply.Integer(item.first_ms + to_wall_ms);
+    reply.Bulk("timestamp-last-updated");
+    reply.Integer(item.at_ms + to_wall_ms);
   }
   return {};
 }

@@ -52,7 +52,8 @@ Result<void> ClientInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
   std::string line;
   const TimeMs steady = ctx.shard.steady();
   ctx.server.clients.ForEach([&](ClientState& client) {
-    if (&client == &ctx.client) line = ClientLine(client, steady);
+    if (&client == &ctx.client)
+      line = ClientLineFor(ctx.server.options.RedisVersion(), ClientLine(client, steady));
   });
   return reply.Verbatim(line);
 }
@@ -77,7 +78,8 @@ Result<void> ClientList(CommandContext& ctx, Args args, Reply& reply) {
   Result<void> fits;
   const auto add = [&](ClientState& client) {
     if (!fits) return;
-    const std::string line = ClientLine(client, steady);
+    const std::string line =
+        ClientLineFor(ctx.server.options.RedisVersion(), ClientLine(client, steady));
     if (const size_t size = lines.size() + line.size(); size > lines.capacity())
       fits = ctx.executor.buffers().TakeScratch(5 * size);  // it doubles, and the reply copies it
     if (fits) lines += line;

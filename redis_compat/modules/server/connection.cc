@@ -4,7 +4,6 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/command/versions.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
@@ -74,12 +73,14 @@ void RedactAuth(std::span<std::string> args) {
   for (size_t i = 1; i < args.size(); ++i) args[i] = kRedacted;
 }
 
-Result<void> WriteGreeting(const ClientState& client, bool is_replica, Reply& reply) {
+Result<void> WriteGreeting(const CommandContext& ctx, Reply& reply) {
+  const ClientState& client = ctx.client;
+  const bool is_replica = ctx.server.replication.status().is_replica && !PosesAsMaster(ctx);
   static_cast<void>(reply.Map(7));
   static_cast<void>(reply.Bulk("server"));
   static_cast<void>(reply.Bulk("redis"));
   static_cast<void>(reply.Bulk("version"));
-  static_cast<void>(reply.Bulk(kRedisVersion));
+  static_cast<void>(reply.Bulk(ctx.server.options.RedisVersion()));
   static_cast<void>(reply.Bulk("proto"));
   static_cast<void>(reply.Integer(client.protocol));
   static_cast<void>(reply.Bulk("id"));
@@ -126,8 +127,7 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
   if (name) TRY_VOID(SetClientName(client, *name));
   client.protocol = static_cast<int>(protocol);
   reply.set_protocol(client.protocol);
-  return WriteGreeting(client, ctx.server.replication.status().is_replica && !PosesAsMaster(ctx),
-                       reply);
+  return WriteGreeting(ctx, reply);
 }
 
 /// Redacts all arguments except the protocol version, option names and the client's name.

@@ -41,10 +41,25 @@ void NoDefragmentation(InfoText& info) {
     info.Field(name, 0);
 }
 
+/// The total time spent in commands. EXEC and scripts count only through the commands they call.
+uint64_t CommandsUs(const auto& commands) {
+  uint64_t sum_us = 0;
+  for (const auto& command : commands)
+    if ((command->spec->flags & (kRunsQueue | kRunsScripts)) == 0)
+      sum_us += command->stats.usec + CommandsUs(command->subcommands);
+  return sum_us;
+}
+
 /// Figures about the event loop, which explain how long clients may have waited.
-void InfoLoop(const CommandMeter::Counters& counters, const LoopMetrics& loop, InfoText& info) {
+void InfoLoop(Executor& executor, const ServerMetrics& metrics, InfoText& info) {
+  const CommandMeter::Counters& counters = executor.meter().counters();
+  const LoopMetrics& loop = metrics.loop;
   info.Field("eventloop_cycles", loop.iterations);
   info.Field("eventloop_duration_sum", loop.iteration_sum_us);
+  info.Field("eventloop_duration_cmd_sum", CommandsUs(executor.registry().commands()));
+  info.Field("instantaneous_eventloop_cycles_per_sec", metrics.iterations_per_sec);
+  info.Field("instantaneous_eventloop_duration_usec",
+             metrics.iteration_us_per_sec / std::max<uint64_t>(metrics.iterations_per_sec, 1));
   info.Field("eventloop_duration_max_usec", loop.iteration_max_us);
   info.Field("eventloop_cpu_max_usec", loop.iteration_max_cpu_us);
   info.Field("eventloop_duration_max_commands", loop.iteration_max_commands);
@@ -95,6 +110,7 @@ void InfoStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info
   info.Field("evicted_history_records", evictor.history().counters().records);
   info.Field("evicted_revocation_records", evictor.history().counters().revocations);
   info.Field("evicted_clients", metrics.evicted_clients);
+  info.Field("evicted_scripts", ctx.executor.script_figures().evictions);
   info.Field("audit_dropped_lines", metrics.audit_dropped_lines);
   info.Field("wrong_device_requests", ctx.lookups.wrong_devices);
   info.Field("binding_offers", ctx.lookups.binding_offers);
@@ -132,7 +148,7 @@ void InfoStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info
   if (ctx.server.cluster != nullptr)
     for (size_t i = 0; i < kReplicaReadFields.size(); ++i)
       info.Field(kReplicaReadFields[i], counters.replica_reads[i]);
-  InfoLoop(counters, metrics.loop, info);
+  InfoLoop(ctx.executor, metrics, info);
 }
 
 void InfoCommandStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {

@@ -30,6 +30,7 @@ void Usage(const MemoryFigures& figures, InfoText& info) {
   info.Field("allocator_allocated", process.allocator_allocated);
   info.Field("allocator_active", process.allocator_active);
   info.Field("allocator_resident", process.allocator_resident);
+  info.Field("allocator_muzzy", 0);  // jemalloc runs with muzzy_decay_ms:0
   info.Bytes("total_system_memory", process.system);
   info.Bytes("cgroup_memory_limit", process.cgroup_limit);
 }
@@ -109,6 +110,7 @@ void InfoMemory(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   info.Field("mem_clients_slaves", process.replicas);
   info.Field("mem_clients_normal", process.clients);
   info.Field("mem_cluster_links", 0);
+  info.Field("mem_overhead_db_hashtable_rehashing", 0);  // an index grows one segment at a time
   info.Field("mem_aof_buffer", persisted.log_buffer_bytes);
   if (const auto name = fields.find("mem_allocator"); name != fields.end())
     info.Field("mem_allocator", name->second);

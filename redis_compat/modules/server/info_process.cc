@@ -7,6 +7,7 @@
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/versions.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/server/info.h"
 #include "store/base/main_thread_usage.h"
 
@@ -30,7 +31,7 @@ void InfoServer(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   const TimeMs up_s = (shard.steady() - ctx.server.process.metrics().started_ms) / 1000;
   const std::string hz = ctx.server.options.Get("hz").value_or("10");
   info.Section("Server");
-  info.Field("redis_version", kRedisVersion);
+  info.Field("redis_version", ctx.server.options.RedisVersion());
   info.Field("cloakroom_version", kCloakroomVersion);
   info.Field("redis_git_sha1", "00000000");
   info.Field("redis_git_dirty", 0);
@@ -57,15 +58,19 @@ void InfoServer(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   info.Field("io_threads_active", 0);
   info.Field("test_mode", ctx.server.options.Get("test-mode") == "yes" ? 1 : 0);
   for (const auto& [name, value] : fields)
-    if (name.starts_with("tls_")) info.Field(name, value);
+    if (name.starts_with("listener") || name.starts_with("tls_")) info.Field(name, value);
 }
 
 void InfoClients(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   size_t input_max = 0;
   size_t output_max = 0;
   size_t tracking = 0;
+  size_t subscribed = 0;
+  size_t watching = 0;
   ctx.server.clients.ForEach([&](ClientState& client) {
     if (client.tracking != nullptr && !client.origin.is_forwarded) ++tracking;
+    if (client.subscribed() && !client.origin.is_forwarded) ++subscribed;
+    if (!client.multi.watched.empty()) ++watching;
     input_max = std::max(input_max, client.usage.query_buffer_bytes);
     output_max = std::max(output_max, client.usage.output_buffer_max_bytes);
   });
@@ -78,7 +83,12 @@ void InfoClients(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& in
   info.Field("client_recent_max_output_buffer", output_max);
   info.Field("blocked_clients", metrics.blocked_clients);
   info.Field("tracking_clients", tracking);
+  info.Field("pubsub_clients", subscribed);
+  info.Field("watching_clients", watching);
   info.Field("clients_in_timeout_table", 0);
+  info.Field("total_watched_keys", ctx.executor.watches().CountKeys());
+  info.Field("total_blocking_keys", metrics.blocking_keys);
+  info.Field("total_blocking_keys_on_nokey", 0);  // Redis counts only XREADGROUP here
 }
 
 void InfoCpu(CommandContext& /*ctx*/, const InfoFields& /*fields*/, InfoText& info) {

@@ -28,11 +28,11 @@ constexpr std::string_view kPrefixes =
     "min module monotonic multiplexing namespaces number os pack packed process pubsub "
     "pubsubshard rdb redis rejected repl replica replication reply role rss run second sentinel "
     "server slave slowest sync table tcp total tracking unexpected upkeep uptime used warning "
-    "wrong";
+    "watching wrong";
 
 constexpr std::string_view kWholeNames =
     "executable hz loading maxclients maxmemory module os role test_mode";
-constexpr std::string_view kNumbered = "db slave";
+constexpr std::string_view kNumbered = "db listener slave";
 
 bool IsLowerCase(char c) { return c >= 'a' && c <= 'z'; }
 

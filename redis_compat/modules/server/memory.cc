@@ -120,7 +120,10 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
     TRY_VOID(inner.Finish());
   }
   const uint64_t since_start = process.used - std::min(process.used, process.startup);
+  map.Bytes("overhead.db.hashtable.lut", figures.index_bytes());
+  map.Bytes("overhead.db.hashtable.rehashing", 0);
   map.Bytes("overhead.total", figures.overhead);
+  map.Bytes("db.dict.rehashing.count", 0);
   map.Bytes("keys.count", figures.keys);
   map.Bytes("keys.bytes-per-key", figures.keys == 0 ? 0 : since_start / figures.keys);
   map.Bytes("dataset.bytes", figures.dataset);
@@ -129,6 +132,7 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
   map.Bytes("allocator.allocated", process.allocator_allocated);
   map.Bytes("allocator.active", process.allocator_active);
   map.Bytes("allocator.resident", process.allocator_resident);
+  map.Bytes("allocator.muzzy", 0);
   map.Number("allocator-fragmentation.ratio",
              Ratio(process.allocator_active, process.allocator_allocated));
   map.Signed("allocator-fragmentation.bytes",

@@ -65,7 +65,7 @@ DRAW = ("EVAL", "return {math.random(1000), math.random(1000)}", 0)
 def start_ours() -> servers.Server:
     if os.environ.get("CLOAKROOM_SCRIPT_PEER") == "redis":
         return servers.redis(*OPTIONS)
-    return servers.cloakroom(*OPTIONS)
+    return servers.cloakroom(*OPTIONS, "--redis-version", "7.0")
 
 
 class Compared(unittest.TestCase):

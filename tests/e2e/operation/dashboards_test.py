@@ -34,6 +34,10 @@ class Dashboards(ReplicaCase):
             rows[name][2].remove(b"loading")  # a full sync does not stand in their way here
         for name in (b"zrank", b"zrevrank"):
             model[name][1] = -3  # WITHSCORE, as in Redis 7.2
+        for name in b"blpop brpop blmove brpoplpush bzpopmin bzpopmax wait".split():
+            model[name][2].remove(b"noscript")  # Redis 7.2 allows blocking commands in scripts.
+        for name in (b"cluster|slots", b"cluster|shards"):  # Redis 7.2 allows both while loading.
+            rows[name][2] = [flag for flag in rows[name][2] if flag != b"loading"]
         self.assertGreater(len(rows.keys() & model.keys()), 200)
         for name in rows.keys() & model.keys():
             self.assertEqual(rows[name], model[name])

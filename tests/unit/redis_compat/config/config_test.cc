@@ -90,9 +90,10 @@ TEST(ConfigTest, RefusalsSayWhatRedisSays) {
             failed("protected-mode", "argument must be 'yes' or 'no'"));
   EXPECT_EQ(SetError(config, {{"proto-max-bulk-len", "1x"}}),
             failed("proto-max-bulk-len", "argument must be a memory value"));
-  EXPECT_EQ(SetError(config, {{"loglevel", "loud"}}),
-            failed("loglevel",
-                   "argument(s) must be one of the following: debug, verbose, notice, warning"));
+  EXPECT_EQ(
+      SetError(config, {{"loglevel", "loud"}}),
+      failed("loglevel",
+             "argument(s) must be one of the following: debug, verbose, notice, warning, nothing"));
   EXPECT_EQ(SetError(config, {{"client-output-buffer-limit", "normal 0 0"}}),
             failed("client-output-buffer-limit",
                    "Wrong number of arguments in buffer limit configuration."));

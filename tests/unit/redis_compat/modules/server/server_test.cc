@@ -142,7 +142,7 @@ TEST_F(ServerFamilyTest, InfoChoosesSections) {
 
 // Clients wait for loading:0, choose replicas by role, and exporters read the rest.
 TEST_F(ServerFamilyTest, InfoSaysWhatClientsRead) {
-  EXPECT_EQ(Info("redis_version"), "7.0.15");
+  EXPECT_EQ(Info("redis_version"), "7.4.7");
   EXPECT_EQ(Info("loading"), "0");
   EXPECT_EQ(Info("role"), "master");
   EXPECT_EQ(Info("connected_slaves"), "0");
