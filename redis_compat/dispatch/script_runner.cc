@@ -6,6 +6,7 @@
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/dispatch/redirection.h"
+#include "redis_compat/dispatch/unknown_command.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/hash.h"
@@ -249,7 +250,7 @@ uint64_t ScriptRunner::Commit(WriteBatch& batch) {
 
 std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, const Command* command,
                                                size_t free_bytes) {
-  if (command == nullptr) return Error{Code::kInvalid, "Unknown Redis command called from script"};
+  if (command == nullptr) return UnknownCommandInScript(parts_.registry, args);
   if (!ArityFits(command->spec->arity, args.size()))
     return Error{Code::kInvalid, "Wrong number of args calling Redis command from script"};
   const uint64_t flags = command->spec->flags;

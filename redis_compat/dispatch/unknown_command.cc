@@ -85,4 +85,15 @@ Error UnknownCommand(const Registry& registry, Args args) {
                                       Quotable(args[0], kQuotedBytesMax), text)};
 }
 
+Error UnknownCommandInScript(const Registry& registry, Args args) {
+  // A name ends at the first other character, because "AUTH secret" may be a single argument.
+  const auto name_at = [args](size_t i) {
+    const size_t size = args[i].find_first_not_of(kNameChars);
+    return fmt::format("{}{}", Quotable(args[i], size), size < args[i].size() ? "..." : "");
+  };
+  std::string name = name_at(0);
+  if (args.size() > 1 && registry.Find(args[0]) != nullptr) name += ' ' + name_at(1);
+  return {Code::kInvalid, fmt::format("Unknown Redis command called from script: '{}'", name)};
+}
+
 }  // namespace cloakroom

@@ -11,4 +11,7 @@ namespace cloakroom {
 /// tokens, as "SESION.GET" and "AUHT" do.
 [[nodiscard]] Error UnknownCommand(const Registry& registry, Args args);
 
+/// The error for an unknown command or subcommand that a script calls. It quotes only the name.
+[[nodiscard]] Error UnknownCommandInScript(const Registry& registry, Args args);
+
 }  // namespace cloakroom

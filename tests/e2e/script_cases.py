@@ -223,7 +223,7 @@ local e = redis.pcall('INCR', KEYS[1]) local n = 0 for k in pairs(e) do n = n + 
 local e = redis.pcall('INCR', KEYS[1]) return {tostring(e.err), tostring(e.source),
   tostring(e.line)}
 local e = redis.pcall('INCR', KEYS[1]) return tostring(e.ignore_error_stats_update)
-local e = redis.pcall('NOSUCH') return {tostring(e.err), tostring(e.source), tostring(e.line)}
+local e = redis.pcall('GET') return {tostring(e.err), tostring(e.source), tostring(e.line)}
 local ok, e = pcall(redis.call, 'INCR', KEYS[1]) return {tostring(ok), type(e)}
 local ok, e = pcall(redis.call, 'INCR', KEYS[1]) return e
 local ok, e = pcall(redis.call, 'INCR', KEYS[1]) return {e.err, tostring(e.source),

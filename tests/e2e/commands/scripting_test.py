@@ -10,6 +10,7 @@ DOCS, and the order of a set or hash that is a hash table. newproxy exists in ne
 """
 
 import os
+import re
 import select
 import unittest
 
@@ -96,6 +97,8 @@ class Compared(unittest.TestCase):
             ours, theirs = (connection.read_raw() for connection in self.both)
         except (EOFError, OSError) as error:
             raise AssertionError(f"no reply to {words}") from error
+        # Only Cloakroom names an unknown command.
+        ours = re.sub(rb"(called from script): '[^']*'", rb"\1", ours)
         if ours != theirs:
             self.differing.append(f"{words}\n  ours   {ours[:600]!r}\n  theirs {theirs[:600]!r}")
         return theirs
@@ -235,6 +238,17 @@ def all_of(connection: Connection, script: str) -> bytes:
             raise AssertionError(f"the server has ended of {script}")
         reply += data
     return reply
+
+
+class UnknownCommands(unittest.TestCase):
+    def test_script_error_names_the_unknown_command_but_no_secret(self) -> None:
+        client = self.enterContext(servers.cloakroom()).connect()
+        self.addCleanup(client.close)
+        for words, name in ((["GEOADD", "secret"], b"GEOADD"), (["AUTH secret"], b"AUTH..."),
+                            (["OBJECT", "size", "secret"], b"OBJECT size"),
+                            (["secret" * 6], b"(redacted)")):
+            self.assertEqual(client.raw("EVAL", "return redis.pcall(unpack(ARGV))", 0, *words),
+                             b"-ERR Unknown Redis command called from script: '%s'\r\n" % name)
 
 
 class Unharmed(unittest.TestCase):
