@@ -26,6 +26,9 @@ constexpr uint32_t kDamagesMax = 2;
 // Valkey sends a dump in the format of the version that its replica names. Without a version it
 // takes a format that has no deadlines of hash fields, and fails if it has such fields.
 constexpr std::string_view kValkeyVersion = "9.0.0";
+constexpr std::string_view kWithoutPsync =
+    ". Live migration needs PSYNC, which hosted services often forbid. Without it, stop all writes "
+    "and run cloakroom-cli copy-in --scan, or export an RDB file and start with --import-rdb FILE";
 
 bool StartsWithAny(std::string_view line, std::initializer_list<std::string_view> starts) {
   return std::any_of(starts.begin(), starts.end(),
@@ -221,7 +224,9 @@ Result<void> RedisFollower::TakeSyncAnswer(std::string_view line) {
     return Fail(Code::kUnavailable, "the primary is not ready for replication: {}",
                 RedactedReply(line.substr(1)));
   if (line.starts_with('-'))
-    return Fail(Code::kUnavailable, "the primary refuses PSYNC: {}", RedactedReply(line.substr(1)));
+    return Fail(Code::kUnavailable, "the primary refuses PSYNC: {}{}",
+                RedactedReply(line.substr(1)),
+                StartsWithAny(line, {"-ERR", "-NOPERM"}) ? kWithoutPsync : "");
   return Fail(Code::kInvalid, "the primary answers PSYNC with: {}", line);
 }
 

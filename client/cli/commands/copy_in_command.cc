@@ -139,6 +139,9 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& a
   app.add_option("URL", address, "The source: redis://[[user:]password@]host[:port]")->required();
   app.add_flag("--finish", finish,
                "Exit once everything is copied and the source receives no writes");
+  app.add_flag(
+      "--scan", options.only_scans,
+      "Copy each key once and exit, for a source that forbids PSYNC. Stop its writes first");
   app.add_flag("--replace", options.replace, "Overwrite keys that already exist in the target");
   app.add_option("--import-other-types", other_types,
                  "How to handle consumer groups and module data")

@@ -79,6 +79,8 @@ class LiveCopy {
     TRY(const TimeMs target_ms, target_.peer().Time());
     TRY_VOID(source_.Greet(target_ms));
     options_.display.print(fmt::format("The source has {}.", Shards()));
+    if (options_.only_scans)
+      options_.display.print("Writes that the source receives from now on may not be copied.");
     return {};
   }
 
@@ -109,7 +111,7 @@ class LiveCopy {
   [[nodiscard]] Result<bool> ScanNodes() {
     TRY_VOID(source_.Discover());
     const std::vector<PeerAddress>& primaries = source_.primaries();
-    if (streams_.Follow(primaries)) SweepAgain();
+    if (!options_.only_scans && streams_.Follow(primaries)) SweepAgain();
     const auto is_gone = [&](const PeerAddress& one) {
       return !std::ranges::count(primaries, one);
     };
@@ -117,6 +119,12 @@ class LiveCopy {
     std::erase_if(walks_, [&](const Walk& walk) { return is_gone(walk.primary); });
     TRY_VOID(target_.DiscoverNodes());
     TRY_VOID(target_.Verify());
+    if (options_.only_scans) {
+      if (!std::ranges::is_permutation(std::exchange(known_primaries_, primaries), primaries))
+        WalkAgain(primaries);
+      scanned_ms_ = Now();
+      return true;
+    }
     std::vector<Source::Offset> offsets;
     for (const PeerAddress& primary : primaries) {
       TRY(offsets.emplace_back(), source_.OffsetOf(primary));
@@ -310,10 +318,12 @@ class LiveCopy {
   KeyCopier copier_;
 
   Stage stage_ = Stage::kDumps;
-  bool finishing_ = false;
+  bool finishing_ = options_.only_scans;
   bool told_of_writes_ = false;
   bool interrupted_ = false;
   std::vector<std::string> opened_ids_;  // the ids of the source that the ledger knows
+  std::vector<PeerAddress>
+      known_primaries_;  // with --scan, a change of primaries restarts the copy
   uint64_t final_keys_ = 0;
 
   // What is left to do.

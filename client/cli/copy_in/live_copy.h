@@ -15,6 +15,7 @@ struct Options {
   Endpoint target;
   ReadTargetView read_view = nullptr;
   bool replace = false;            // overwrite the target's existing keys
+  bool only_scans = false;         // copy each key once, without following the source's writes
   bool refuse_unsupported = true;  // false: skip keys of unsupported types
   TimeMs patience_ms = 60'000;     // how long to keep retrying a failing server
   tables::Display display;
