@@ -293,6 +293,7 @@ Result<void> Link::Receive() {
 Result<size_t> Link::Read(std::span<char> out) {
   if (tls_ != nullptr) {
     const Result<size_t> size_bytes = tls_->Read(out);
+    saw_eof_ = !size_bytes && size_bytes.error().code == Code::kClosed;
     return size_bytes ? size_bytes : Lose(size_bytes.error().message);
   }
   ssize_t size_bytes = 0;
@@ -300,7 +301,8 @@ Result<size_t> Link::Read(std::span<char> out) {
     size_bytes = read(socket(), out.data(), out.size());
   } while (size_bytes < 0 && errno == EINTR);
   if (size_bytes > 0) return static_cast<size_t>(size_bytes);
-  return Lose(size_bytes == 0 ? "Server closed the connection" : SocketError());
+  saw_eof_ = size_bytes == 0;
+  return Lose(saw_eof_ ? "Server closed the connection" : SocketError());
 }
 
 void Link::FreeTls::operator()(TlsSocket* tls) const { delete tls; }

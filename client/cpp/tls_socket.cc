@@ -130,8 +130,8 @@ tl::unexpected<Error> TlsSocket::Failed(int result) const {
   if (kind == SSL_ERROR_SSL) return Fail(Code::kUnavailable, "{}", reason);
   if (kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE)
     return Fail(Code::kUnavailable, "the server has not answered in time");
-  return Fail(Code::kUnavailable, "{}",
-              system != 0 ? std::strerror(system) : "Server closed the connection");
+  if (system == 0) return Fail(Code::kClosed, "Server closed the connection");
+  return Fail(Code::kUnavailable, "{}", std::strerror(system));
 }
 
 Result<void> TlsSocket::Write(std::string_view bytes) {

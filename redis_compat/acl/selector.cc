@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::string_view kNamespacePrefix = "ns:";
 
-tl::unexpected<Error> RuleSyntaxError() { return Fail(Code::kInvalid, "Syntax error"); }
+tl::unexpected<Error> RuleSyntaxError() { return Fail(Code::kSyntax, "Syntax error"); }
 tl::unexpected<Error> UnknownName() {
   return Fail(Code::kInvalid, "Unknown command or category name in ACL");
 }

@@ -51,7 +51,7 @@ Result<void> AddSelector(std::string_view rule, const RuleContext& context, AclU
   Result<void> applied;
   ForEachName(rule.substr(1, rule.size() - 2), [&](std::string_view each) {
     // In a line of rules, such a parenthesis would end the selector.
-    if (applied && each.ends_with(')')) applied = Fail(Code::kInvalid, "Syntax error");
+    if (applied && each.ends_with(')')) applied = Fail(Code::kSyntax, "Syntax error");
     if (applied) applied = selector.Apply(each, context.registry);
   });
   if (applied) user.selectors.push_back(std::move(selector));
@@ -181,7 +181,7 @@ std::string DescribeRefusal(const Error& error, std::string_view refused, std::s
   const std::string place = fmt::format("rule {}", at - args.begin() + 1);
   if (refused == "#")
     return fmt::format("Error in {}, '#': a comment needs a line of its own", place);
-  if (error.message == "Syntax error" && !ResemblesRule(refused)) {
+  if (error.code == Code::kSyntax && !ResemblesRule(refused)) {
     // It may be the rest of a password with a blank, or a password without its >.
     if (at != args.begin() && is_secret(at[-1]))
       return fmt::format("Error in {}, the word after the password: {}", place, error.message);

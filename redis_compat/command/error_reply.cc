@@ -16,6 +16,8 @@ std::string_view PrefixOf(Code code) {
     case Code::kDamaged:
     case Code::kSaving:
     case Code::kTooLong:
+    case Code::kSyntax:
+    case Code::kClosed:
       return "ERR";
     case Code::kWrongType:
       return "WRONGTYPE";

@@ -106,7 +106,7 @@ Result<void> ConfigReader::ReadFile(const ConfigFile& file, int depth) {
     std::vector<ConfigFile> included;
     if (Result<void> done = TakeLine(text, depth, included); !done) {
       Error& error = done.error();
-      const bool may_be_typo = error.code == Code::kInvalid && error.message != kNoComment;
+      const bool may_be_typo = error.code == Code::kInvalid || error.code == Code::kSyntax;
       const std::string hint = may_be_typo ? HintFor(text) : "";
       if (!hint.empty()) error.message += "\n" + hint;
       return tl::unexpected(At(line_, error));
@@ -145,7 +145,7 @@ Result<void> ConfigReader::TakeLine(std::string_view text, int depth,
   if (option == nullptr && !is("user") && !is("include") && WhyForeign(args[0]).empty())
     return TakeOther(args);
   // An option with several values would take the words of a comment for values.
-  if (HasTrailingComment(text, 2)) return Fail(Code::kInvalid, kNoComment);
+  if (HasTrailingComment(text, 2)) return Fail(Code::kUnavailable, kNoComment);
   if (option != nullptr) {
     TRY_VOID(TakeOption(*option, args));
     RecordSource(*option, depth);

@@ -178,20 +178,20 @@ Result<void> FollowerLink::TickIfDue(TimeMs now) {
 }
 
 void FollowerLink::Lose(const Error& error) {
-  error_ = error.message;
+  error_ = error;
   Close();
   NotifyIfChanged();
   if (follower_.state() != RedisFollower::State::kStopped) {
-    Log(LogLevel::kWarning, "The primary {}:{} cannot be replicated: {}; trying again",
+    Log(options_.failure_level, "The primary {}:{} cannot be replicated: {}; trying again",
         options_.primary.host, options_.primary.port, error.message);
     timer_->Start(kRetryMs);
     return;
   }
-  Log(LogLevel::kWarning, "The primary {}:{} is no longer replicated: {}", options_.primary.host,
-      options_.primary.port, error.message);
+  Log(options_.failure_level, "The primary {}:{} is no longer replicated: {}",
+      options_.primary.host, options_.primary.port, error.message);
   started_ = false;
   timer_->Stop();
-  events_.stopped(error_);
+  events_.stopped(error_.message);
 }
 
 void FollowerLink::Close() {
@@ -209,7 +209,7 @@ void FollowerLink::NotifyIfChanged() {
   if (up == up_) return;
   up_ = up;
   if (up)
-    error_.clear();
+    error_ = {};
   else
     down_since_ms_ = NowMs();
   events_.changed(up);
@@ -223,7 +223,8 @@ FollowerLink::Status FollowerLink::status() const {
   status.connecting = stream_ == nullptr;
   status.syncing = state == State::kWaiting || state == State::kDump;
   status.stopped = state == State::kStopped;
-  status.error = error_;
+  status.refused = error_.code == Code::kNoAuth;
+  status.error = error_.message;
   if (stream_ != nullptr) status.since_contact_s = (NowMs() - follower_.last_contact_ms()) / 1000;
   if (!status.up) status.down_s = (NowMs() - down_since_ms_) / 1000;
   status.offset = follower_.offset();

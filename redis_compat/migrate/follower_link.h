@@ -10,6 +10,7 @@
 
 #include "redis_compat/migrate/migration_target.h"
 #include "redis_compat/migrate/redis_follower.h"
+#include "store/base/log.h"
 #include "store/base/result.h"
 #include "store/env/clock.h"
 #include "store/env/network.h"
@@ -25,6 +26,7 @@ class FollowerLink final : private StreamEvents {
   struct Options {
     PeerAddress primary;
     RedisFollower::Options follower;
+    LogLevel failure_level = LogLevel::kWarning;  // the level at which link failures are logged
   };
   struct Events {
     /// Called from Iterate when the link starts or stops following the stream.
@@ -59,6 +61,7 @@ class FollowerLink final : private StreamEvents {
     bool connecting = false;             // there is no connection yet
     bool syncing = false;                // master_sync_in_progress
     bool stopped = false;                // permanently
+    bool refused = false;                // the primary has rejected the login or PSYNC
     int64_t since_contact_s = -1;        // master_last_io_seconds_ago; -1: not connected
     int64_t down_s = 0;                  // master_link_down_since_seconds; 0 while the link is up
     uint64_t offset = 0;                 // slave_repl_offset
@@ -112,7 +115,7 @@ class FollowerLink final : private StreamEvents {
   bool starved_ = false;  // whether more input is needed
   bool tick_due_ = false;
   TimeMs down_since_ms_ = 0;
-  std::string error_;
+  Error error_{};
 
   // Input that is not consumed: input_[begin_, end_).
   std::unique_ptr<char[]> input_;

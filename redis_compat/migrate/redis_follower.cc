@@ -142,7 +142,7 @@ Result<void> RedisFollower::TakeAnswer(std::string_view line) {
       return Handshake();
     case Answer::kAuth:
       if (refused)
-        return Fail(Code::kUnavailable, "the primary refuses masteruser and masterauth: {}",
+        return Fail(Code::kNoAuth, "the primary refuses masteruser and masterauth: {}",
                     RedactedReply(line.substr(1)));
       break;
     case Answer::kTime:
@@ -224,8 +224,7 @@ Result<void> RedisFollower::TakeSyncAnswer(std::string_view line) {
     return Fail(Code::kUnavailable, "the primary is not ready for replication: {}",
                 RedactedReply(line.substr(1)));
   if (line.starts_with('-'))
-    return Fail(Code::kUnavailable, "the primary refuses PSYNC: {}{}",
-                RedactedReply(line.substr(1)),
+    return Fail(Code::kNoAuth, "the primary refuses PSYNC: {}{}", RedactedReply(line.substr(1)),
                 StartsWithAny(line, {"-ERR", "-NOPERM"}) ? kWithoutPsync : "");
   return Fail(Code::kInvalid, "the primary answers PSYNC with: {}", line);
 }

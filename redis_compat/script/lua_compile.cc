@@ -27,12 +27,12 @@ const char* Read(lua_State* /*lua*/, void* data, size_t* bytes) {
 
 /// The garbage collector is off meanwhile, because Lua's parser holds a string that it does not
 /// see.
-bool CompileLua(lua_State* lua, std::string_view source, const char* name) {
+int CompileLua(lua_State* lua, std::string_view source, const char* name) {
   Source from{source, source.starts_with(LUA_SIGNATURE[0])};
   lua_gc(lua, LUA_GCSTOP, 0);
   const int status = lua_load(lua, Read, &from, name);
   lua_gc(lua, LUA_GCRESTART, 0);
-  return status == 0;
+  return status;
 }
 
 }  // namespace cloakroom

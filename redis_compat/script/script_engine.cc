@@ -186,13 +186,15 @@ int RunProtected(lua_State* lua) {
 struct Loading {
   std::string_view text;
   int function;
+  int status = 0;  // the result of CompileLua
 };
 
 /// Compiles a script in protected mode. The argument is a Loading. Returns the error if there is
 /// one.
 int LoadProtected(lua_State* lua) {
   Loading& loading = *static_cast<Loading*>(lua_touserdata(lua, 1));
-  if (!CompileLua(lua, loading.text, "@user_script")) return 1;
+  loading.status = CompileLua(lua, loading.text, "@user_script");
+  if (loading.status != 0) return 1;
   loading.function = luaL_ref(lua, LUA_REGISTRYINDEX);
   return 0;
 }
@@ -345,14 +347,14 @@ Result<const Script*> ScriptEngine::Load(std::string_view text, bool keep) {
     lua_pushvalue(lua, kLoad);
     lua_pushlightuserdata(lua, &loading);
     status = lua_pcall(lua, 1, 1, 0);
+    if (status == 0) status = loading.status;
     const char* const error = lua_tostring(lua, -1);
     why = error == nullptr ? "" : error;
     lua_settop(lua, kErrorHandler);
     impl.Collect();
-    if (status != LUA_ERRMEM && why != "not enough memory") break;
+    if (status != LUA_ERRMEM) break;
   }
-  if (status != 0 || !why.empty())
-    return Fail(Code::kInvalid, "Error compiling script (new function): {}", why);
+  if (status != 0) return Fail(Code::kInvalid, "Error compiling script (new function): {}", why);
   if (!keep && impl.unkept == kUnkeptMax) {
     impl.ForgetOne();
     ++evictions_;

@@ -41,7 +41,7 @@ int Unpack(lua_State* lua) {
 
 /// Compiles for load and loadstring. Returns the function, or nil and the error.
 int Compile(lua_State* lua, std::string_view text, const char* name) {
-  if (CompileLua(lua, text, name)) return 1;
+  if (CompileLua(lua, text, name) == 0) return 1;
   lua_pushnil(lua);
   lua_insert(lua, -2);
   return 2;

@@ -12,6 +12,7 @@
 #include "redis_compat/connections/listening/server_tls.h"
 #include "store/base/format.h"
 #include "store/base/log.h"
+#include "store/base/text/matched_replies.h"
 #include "store/base/text/utf8.h"
 #include "store/persistence/persistence.h"
 
@@ -133,7 +134,7 @@ std::vector<std::string> ServerWarnings::OfCluster() {
   std::vector<std::string> texts;
   texts.reserve(nodes.size());
   for (const auto& [text, names] : nodes)
-    texts.push_back(fmt::format("On {}: {}", SomeNames(names), text));
+    texts.push_back(fmt::format("{}{}: {}", kNodeWarningPrefix, SomeNames(names), text));
   return texts;
 }
 

@@ -42,6 +42,8 @@ enum class Code : uint8_t {
   kPrimaryLost,      // this replica has lost its primary, and may not answer without it: MASTERDOWN
   kVerbatim,         // the message is the whole error line, with its error word
   kBlocked,          // the user is blocked: BLOCKED
+  kSyntax,           // a text matches no known form at all: ERR
+  kClosed,           // the peer has closed the connection: ERR
 };
 
 /// A failure: its kind, and a message that says what failed, by how much, and which limit.

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "store/base/coding.h"
+#include "store/base/text/matched_replies.h"
 
 namespace cloakroom {
 
@@ -14,7 +15,7 @@ Result<int64_t> TakeIds(const Keyspace& keys, std::string_view sequence, int64_t
   const int64_t stored = entry == nullptr ? 0 : ByteReader(entry->value()).Int<int64_t>();
   const int64_t last = std::max(stored, above);
   if (last > kIdMax - count)
-    return Fail(Code::kOutOfRange, "the sequence ends at {}, and has {} values left", kIdMax,
+    return Fail(Code::kOutOfRange, "{} at {}, and has {} values left", kSequenceExhausted, kIdMax,
                 kIdMax - last);
   std::string value;
   AppendInt(value, last + count);

@@ -28,7 +28,10 @@ Result<std::optional<TlsPeer>> TlsConnection::Handshake() {
   ForgetTlsErrors();
   const int error = SSL_get_error(tls, SSL_do_handshake(tls));
   if (error == SSL_ERROR_WANT_READ) return std::nullopt;
-  if (error != SSL_ERROR_NONE) return Fail(Code::kUnavailable, TakeTlsError(tls));
+  if (error != SSL_ERROR_NONE) {
+    const Code code = IsKeyMismatch(tls) ? Code::kWrongPass : Code::kUnavailable;
+    return Fail(code, TakeTlsError(tls));
+  }
   TRY(TlsPeer peer, context_.PeerOf(tls));
   return peer;
 }

@@ -8,14 +8,16 @@
 namespace cloakroom {
 namespace {
 
+/// Whether OpenSSL's `reason` means that the peer's bytes are not TLS records.
+bool IsPlaintext(int reason) {
+  return reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST ||
+         reason == SSL_R_HTTPS_PROXY_REQUEST || reason == SSL_R_PACKET_LENGTH_TOO_LONG;
+}
+
 /// Explains a TLS failure caused by a wrong setting or peer. Returns nullptr for other failures.
 const char* Explained(int reason) {
+  if (IsPlaintext(reason)) return "the peer does not speak TLS";
   switch (reason) {
-    case SSL_R_WRONG_VERSION_NUMBER:  // The data does not start with a TLS record header.
-    case SSL_R_HTTP_REQUEST:
-    case SSL_R_HTTPS_PROXY_REQUEST:
-    case SSL_R_PACKET_LENGTH_TOO_LONG:
-      return "the peer does not speak TLS";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
       return "the peers have no TLS version in common";
@@ -43,6 +45,13 @@ std::string ErrorText(unsigned long error) {
 }
 
 }  // namespace
+
+bool IsKeyMismatch(const SSL* connection) {
+  const unsigned long first = ERR_peek_error();
+  const int reason = ERR_GET_LIB(first) == ERR_LIB_SSL ? ERR_GET_REASON(first) : 0;
+  return SharedKeys::Unknown(connection) || IsPlaintext(reason) ||
+         reason == SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE;
+}
 
 std::string TakeTlsError(const SSL* connection) {
   const unsigned long first = ERR_peek_error();  // The first queued error is the root cause.

@@ -27,14 +27,13 @@ enum class TlsSide : uint8_t {
   kServerOrClear,  // a server that also accepts plaintext, detected by the first byte
 };
 
-/// The handshake error for a peer that disconnects without sending anything.
-inline constexpr std::string_view kTlsPeerSaidNothing =
-    "the peer closed the connection before the TLS handshake";
-
 /// Adds TLS to the streams of one event loop and holds their shared state. Must outlive them.
 class TlsLayer {
  public:
   /// Called once with the result of the handshake.
+  ///   errors  kClosed       the peer disconnected without sending anything
+  ///           kWrongPass    see IsKeyMismatch
+  ///           kUnavailable  any other failure
   using Done = std::function<void(const Result<TlsPeer>& peer)>;
 
   /// How many handshakes with certificates begin in one iteration. Each takes up to milliseconds,

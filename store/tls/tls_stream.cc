@@ -88,7 +88,8 @@ void TlsStream::Received(size_t size_bytes) {
 void TlsStream::Ended() {
   const FromLoop from_loop(*this);
   if (ended_) return;
-  if (!has_input_) return Break(std::string(kTlsPeerSaidNothing));
+  if (!has_input_)
+    return Break("the peer closed the connection before the TLS handshake", Code::kClosed);
   if (state_ == State::kHandshake)
     return Break("the peer closed the connection during the TLS handshake");
   if (state_ != State::kOpen || between_nodes_)
@@ -126,7 +127,7 @@ void TlsStream::Handshake() {
     layer_.Later(*this);
   else
     wire_.SendHeld();
-  if (!peer) return Break(peer.error().message);
+  if (!peer) return Break(peer.error().message, peer.error().code);
   if (peer->has_value()) Open(**peer);
 }
 
@@ -268,7 +269,7 @@ size_t TlsStream::Unwritten() const {
 // Errors and shutdown
 
 /// Fails the stream. Passes `reason` to a pending handshake callback, or otherwise logs it.
-void TlsStream::Break(const std::string& reason) {
+void TlsStream::Break(const std::string& reason, Code code) {
   if (state_ == State::kBroken || state_ == State::kClosed) return;
   failure_ = reason;
   if (!from_loop_) {
@@ -280,7 +281,7 @@ void TlsStream::Break(const std::string& reason) {
   encrypted_bytes_ = 0;
   writing_ = false;
   if (const TlsLayer::Done done = std::exchange(done_, nullptr))
-    done(Fail(Code::kUnavailable, reason));
+    done(Fail(code, reason));
   else
     Log(LogLevel::kVerbose, "TLS error on the connection with {}: {}", info().peer, reason);
   if (state_ == State::kBroken && events_ != nullptr) events_->Broken();

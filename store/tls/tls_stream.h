@@ -77,7 +77,7 @@ class TlsStream final : public Stream, private StreamEvents {
   void EncryptPart();
   void WriteOn();
   void SetPlainReading();
-  void Break(const std::string& reason);
+  void Break(const std::string& reason, Code code = Code::kUnavailable);
 
   TlsLayer& layer_;
   TlsWire wire_;

@@ -12,6 +12,7 @@
 #include "client/cli/format/text_layout.h"
 #include "client/cli/table/meter.h"
 #include "store/base/format.h"
+#include "store/base/text/matched_replies.h"
 
 namespace cloakroom {
 namespace {
@@ -77,7 +78,7 @@ Result<std::map<std::string, Conversation>> NodesToAsk(const Endpoint& given) {
       else
         nodes.try_emplace(NameOf(node), EndpointOf(node, given), /*wants_resp3=*/false);
     }
-  } else if (!status.error().message.ends_with("cluster support disabled")) {
+  } else if (!status.error().message.ends_with(kClusterDisabled)) {
     return tl::unexpected(status.error());
   }
   // Reuse the first connection, because behind a load balancer a new one may reach a different

@@ -21,6 +21,7 @@
 #include "client/cli/cluster/cluster_secret.h"
 #include "client/cli/commands/arguments.h"
 #include "store/base/text/host_name.h"
+#include "store/base/text/matched_replies.h"
 #include "store/uv/uv_random.h"
 
 namespace cloakroom {
@@ -109,7 +110,7 @@ Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
       {"CLUSTER", "MEET", self->host, std::to_string(self->port), std::to_string(self->link_port)});
   if (!joined) {
     const std::string& why = joined.error().message;
-    const bool is_no_node = why.find("cluster support disabled") != std::string::npos;
+    const bool is_no_node = why.find(kClusterDisabled) != std::string::npos;
     return Fail(joined.error().code, "{}: {}", address,
                 is_no_node
                     ? "this server is not a cluster node: set cluster-enabled yes, and restart it"

@@ -39,9 +39,7 @@ Progress* logged_to = nullptr;
 
 /// Prints the warnings of the replication links, except for link failures, which copy-in reports
 /// itself.
-void SayLogLine(LogLevel /*level*/, std::string_view line) {
-  if (!line.starts_with("The primary ")) logged_to->Say(std::string(line));
-}
+void SayLogLine(LogLevel /*level*/, std::string_view line) { logged_to->Say(std::string(line)); }
 
 /// Checks, without blocking, whether the line "finish" has arrived on standard input.
 class FinishLine {

@@ -139,9 +139,8 @@ Result<void> AddKeys(RingSimulation& simulation, const std::string& name) {
     for (std::string_view rest = lines; !rest.empty();) {
       const std::string_view line = NextLine(rest);
       // Check the file's encoding only on the first key, because later keys may be binary.
-      if (const std::string_view fault = EncodingFault(line);
-          simulation.keys() == 0 && fault.starts_with("The encoding"))
-        return Fail(Code::kInvalid, "--keys: {}: {}", name, fault);
+      if (simulation.keys() == 0 && IsWideText(line))
+        return Fail(Code::kInvalid, "--keys: {}: {}", name, EncodingFault(line));
       if (const std::string_view key = Trimmed(line); !key.empty()) simulation.Add(key);
     }
   }

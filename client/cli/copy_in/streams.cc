@@ -63,8 +63,9 @@ bool Streams::Follow(std::span<const PeerAddress> primaries) {
   for (const PeerAddress& primary : primaries) {
     const auto is_it = [&](const Followed& each) { return each.link->primary() == primary; };
     if (std::ranges::any_of(followed_, is_it)) continue;
-    followed_.push_back({std::make_unique<FollowerLink>(clock_, loop_, network_, changes_,
-                                                        FollowerLink::Options{primary, options_},
+    // Check reports link failures, so the log need not repeat them.
+    const FollowerLink::Options options{primary, options_, LogLevel::kVerbose};
+    followed_.push_back({std::make_unique<FollowerLink>(clock_, loop_, network_, changes_, options,
                                                         FollowerLink::Events())});
     followed_.back().link->Start();
   }
@@ -130,7 +131,7 @@ Result<void> Streams::Check() const {
   for (const Followed& each : followed_) {
     const FollowerLink::Status status = each.link->status();
     if (status.error.empty() || status.syncing) continue;
-    const bool lasts = status.stopped || status.error.starts_with("the primary refuses");
+    const bool lasts = status.stopped || status.refused;
     found = Fail(lasts ? Code::kInvalid : Code::kUnavailable, "{}:{}: {}",
                  each.link->primary().host, each.link->primary().port, status.error);
     if (lasts) break;

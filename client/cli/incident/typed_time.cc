@@ -53,7 +53,7 @@ Result<TypedTime> ParseTypedTime(std::string_view text) {
   const Result<tables::ReadTime> date = ParseLocalDate(folded);
   if (date && date->shown == tables::OrderShown::kNothing) return TypedTime{date->unix_ms};
   if (date) return Fail(Code::kInvalid, "is ambiguous: begin with the year, as in 2026-12-31");
-  if (date.error().message.starts_with("is not a date")) return tl::unexpected(date.error());
+  if (date.error().code == Code::kNotFound) return Fail(Code::kInvalid, date.error().message);
   return Fail(Code::kInvalid,
               "is not a time, such as 2026-12-31, 2026-12-31T13:05 (local), 2026-12-31T13:05:00Z, "
               "a unix time, now, or an age: 90s, 30min, 2h, 7d");

@@ -39,11 +39,10 @@ Result<bool> Conversation::Say(const ArgList& args, FunctionRef<bool(ReplyTree)>
   TRY_VOID(Connect());
   Result<bool> accepted = Exchange(args, show);
   if (accepted) return accepted;
+  const bool saw_eof = open_->link.saw_eof();
   open_.reset();
   // SHUTDOWN replies only if it fails.
-  if (EqualsIgnoreCase(args[0], "shutdown") &&
-      accepted.error().message.ends_with("closed the connection"))
-    return true;
+  if (EqualsIgnoreCase(args[0], "shutdown") && saw_eof) return true;
   return accepted;
 }
 

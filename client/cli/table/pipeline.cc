@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "store/base/hash.h"
+#include "store/base/text/matched_replies.h"
 
 namespace cloakroom::tables {
 namespace {
@@ -136,7 +137,8 @@ Result<void> RaiseSequence(const Target& target, int64_t id) {
   if (id == 0) return {};
   Pipeline pipeline(target, 1, [](Job&, const redisReply& reply) -> Result<Pipeline::Then> {
     // An exhausted id sequence counts as success, because it cannot be raised any further.
-    if (reply.type == REDIS_REPLY_INTEGER || TextIn(reply).starts_with("ERR the sequence ends"))
+    if (reply.type == REDIS_REPLY_INTEGER ||
+        TextIn(reply).starts_with(fmt::format("ERR {}", kSequenceExhausted)))
       return Pipeline::Then::kDone;
     return ServerRefuses(reply);
   });

@@ -181,20 +181,21 @@ StreamPtr ServerTls::Accept(StreamPtr stream, TlsMode tls_mode,
   if (choice.context == nullptr) return stream;
   auto ended = [this, from = stream->info().peer,
                 secured = std::move(secured)](const Result<TlsPeer>& peer) {
-    if (!peer) return LogFailure(from, peer.error().message);
+    if (!peer) return LogFailure(from, peer.error());
     RecordPeer(*peer);
     secured(*peer);
   };
   return layer_.Secure(std::move(stream), choice.side, *choice.context, std::move(ended));
 }
 
-void ServerTls::LogFailure(const std::string& peer, const std::string& reason) {
+void ServerTls::LogFailure(const std::string& peer, const Error& error) {
   const int64_t now_us = clock_.MonotonicUs();
   // Do not warn about a peer that only checks whether the port is open.
-  const bool aloud = reason != kTlsPeerSaidNothing &&
+  const bool aloud = error.code != Code::kClosed &&
                      (!failure_logged_us_ || now_us - *failure_logged_us_ >= kFailureQuietUs);
   if (aloud) failure_logged_us_ = now_us;
-  Log(aloud ? LogLevel::kWarning : LogLevel::kVerbose, "TLS failed with {}: {}", peer, reason);
+  Log(aloud ? LogLevel::kWarning : LogLevel::kVerbose, "TLS failed with {}: {}", peer,
+      error.message);
 }
 
 void ServerTls::RecordPeer(const TlsPeer& peer) {

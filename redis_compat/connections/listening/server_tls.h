@@ -88,7 +88,7 @@ class ServerTls {
   [[nodiscard]] Result<void> CheckDates(const Loaded& loaded) const;
   [[nodiscard]] Result<void> ReloadIfChanged();
   void Reload();
-  void LogFailure(const std::string& peer, const std::string& reason);
+  void LogFailure(const std::string& peer, const Error& error);
   void RecordPeer(const TlsPeer& peer);
   [[nodiscard]] std::map<std::string_view, CertificateExpiry> Expiries() const;
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "store/base/log.h"
+#include "store/base/text/matched_replies.h"
 
 namespace cloakroom {
 namespace {
@@ -35,7 +36,7 @@ void BackupCoordinator::Tick() {
     if (delivers) return Abort("the client has read nothing for repl-timeout");
     if (is_busy_) return End(Fail(Code::kVerbatim, "TRYAGAIN {}", obstacle_));
     // The `cluster backup` command matches this error text.
-    return Abort(obstacle_ + ". No consistent cut was possible");
+    return Abort(fmt::format("{}. {}", obstacle_, kNoConsistentCut));
   }
   if (phase_ == Phase::kBackoff && now_us >= attempt_us_) return BeginAttempt();
   if (phase_ == Phase::kPrepare && version_ != context_.version())

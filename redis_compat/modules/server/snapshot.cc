@@ -9,6 +9,7 @@
 #include "redis_compat/modules/backup_control.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/server.h"
+#include "store/base/text/matched_replies.h"
 
 namespace cloakroom {
 namespace {
@@ -110,8 +111,7 @@ Result<void> FinishBackup(CommandContext& ctx, Reply& reply) {
 }
 
 Result<void> BackupCluster(CommandContext& ctx, std::string_view name, Reply& reply) {
-  if (ctx.server.cluster == nullptr)
-    return Fail(Code::kUnavailable, "This instance has cluster support disabled");
+  if (ctx.server.cluster == nullptr) return Fail(Code::kUnavailable, kClusterDisabled);
   TRY(BackupControl* const backups, BackupsOf(ctx));
   if (ctx.client.wait.Progress<Wait::Job>().count == 0) {
     TRY_VOID(AwaitJob(ctx, [&] { return backups->Begin(ctx.client.id, std::string(name)); }));

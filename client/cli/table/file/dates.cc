@@ -205,7 +205,7 @@ Result<ReadTime> ReadWritten(std::string_view text, const TimeOptions& options) 
                                         std::chrono::day(static_cast<unsigned>(date.day)));
   if (date.year < 0 || date.year > 20'000 || date.month < 1 || date.month > 12 || date.day < 1 ||
       date.day > 31 || !day.ok())
-    return Fail(Code::kInvalid, "is not a date: there is no day {} in month {} of {}", date.day,
+    return Fail(Code::kNotFound, "is not a date: there is no day {} in month {} of {}", date.day,
                 date.month, date.year);
   const TimeMs shown = std::chrono::sys_days(day).time_since_epoch().count() * kMsOfDay + time->ms;
   return ReadTime{time->has_offset ? shown - time->offset_ms : InZone(shown, options), date.shown};

@@ -26,6 +26,7 @@ struct ReadTime {
 
 /// Parses a time in the formats that databases and spreadsheets use.
 ///   errors  kInvalid  the message completes a sentence whose subject is `text`
+/// Fails with kNotFound for a well-formed date that does not exist, and otherwise with kInvalid.
 [[nodiscard]] Result<ReadTime> ParseTime(std::string_view text, const TimeOptions& options);
 
 /// Formats a time as "2024-12-31T13:05:00.000Z".

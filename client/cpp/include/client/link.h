@@ -113,6 +113,8 @@ class Link {
   /// Waits for bytes, and returns how many are in `out`. For a caller that parses all further
   /// replies itself, in place of Next.
   [[nodiscard]] Result<size_t> Read(std::span<char> out);
+  /// Whether a read has failed because the server closed the connection.
+  [[nodiscard]] bool saw_eof() const { return saw_eof_; }
   /// The descriptor, to poll it or to shut it down.
   [[nodiscard]] int socket() const { return context_->fd; }
   /// Whether Next has failed because the peer does not speak RESP.
@@ -147,9 +149,10 @@ class Link {
   std::unique_ptr<TlsSocket, FreeTls> tls_;  // nullptr: in the clear
   int timeout_ms_ = -1;                      // for poll
   std::optional<Error> lost_;                // why the link is broken
-  std::unique_ptr<Endpoint> endpoint_;       // nullptr: made by OnSocket
-  std::string peer_;                         // see DialTarget::address
-  size_t peers_ = 1;                         // addresses of all nodes
+  bool saw_eof_ = false;
+  std::unique_ptr<Endpoint> endpoint_;  // nullptr: made by OnSocket
+  std::string peer_;                    // see DialTarget::address
+  size_t peers_ = 1;                    // addresses of all nodes
   Transaction transaction_ = Transaction::kNone;
 };
 
