@@ -40,7 +40,7 @@ Result<void> ReadUserLine(std::string line, const RuleContext& context, AclUsers
   return {};
 }
 
-/// Reads a line, unless it has a false blank where a real one would do. Without that check two
+/// Parses a line, but rejects characters that only look like a separating space. Otherwise two
 /// rules could silently become one password or pattern.
 Result<void> ReadCheckedLine(std::string_view line, const RuleContext& context, AclUsers& users) {
   const std::optional<LookalikeSpace> first = FindFalseBlank(line);

@@ -170,7 +170,8 @@ bool Accounts::LogIn(ClientState& client, std::string_view name, std::string_vie
 
 std::optional<Error> Accounts::Refusal(const ClientState& client, const Command& command, Args args,
                                        CheckedAt at) {
-  // The node that forwards a client checks these, and also sends them by itself.
+  // The forwarding node has already authorized these commands, and also sends them on its own
+  // behalf.
   const Command& family = command.parent != nullptr ? *command.parent : command;
   if (client.origin.is_forwarded && at == CheckedAt::kArrival && IsSentByNodes(family.spec->name))
     return std::nullopt;
@@ -187,7 +188,7 @@ void Accounts::LogDenial(const ClientState& client, DenialReason reason, std::st
   const TimeMs now = steady_();
   const bool in_multi = at == CheckedAt::kExec || client.multi.is_open;
   std::string line = ClientLine(client, now);
-  line.pop_back();  // its newline
+  line.pop_back();  // drop the trailing newline
   log_.Add({.reason = reason,
             .context = at == CheckedAt::kScript ? "lua"
                        : in_multi               ? "multi"

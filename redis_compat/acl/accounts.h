@@ -78,7 +78,7 @@ class Accounts {
   const std::function<TimeMs()> steady_;
   AclUsers users_;
   AclUserPtr default_;
-  std::set<std::string> with_line_break_;  // password hashes
+  std::set<std::string> with_line_break_;  // hashes of passwords that end in CR or LF
   Permissions permissions_;
   DenialLog log_;
 };

@@ -8,7 +8,7 @@ namespace {
 
 constexpr TimeMs kGroupedMs = 60'000;
 constexpr size_t kComparedItems = 10;
-// Clients choose the texts, and those without a password do too.
+// Logged texts are truncated, because even unauthenticated clients control them.
 constexpr size_t kItemTextBytesMax = 1024;
 
 void Shorten(std::string& text) {

@@ -21,17 +21,17 @@ class DenialLog {
     std::string_view context;  // "toplevel", "multi" or "lua"
     std::string object;        // the command, key, channel or namespace
     std::string user;
-    std::string client;  // in CLIENT LIST format
+    std::string client;  // the client's line in CLIENT LIST format
     TimeMs at_ms = 0;    // the latest occurrence, by the steady clock
     uint64_t count = 1;
     TimeMs first_ms = at_ms;  // the first occurrence
-    int64_t id = 0;           // assigned by Add
+    int64_t id = 0;           // the entry-id, which Add assigns
   };
 
   void Add(Item item);
   void Clear() { items_.clear(); }
   void set_items_max(size_t items_max) { items_max_ = items_max; }
-  /// Newest first.
+  /// Returns the entries, newest first.
   [[nodiscard]] const std::deque<Item>& items() const { return items_; }
 
   /// Returns the number of denials since startup or the last ResetCounts.
@@ -47,7 +47,7 @@ class DenialLog {
   std::array<uint64_t, 5> counts_{};
 };
 
-/// "command", "key", "channel", "namespace" or "auth".
+/// Returns the reason's name: "command", "key", "channel", "namespace" or "auth".
 [[nodiscard]] std::string_view ReasonName(DenialReason reason);
 
 }  // namespace cloakroom

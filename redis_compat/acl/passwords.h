@@ -19,7 +19,7 @@ namespace cloakroom {
 
 /// The passwords that AUTH accepts.
 struct Passwords {
-  std::vector<std::string> hashes;             // each is a PasswordHash
+  std::vector<std::string> hashes;             // the PasswordHash of each password
   std::vector<std::string> with_line_break{};  // hashes of passwords known to end in CR or LF
 
   [[nodiscard]] bool empty() const { return hashes.empty(); }

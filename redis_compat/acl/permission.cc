@@ -9,21 +9,22 @@
 namespace cloakroom {
 namespace {
 
-/// The rights that a key needs, by the flags of its KeySpec.
+/// Returns the permissions that a key requires, given the flags of its KeySpec.
 uint8_t UseOfFlags(std::string_view flags) {
   const bool writes =
       HasName(flags, "insert") || HasName(flags, "update") || HasName(flags, "delete");
   return (HasName(flags, "access") ? kReadsKey : 0) | (writes ? kWritesKey : 0);
 }
 
-/// Whether a selector of `user` `allows` something, and one of its ceiling does.
+/// Whether the predicate `allows` holds for a selector of `user`, and also for one of
+/// `user.ceiling`.
 template <typename Allows>
 bool AnySelector(const AclUser& user, const Allows& allows) {
   return std::ranges::any_of(user.selectors, allows) &&
          (user.ceiling == nullptr || AnySelector(*user.ceiling, allows));
 }
 
-/// As AnySelector, but also true for a user with neither namespaces nor keys.
+/// Like AnySelector, but also true for an account with neither namespaces nor keys.
 template <typename Allows>
 bool MayWatch(const AclUser& user, const Allows& allows) {
   const auto has_data = [](const Selector& selector) {
@@ -50,7 +51,7 @@ bool MayWatchEvent(const AclUser& user, std::string_view event, std::string_view
                                        : MayWatchKey(user, name);
 }
 
-/// What follows the database in a channel like __keyspace@0__:name. No value: it is another one.
+/// Returns the name in a channel like __keyspace@0__:name, or nullopt for any other channel.
 std::optional<std::string_view> NameInChannel(std::string_view channel, std::string_view prefix) {
   const size_t end = channel.starts_with(prefix) ? channel.find("__:") : channel.npos;
   return end == channel.npos ? std::nullopt : std::optional(channel.substr(end + 3));

@@ -32,19 +32,19 @@ class Permissions {
 
  private:
   enum class Subject : uint8_t {
-    kUnknown,  // not looked up yet
+    kUnknown,  // the command has not been looked up yet
     kNothing,
     kKeys,
-    kChannel,         // argument 1
-    kChannels,        // all arguments from 1 on
-    kPatterns,        // channel patterns, from argument 1 on
-    kNamespace,       // argument 1, or all namespaces if it is absent
-    kSomeNamespaces,  // only the handler can determine which
+    kChannel,         // argument 1 is a channel
+    kChannels,        // all arguments are channels
+    kPatterns,        // all arguments are channel patterns
+    kNamespace,       // argument 1 is a namespace; without it, all namespaces are used
+    kSomeNamespaces,  // only the handler knows which namespaces are used
     kAllAccounts,     // state that all accounts share; see IsTenant
   };
   struct CommandTraits {
     Subject subject = Subject::kUnknown;
-    std::optional<uint8_t> use;  // applies to all keys; nullopt: depends on the arguments
+    std::optional<uint8_t> use;  // the access bits of all keys; nullopt if the arguments decide
   };
 
   [[nodiscard]] const CommandTraits& TraitsOf(const Command& command);

@@ -105,7 +105,7 @@ Result<void> Selector::Apply(std::string_view rule, const Registry& registry) {
     return ChangeCommand(rule.substr(1), rule[0] == '+', registry);
   } else if (is("resetdbs") || EqualsIgnoreCase(rule.substr(0, 3), "db=")) {
     return Fail(Code::kUnavailable, "Per-database permissions are not supported");
-  } else if (!is("alldbs")) {  // Valkey 9.1 writes it into its files
+  } else if (!is("alldbs")) {  // Valkey 9.1 writes "alldbs" into its ACL files
     return RuleSyntaxError();
   }
   return {};
@@ -127,7 +127,7 @@ Result<void> Selector::AddKeys(std::string_view rule) {
                                                              : 0;
   if (use == 0 || tilde == std::string_view::npos) return RuleSyntaxError();
   const std::string_view glob = rule.substr(tilde + 1);
-  // Its rule would be ~*, which stands for all keys.
+  // Read and write access to * is equivalent to the rule ~*, which allows all keys.
   if (keys_.Add(glob, use) == (kReadsKey | kWritesKey) && glob == "*") {
     all_keys_ = true;
     keys_ = {};
@@ -171,8 +171,8 @@ void Selector::DropRules(const std::string& name) {
   });
 }
 
-/// Appends a rule, and drops the earlier ones that it overrules wholly. A rule that only repeats
-/// +@all or -@all is left out, unless it `is_needed`.
+/// Appends a rule, and drops earlier rules that it fully overrides. A rule that only repeats +@all
+/// or -@all is omitted unless `is_needed` is set.
 void Selector::RecordRule(const std::string& name, bool allow, bool is_needed) {
   DropRules(name);
   if (command_rules_.empty() && allow == from_all_commands_ && !is_needed) return;
@@ -195,7 +195,7 @@ Result<void> Selector::ChangeCategory(std::string_view name, bool allow, const R
   return {};
 }
 
-// A rule about a command that only Redis has is kept, so that a file of users fits both.
+// Rules for commands that only Redis has are kept, so that one ACL file works with both servers.
 Result<void> Selector::ChangeCommand(std::string_view name, bool allow, const Registry& registry) {
   const std::string lower = InLowerCase(name);
   const size_t bar = std::min(lower.find('|'), lower.size());
@@ -224,7 +224,7 @@ Result<void> Selector::ChangeCommand(std::string_view name, bool allow, const Re
     if (sub == nullptr && !HasName(kSubcommandsOfRedis, lower)) return UnknownName();
     if (sub != nullptr) Set(*sub, allow);
   }
-  // The account of a Redis's replicas serves ours too.
+  // A rule for PSYNC also covers REPLICATE, so that a Redis replication account keeps working.
   if (const Command* const ours = lower == "psync" ? registry.FindOriginal("replicate") : nullptr)
     Set(*ours, allow);
   RecordRule(lower, allow, allow && command != nullptr && IsGrantedByName(*command));

@@ -25,8 +25,8 @@ class Selector {
  public:
   [[nodiscard]] static Selector All();
 
-  /// Applies a rule about commands, keys, channels or namespaces.
-  ///   errors  kInvalid  with Redis's message, which does not quote the rule
+  /// Applies a rule about commands, keys, channels or namespaces. Errors carry Redis's message,
+  /// which does not quote the rule. A malformed rule fails with kSyntax.
   [[nodiscard]] Result<void> Apply(std::string_view rule, const Registry& registry);
   void AllowAllChannels();
 
@@ -49,12 +49,12 @@ class Selector {
   [[nodiscard]] bool has_all_namespaces() const;
   [[nodiscard]] bool AllowsEverything() const;
 
-  // These format the permissions as space-separated rules.
+  // Functions that format the permissions as space-separated rules.
 
   [[nodiscard]] std::string CommandRules() const;
   [[nodiscard]] std::string KeyRules() const;
   [[nodiscard]] std::string ChannelRules() const;
-  /// Empty if no namespace rule was applied.
+  /// Returns the namespace rules, or an empty string if none was applied.
   [[nodiscard]] std::string NamespaceRules() const;
   /// Returns the rules that recreate this selector from a new one.
   [[nodiscard]] std::string Rules() const;
@@ -94,9 +94,10 @@ class Selector {
   void RecordRule(const std::string& name, bool allow, bool is_needed = false);
   [[nodiscard]] bool GrantsByName(const Command& command) const;
 
-  std::bitset<kCommandsMax> commands_;                        // indexed by Command::id
-  std::vector<std::pair<uint32_t, std::string>> first_args_;  // allowed despite a denied command
-  bool from_all_commands_ = false;                            // the rules start from +@all
+  std::bitset<kCommandsMax> commands_;  // indexed by Command::id
+  // First arguments that are allowed for a denied command.
+  std::vector<std::pair<uint32_t, std::string>> first_args_;
+  bool from_all_commands_ = false;  // the rules start from +@all
   std::vector<std::string> command_rules_;
   bool all_keys_ = false;
   Patterns keys_;

@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-// The name is part of the name of a setting of the cluster.
+// Account names are limited because they become part of a cluster setting's name.
 constexpr size_t kUserNameBytesMax = 120;
 constexpr std::string_view kChecksPayloads = "sanitize-payload";
 constexpr std::string_view kSkipsPayloads = "skip-sanitize-payload";
@@ -25,7 +25,7 @@ Selector NewSelector(const RuleContext& context) {
   return selector;
 }
 
-/// Applies a rule that begins with one of > < # !.
+/// Applies a password rule, which begins with one of > < # !.
 Result<void> ApplyPasswordRule(std::string_view rule, AclUser& user) {
   const bool is_clear = rule[0] == '>' || rule[0] == '<';
   const std::string hash = is_clear ? PasswordHash(rule.substr(1)) : std::string(rule.substr(1));
@@ -45,12 +45,12 @@ Result<void> ApplyPasswordRule(std::string_view rule, AclUser& user) {
   return {};
 }
 
-/// Adds the selector whose rules stand between the parentheses of `rule`.
+/// Adds a selector from the rules inside the parentheses of `rule`.
 Result<void> AddSelector(std::string_view rule, const RuleContext& context, AclUser& user) {
   Selector selector = NewSelector(context);
   Result<void> applied;
   ForEachName(rule.substr(1, rule.size() - 2), [&](std::string_view each) {
-    // In a line of rules, such a parenthesis would end the selector.
+    // A rule that ends in ')' would close the selector early when the saved rules are parsed again.
     if (applied && each.ends_with(')')) applied = Fail(Code::kSyntax, "Syntax error");
     if (applied) applied = selector.Apply(each, context.registry);
   });
@@ -81,8 +81,8 @@ Result<void> ApplyRule(std::string_view rule, const RuleContext& context, AclUse
   return {};
 }
 
-/// Whether `arg` looks like a rule with a slip: a misspelled one, a selector, or a pattern or a
-/// category without its sign.
+/// Whether `arg` looks like a mistyped rule: a misspelled keyword, a selector, or a pattern or
+/// category without its prefix.
 bool ResemblesRule(std::string_view arg) {
   static const std::vector<std::string_view> kKeywords = {
       "nopass",        "resetpass",       "allkeys",       "resetkeys",
@@ -182,7 +182,7 @@ std::string DescribeRefusal(const Error& error, std::string_view refused, std::s
   if (refused == "#")
     return fmt::format("Error in {}, '#': a comment needs a line of its own", place);
   if (error.code == Code::kSyntax && !ResemblesRule(refused)) {
-    // It may be the rest of a password with a blank, or a password without its >.
+    // An unknown word may be part of a password with a space, or a password without its '>' prefix.
     if (at != args.begin() && is_secret(at[-1]))
       return fmt::format("Error in {}, the word after the password: {}", place, error.message);
     if (unknown == UnknownRules::kHidden)

@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-/// An address of `bind` that other machines can reach. Empty: there is none.
+/// Returns a `bind` address that other machines can reach, or an empty string.
 std::string_view ReachableAddress(const Settings& settings) {
   for (std::string_view host : settings.bind) {
     if (host.starts_with('-')) host.remove_prefix(1);
@@ -18,7 +18,7 @@ std::string_view ReachableAddress(const Settings& settings) {
   return {};
 }
 
-/// The port from which the other ports of a node are counted.
+/// The port from which the other ports of a node are derived.
 uint16_t BasePort(const Settings& settings) {
   return ClusterHasTls(settings) ? settings.tls.port : settings.port;
 }

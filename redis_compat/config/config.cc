@@ -32,7 +32,7 @@ bool TakesArgs(const Option& option) {
          option.kind == OptionKind::kPercentiles;
 }
 
-/// Splits the value of an option that was given as one text, as for CONFIG SET.
+/// Splits an option value that was given as a single string, as in CONFIG SET.
 std::vector<std::string> ArgsOf(const Option& option, const std::string& text) {
   return TakesArgs(option) ? SplitAtBlanks(text) : std::vector{text};
 }
@@ -143,7 +143,7 @@ Result<void> Config::Set(const std::vector<std::pair<std::string, std::string>>&
   std::vector<OptionValue> read(options.size());
   for (size_t i = 0; i < options.size(); ++i) {
     const std::string& text = settings[i].second;
-    // Redis could change the option, so setting its current value must not fail.
+    // Redis can change this option at runtime, so setting it to its current value must succeed.
     if ((options[i]->flags & kFixed) != 0 && value(*options[i]).text != text)
       return SetFailed(settings[i].first, "can't set immutable config");
     Result<OptionValue> value =

@@ -77,7 +77,7 @@ class Config {
   std::set<const Option*> changed_;
   std::set<const Option*> included_;
   AclUsers users_;
-  std::set<const Option*> given_;  // by a file, the command line or a command
+  std::set<const Option*> given_;  // options set by a file, the command line or a command
 };
 
 }  // namespace cloakroom

@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-/// Overwrites `part`, which lies in `argument`.
+/// Masks `part`, which is a substring of `argument`.
 void Hide(char* argument, std::string_view part) {
   if (!part.empty()) std::fill_n(argument + (part.data() - argument), part.size(), '*');
 }
@@ -32,7 +32,7 @@ Result<std::string> ArgumentsToConfigText(std::span<const std::string> arguments
     }
     if (!text.empty()) text += '\n';
     text += std::string_view(arg).substr(2);
-    // "--port 7000" may be one argument, with the value.
+    // An option and its value may come as a single argument, such as "--port 7000".
     value_seen = arg.find(' ') != std::string::npos;
     const bool last = i + 1 == arguments.size();
     if (EqualsIgnoreCase(arg, "--save") && (last || arguments[i + 1].starts_with("--"))) {

@@ -84,12 +84,12 @@ std::vector<std::string> PathsOf(const Include& include) {
     if (std::vector<std::string> paths = PathsMatching(place); !paths.empty()) return paths;
   }
   if (is_glob) return {};
-  return {pattern};  // reading it gives the error
+  return {pattern};  // the caller reports the error when it reads this path
 }
 
-/// Gives an open file the content `text`. The file first grows by empty lines, so a full disk stops
-/// the work before an old byte is touched. It shrinks last, so no old line is left behind the new
-/// ones. After a failure the old content is written back.
+/// Overwrites an open file with `text`. The file is first padded with empty lines, so a full disk
+/// is detected before any old byte changes. It is truncated last, so no old line remains after the
+/// new ones. On failure, the old content is restored.
 Result<void> Overwrite(int fd, std::string_view text, const std::string& path) {
   TRY(const std::string old, ReadAll(fd, path));
   std::string padded(text);
@@ -99,7 +99,7 @@ Result<void> Overwrite(int fd, std::string_view text, const std::string& path) {
     done = WriteAll(fd, 0, padded, path);
     if (!done) static_cast<void>(WriteAll(fd, 0, old, path));
   }
-  // If this fails, the file only ends in empty lines.
+  // A failed truncation is harmless, because it only leaves trailing empty lines.
   if (::ftruncate(fd, static_cast<off_t>(done ? text.size() : old.size())) == 0) ::fsync(fd);
   return done;
 }
@@ -112,7 +112,7 @@ Result<void> WriteInPlace(const std::string& path, std::string_view text) {
   return done;
 }
 
-/// Whether `error` says that a directory's entry cannot be made or replaced.
+/// Whether `error` means that a directory entry cannot be created or replaced.
 bool IsPinned(int error) {
   return error == EBUSY || error == EXDEV || error == EROFS || error == EACCES || error == EPERM;
 }
@@ -145,7 +145,7 @@ Result<void> ReplaceFile(const std::string& path, std::string_view text) {
   const int fd = ::mkostemp(temporary.data(), O_CLOEXEC);
   if (fd < 0 && exists && IsPinned(errno)) return WriteInPlace(target, text);
   if (fd < 0) return Failed("can't create", temporary);
-  // Only root can give a file away. Others may still be able to keep its group.
+  // Only root can change a file's owner. Other users may still be able to preserve its group.
   if (exists && ::fchown(fd, old.st_uid, old.st_gid) != 0)
     static_cast<void>(!::fchown(fd, static_cast<uid_t>(-1), old.st_gid));
   Result<void> written = WriteAll(fd, 0, text, temporary);
@@ -156,7 +156,8 @@ Result<void> ReplaceFile(const std::string& path, std::string_view text) {
     SyncFolderOf(target);
     return {};
   }
-  // The temporary file stays until then, so a crash leaves a whole copy.
+  // Keep the temporary file until the overwrite has finished, so that a crash leaves a complete
+  // copy.
   if (written)
     written = IsPinned(errno) ? WriteInPlace(target, text) : Failed("can't rename over", target);
   ::unlink(temporary.c_str());

@@ -12,7 +12,7 @@ namespace cloakroom {
 [[nodiscard]] Result<std::string> ReadConfigFile(const std::string& path);
 
 struct ConfigFile {
-  std::string path;  // as shown in errors
+  std::string path;  // the path as shown in errors
   std::string text;
 };
 

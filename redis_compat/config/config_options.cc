@@ -25,7 +25,7 @@ template <auto Field>
 void Number(Settings& settings, const OptionValue& value) {
   settings.*Field = static_cast<std::remove_reference_t<decltype(settings.*Field)>>(value.number);
 }
-/// Stores a number in a 32-bit field. A larger number becomes the largest one.
+/// Stores a number in a 32-bit field, clamped to the field's maximum.
 template <auto Field>
 void Clamped(Settings& settings, const OptionValue& value) {
   settings.*Field = static_cast<uint32_t>(std::min(value.number, kUint32Max));
@@ -44,7 +44,7 @@ void Primary(Settings& settings, const OptionValue& value) {
   if (!value.args.empty())
     settings.replica_of = {value.args[0], static_cast<uint16_t>(value.number)};
 }
-/// Stores a text or a number.
+/// Stores an option's value in a string or numeric field.
 template <typename Type>
 void Store(Type& field, const OptionValue& value) {
   if constexpr (std::is_same_v<Type, std::string>)

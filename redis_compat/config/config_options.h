@@ -14,9 +14,9 @@ namespace cloakroom {
 
 /// How an option's arguments are parsed.
 enum class OptionKind : uint8_t {
-  kBool,           // yes, no
-  kInteger,        // decimal
-  kOctal,          // file modes
+  kBool,           // yes or no
+  kInteger,        // a decimal integer
+  kOctal,          // an octal file mode
   kMemory,         // bytes, or with a unit: 1k = 1000, 1kb = 1024, ...
   kMemoryPercent,  // like kMemory, or auto, or a percentage: 5% is stored as -5
   kText,           // one argument, unchanged
@@ -44,8 +44,8 @@ enum OptionFlag : uint32_t {
 /// A parsed option value, as canonical text and in typed form.
 struct OptionValue {
   std::string text;
-  int64_t number = 0;               // all other kinds; kChoice: the index; kPeer: the port
-  std::vector<std::string> args;    // kArgs, kPercentiles, kPeers; kPeer: the host, or none
+  int64_t number = 0;               // the numeric value, a choice's index, or a peer's port
+  std::vector<std::string> args;    // the values of a list, or a peer's host
   std::vector<OutputLimit> limits;  // kOutputLimits: normal, replica, pubsub
   std::vector<int64_t> numbers;     // kSaveRules: seconds, changes, ...; kKeep: bytes, milliseconds
 };
@@ -59,7 +59,7 @@ struct Option {
   std::string_view default_text;
   int64_t min = 0;
   int64_t max = 0;
-  std::string_view choices = "";  // space-separated
+  std::string_view choices = "";  // the allowed values, separated by spaces
   /// Stores the value in `settings`. nullptr if the option has no effect or is read by name.
   void (*apply)(Settings& settings, const OptionValue& value) = nullptr;
 };

@@ -28,14 +28,14 @@ bool IsOfName(char c) {
   return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.';
 }
 
-/// The first name in a line, whatever stands around it.
+/// Returns the first name in a line, ignoring any surrounding punctuation.
 std::string_view NameIn(std::string_view line) {
   const auto from = std::find_if(line.begin(), line.end(), IsOfName);
   return {from, std::find_if_not(from, line.end(), IsOfName)};
 }
 
-/// A line as an error may show it, because errors end up in logs. The value of an unknown directive
-/// may be secret.
+/// Redacts a line for an error message, because errors end up in logs. The value of an unknown
+/// directive may be secret.
 std::string Shown(std::string_view line) {
   const std::string_view name = NameIn(line);
   const bool known = FindOption(name) != nullptr || EqualsIgnoreCase(name, "include");
@@ -43,7 +43,7 @@ std::string Shown(std::string_view line) {
   return fmt::format("{} {}", name, kRedacted);
 }
 
-/// The directive that `name` is, or is near to. Empty: there is none.
+/// Returns the directive that equals or resembles `name`, or an empty string if there is none.
 std::string_view NearestDirective(std::string_view name) {
   std::vector<std::string_view> names = {"include", "loadmodule", "rename-command", "user"};
   for (const Option& option : AllOptions()) {
@@ -54,7 +54,7 @@ std::string_view NearestDirective(std::string_view name) {
   return NearestName(name.substr(std::min(name.find_first_not_of('-'), name.size())), names);
 }
 
-/// What may be wrong with a line that was refused. Empty: nothing is known beyond the error.
+/// Returns a hint about the likely mistake in a rejected line, or an empty string.
 std::string HintFor(std::string_view line) {
   if (line.starts_with(';') || line.starts_with("//")) return "A comment begins with #";
   const std::string_view name = NameIn(line);
@@ -121,7 +121,7 @@ Result<void> ConfigReader::ReadFile(const ConfigFile& file, int depth) {
   return {};
 }
 
-/// Applies a line that is no comment. For an `include`, it fills `included`.
+/// Applies a line that is not a comment. An `include` line returns its files in `included`.
 Result<void> ConfigReader::TakeLine(std::string_view text, int depth,
                                     std::vector<ConfigFile>& included) {
   const std::optional<std::vector<std::string>> split = SplitArgs(text);
@@ -144,7 +144,7 @@ Result<void> ConfigReader::TakeLine(std::string_view text, int depth,
   const Option* const option = FindOption(args[0]);
   if (option == nullptr && !is("user") && !is("include") && WhyForeign(args[0]).empty())
     return TakeOther(args);
-  // An option with several values would take the words of a comment for values.
+  // An option with several values would mistake the words of a trailing comment for values.
   if (HasTrailingComment(text, 2)) return Fail(Code::kUnavailable, kNoComment);
   if (option != nullptr) {
     TRY_VOID(TakeOption(*option, args));
@@ -198,7 +198,7 @@ void ConfigReader::RecordSource(const Option& option, int depth) {
   config_.RecordIncluded(option, included_.contains(&option));
 }
 
-/// CONFIG REWRITE may have added the line, so somebody who edits the included file may not know it.
+/// Warns that a line overrides an included file. CONFIG REWRITE may have added the line unnoticed.
 void ConfigReader::ReportOverride(const Line& line, std::string_view what, const Line& included) {
   Report(
       line, LogLevel::kWarning,
@@ -207,7 +207,8 @@ void ConfigReader::ReportOverride(const Line& line, std::string_view what, const
 
 Result<void> ConfigReader::TakeUser(ArgList args, int depth) {
   TRY_VOID(CheckUserName(args[1]));
-  // A line may overrule that of another file. Its rules wait for options that may follow.
+  // A `user` line may override one in another file. Its rules are applied last, because later
+  // options affect them.
   const auto earlier = user_lines_.find(args[1]);
   if (earlier != user_lines_.end() && earlier->second.part == part_)
     return Fail(Code::kInvalid,
@@ -229,12 +230,12 @@ Result<void> ConfigReader::TakeRename(ArgList args) {
   return {};
 }
 
-/// Takes the option of a module, and refuses any other line.
+/// Accepts a module's option, and rejects any other unknown directive.
 Result<void> ConfigReader::TakeOther(ArgList args) {
   const std::string& name = args[0];
   const bool is_bundled = IsOfBundledModule(name);
-  const bool is_dotted = name.find('.') != name.npos;  // module.option
-  // "ts-port" is a misspelled tls-port.
+  const bool is_dotted = name.find('.') != name.npos;  // module options have the form module.option
+  // A name that resembles a known option is a typo. For example, "ts-port" means tls-port.
   if ((!is_bundled && !is_dotted) || NameIn(name) != name || !NearestDirective(name).empty())
     return Fail(Code::kInvalid, kBadDirective);
   if (!is_bundled && !needs_module_)

@@ -50,12 +50,12 @@ class ConfigReader {
   struct Line {
     std::string path;
     int number = 0;
-    std::string shown;  // with secrets redacted
+    std::string shown;  // the line's text with secrets redacted
   };
   struct UserLine {
     Line line;
     std::vector<std::string> rules;
-    int part = 0;  // see part_
+    int part = 0;  // the value of part_ at this line
   };
   /// An option that an included file has set.
   struct Included {
@@ -86,8 +86,8 @@ class ConfigReader {
   std::vector<Remark> remarks_;
   std::set<std::string> remarked_;  // the texts of `remarks_`, without locations
 
-  // State for Finish.
-  std::optional<Error> needs_module_;  // caused by the first option that belongs to a module
+  // State that Finish checks after the last file.
+  std::optional<Error> needs_module_;  // the error for the first option that needs a module
   bool loads_module_ = false;
   std::map<std::string, UserLine> user_lines_;  // each account's last line
   int part_ = 0;                                // incremented whenever a file starts or resumes

@@ -82,7 +82,7 @@ bool HasIncludeLine(std::string_view text) {
   return false;
 }
 
-/// Builds the new text from the old lines.
+/// Builds the rewritten config file from the lines of the old one.
 class Rewriter {
  public:
   Rewriter(std::string_view old_text, const Config& config, const AclUsers& users)
@@ -120,15 +120,15 @@ class Rewriter {
   void TakeUser(const std::string& name) {
     const auto at = users_.find(name);
     if (at == users_.end() || !users_written_.insert(name).second) return;
-    // The default user's line must not get a copy of an included requirepass either.
+    // Do not copy a requirepass from an included file into the default account's line.
     const bool is_as_declared = name == kDefaultUser && config_.users().contains(name) &&
                                 IsLeftToFiles(*FindOption("requirepass")) &&
                                 config_.FirstUsers().at(name)->Rules() == at->second->Rules();
     Write(LineOfUser(name, (is_as_declared ? config_.users().at(name) : at->second).get()));
   }
 
-  /// Writes the users that have no line behind the last `include`. One who is as at the start needs
-  /// none if an included file may have it. The default user needs none if requirepass says all.
+  /// Writes the accounts that have no line after the last `include`. Skips unchanged accounts that
+  /// an included file may define, and the default account if requirepass fully describes it.
   void GenerateUsers() {
     const AclUsers first = config_.FirstUsers();
     for (const auto& [name, user] : users_) {
@@ -147,7 +147,7 @@ class Rewriter {
                   std::string_view raw) {
     if ((option.flags & kOnlyDefault) != 0 || IsLeftToFiles(option)) return Write(raw);
     const OptionValue& value = config_.value(option);
-    // Tools take any such line for the sign of a replica.
+    // Tools treat any `replicaof` line as the sign of a replica, so a primary omits the line.
     if (option.kind == OptionKind::kPeer && value.text.empty() && !includes_) return;
     const std::vector<std::string> lines = LinesFor(option);
     size_t& written = written_[&option];
@@ -156,7 +156,7 @@ class Rewriter {
     ++written;
   }
 
-  /// Whether the line has a value of another server, in whose place `value` was taken.
+  /// Whether the line has an unsupported Redis or Valkey value for which `value` was substituted.
   static bool StandsFor(const Option& option, const std::vector<std::string>& args,
                         const OptionValue& value) {
     if (args.size() != 2) return false;
@@ -166,7 +166,8 @@ class Rewriter {
     return read && read->text == value.text;
   }
 
-  /// An included file may set any option, so a line behind it does not repeat one before it.
+  /// An included file may set any option, so a line after an `include` is never a duplicate of one
+  /// before it.
   void RecordInclude() {
     includes_ = true;
     for (const auto& [option, written] : std::exchange(written_, {}))
@@ -174,7 +175,7 @@ class Rewriter {
     users_written_.clear();
   }
 
-  /// A copy of an included value would override later edits of its file.
+  /// Copying a value from an included file would override later edits of that file.
   [[nodiscard]] bool IsLeftToFiles(const Option& option) const {
     return has_include_ && config_.IsLeftToFiles(option);
   }
@@ -186,7 +187,7 @@ class Rewriter {
   [[nodiscard]] std::vector<std::string> LinesFor(const Option& option) const {
     const OptionValue& value = config_.value(option);
     std::vector<std::string> lines = LinesOf(option, value);
-    // Rules add up, so those of included files are removed first.
+    // `save` rules accumulate, so the rules of included files are cleared first.
     if (option.kind == OptionKind::kSaveRules && includes_ && !value.text.empty())
       lines[0].insert(0, fmt::format("{} \"\"{}", option.name, line_end_));
     return lines;
@@ -203,10 +204,10 @@ class Rewriter {
   const std::string_view line_end_;
   const bool has_include_;
   std::string text_;
-  bool includes_ = false;                    // whether an `include` was among the lines so far
-  std::map<const Option*, size_t> written_;  // how many lines each option has since the last one
-  std::set<const Option*> before_include_;   // the options that have all their lines before it
-  std::set<std::string> users_written_;      // since the last `include`
+  bool includes_ = false;                    // whether an `include` line has been seen
+  std::map<const Option*, size_t> written_;  // lines per option since the last `include`
+  std::set<const Option*> before_include_;   // options set only before the last `include`
+  std::set<std::string> users_written_;      // accounts written since the last `include`
   bool generated_seen_ = false;
 };
 

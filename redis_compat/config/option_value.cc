@@ -1,4 +1,4 @@
-// Parses the values of options: ReadOptionValue of config_options.h.
+// Implements ReadOptionValue, which parses the values of options.
 
 #include <fmt/format.h>
 
@@ -48,7 +48,7 @@ Result<OptionValue> ReadInteger(const Option& option, const std::string& arg) {
   int64_t number = 0;
   if (!ParseInteger(arg, number)) return Fail(Code::kInvalid, kNotInteger);
   TRY(OptionValue value, InRange(option, number, std::to_string(number)));
-  if (option.name == "hz") {  // as in Redis, its real range is narrower than the documented one
+  if (option.name == "hz") {  // as in Redis, hz is clamped to a narrower range than it accepts
     constexpr int64_t kHzMax = 500;
     value.number = std::clamp<int64_t>(number, 1, kHzMax);
     value.text = std::to_string(value.number);
@@ -131,7 +131,7 @@ Result<OptionValue> ReadArgs(std::span<const std::string> args) {
   return value;
 }
 
-/// As in Redis, each is written with up to six decimals, and without trailing zeros.
+/// As in Redis, percentiles are formatted with up to six decimals and no trailing zeros.
 Result<OptionValue> ReadPercentiles(const Option& option, std::span<const std::string> args) {
   if (args.size() == 1 && args[0].empty()) return OptionValue();
   std::vector<std::string> names;
@@ -148,7 +148,7 @@ Result<OptionValue> ReadPercentiles(const Option& option, std::span<const std::s
   return ReadArgs(names);
 }
 
-/// The index of a class: 0 normal, 1 replica, 2 pubsub. -1: there is no such class.
+/// Returns the index of a client class (0 normal, 1 replica, 2 pubsub), or -1 if it is unknown.
 int OutputClass(std::string_view name) {
   if (EqualsIgnoreCase(name, "normal")) return 0;
   if (EqualsIgnoreCase(name, "replica") || EqualsIgnoreCase(name, "slave")) return 1;

@@ -13,13 +13,13 @@
 namespace cloakroom {
 namespace {
 
-// Commands of Redis, each with a command of Cloakroom that gives a client the same power.
+// Pairs of a Redis command and a Cloakroom command that grants the same capability.
 constexpr std::pair<std::string_view, std::string_view> kSamePower[] = {
     {"bgsave", "BACKUP"}, {"migrate", "COPYOUT"}, {"psync", "REPLICATE"}, {"replicaof", "PROMOTE"},
     {"save", "BACKUP"},   {"slaveof", "PROMOTE"}, {"sync", "SNAPSHOT"},   {"sync", "REPLICATE"},
 };
 
-/// Whether a Redis or this server would know the name after the renamings so far.
+/// Whether `name` is a command in Redis or in this server, after the renames so far.
 bool IsTaken(std::string_view name, const Registry& registry) {
   if (registry.Find(name) != nullptr || registry.OriginalName(name)) return true;
   // The commands of the modules that come with Redis 8.

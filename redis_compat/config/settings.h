@@ -28,19 +28,19 @@ enum class Supervision : uint8_t { kUpstart, kSystemd, kAuto, kNone };
 struct ClusterSettings {
   bool enabled = false;
   std::vector<PeerAddress> join;     // seed nodes, by their cluster ports
-  uint16_t port = 0;                 // for other nodes; 0: see ClusterPortOf
-  uint16_t client_port = 0;          // for cluster-aware clients; 0: see ClusterClientPortOf
-  std::string secret_file;           // see ReadClusterSecrets; empty: none
+  uint16_t port = 0;                 // the port for other nodes; 0: see ClusterPortOf
+  uint16_t client_port = 0;          // the cluster-aware port; 0: see ClusterClientPortOf
+  std::string secret_file;           // the file for ReadClusterSecrets, if any
   std::string announce_ip;           // the address to advertise; empty: not set
   std::string announce_hostname;     // advertised instead of the address
-  uint16_t announce_port = 0;        // for cluster-aware clients; 0: the listening port
+  uint16_t announce_port = 0;        // the advertised client port; 0: the listening port
   uint16_t announce_tls_port = 0;    // replaces `announce_port` for TLS clients
-  uint16_t announce_bus_port = 0;    // for other nodes; 0: the listening port
-  std::string zone;                  // see TopologyNode::zone
-  bool no_failover = false;          // see TopologyNode::no_failover
+  uint16_t announce_bus_port = 0;    // the advertised cluster port; 0: the listening port
+  std::string zone;                  // the node's availability zone
+  bool no_failover = false;          // elections prefer other replicas
   bool witness = false;              // the node votes, but stores no data
-  uint32_t replicas = 1;             // per shard in a new cluster; see ShardRules
-  uint32_t shards = 0;               // the maximum in a new cluster; 0: as many as the nodes allow
+  uint32_t replicas = 1;             // replicas per shard in a new cluster
+  uint32_t shards = 0;               // a new cluster's shard limit; 0: unlimited
   uint64_t migration_bandwidth = 0;  // bytes per second for slot migration; 0: no limit
 };
 
@@ -57,7 +57,7 @@ struct TlsSettings {
   /// Which field of a client certificate names the account.
   enum class UserFrom : uint8_t { kOff, kCommonName, kUri };
 
-  uint16_t port = 0;  // 0: none
+  uint16_t port = 0;  // 0 disables the TLS port
   bool replication = false;
   bool cluster = false;
   TlsIdentity own;
@@ -86,26 +86,26 @@ struct Settings {
   uint16_t port = 0;  // 0: no unencrypted TCP
   TlsSettings tls;
   int tcp_backlog = 0;
-  std::string unix_socket;              // empty: none
+  std::string unix_socket;              // an empty path disables the Unix socket
   uint32_t unix_socket_mode = 0;        // 0: the umask decides
   std::string unix_socket_group;        // empty: the process's group
   std::vector<std::string> admin_bind;  // addresses for admin-port, in the form of `bind`
   uint16_t admin_port = 0;              // metrics and health over HTTP; 0: off
   std::string admin_socket;             // a Unix socket that serves the admin pages; empty: none
-  int tcp_keepalive_s = 0;              // 0: off
+  int tcp_keepalive_s = 0;              // 0 disables TCP keepalive
   int timeout_s = 0;                    // idle clients are closed after this time; 0: never
   uint32_t clients_max = 0;
   uint32_t databases = 0;
   std::string required_password;  // requirepass; empty: none
-  std::string acl_file;           // empty: none
+  std::string acl_file;           // the path of the ACL file, if any
   uint32_t denials_logged_max = 128;
   bool new_users_have_channels = false;  // acl-pubsub-default
   bool protected_mode = false;
   std::string_view redis_version;  // the full version number that clients see
 
   LogLevel log_level = LogLevel::kNotice;
-  std::string log_file;   // empty: standard output
-  std::string audit_log;  // empty: there is none
+  std::string log_file;   // an empty path means standard output
+  std::string audit_log;  // an empty path disables the audit log
   std::string dir;        // the working directory of the process
   bool syslog = false;    // log lines also go to syslog
   std::string syslog_ident;
@@ -114,7 +114,7 @@ struct Settings {
   Supervision supervision = Supervision::kNone;
   std::string pid_file;
   int shutdown_timeout_s = 0;
-  bool test_mode = false;  // no disk and no replication, but the TEST.* commands
+  bool test_mode = false;  // disables disk and replication, and enables TEST.*
   int parent_pid = 0;      // the server ends with this process; 0: none
 
   Persistence::Options persistence;
@@ -134,7 +134,7 @@ struct Settings {
   Evictor::Options eviction;      // maxmemory-policy, -samples, -eviction-tenacity
   uint32_t lfu_log_factor = 0;
   uint32_t lfu_decay_minutes = 0;    // lfu-decay-time
-  uint32_t compress_after_s = 0;     // 0: never
+  uint32_t compress_after_s = 0;     // 0 disables compression
   int64_t clients_memory_max = 0;    // maxmemory-clients: bytes, or a negated percentage; 0: off
   bool clients_memory_auto = false;  // maxmemory-clients auto
 

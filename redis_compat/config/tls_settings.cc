@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-/// A certificate is of no use without its key, nor a key without its certificate.
+/// Checks that a certificate and its key are configured together.
 Result<void> CheckPair(const TlsIdentity& identity, std::string_view prefix) {
   if (identity.cert_file.empty() == identity.key_file.empty()) return {};
   const bool has_key = identity.cert_file.empty();

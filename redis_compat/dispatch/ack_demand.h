@@ -21,9 +21,9 @@ class AckDemand {
     size_t from = 0;
     size_t to = 0;
     size_t replicas = 0;
-    TimeMs timeout_ms = 0;  // 0: no limit
+    TimeMs timeout_ms = 0;  // 0 means no timeout
     UndeliveredToken undelivered;
-    DeliveryPtr delivery{};  // set if it waits for other shards instead of replicas
+    DeliveryPtr delivery{};  // set if the reply waits for other shards instead of replicas
   };
 
   /// Clears the previous command's demand.
@@ -62,7 +62,7 @@ class AckDemand {
   void AwaitReaders() { awaits_readers_ = true; }
   [[nodiscard]] bool awaits_readers() const { return awaits_readers_; }
 
-  /// Called before each handler.
+  /// Clears the previous handler's token. Called before each handler.
   void ForgetToken() { undelivered_.operation = nullptr; }
   /// Called by a handler whose reply waits for replicas and holds a new token.
   void SetNewToken(const UndeliveredToken& undelivered) { undelivered_ = undelivered; }
@@ -94,7 +94,7 @@ class AckDemand {
   bool unasked_ = false;  // whether any write had no level from a policy
   bool awaits_readers_ = false;
   SyncFor sync_for_ = SyncFor::kReply;
-  std::vector<Awaited> awaited_;  // if there are any, asked_ is set
+  std::vector<Awaited> awaited_;  // non-empty only if asked_ is set
   UndeliveredToken undelivered_;  // the new token in the handler's reply
   DeliveryPtr polled_;
 };

@@ -65,14 +65,16 @@ std::shared_ptr<const std::string> BufferBudget::Share(std::string_view text, si
 }
 
 size_t BufferBudget::ScratchCapacity() {
-  constexpr size_t kFactor = 8;  // the estimates are worst cases
+  // Scratch estimates are worst cases, so allow several times the limit.
+  constexpr size_t kFactor = 8;
   if (margin_ == 0) return HardCapacity();
   return std::min(HardCapacity(),
                   kFactor * std::clamp<size_t>(data_.limit(), kBurstBytes, kUnlimited));
 }
 
 Result<void> BufferBudget::TakeScratch(size_t bytes) {
-  constexpr size_t kUncheckedBytes = size_t{1} << 20;  // within the reserve of the hard limit
+  // Small allocations fit the hard limit's reserve.
+  constexpr size_t kUncheckedBytes = size_t{1} << 20;
   if (bytes <= kUncheckedBytes) return {};
   if (bytes > HardCapacity() / 2) Measure();
   if (const size_t available = ScratchCapacity(); bytes > available)
@@ -86,7 +88,7 @@ size_t BufferBudget::SoftLimit() const {
   return margin_ == 0 ? kUnlimited : margin_ + Excess(data_.limit(), data_.Counted());
 }
 
-// However much one client takes, half of the margin stays for the others.
+// However much memory one client takes, half of the margin is reserved for other clients.
 size_t BufferBudget::SoftCapacity(const ClientState& client) const {
   const size_t largest =
       largest_ == nullptr || largest_ == &client ? 0 : largest_->usage.buffer_bytes;

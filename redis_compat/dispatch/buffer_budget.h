@@ -105,13 +105,13 @@ class BufferBudget {
   [[nodiscard]] size_t ComputeReplyBytesMax(const ClientState& client);
 
   const MemoryBudget& data_;
-  Process* process_ = nullptr;  // nullptr: Limits::kNone
+  Process* process_ = nullptr;  // nullptr if no limits are configured
   size_t margin_ = 0;           // 0: there is no soft limit
   size_t used_ = 0;
-  const ClientState* largest_ = nullptr;  // roughly the largest client, if not empty
-  size_t released_ = 0;                   // by large buffers since the last allocator check
+  const ClientState* largest_ = nullptr;  // roughly the client with the largest buffers, if any
+  size_t released_ = 0;  // bytes freed by large buffers since the last allocator check
   size_t measured_free_ = kUnlimited;
-  size_t debited_ = 0;  // since Measure
+  size_t debited_ = 0;  // bytes allocated since the last Measure
   const ClientState* bursting_ = nullptr;
   size_t reply_bytes_max_ = 0;  // cached for clients with small buffers; 0: outdated
   bool limited_ = false;

@@ -13,10 +13,10 @@
 namespace cloakroom {
 namespace {
 
-constexpr int kRunsMax = 3;  // how often a handler runs again while memory is short
+constexpr int kRunsMax = 3;  // maximum reruns of a handler while memory is short
 
 /// Whether MULTI may queue a command while memory is full. As in Redis, most commands are refused,
-/// because the queue takes memory. A transaction that deletes or logs out is not.
+/// because the queue takes memory. Transactions that delete or log out are allowed.
 bool QueuesWhileFull(const MultiQueue& queue, const CommandSpec& spec) {
   constexpr size_t kQueueBytesMax = size_t{4} << 20;
   constexpr uint64_t kMayDelete = kWrite | kRunsScripts | kSessionKeys;
@@ -48,7 +48,7 @@ Result<void> FitQueueInLog(const CommandContext& ctx, Shard& shard) {
 Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
   ClientState& client = ctx.client;
   if (!shard.budget().limited() || !client.multi.queue.AnyHas(kDenyOom | kMayGrow)) return {};
-  // Far from the limit, a rough bound is enough.
+  // Far below the memory limit, a rough upper bound is good enough.
   if (!client.multi.queue.AnyHas(kCopiesValues) &&
       shard.budget().Fits(ProbeQueue(ctx, nullptr).reach))
     return {};
@@ -58,7 +58,7 @@ Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
   for (int runs = 0;; ++runs) {
     MemoryPlan plan(shard.keys());
     const QueueProbe probe = ProbeQueue(ctx, &plan);
-    // The record of the transaction doubles as it grows.
+    // The buffer of the transaction's log record doubles as it grows.
     TRY_VOID(
         ctx.executor.buffers().TakeScratch(plan.bytes() + (kBatchCopies + 2) * probe.log_bytes));
     const Shard::Reservation need = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
@@ -104,13 +104,14 @@ Result<void> TakeHardCapacity(const CommandContext& ctx, Args args) {
   const CommandSpec& spec = *ctx.command.spec;
   if (!MayGrow(spec) || (ctx.client.multi.in_exec && !ctx.client.origin.is_script)) return {};
   BufferBudget& budget = ctx.executor.buffers();
-  // An explicit maxmemory decides about small writes, because eviction may free memory for them.
+  // With an explicit maxmemory, small writes are left to that limit, because eviction may make
+  // room.
   const bool is_bounded = ctx.shard.evictor().options().enabled && !ctx.client.origin.is_script;
   if (!is_bounded && (spec.flags & kDenyOom) != 0 && budget.HardCapacity() == 0)
     return Fail(Code::kNoMemory, "");
   if (ctx.batch.reach() <= BufferBudget::kSmallBytes) return {};
   size_t bytes = MemoryFor(ctx.keys, ctx.batch);
-  // A string that grows may be copied.
+  // Growing a string may copy its whole value.
   if (bytes > 0 && ctx.batch.reach() > ctx.batch.bytes().size() && spec.keys.first == 1)
     if (const Entry* const entry = ctx.FindNoEffects(ctx.Ref(args[1])))
       bytes += entry->stored().size();
@@ -156,7 +157,8 @@ Result<void> EnsureMemory(Shard& shard, CommandContext& ctx, Args args, Reply& r
 
 Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx) {
   if ((ctx.command.spec->flags & kWrite) == 0) return {};
-  // What a sparse HyperLogLog logs grows with each addition before it, which no probe can see.
+  // A dry run cannot predict how much a sparse HyperLogLog logs, because that grows with each
+  // earlier addition in the transaction.
   if (ctx.client.multi.in_exec && !ctx.client.origin.is_script &&
       ctx.command.spec->group != "hyperloglog")
     return Fail(Code::kRefused, "{}", shard.durability().log_denial());
@@ -164,7 +166,7 @@ Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx) {
 }
 
 Result<void> EnsureQueueFits(Shard& shard, const CommandContext& ctx) {
-  // The log comes first, because evicted entries are lost even if the log is full.
+  // Reserve log space first, so that nothing is evicted for a write that a full log would reject.
   Result<void> fits = FitQueueInLog(ctx, shard);
   if (fits) fits = FitQueueInMemory(ctx, shard);
   if (fits || IsSuspended(fits)) return fits;

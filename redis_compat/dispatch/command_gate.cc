@@ -21,7 +21,7 @@ bool WaitsForRestore(const CommandSpec& spec, size_t /*arg_count*/) {
          (NeedsPrimary(spec) || spec.name == "ping");
 }
 
-/// Whether a restore resumes after it has changed the accounts, perhaps that of its own client.
+/// Whether the command resumes a restore that has already changed accounts, possibly the caller's.
 bool ResumesRestore(const ClientState& client, uint64_t flags) {
   return (flags & kRestoresBackup) != 0 && std::holds_alternative<await::Job>(client.wait.reason);
 }
@@ -43,7 +43,7 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
     return Error{Code::kNoAuth, ""};
   if (client.multi.is_open && (flags & kNoMulti) != 0) [[unlikely]]
     return Error{Code::kInvalid, "Command not allowed inside a transaction"};
-  // A script checks the rights for its commands by itself.
+  // ScriptRunner checks the permissions for a script's commands.
   if (client.auth.rights != nullptr && !client.multi.in_exec && !ResumesRestore(client, flags))
       [[unlikely]]
     if (auto refusal = server_.users.RightsRefusal(client, *command, args, CheckedAt::kArrival))

@@ -67,7 +67,7 @@ class CommandGate {
   const ShardRows& rows_;
   ServerControl& server_;
   RoleLimits role_limits_;
-  std::string misroute_;  // see SetMisroute
+  std::string misroute_;  // the error set by SetMisroute
 };
 
 /// Checks that all nodes of the cluster, if there is one, have the type that an op needs.

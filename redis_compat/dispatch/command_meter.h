@@ -23,10 +23,10 @@ class CommandMeter {
   struct Counters {
     uint64_t commands = 0;
     uint64_t error_replies = 0;
-    std::map<std::string, uint64_t, std::less<>> errors;  // by error prefix
+    std::map<std::string, uint64_t, std::less<>> errors;  // error counts by prefix
     uint64_t expired_keys_before = 0;    // the keyspace's count of expired keys at the last reset
-    uint64_t expired_fields_before = 0;  // likewise for expired hash fields
-    uint64_t freed_before = 0;           // likewise for lazily freed objects
+    uint64_t expired_fields_before = 0;  // the count of expired hash fields at the last reset
+    uint64_t freed_before = 0;           // the count of lazily freed objects at the last reset
     int64_t longest_us = 0;              // duration of the slowest command
     const Command* longest = nullptr;    // the slowest command
     std::array<uint64_t, kReplicaReadFields.size()> replica_reads{};

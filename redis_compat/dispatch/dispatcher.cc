@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-/// Keeps messages to the client whose command runs, until the command has ended.
+/// Defers Pub/Sub messages to a client until its running command has ended.
 class RunningCommand {
  public:
   RunningCommand(PubSub& pubsub, const ClientState& client, std::string& out)
@@ -94,7 +94,7 @@ Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) {
     if (!ArityFits(spec.arity, args.size())) return prepared;
     const RowKey row = spec.row_key(args);
     Position position = keys.Ref(row.bytes).position;
-    // A table looks only at the bits of the key slot, so the row is found by its friend slot, too.
+    // A table uses only the key-slot bits of a position, so a friend slot also finds the row.
     position.slot = static_cast<uint16_t>(SlotIn(row.db, position.slot));
     prepared.first_key = {first, position};
     prepared.db = row.db;
@@ -138,7 +138,7 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
       shard_.evictor().ProtectNone();
       shard_.evictor().Protect({&prepared.first_key.position, 1});
     }
-    (void)executor_.StartTiming();  // the time for evicting counts as the command's
+    (void)executor_.StartTiming();  // eviction time counts towards the command's duration
     if (shard_.budget().IsOver() && RefusesMemory(shard_, server_, client, *command->spec))
       refusal = Error{Code::kNoMemory, ""};
   }
@@ -222,24 +222,25 @@ bool Dispatcher::ScriptOnlyReads(Args args) const {
 }
 
 void Dispatcher::Queue(ClientState& client, Args args, const Command& command, std::string& out) {
-  // Another node may have forwarded a name that is renamed only here. EXEC would not find it.
+  // Another node may forward a command that is renamed only on this node, where EXEC would not find
+  // it.
   if (client.origin.is_forwarded && registry().Resolve(args) == nullptr)
     return executor_.Refuse(client, nullptr, UnknownCommand(registry(), args), out);
   if (client.multi.is_dropped)
     return executor_.Refuse(client, &command,
                             {Code::kNoMemory, "transaction is larger than the available memory"},
                             out);
-  // EXEC will abort, so the queue is not needed.
+  // Do not queue commands for a transaction that EXEC will abort.
   if (!client.multi.is_broken && !client.multi.watch_dirty) client.multi.queue.Add(command, args);
   out.append("+QUEUED\r\n");
 }
 
-/// The outcome of a command that has ended, or must wait.
+/// Returns the outcome of a command that has finished or is suspended.
 ///   newest  the newest change before the command
-///   start   where its reply begins in `out`
+///   start   the offset of the command's reply in `out`
 Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* command,
                                           uint64_t newest, size_t start, std::string& out) {
-  // The command runs again, so CLIENT REPLY SKIP still concerns it.
+  // A suspended command runs again, so CLIENT REPLY SKIP still applies to it.
   if (client.wait.suspended()) [[unlikely]]
     return {.postponed = true};
   client.wait.End();
@@ -301,7 +302,8 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   std::optional<Error> refusal = gate().Refusal(client, args, command);
   if (!refusal && !RunsWhileBusy(client, *command)) refusal = Error{Code::kBusy, ""};
   ++client.usage.commands;
-  client.reply.bytes_max = client.reply.budget = SIZE_MAX;  // these replies are short
+  // Replies during a busy script are short.
+  client.reply.bytes_max = client.reply.budget = SIZE_MAX;
   if (client.options.reply_mode == ReplyMode::kSkipNext)
     client.options.reply_mode = ReplyMode::kSkip;
   if (command != nullptr) client.usage.last_command = command->full_name;
@@ -311,7 +313,7 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   } else if (client.multi.is_open && (command->spec->flags & kNotQueued) == 0) {
     Queue(client, args, *command, out);
   } else {
-    // The paused script continues with its own demand.
+    // Set the paused script's AckDemand aside, so that this command does not change it.
     AckDemand of_script = std::exchange(executor_.acks(), {});
     executor_.Call(client, args, *command, prepared.first_key, prepared.token(), out);
     executor_.acks() = std::move(of_script);

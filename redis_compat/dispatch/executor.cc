@@ -27,8 +27,8 @@
 namespace cloakroom {
 namespace {
 
-/// Replaces all arguments but the name and, for a script, the number of its keys. For a script that
-/// may know secrets, and for the commands that it calls.
+/// Redacts all arguments except the command name and a script's key count. Used for scripts that
+/// may handle secrets, and for the commands that they call.
 Args WithoutArguments(Args args, bool is_script, std::vector<std::string_view>& argv) {
   constexpr size_t kCountAt = 2;
   constexpr size_t kDigitsMax = 4;
@@ -45,8 +45,8 @@ void RestoreAccessClock(const CommandContext& ctx, std::string_view key) {
     entry->set_clock(*ctx.restored_clock);
 }
 
-/// Whether a reply may report the newest change of a session, which a reading replica still lacks.
-/// A command need not have made that change: a repeated logout finds nothing to end.
+/// Whether a reply may reveal a session change that a read replica still lacks. The command need
+/// not have made that change: a repeated logout finds nothing to end.
 bool ReportsSessionChange(const CommandContext& ctx, std::string_view reply) {
   const CommandSpec& spec = *ctx.command.spec;
   if (ctx.client.reply.written == ctx.shard.replica_acks().session_change()) return true;
@@ -54,7 +54,8 @@ bool ReportsSessionChange(const CommandContext& ctx, std::string_view reply) {
   return UsesSessions(spec) && !has_found;
 }
 
-/// Has the reply wait for what this server has of WriteBatch::required: a log, replicas, or both.
+/// Holds the reply for the batch's required durability, using the log, replicas or both if
+/// available.
 void AskForRequired(Shard& shard, AckDemand& acks, AckLevel required) {
   if (required == AckLevel::kSafe && shard.durability().has_journal()) {
     acks.AskFor(AckLevel::kDisk);
@@ -109,8 +110,8 @@ void Executor::Refuse(ClientState& client, const Command* command, Error error, 
   meter_.CountError(std::string_view(out).substr(start));
 }
 
-/// Has a reply wait until no failover can bring an ended session back, or lose a row. That holds
-/// for a command without effect, too: it may repeat one whose reply was lost.
+/// Holds the reply until no failover can revive an ended session or lose a row. A command without
+/// effect also waits, because it may be the retry of one whose reply was lost.
 void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
   const uint64_t flags = ctx.command.spec->flags;
   if (ctx.is_polled) acks_.AwaitPolled(shard_.durability().promised(), kOtherShardMs, from, to);
@@ -144,7 +145,8 @@ inline void Executor::Commit(const CommandContext& ctx, Args args, bool of_scrip
     RestoreAccessClock(ctx, args[static_cast<size_t>(ctx.command.spec->keys.first)]);
 }
 
-/// The state that the three steps of Call share. They are inlined, so it is never built in memory.
+/// The state that the three steps of Call share. The steps are inlined, because Call is the hot
+/// path.
 struct Executor::CallState {
   ClientState& client;
   const Command& command;
@@ -172,7 +174,7 @@ struct Executor::CallState {
     done = CheckNodesApply(server_.cluster, batch_.newest_put());
   if (shard_.budget().limited() && done && !call.client.multi.in_exec &&
       MayGrow(*call.command.spec)) [[unlikely]] {
-    // The log comes first, because evicted entries are lost even if the log is full.
+    // Reserve log space first, so that nothing is evicted for a write that a full log would reject.
     if (!FitsLog()) done = EnsureLogSpace(shard_, ctx);
     if (done) done = EnsureMemory(shard_, ctx, call.args, reply, call.start);
     reply.Flush();  // the handler may have run again
@@ -215,7 +217,7 @@ struct Executor::CallState {
   if (call.is_audited) [[unlikely]]
     audit_.EndRun(call.of_script() ? scripts_->caller() : call.client,
                   std::string_view(call.out).substr(call.start));
-  // A handler can succeed with an error reply. Its batch is committed then.
+  // A handler can succeed and still write an error reply, in which case its batch is committed.
   if (call.out.size() > call.start && call.out[call.start] == '-') [[unlikely]] {
     ++call.command.stats.failed;
     if ((call.command.spec->flags & kRunsScripts) == 0 || !scripts_->ReplyWasCounted())
@@ -283,7 +285,7 @@ void Executor::BeginAudit(const ClientState& client, const Command& command, Arg
   const ClientState& caller = client.origin.is_script ? scripts_->caller() : client;
   audit_.BeginRun(caller, *command.spec, args);
   if ((command.spec->flags & kAudited) == 0) return;
-  // The node that sends a command to all shards records it, unless its version is too old.
+  // A command for all shards is audited by the node that sends it, unless that node is too old.
   const Routing& routing = command.spec->routing;
   const bool is_part = client.origin.is_forwarded && !client.multi.in_exec &&
                        (routing.asks_all() || (routing.may_scatter() && client.route.is_gathered));
@@ -308,7 +310,7 @@ void Executor::Observe(const ClientState& client, uint32_t db, Args args, const 
   const int64_t threshold_us = server_.slow_log.threshold_us();
   const bool is_slow =
       threshold_us >= 0 && duration_us >= threshold_us && (flags & kSkipSlowlog) == 0;
-  // Redis shows a script's line although the command is flagged as hidden.
+  // Redis shows EVAL in MONITOR even though the command has the skip_monitor flag.
   const bool hidden = (flags & (kSkipMonitor | kAdmin)) != 0 && (flags & kRunsScripts) == 0;
   const bool is_shown = server_.clients.HasMonitors() && !hidden;
   if (!is_slow && !is_shown) [[likely]]
@@ -324,7 +326,8 @@ void Executor::Observe(const ClientState& client, uint32_t db, Args args, const 
   if (is_slow)
     server_.slow_log.Add(MakeSlowLogEntry(client, command, args, shard_.wall(), duration_us));
   if (!is_shown) return;
-  constexpr size_t kLineGrowth = 12;  // a byte is quoted as up to four, in a buffer that doubles
+  // Escaping turns a byte into up to four, and the buffer doubles.
+  constexpr size_t kLineGrowth = 12;
   size_t bytes = 0;
   for (const std::string_view arg : args.all()) bytes += arg.size();
   std::vector<std::string_view> fewer;
@@ -363,7 +366,7 @@ Result<void> Executor::ExecuteForPrimary(ClientState& client, Args args, const C
   CHECK((spec.flags & (kWrite | kReadonly)) != 0 && shard_.time_held() && batch_.empty());
   if (!ArityFits(spec.arity, args.size()))
     return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", command.full_name);
-  LookupCounters uncounted;  // the lookup counters are for our own clients
+  LookupCounters uncounted;  // replicated commands do not count as keyspace hits or misses
   ClearBuffer(dropped_, ScriptHost::kKeptBytesMax);
   Reply reply(dropped_, client.protocol);
   CommandContext ctx(shard_, batch_, shard_.newest().time_ms, wall_offset_ms, client, random_,

@@ -49,7 +49,7 @@ class Executor {
   /// a shard that accepts writes. Returns the record's number, or 0 if there was nothing to undo.
   uint64_t UndoLogin(const UndeliveredToken& undelivered);
 
-  /// See capacity.h.
+  /// Reserves memory and log space for a transaction. See capacity.h.
   [[nodiscard]] Result<void> EnsureQueueFits(const CommandContext& ctx);
   /// Executes the client's queue as one record, writes the reply of `exec`, and ends MULTI.
   void ExecuteQueue(ClientState& client, const Command& exec, Reply& reply);
@@ -73,7 +73,7 @@ class Executor {
 
   /// Starts Lua on first use.
   [[nodiscard]] ScriptRunner& scripts();
-  /// nullptr: Lua has not been started.
+  /// Returns nullptr if Lua has not been started.
   [[nodiscard]] ScriptRunner* started_scripts() const { return scripts_.get(); }
   struct ScriptFigures {
     size_t lua_bytes = 0;

@@ -38,7 +38,7 @@ bool AvoidsSessions(std::string_view code, const Registry& registry) {
   return command == nullptr || !UsesNamespace(*command->spec);
 }
 
-/// False only if each call in the script names another command by a literal.
+/// Returns false only if every call in the script names a non-session command as a string literal.
 bool MayCallSessions(std::string_view text, const Registry& registry) {
   // These are all globals of the sandbox through which a script can reach redis.call.
   for (const std::string_view global : {"redis", "server", "_G", "load", "loadstring"}) {

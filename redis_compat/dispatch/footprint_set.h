@@ -20,7 +20,7 @@ namespace cloakroom {
 /// The footprints of a client's requests in flight.
 class FootprintSet {
  public:
-  /// Also true if the set is full, which bounds its memory and the cost of this call.
+  /// A full set conflicts with everything, which bounds its memory and the cost of this call.
   [[nodiscard]] bool ConflictsWith(const Footprint& next) const;
   void Add(const Footprint& footprint);
 

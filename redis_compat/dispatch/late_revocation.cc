@@ -12,7 +12,8 @@ namespace cloakroom {
 bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl* cluster,
                    std::string_view ns, std::string_view user, std::string& out) {
   constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;  // a dead link is closed much sooner
-  // A confirmation holds for a moment in any case, or constant revocations could starve this one.
+  // A confirmation always stays valid briefly, so that frequent revocations cannot starve a delayed
+  // one.
   constexpr TimeMs kConfirmedForMs = 100;
   if (!client.origin.takes_write_marks || client.multi.in_exec || client.multi.is_open)
     return false;
@@ -29,7 +30,7 @@ bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl
     AppendInt(out += kConfirm, static_cast<uint64_t>(now));
     return true;
   }
-  // The next round of a gathering is sent after this one has been answered.
+  // A multi-shard command sends its next round only after this round has been answered.
   if (client.route.is_gathered || user == kEveryUser) client.route.confirmed_at = now;
   return false;
 }

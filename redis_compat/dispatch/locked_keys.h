@@ -19,7 +19,7 @@ namespace cloakroom {
 [[nodiscard]] Result<bool> AwaitLockedKeys(OutgoingValues& outgoing, const ClientState& client,
                                            const Command& command, Args args);
 
-/// See RpcContext::notify.
+/// Publishes a keyspace event on behalf of RpcContext::notify.
 void PublishValueEvent(KeyEvents& events, std::string_view event, uint32_t db,
                        std::string_view key);
 

@@ -41,7 +41,8 @@ class ProofLimiter {
  private:
   int of_node_ = 0;
   TimeMs node_until_ = 0;
-  absl::btree_map<decltype(SessionHandle::bytes), int> of_sessions_;  // the node's limit bounds it
+  // Verifications per session, bounded by the node's limit.
+  absl::btree_map<decltype(SessionHandle::bytes), int> of_sessions_;
   TimeMs sessions_until_ = 0;
 };
 

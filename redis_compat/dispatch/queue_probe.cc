@@ -10,11 +10,12 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kHuge = size_t{1} << 50;  // sums stop here, so that they do not overflow
+constexpr size_t kHuge = size_t{1} << 50;  // sums are capped here to prevent overflow
 
-/// Plans a command that stores a combination of sets, if the queue changes one of the sets before.
-/// A union holds at most all their members, any other result at most those of the first set.
-///   returns  about how much is stored; 0: the ops of the command tell
+/// Estimates the memory of a command like SUNIONSTORE if an earlier queued command changes its
+/// inputs. A union holds at most all their members, any other result at most those of the first
+/// set.
+///   returns  the approximate size stored, or 0 if the command's own ops give the size
 size_t PlanStore(const CommandContext& ctx, Args args, MemoryPlan& plan) {
   const uint64_t flags = ctx.command.spec->flags;
   if ((flags & (kStoresUnion | kStoresSubset)) == 0) return 0;
@@ -24,10 +25,10 @@ size_t PlanStore(const CommandContext& ctx, Args args, MemoryPlan& plan) {
     sets.push_back(ctx.Ref(arg));
     changes = changes || plan.Names(ctx.db(), sets.back());
   }
-  // A range or an intersection of sorted sets is mostly a tiny part of a large one. Freeing memory
-  // for all of that would evict far too much.
+  // A range or intersection is usually a tiny part of a large sorted set. Reserving memory for the
+  // whole set would evict far too much.
   if (!changes || ((flags & kStoresSubset) != 0 && ctx.command.spec->group == "sorted-set")) {
-    WriteBatch before;  // the command replaces what the queue has stored there
+    WriteBatch before;  // the command overwrites what earlier commands stored at its destination
     before.Delete(ctx.db(), ctx.Ref(args[1]));
     plan.Add(before.bytes(), before.positions());
     return 0;
@@ -42,7 +43,7 @@ QueueProbe ProbeQueue(const CommandContext& exec, MemoryPlan* plan) {
   ClientState& client = exec.client;
   const uint32_t db = client.db;
   const bool no_touch =
-      std::exchange(client.options.no_touch, true);  // a probe does not count as use
+      std::exchange(client.options.no_touch, true);  // a dry run is not a key access
   client.multi.in_exec = true;  // no handler may wait, or start a login in another shard
   QueueProbe probe;
   LookupCounters lookups;
@@ -57,7 +58,8 @@ QueueProbe ProbeQueue(const CommandContext& exec, MemoryPlan* plan) {
     Reply reply(out, client.protocol, /*bytes_max=*/0);
     CommandContext ctx(exec.shard, batch, exec.now, exec.wall_offset_ms, client, exec.random,
                        exec.server, exec.executor, command, lookups, KeyRef{});
-    const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC
+    // A command that fails in the dry run also fails in EXEC.
+    const bool done = spec.handler(ctx, args, reply).has_value();
     if (plan != nullptr && spec.possible_ops != nullptr) spec.possible_ops(ctx, args, done);
     const size_t stored = plan != nullptr ? PlanStore(ctx, args, *plan) : 0;
     if (plan != nullptr && stored == 0) plan->Add(batch.bytes(), batch.positions());

@@ -20,7 +20,7 @@ namespace cloakroom {
 struct QueueProbe {
   uint64_t log_bytes = 0;
   size_t reach = 0;                 // see WriteBatch::reach
-  std::vector<Position> positions;  // of the keys
+  std::vector<Position> positions;  // the table positions of the keys
 };
 
 /// Dry-runs the queued commands, each against the current keyspace. Commits and counts nothing,

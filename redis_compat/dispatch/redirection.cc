@@ -18,7 +18,7 @@ bool AllowsStaleRead(const CommandSpec& spec, Args args, const Registry& registr
          cluster.has_fresh_copy() && !ScriptMayUseSessions(spec, args, registry, cluster.scripts());
 }
 
-/// The index of the first key to prefetch. 0: there is none.
+/// Returns the argument index of the first key to prefetch, or 0 if there is none.
 size_t FirstKeyAt(const CommandSpec& spec, Args args) {
   constexpr size_t kOfScripts = 3;
   const bool of_script = (spec.flags & kRunsScripts) != 0 && args.size() > kOfScripts;

@@ -14,7 +14,7 @@ namespace cloakroom {
 
 ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& shard,
                              const ClusterControl& cluster) {
-  constexpr TimeMs kClockLagMaxMs = 1000;  // of a replica's store time
+  constexpr TimeMs kClockLagMaxMs = 1000;  // how far a replica's store time may lag
   if (!IsSessionGet(spec) || args.size() < 2) return ReplicaRead::kCommand;
   const SessionSpace& sessions = shard.keys().sessions();
   if (!sessions.Owns(SlotOf(args[1]))) return ReplicaRead::kOtherShard;
@@ -22,14 +22,14 @@ ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& sh
     return ReplicaRead::kNoLease;
   const FoundSession found = FindSession(sessions, spec.token_key(args[1]), shard.now());
   if (found.state != SessionSpace::TokenState::kLive || found.old_token) return ReplicaRead::kToken;
-  // Only the primary can wait until the next change of the login would get another MARK.
+  // Only the primary can delay the reply until a further login change would get a different MARK.
   if (found.view.login_changed_at() >= shard.now()) return ReplicaRead::kToken;
   const TimeMs deadline = found.entry->deadline();
   const SessionPolicy& policy = sessions.PolicyOf(&sessions.NamespaceOf(found.view));
   if (found.cut || (SlideIsDue(found.view, deadline, policy, shard.now()) &&
                     !InjectBug(Bug::kReplicaSkipsSlide)))
     return ReplicaRead::kSlide;
-  // Mistaking a field's name for one of these options only forwards the read.
+  // A field name that is mistaken for an option does no harm: the read is merely forwarded.
   for (size_t i = 2; i + 1 < args.size(); ++i) {
     if (args.Is(i, "DEVICE") && !AdmitsDevice(sessions, found, args[i + 1], shard.now()))
       return ReplicaRead::kToken;

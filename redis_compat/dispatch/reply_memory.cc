@@ -12,7 +12,7 @@ namespace {
 
 constexpr TimeMs kReplyMemoryPollMs = 10;
 
-/// Whether the handler may have had an effect in another shard. Its reply is of bounded size.
+/// Whether the handler may have had an effect in another shard. Such commands have short replies.
 bool WritesSessionsOrRows(const CommandSpec& spec) {
   return (spec.flags & kWrite) != 0 &&
          (spec.flags & (kSessionKeys | kTableCommand | kEndsSessions)) != 0;
@@ -36,7 +36,8 @@ Error ReplyCrowdedOut() {
 }
 
 size_t ReplyLimit(const ClientState& client, const CommandSpec& spec, size_t start) {
-  constexpr size_t kShortReplyBytes = 512;  // still fits after EXEC has used up the budget
+  // A short reply is allowed even if EXEC has used up the budget.
+  constexpr size_t kShortReplyBytes = 512;
   if ((spec.flags & kRunsQueue) != 0 || (!client.multi.in_exec && WritesSessionsOrRows(spec)))
     return client.reply.bytes_max;
   return std::min(client.reply.bytes_max, std::max(client.reply.budget, start + kShortReplyBytes));
@@ -53,7 +54,7 @@ Result<void> EnsureReplyFits(CommandContext& ctx, Args args, Reply& reply, size_
   if (client.multi.in_exec && (client.reply.is_cut || WritesSessionsOrRows(*ctx.command.spec)))
     return {};
 
-  constexpr size_t kSpareBytes = 8192;  // a random reply has another size the second time
+  constexpr size_t kSpareBytes = 8192;  // a randomized reply may be larger when the handler reruns
   const size_t bytes = reply.uncut_size() + reply.uncut_size() / 64 + kSpareBytes;
   const size_t allocated = bytes + bytes / 4;  // the allocator rounds up
   const size_t value_bytes = reply.longest_cut_value();
@@ -61,7 +62,8 @@ Result<void> EnsureReplyFits(CommandContext& ctx, Args args, Reply& reply, size_
   // In a transaction, the next reply may double the buffer.
   if (client.multi.in_exec && (bytes < 2 * start || 3 * allocated > budget.HardCapacity() ||
                                allocated > budget.BurstCapacityFor(client, value_bytes))) {
-    if ((flags & kReadonly) == 0) return {};  // a transaction stays whole
+    // Refusing a write would break the transaction's atomicity.
+    if ((flags & kReadonly) == 0) return {};
     return tl::unexpected(ReplyTooLarge());
   }
   budget.Debit(2 * reply.out().capacity());

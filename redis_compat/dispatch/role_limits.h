@@ -9,7 +9,7 @@ struct RoleLimits {
   /// Whether writes are refused because there are fewer replicas than min-replicas-to-write.
   bool lacks_replicas = false;
 
-  /// Applies only to a replica.
+  /// A replica's lag. Unused on a primary.
   struct Lag {
     TimeMs behind_ms = 0;  // how far this replica is behind its primary
     TimeMs max_ms = 0;     // replica-max-lag, beyond which reads are refused; 0: no limit

@@ -18,12 +18,13 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kBusySliceUs = 5000;       // how long a slow script runs between two pauses
-constexpr int64_t kClusterSliceUs = 20'000;  // the same in a cluster, for one that is not slow yet
-constexpr size_t kRecordCopies = 2;          // the open record, and the log's
+constexpr int64_t kBusySliceUs = 5000;  // how long a slow script runs between two pauses
+// Time slice in a cluster before a script counts as slow.
+constexpr int64_t kClusterSliceUs = 20'000;
+constexpr size_t kRecordCopies = 2;  // changes are held in the open record and in the log
 
 size_t DataBytes(const Keyspace& keys) {
-  constexpr size_t kNamespaceBytes = 1024;  // about; Use() leaves them out
+  constexpr size_t kNamespaceBytes = 1024;  // an estimate, because Use() excludes namespaces
   return keys.Use().used + keys.sessions().NamespaceCount() * kNamespaceBytes;
 }
 
@@ -36,7 +37,7 @@ bool NamesSessions(std::string_view text) {
   return false;
 }
 
-/// A command that may write, in place of a script without flags.
+/// A generic write command that represents a script in the checks for writes.
 constexpr CommandSpec kAnyWrite = {.name = "eval",
                                    .arity = -1,
                                    .flags = kWrite | kDenyOom,
@@ -58,7 +59,7 @@ ScriptRunner::ScriptRunner(const Parts& parts, CallHandler call,
   client_.multi.in_exec = client_.origin.is_script = true;
 }
 
-// The command on the fiber
+// Running a command on the fiber
 
 bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
                          const KeyRef& first_key, int64_t began_us) {
@@ -128,7 +129,7 @@ Result<void> ScriptRunner::Kill() {
   return {};
 }
 
-// The script
+// Running a script
 
 std::optional<Error> ScriptRunner::Refusal(const ClientState& client, const ScriptCall& call) {
   const Shebang& says = call.script.shebang;
@@ -157,7 +158,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   in_exec_ = caller.multi.in_exec;
   if (AwaitsSlots(caller, call)) return ctx.Suspend(await::Slot{});
   TRY_VOID(AwaitLogSpace(caller, call));
-  // Eviction makes records, which is not possible while EXEC's record is open.
+  // Eviction writes log records, which is impossible while EXEC's record is open.
   lacks_memory_ = parts_.shard.budget().limited() && parts_.shard.budget().IsOver() &&
                   (in_exec_ || !parts_.shard.FreeMemory());
   if (std::optional<Error> refusal = Refusal(caller, call))
@@ -197,8 +198,8 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   return {};
 }
 
-/// A script without keys at cluster-client-port may use all slots of this shard. So it waits for
-/// the moment in which some change their owner.
+/// On cluster-client-port, a script without keys may use any slot of this shard, so it must wait
+/// while any slot is changing its owner.
 bool ScriptRunner::AwaitsSlots(const ClientState& client, const ScriptCall& call) const {
   if (!client.origin.cluster_aware || !call.keys.empty() || in_exec_) return false;
   const SlotSet* const held = parts_.server.cluster->held_slots();
@@ -229,7 +230,7 @@ bool ScriptRunner::MayHaveSecrets() {
 }
 
 uint64_t ScriptRunner::Commit(WriteBatch& batch) {
-  // Measuring costs more than a small change, so it is done for many of them together.
+  // Measuring memory costs more than a small write, so it is done once for many writes.
   constexpr size_t kUnmeasuredMax = size_t{64} << 10;
   constexpr size_t kBesidesOp = 1024;
   if (!in_exec_ && !std::exchange(record_open_, true)) parts_.shard.OpenRecord();
@@ -246,7 +247,7 @@ uint64_t ScriptRunner::Commit(WriteBatch& batch) {
   return record;
 }
 
-// The commands of the script
+// Commands that a script calls
 
 std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, const Command* command,
                                                size_t free_bytes) {
@@ -264,9 +265,9 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, con
   const bool writes = Writes(*command->spec, args.size());
   if (reads_only_ && (writes || (flags & kMayReplicate) != 0))
     return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
-  if (writes && kRecordCopies * args_bytes > free_bytes)  // its record may hold all arguments
+  if (writes && kRecordCopies * args_bytes > free_bytes)  // the log record may hold all arguments
     return Error{Code::kOutOfRange, "the changes are larger than script-memory-max"};
-  // Once a script has written something, no temporary state may stop it.
+  // Once a script has written, transient conditions such as low memory must not abort it.
   if (!writes_) {
     if (std::optional<Error> refusal = parts_.gate.Refusal(client_, args, command)) return refusal;
     if (lacks_memory_ && (flags & kDenyOom) != 0) {
@@ -296,7 +297,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
                    "CROSSSLOT This command spans several shards, so a script cannot call it"};
     parts_.meter.forecast().RecordInScript(Obstacle::kScriptAsksAll);
   }
-  // A script without keys, or one that hides its calls, has not been sent to the primary.
+  // A script without keys, or with computed command names, was not forwarded to the primary.
   if (parts_.shard.following() && parts_.server.cluster != nullptr && UsesNamespace(spec) &&
       NeedsPrimary(spec) &&
       (UsesSessions(spec) || (caller_->origin.cluster_aware && !caller_->options.reads_here)))
@@ -323,7 +324,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
     if (is_another)
       return Error{Code::kInvalid,
                    "Script attempted to access keys that do not hash to the same slot"};
-    // A script that names the key in KEYS has waited for it.
+    // Only an undeclared key can still be locked, because a script waits for the keys in KEYS.
     if (has_plain_keys && OutgoingValues::IsLocked(keys, args[at]))
       return Error{Code::kVerbatim, "TRYAGAIN The key's value is migrating to another shard"};
   }
@@ -335,10 +336,11 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> argv, size
   const Args args(argv);
   const Command* const command = parts_.registry.Resolve(args);
   client_.protocol = protocol;
-  // An unknown command may be a misspelled one with secrets.
+  // An unknown command may be a misspelling of one that takes secrets.
   calls_secret_command_ =
       calls_secret_command_ || command == nullptr || command->spec->redact != nullptr;
-  // At the first call, the engine knows nothing of the transaction's earlier scripts.
+  // At a script's first call, `free_bytes` does not yet account for the transaction's earlier
+  // scripts.
   if (!std::exchange(calls_, true)) free_bytes -= std::min(free_bytes, built_bytes_);
   if (const std::optional<Error> refusal = CallRefusal(args, args_bytes, command, free_bytes)) {
     if (command != nullptr) ++command->stats.rejected;
@@ -346,7 +348,8 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> argv, size
     parts_.meter.CountError(out);
   } else {
     client_.reply.bytes_max = free_bytes;
-    // SCAN then ends with this shard. CallRefusal must not redirect the next command.
+    // The flag limits SCAN to this shard. It is reset below, so that the next command is not
+    // redirected.
     client_.origin.cluster_aware = caller_->origin.cluster_aware &&
                                    command->spec->routing.has_cursor() &&
                                    !UsesNamespace(*command->spec);
@@ -356,11 +359,11 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> argv, size
   return built_bytes_ + monitored_.size() + parts_.pubsub.kept_bytes();
 }
 
-/// Most scripts call several commands with the same key. It is hashed once.
+/// Caches the hash of the last key, because most scripts call several commands with the same key.
 KeyRef ScriptRunner::FirstKey(const CommandSpec& spec, Args args) {
   if (spec.keys.first <= 0 || (spec.flags & kSessionKeys) != 0) return {};
   const std::string_view key = args[static_cast<size_t>(spec.keys.first)];
-  if (key != known_key_ || key.empty()) {  // an empty known_key_ means that none is known
+  if (key != known_key_ || key.empty()) {  // an empty known_key_ means that no key is cached
     known_key_ = key;
     known_position_ = std::as_const(parts_.shard).keys().Ref(key).position;
   }

@@ -106,7 +106,7 @@ class ScriptRunner final : private ScriptHost {
   /// Commits the batch of a command of the script into the script's record, as Shard::Commit does.
   [[nodiscard]] uint64_t Commit(WriteBatch& batch);
 
-  // ScriptHost
+  // The implementation of ScriptHost.
   [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> argv, size_t args_bytes,
                                       int protocol, size_t free_bytes, std::string& out) override;
   [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> argv) const override;
@@ -125,29 +125,29 @@ class ScriptRunner final : private ScriptHost {
   const Parts parts_;
   const CallHandler call_;
   ScriptEngine engine_;
-  ClientState client_;  // calls the scripts' commands
+  ClientState client_;  // the internal client that runs a script's commands
 
   // The running script.
-  bool in_exec_ = false;          // EXEC runs it, and has opened its record
-  std::optional<uint32_t> slot_;  // the slot of its keys
-  bool crosses_slots_ = false;    // each of its commands may use another slot of this shard
+  bool in_exec_ = false;          // the script runs inside EXEC's open record
+  std::optional<uint32_t> slot_;  // the slot of the script's keys
+  bool crosses_slots_ = false;    // each command may use a different slot of this shard
   bool reads_only_ = false;
   bool lacks_memory_ = false;
-  bool writes_ = false;  // it has called a command that may write
+  bool writes_ = false;  // the script has called a command that may write
   bool record_open_ = false;
-  size_t built_bytes_ = 0;       // its record plus the data that it has added
+  size_t built_bytes_ = 0;       // the script's log record plus the data it has added
   size_t unmeasured_bytes_ = 0;  // at most this much data was added since the last measurement
-  std::optional<size_t> measured_bytes_;  // data size at that measurement, if any
+  std::optional<size_t> measured_bytes_;  // the data size at the last measurement, if any
   bool killed_ = false;
-  bool calls_ = false;                 // it has called a command
-  bool calls_secret_command_ = false;  // it has called a secret or unknown command
+  bool calls_ = false;                 // the script has called a command
+  bool calls_secret_command_ = false;  // the script has called a secret or unknown command
   bool failed_ = false;
   const Script* script_ = nullptr;  // nullptr: the script was refused
   std::span<const std::string_view> keys_;
   std::span<const std::string_view> arguments_;
   std::optional<bool> names_sessions_;  // cached by MayHaveSecrets
   std::string monitored_;
-  std::vector<size_t> key_args_;  // reused buffer
+  std::vector<size_t> key_args_;  // scratch buffer for key indexes
   std::string known_key_;
   Position known_position_;  // the position of known_key_
 

@@ -22,7 +22,7 @@ void Transactions::Execute(ClientState& client, Reply& reply, Run run) {
   MemoryBudget& budget = shard_.budget();
   budget.set_outside(budget.outside() - std::min({budget.outside(), queue.memory_bytes(),
                                                   client.usage.queue_counted_bytes}));
-  Forget(client);  // before the commands run: they must not break the transaction's own watches
+  Forget(client);  // unwatch first, so that the transaction does not trigger its own watches
   client.multi.in_exec = true;
   shard_.OpenRecord();
   const bool was_following = shard_.following();

@@ -15,7 +15,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kQuotedBytesMax = 128;  // how much an error quotes
+constexpr size_t kQuotedBytesMax = 128;  // maximum length of the arguments quoted in an error
 constexpr size_t kTinyNameMax = 3;
 constexpr std::string_view kNameChars =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-|";
@@ -40,7 +40,7 @@ bool ResemblesSecret(const Registry& registry, std::string_view name) {
   const auto& commands = registry.commands();
   return std::any_of(commands.begin(), commands.end(), [name](const auto& command) {
     const std::string_view known = command->spec->name;
-    // Many words begin with nearly the three letters of a short name.
+    // Too many long words begin with something similar to a three-letter command name.
     if (known.size() <= kTinyNameMax && name.size() > kTinyNameMax + 1 &&
         !EqualsIgnoreCase(name.substr(0, known.size()), known))
       return false;
@@ -58,7 +58,7 @@ Error UnknownCommand(const Registry& registry, Args args) {
     std::string parent(args[0]);
     for (char& c : parent)
       if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 0x20);
-    const bool is_url = args[1].find("://") != args[1].npos;  // it may contain a password
+    const bool is_url = args[1].find("://") != args[1].npos;  // a URL may contain a password
     return {Code::kInvalid,
             fmt::format("unknown subcommand '{}'. Try {} HELP.",
                         is_url ? kRedacted : Quotable(args[1], kQuotedBytesMax), parent)};
@@ -86,7 +86,7 @@ Error UnknownCommand(const Registry& registry, Args args) {
 }
 
 Error UnknownCommandInScript(const Registry& registry, Args args) {
-  // A name ends at the first other character, because "AUTH secret" may be a single argument.
+  // Cut the name at the first invalid character, because "AUTH secret" may be a single argument.
   const auto name_at = [args](size_t i) {
     const size_t size = args[i].find_first_not_of(kNameChars);
     return fmt::format("{}{}", Quotable(args[i], size), size < args[i].size() ? "..." : "");

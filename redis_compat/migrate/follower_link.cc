@@ -15,7 +15,7 @@ constexpr size_t kInputBytes = size_t{1} << 20;
 constexpr size_t kReadBytesMin = size_t{64} << 10;
 constexpr TimeMs kTickMs = 1000;
 constexpr TimeMs kRetryMs = 1000;
-constexpr size_t kRepliesMax = size_t{1} << 20;  // unread output that ends the connection
+constexpr size_t kRepliesMax = size_t{1} << 20;  // disconnect if more output than this is unsent
 constexpr int kKeepAliveSeconds = 60;
 
 }  // namespace
@@ -75,7 +75,7 @@ void FollowerLink::Connected(Result<StreamPtr> stream) {
   stream_->StartReading();
 }
 
-// Input
+// Receiving input
 
 std::span<char> FollowerLink::ReadSpace() {
   if (input_ == nullptr) {
@@ -110,7 +110,7 @@ void FollowerLink::Gone(std::string reason) {
   scheduler_.RequestIteration();
 }
 
-// One iteration
+// Work in each event-loop iteration
 
 bool FollowerLink::Iterate() {
   if (!started_) return false;
@@ -133,11 +133,11 @@ bool FollowerLink::Iterate() {
   return more;
 }
 
-/// Executes input. Sets `more` if there is something to do at once.
+/// Processes received input. Sets `more` if further work is ready.
 Result<void> FollowerLink::Work(int64_t began_us, bool& more) {
   const TimeMs now = began_us / 1000;
   const bool ready = target_.Ready();
-  // While the target is not ready, input waits with the primary. That counts as contact with it.
+  // While the target is not ready, reading is paused, so the primary's silence is not a timeout.
   if (!ready) follower_.RecordContact(now);
   if (gone_.empty() && ready != reading_) {
     reading_ = ready;

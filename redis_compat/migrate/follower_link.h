@@ -60,7 +60,7 @@ class FollowerLink final : private StreamEvents {
     bool up = false;                     // master_link_status
     bool connecting = false;             // there is no connection yet
     bool syncing = false;                // master_sync_in_progress
-    bool stopped = false;                // permanently
+    bool stopped = false;                // the link has stopped permanently
     bool refused = false;                // the primary has rejected the login or PSYNC
     int64_t since_contact_s = -1;        // master_last_io_seconds_ago; -1: not connected
     int64_t down_s = 0;                  // master_link_down_since_seconds; 0 while the link is up
@@ -102,14 +102,14 @@ class FollowerLink final : private StreamEvents {
   const Options options_;
   const Events events_;
   RedisFollower follower_;
-  std::unique_ptr<Timer> timer_;  // for ticks, and for the next connection
+  std::unique_ptr<Timer> timer_;  // drives ticks and reconnects
 
   bool started_ = false;
   bool up_ = false;
   ConnectingPtr connecting_;
   TimeMs connecting_since_ms_ = 0;
   StreamPtr stream_;
-  std::string gone_;        // why the stream cannot be used; empty: it can
+  std::string gone_;        // why the connection was lost; empty while it works
   bool has_input_ = false;  // whether input has arrived since the last iteration
   bool reading_ = false;
   bool starved_ = false;  // whether more input is needed

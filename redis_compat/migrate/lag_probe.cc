@@ -35,7 +35,7 @@ void LagProbe::Step(const FollowerLink::Status& link) {
   const bool has_advanced = std::exchange(offset_, link.offset) != link.offset;
   if (has_advanced || !link.up) advanced_ms_ = NowMs();
   if (!link.up) {
-    samples_.clear();  // the next connection may follow another history
+    samples_.clear();  // the next connection may have another replication id
     return Close();
   }
   Converse(link);
@@ -45,7 +45,7 @@ void LagProbe::Step(const FollowerLink::Status& link) {
     current_at_ms_ = NowMs();
 }
 
-/// Takes the awaited reply, and connects or polls if that is due.
+/// Handles a pending reply, and connects or polls when that is due.
 void LagProbe::Converse(const FollowerLink::Status& link) {
   std::string_view input(input_.data(), size_);
   if (const ReplyToken reply = TakeReplyToken(input); reply.kind != ReplyKind::kIncomplete) {
@@ -68,12 +68,12 @@ void LagProbe::Converse(const FollowerLink::Status& link) {
   }
 }
 
-/// Returns false if the connection is of no use.
+/// Handles a reply to a poll. Returns false if the connection is unusable.
 bool LagProbe::TakeReply(const ReplyToken& reply, const FollowerLink::Status& link) {
   if (awaited_ != Awaited::kPoll)
     return awaited_ == Awaited::kAuth && reply.kind == ReplyKind::kStatus;
   if (reply.is_error()) {
-    if (reply.text.starts_with("BUSY")) return true;  // a script is running
+    if (reply.text.starts_with("BUSY")) return true;  // the Redis is running a slow script
     if (is_info_denied_ || !(reply.text.starts_with("NOPERM") || reply.text.starts_with("ERR")))
       return false;
     is_info_denied_ = is_poll_due_ = true;

@@ -81,7 +81,7 @@ class LagProbe final : private StreamEvents {
 
   bool gets_offsets_ = true;      // false: the last attempt to read the Redis's offset failed
   std::deque<Sample> samples_;    // offsets that the link has yet to reach, oldest first
-  uint64_t offset_ = 0;           // of the link, in the last Step
+  uint64_t offset_ = 0;           // the link's offset at the last Step
   TimeMs advanced_ms_ = NowMs();  // when the link last advanced or was down
   TimeMs current_at_ms_ = NowMs();
 };

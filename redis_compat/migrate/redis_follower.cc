@@ -18,13 +18,13 @@ namespace {
 
 constexpr size_t kIdBytes = 40;
 constexpr size_t kAnswerBytesMax = 8192;
-constexpr size_t kDumpBytes = size_t{64} << 10;  // of a dump, in one slice
-constexpr TimeMs kAckIntervalMs = 100;  // between two ACKs that the primary has not asked for
-// How often a damaged dump or stream is answered with a full sync. Damage that returns is no
-// chance.
+constexpr size_t kDumpBytes = size_t{64} << 10;  // bytes of an RDB dump processed per time slice
+constexpr TimeMs kAckIntervalMs = 100;           // minimum interval between unsolicited ACKs
+// Maximum number of full syncs after a corrupt dump or stream. Repeated corruption is not
+// transient.
 constexpr uint32_t kDamagesMax = 2;
-// Valkey sends a dump in the format of the version that its replica names. Without a version it
-// takes a format that has no deadlines of hash fields, and fails if it has such fields.
+// Valkey chooses the RDB format by the version that its replica announces. Without a version, it
+// uses a format without hash field TTLs, and fails if any field has one.
 constexpr std::string_view kValkeyVersion = "9.0.0";
 constexpr std::string_view kWithoutPsync =
     ". Live migration needs PSYNC, which hosted services often forbid. Without it, stop all writes "
@@ -68,7 +68,7 @@ void RedisFollower::Disconnected() {
   if (state_ != State::kStopped) state_ = State::kDown;
 }
 
-/// Handles an error of a dump or of the stream. Stops for good if another try cannot help.
+/// Handles an error in the dump or the stream. Stops permanently if a retry cannot help.
 tl::unexpected<Error> RedisFollower::Failed(Error error) {
   if (state_ != State::kDump && state_ != State::kStream) return tl::unexpected(std::move(error));
   // After a partial dump or a damaged stream, only a full sync helps.
@@ -146,7 +146,7 @@ Result<void> RedisFollower::TakeAnswer(std::string_view line) {
                     RedactedReply(line.substr(1)));
       break;
     case Answer::kTime:
-      // TIME may be forbidden to a user that may only replicate.
+      // A replication-only account may lack permission for TIME.
       if (line != "*2")
         Log(LogLevel::kWarning,
             "The primary answers TIME with: {}. Assuming that its clock matches this server's; "
@@ -264,7 +264,7 @@ Result<void> RedisFollower::TakeFrame(std::string_view line) {
                 RedactedReply(line.substr(1)));
   std::optional<DumpFrame> frame = DumpFrame::Parse(line);
   if (!frame) return Fail(Code::kInvalid, "the primary sent an invalid RDB preamble: {}", line);
-  // The current state is deleted.
+  // A full sync deletes the current data, so the old replication id is no longer valid.
   id_.clear();
   target_.BeginFullSync();
   payload_ = std::make_unique<SyncPayload>(*std::move(frame), target_, options_.refuse_unsupported);
@@ -284,7 +284,7 @@ Result<size_t> RedisFollower::FeedDump(std::string_view input, TimeMs now) {
   stream_.Begin(new_offset_, report.stream_db.value_or(0));
   state_ = State::kStream;
   ++counters_.full_syncs;
-  // A primary that did not know the size of the dump waits for this before it sends the stream.
+  // After a diskless sync, the primary waits for an ACK before it starts streaming.
   SendAck();
   acked_ms_ = now;
   return used;

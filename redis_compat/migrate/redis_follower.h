@@ -34,11 +34,11 @@ class RedisFollower {
   };
   enum class State : uint8_t {
     kDown,       // no connection
-    kHandshake,  // until the answer to PSYNC
-    kWaiting,    // until the dump begins
+    kHandshake,  // waiting for the answer to PSYNC
+    kWaiting,    // waiting for the dump to begin
     kDump,
     kStream,
-    kStopped,  // permanently; see stop_reason()
+    kStopped,  // stopped permanently; see stop_reason()
   };
 
   RedisFollower(Options options, MigrationTarget& target);
@@ -101,7 +101,7 @@ class RedisFollower {
     kPort,
     kAddress,
     kCapabilities,
-    kVersion,  // only Valkey supports it
+    kVersion,  // REPLCONF version, which only Valkey supports
     kPsync,
   };
 
@@ -125,7 +125,7 @@ class RedisFollower {
   int64_t primary_seconds_ = 0;  // seconds in the answer to TIME
   bool asked_partial_ = false;
   std::string id_;      // id of the history that stream_ follows; empty: none
-  std::string new_id_;  // id in the current full sync
+  std::string new_id_;  // the replication id of the running full sync
   uint64_t new_offset_ = 0;
   std::unique_ptr<SyncPayload> payload_;
   CommandStream stream_;

@@ -36,7 +36,8 @@ Result<void> TakeSlotRange(std::string_view field, uint32_t node, std::vector<ui
   return {};
 }
 
-/// Takes "id host:port@link-port[,hostname,...] flags primary ping pong epoch link slot ...".
+/// Parses a line "id host:port@link-port[,hostname,...] flags primary ping pong epoch link slot
+/// ...".
 Result<void> TakeNodeLine(std::string_view line, std::string_view asked_host, RedisNodes& known) {
   const std::vector<std::string_view> fields = SplitAt(line, ' ');
   if (fields.size() < kFirstSlotField)

@@ -15,8 +15,8 @@ struct RedisNodes {
   struct Node {
     std::string id;
     PeerAddress address;
-    std::string hostname;  // empty: it announces none
-    /// Whether it owns slots or may get some. A failed primary without slots does not count.
+    std::string hostname;  // empty if the node announces no hostname
+    /// Whether the node owns slots or may get some. A failed primary without slots does not count.
     bool is_primary = false;
   };
   std::vector<Node> nodes;

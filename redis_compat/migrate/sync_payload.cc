@@ -13,11 +13,11 @@
 namespace cloakroom {
 namespace {
 
-// Small, so that committing a record takes a small part of an iteration.
+// Batches are small, so that committing one does not stall the event loop.
 constexpr size_t kBatchBytes = size_t{64} << 10;
 constexpr std::string_view kMarkPrefix = "EOF:";
 
-/// As in a replica of Redis, expired keys and fields are imported. The primary ends them later.
+/// As on a Redis replica, expired keys and fields are imported, and the primary deletes them later.
 RdbImport::Options ImportOptions(MigrationTarget& target) {
   return {.now = 0,
           .wall_offset_ms = target.wall_offset_ms(),
@@ -65,7 +65,7 @@ bool SyncPayload::HasUnsupported() const {
          reader_.counters().module_data > 0;
 }
 
-/// The error that names everything unsupported, if that is refused.
+/// Fails with a list of the dump's unsupported data, unless such data is to be skipped.
 Result<void> SyncPayload::Judge() const {
   if (!refuse_unsupported_ || !HasUnsupported()) return {};
   const RdbImport::Report& report = import_.report();

@@ -16,7 +16,7 @@ namespace cloakroom {
 /// and after it. A dump in an append-only file has neither.
 struct DumpFrame {
   std::optional<uint64_t> size;
-  std::string mark;  // if there is no size
+  std::string mark;  // the EOF marker, used if the size is unknown
 
   static constexpr size_t kMarkBytes = 40;
 

@@ -22,7 +22,7 @@
 namespace cloakroom {
 namespace {
 
-// As large as the main thread's stack. Only the used part takes memory.
+// The fiber's stack is as large as the main thread's. Only the used part takes memory.
 constexpr size_t kStackBytes = size_t{8} << 20;
 constexpr size_t kGuardBytes = size_t{64} << 10;
 
@@ -53,7 +53,7 @@ Fiber::Fiber() {
   // Scripts read passwords and tokens, which must not get into core dumps.
   static_cast<void>(madvise(mapping_, kGuardBytes + kStackBytes, MADV_DONTDUMP));
 #ifdef CLOAKROOM_ASAN
-  // A fiber that was here before may have ended with functions under way. Their marks are left.
+  // An abandoned fiber at the same address may have left AddressSanitizer's stack poisoning behind.
   __asan_unpoison_memory_region(mapping_ + kGuardBytes, kStackBytes);
 #endif
   inside_ = boost::context::detail::make_fcontext(mapping_ + kGuardBytes + kStackBytes, kStackBytes,

@@ -7,7 +7,7 @@ namespace {
 
 struct Source {
   std::string_view text;
-  bool needs_blank;  // a blank in front keeps Lua from loading it as compiled code
+  bool needs_blank;  // a leading space keeps Lua from loading the text as bytecode
 };
 
 const char* Read(lua_State* /*lua*/, void* data, size_t* bytes) {
@@ -25,8 +25,8 @@ const char* Read(lua_State* /*lua*/, void* data, size_t* bytes) {
 
 }  // namespace
 
-/// The garbage collector is off meanwhile, because Lua's parser holds a string that it does not
-/// see.
+/// The garbage collector is stopped during compilation, because Lua's parser holds an unrooted
+/// string.
 int CompileLua(lua_State* lua, std::string_view source, const char* name) {
   Source from{source, source.starts_with(LUA_SIGNATURE[0])};
   lua_gc(lua, LUA_GCSTOP, 0);

@@ -11,37 +11,38 @@
 #include "redis_compat/script/protected_tables.h"
 #include "redis_compat/script/script_state.h"
 
-// The library has buffers outside of Lua's memory. It ends the process if it cannot get one, and
-// loses it if Lua runs out of memory meanwhile. So it is called only when there is room for both.
+// cjson allocates buffers outside of Lua's memory. It aborts the process if an allocation fails,
+// and leaks the buffer if Lua runs out of memory. It is therefore called only when both have room.
 
 namespace cloakroom {
 namespace {
 
 constexpr uint64_t kNumberBytes = 32;
-constexpr uint64_t kNullBytes = 5;    // "null" and a comma
-constexpr uint64_t kEscapeBytes = 6;  // the library reserves so many for each byte of a string
-// The library's buffer grows by doubling, and its size is an int.
+constexpr uint64_t kNullBytes = 5;    // the length of "null,"
+constexpr uint64_t kEscapeBytes = 6;  // cjson reserves six bytes per byte of a string
+// cjson's buffer grows by doubling, and its size is an int.
 constexpr uint64_t kBufferBytesMax = 500'000'000;
-// A larger buffer is freed after the call. A script can make any number of further instances.
+// cjson buffers above these sizes are freed after each call. Extra instances keep less, because a
+// script can create any number of them.
 constexpr lua_Integer kFirstKeepsBytes = 1 << 20;
 constexpr lua_Integer kOthersKeepBytes = 1 << 10;
 constexpr int kUsualDepthMax = 1000;
-constexpr const char* kNewInstance = "new cjson";  // a function in the registry
+constexpr const char* kNewInstance = "new cjson";  // the registry key of cjson's constructor
 
 /// The upvalues of Encode.
 enum Upvalue : int { kOriginal = 1, kKeepBuffer, kSparseArray, kMaxDepth, kKeepsBytes };
 
-/// Pushes the `count` values of one of the library's settings.
+/// Pushes the `count` values of a cjson setting.
 void PushSetting(lua_State* lua, Upvalue setting, int count) {
   luaL_checkstack(lua, count, "too many nested tables");
   lua_pushvalue(lua, lua_upvalueindex(setting));
   lua_call(lua, 0, count);
 }
 
-/// Finds an upper bound of the length of a value's text.
+/// Computes an upper bound on the length of a value's JSON encoding.
 struct TextSize {
   lua_State* lua;
-  uint64_t most;  // counting stops beyond it
+  uint64_t most;  // counting stops above this size
   uint64_t bytes = 0;
   uint64_t longest_string = 0;
 
@@ -58,7 +59,7 @@ struct TextSize {
     }
   }
 
-  /// Adds the value on top of the stack, which lies in `depth` tables.
+  /// Adds the size of the value on top of the stack, which is nested in `depth` tables.
   void Add(int depth) {
     if (lua_type(lua, -1) == LUA_TSTRING) return AddString(-1);
     if (!lua_istable(lua, -1) || IsTooDeep(depth)) {
@@ -75,7 +76,7 @@ struct TextSize {
       if (lua_type(lua, -2) == LUA_TSTRING) {
         AddString(-2);
       } else {
-        bytes += kNumberBytes;  // also covers a few holes
+        bytes += kNumberBytes;  // the estimate also covers a few holes in an array
         last = std::max(last, lua_tonumber(lua, -2));
         ++items;
       }
@@ -93,7 +94,7 @@ struct TextSize {
     return is_refused;
   }
 
-  /// Whether the library writes a null for each missing index of an array.
+  /// Whether cjson writes a null for each missing index of an array.
   [[nodiscard]] bool FillsHoles(double items, double last) const {
     PushSetting(lua, kSparseArray, 3);
     const double ratio = lua_tonumber(lua, -2);
@@ -109,8 +110,8 @@ void KeepBuffer(lua_State* lua, bool keeps) {
   lua_call(lua, 1, 0);
 }
 
-/// Calls the library's function with the only argument, without a limit for Lua's memory. Leaves
-/// the result or the error, and returns whether it has succeeded.
+/// Calls the original cjson function with its single argument and no Lua memory limit. Leaves the
+/// result or the error on the stack, and returns whether the call succeeded.
 bool CallLibrary(lua_State* lua) {
   ScriptState& state = ScriptState::Of(lua);
   lua_pushvalue(lua, lua_upvalueindex(kOriginal));
@@ -121,7 +122,7 @@ bool CallLibrary(lua_State* lua) {
   return status == 0;
 }
 
-/// Raises the error of CallLibrary with the line, which the library did not know.
+/// Rethrows the error of CallLibrary with the script's line number, which cjson did not know.
 int RaiseAgain(lua_State* lua) {
   luaL_where(lua, 1);
   lua_insert(lua, -2);
@@ -151,7 +152,7 @@ int Encode(lua_State* lua) {
   return has_succeeded ? 1 : RaiseAgain(lua);
 }
 
-/// About the most memory that the values of a text take, with the library's copy of it.
+/// Estimates the peak memory for decoding a JSON text, including cjson's copy of it.
 uint64_t BytesOfValues(std::string_view text) {
   constexpr uint64_t kTableBytes = 96, kItemBytes = 48, kPairBytes = 96, kStringBytes = 40;
   uint64_t bytes = 2 * text.size();
@@ -170,7 +171,7 @@ uint64_t BytesOfValues(std::string_view text) {
 }
 
 int Decode(lua_State* lua) {
-  constexpr uint64_t kGrowthMax = 100;  // of BytesOfValues, for each byte
+  constexpr uint64_t kGrowthMax = 100;  // upper bound of BytesOfValues per input byte
   luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
   size_t size = 0;
   const char* const text = luaL_checklstring(lua, 1, &size);
@@ -191,7 +192,7 @@ int New(lua_State* lua) {
   return 1;
 }
 
-/// Replaces the functions of the instance on top of the stack.
+/// Adds memory checks to the functions of the cjson instance on top of the stack.
 void Limit(lua_State* lua, lua_Integer keeps_bytes) {
   const int instance = lua_gettop(lua);
   for (const char* const name :

@@ -10,7 +10,7 @@
 #include <lua.hpp>
 #include <type_traits>
 
-// A Lua error is a longjmp, which runs no destructor. So all objects on the C stack are trivial.
+// A Lua error is a longjmp, which runs no destructor, so all objects on the C stack are trivial.
 
 namespace cloakroom {
 namespace {
@@ -52,9 +52,8 @@ enum Tag : uint8_t {
   kFixNegative = 0xE0,
 };
 
-/// The bytes that pack has written. They begin in a buffer on the C stack. When they outgrow it,
-/// they move to a userdata at stack index `slot`. So the garbage collector frees them after an
-/// error.
+/// The output of cmsgpack.pack. It starts in a buffer on the C stack, and moves to a userdata at
+/// stack index `slot` when it grows, so that the garbage collector frees it after an error.
 struct Output {
   lua_State* lua;
   int slot;
@@ -112,7 +111,7 @@ void PackInteger(Output& out, int64_t value) {
   PutTagged(out, kInt64, bits, 8);
 }
 
-/// Writes an integer if it has exactly this value. Otherwise writes the shortest exact float.
+/// Writes a number as an integer if that is exact, and otherwise as the shortest exact float.
 void PutNumber(Output& out, lua_Number number) {
   if (number >= -0x1p63 && number < 0x1p63 && std::trunc(number) == number)
     return PackInteger(out, static_cast<int64_t>(number));
@@ -187,7 +186,7 @@ void PutTable(Output& out, int table, int depth) {
   }
 }
 
-/// Writes the value at stack index `index`, which lies in `depth` tables.
+/// Writes the value at stack index `index`, which is nested in `depth` tables.
 void PutValue(Output& out, int index, int depth) {
   switch (lua_type(out.lua, index)) {
     case LUA_TBOOLEAN:
@@ -222,7 +221,7 @@ int MsgpackPack(lua_State* lua) {
   return 1;
 }
 
-/// Takes the next `bytes` bytes.
+/// Consumes the next `bytes` bytes of the input.
 const char* Take(Input& in, size_t bytes) {
   if (bytes > static_cast<size_t>(in.end - in.at)) luaL_error(in.lua, "Missing bytes in input.");
   const char* at = in.at;
@@ -230,7 +229,7 @@ const char* Take(Input& in, size_t bytes) {
   return at;
 }
 
-/// Takes a big-endian integer of `bytes` bytes, 1 to 8.
+/// Consumes a big-endian integer of 1 to 8 bytes.
 uint64_t TakeInteger(Input& in, size_t bytes) {
   const char* at = Take(in, bytes);
   uint64_t value = 0;
@@ -249,7 +248,7 @@ void PushInteger(lua_State* lua, int64_t value) {
 
 void PushValue(Input& in);
 
-// The table is not allocated for `count` elements, because `count` may be forged.
+// The table is not preallocated, because `count` comes from untrusted input.
 void PushArray(Input& in, size_t count) {
   luaL_checkstack(in.lua, 2, "in function mp_decode_to_lua_array");
   lua_newtable(in.lua);
@@ -269,8 +268,8 @@ void PushMap(Input& in, size_t count) {
   }
 }
 
-/// Takes an object and pushes it. Each open table takes one or two slots of Lua's stack. So the
-/// limit of that stack, LUAI_MAXCSTACK, also limits the recursion.
+/// Decodes and pushes one object. Each open table takes one or two slots of Lua's stack, so
+/// LUAI_MAXCSTACK also limits the recursion.
 void PushValue(Input& in) {
   lua_State* lua = in.lua;
   luaL_checkstack(lua, 1,
@@ -295,7 +294,7 @@ void PushValue(Input& in) {
     case kUint16:
     case kUint32:
     case kUint64:
-      // From 2^63 on, an unsigned integer comes out negative, as in Redis.
+      // As in Redis, unsigned integers of 2^63 and above become negative.
       return PushInteger(lua, static_cast<int64_t>(TakeInteger(in, size_t{1} << (tag - kUint8))));
     case kInt8:
       return PushInteger(lua, static_cast<int8_t>(TakeInteger(in, 1)));
@@ -334,7 +333,7 @@ int MsgpackUnpack(lua_State* lua) {
 int UnpackSome(lua_State* lua, lua_Integer limit, lua_Integer offset) {
   size_t length = 0;
   const char* data = luaL_checklstring(lua, 1, &length);
-  // Lua 5.1 formats no integer wider than int. Redis cuts these numbers the same way.
+  // Lua 5.1 cannot format integers wider than int. Redis truncates them in this error too.
   if (limit < 0 || offset < 0)
     return luaL_error(lua, "Invalid request to unpack with offset of %d and limit of %d.",
                       static_cast<int>(offset), static_cast<int>(length));
@@ -357,7 +356,7 @@ int UnpackOne(lua_State* lua) { return UnpackSome(lua, 1, luaL_optinteger(lua, 2
 int UnpackLimit(lua_State* lua) {
   const lua_Integer limit = luaL_checkinteger(lua, 2);
   const lua_Integer offset = luaL_optinteger(lua, 3, 0);
-  // Limit 0 from the start means all, and no offset, as in Redis.
+  // As in Redis, limit 0 at offset 0 returns all values and no next offset.
   return limit == 0 && offset == 0 ? MsgpackUnpack(lua) : UnpackSome(lua, limit, offset);
 }
 

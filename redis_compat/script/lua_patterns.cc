@@ -31,7 +31,7 @@ std::string_view PatternArgument(lua_State* lua) {
   return pattern;
 }
 
-/// Whether `c` matches % followed by `name`.
+/// Whether `c` is in the Lua character class `name`, such as %a or %d.
 bool IsInClass(unsigned char c, unsigned char name) {
   const auto unless_upper = [name](int is) { return (is != 0) != (name < 'a'); };
   switch (name | 0x20) {
@@ -60,7 +60,7 @@ bool IsInClass(unsigned char c, unsigned char name) {
   }
 }
 
-/// `members` is what stands between the brackets.
+/// Whether `c` is in a character set. `members` is the text between the brackets.
 bool IsInSet(unsigned char c, std::string_view members) {
   const bool is_negated = members.starts_with('^');
   const auto at = [members](size_t i) -> unsigned char {
@@ -81,19 +81,20 @@ class PatternMatcher {
   PatternMatcher(lua_State* lua, std::string_view text)
       : lua_(lua), steps_(ScriptState::Of(lua).pattern_steps), text_(text) {}
 
-  /// Whether `pattern` matches from the offset `begin` on.
+  /// Whether `pattern` matches at offset `begin`.
   bool MatchAt(size_t begin, const char* pattern) {
     begin_ = begin;
     count_ = 0;
     return Match(begin, pattern);
   }
-  /// Whether `pattern` matches at `begin`, or unless it `is_anchored`, later.
+  /// Searches for `pattern` from offset `begin`. An anchored pattern must match exactly there.
   bool Search(size_t begin, const char* pattern, bool is_anchored) {
     for (; begin <= text_.size(); ++begin)
       if (const bool matches = MatchAt(begin, pattern); matches || is_anchored) return matches;
     return false;
   }
-  /// Counts work, and lets other clients run after much of it. Raises the error of SCRIPT KILL.
+  /// Counts matching steps, and periodically lets other clients run. Raises an error after SCRIPT
+  /// KILL.
   void Spend(size_t steps) {
     if ((steps_ += steps) < kStepsBetweenHooks) [[likely]]
       return;
@@ -106,7 +107,7 @@ class PatternMatcher {
   [[nodiscard]] size_t end() const { return end_; }
   [[nodiscard]] bool has_captures() const { return count_ > 0; }
   void PushWhole() const { lua_pushlstring(lua_, text_.data() + begin_, end_ - begin_); }
-  /// Without captures, the whole match counts as the first.
+  /// If the pattern has no captures, the whole match is capture 1.
   void PushCapture(size_t index) const {
     if (index == 0 && count_ == 0) return PushWhole();
     if (index >= count_) luaL_error(lua_, "invalid capture index");
@@ -117,7 +118,7 @@ class PatternMatcher {
     else
       lua_pushlstring(lua_, text_.data() + capture.begin, capture.size);
   }
-  /// Returns how many values it has pushed.
+  /// Pushes all captures and returns their number.
   [[nodiscard]] int PushCaptures() const {
     const size_t count = std::max<size_t>(count_, 1);
     luaL_checkstack(lua_, static_cast<int>(count), "too many captures");
@@ -126,7 +127,7 @@ class PatternMatcher {
   }
 
  private:
-  // Special sizes of a capture.
+  // Sentinel values for the size of a capture.
   static constexpr size_t kOpen = SIZE_MAX;
   static constexpr size_t kPosition = SIZE_MAX - 1;
   struct Capture {
@@ -139,7 +140,7 @@ class PatternMatcher {
     if (pattern[0] == '%' && pattern[1] == '\0')
       luaL_error(lua_, "malformed pattern (ends with '%%')");
     if (pattern[0] != '[') return {pattern, pattern[0] == '%' ? size_t{2} : size_t{1}};
-    const size_t first = pattern[1] == '^' ? 2 : 1;  // this member may be a bracket
+    const size_t first = pattern[1] == '^' ? 2 : 1;  // a set's first member may be ']'
     size_t last = first;
     while (last == first || pattern[last] != ']') {
       if (pattern[last] == '\0') luaL_error(lua_, "malformed pattern (missing ']')");
@@ -158,7 +159,7 @@ class PatternMatcher {
     return at < text_.size() && Accepts(item, text_[at]);
   }
 
-  /// Whether all of `pattern` matches from `at` on. If so, sets end_.
+  /// Whether the whole `pattern` matches at offset `at`. Sets end_ on success.
   bool Match(size_t at, const char* pattern) {
     while (*pattern != '\0') {
       Spend(1);
@@ -220,7 +221,7 @@ class PatternMatcher {
     return matches;
   }
 
-  // %b, %f and %1. They advance their arguments past what they have matched.
+  // Matchers for %b, %f and %1. Each advances its arguments past the matched text.
 
   bool TakeBalanced(size_t& at, const char*& pattern) {
     if (pattern[0] == '\0' || pattern[1] == '\0') luaL_error(lua_, "unbalanced pattern");
@@ -337,7 +338,7 @@ void AddExpansion(lua_State* lua, PatternMatcher& matcher, luaL_Buffer& out) {
   matcher.Spend(text.size());
   for (const char* next = text.begin(); next < text.end(); ++next) {
     const bool is_escaped = *next == '%';
-    if (is_escaped) ++next;  // at the end, that is the string's NUL
+    if (is_escaped) ++next;  // a trailing '%' escapes the terminating NUL
     if (!is_escaped || *next < '0' || *next > '9') {
       luaL_addchar(&out, *next);
       continue;

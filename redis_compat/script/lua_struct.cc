@@ -10,7 +10,7 @@
 #include <lua.hpp>
 #include <type_traits>
 
-// A Lua error is a longjmp, which runs no destructor. So all objects on the C stack are trivial.
+// A Lua error is a longjmp, which runs no destructor, so all objects on the C stack are trivial.
 
 namespace cloakroom {
 namespace {
@@ -20,17 +20,17 @@ static_assert(std::numeric_limits<float>::is_iec559 && std::numeric_limits<doubl
 constexpr size_t kIntegerBytesMax = 32;
 constexpr size_t kAlignmentDefault = 8;
 
-/// The rest of a format string, and the settings of the part before it.
+/// The unparsed rest of a format string, and the settings parsed so far.
 struct Format {
   const char* rest;
-  size_t alignment = 1;  // a power of two
+  size_t alignment = 1;  // the alignment is always a power of two
   bool big_endian = std::endian::native == std::endian::big;
 };
 
 struct StructOption {
   char letter;
   size_t size;     // bytes in the data; 0 for `s`, `c0`, marks and unknown letters
-  size_t padding;  // bytes before them
+  size_t padding;  // alignment bytes before the value
 };
 
 static_assert(std::is_trivially_destructible_v<Format> &&
@@ -38,7 +38,7 @@ static_assert(std::is_trivially_destructible_v<Format> &&
 
 bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 
-/// For ASCII only. Does not depend on the locale.
+/// Whether `c` is an ASCII letter or digit, regardless of the locale.
 bool IsLetterOrDigit(char c) {
   return IsDigit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
@@ -91,7 +91,7 @@ StructOption TakeOption(lua_State* lua, Format& format, size_t position) {
   StructOption option{.letter = *format.rest++, .size = 0, .padding = 0};
   option.size = TakeSize(lua, format, option.letter);
   const size_t alignment = std::min(option.size, format.alignment);
-  // If the size is not a power of two, this is not a proper alignment. Redis pads in the same way.
+  // A size that is not a power of two gives no proper alignment, but Redis pads in the same way.
   if (option.letter != 'c' && alignment > 1)
     option.padding = (alignment - (position & (alignment - 1))) & (alignment - 1);
   return option;
@@ -136,7 +136,7 @@ void AddInteger(luaL_Buffer* out, uint64_t value, size_t size, bool big_endian) 
   luaL_addlstring(out, bytes, size);
 }
 
-/// Reads the low eight of `size` bytes.
+/// Reads an integer of `size` bytes, keeping only the low eight bytes.
 uint64_t LoadInteger(const char* bytes, size_t size, bool big_endian) {
   uint64_t value = 0;
   for (size_t i = 0; i < std::min(size, sizeof value); ++i) {
@@ -262,7 +262,7 @@ int StructUnpack(lua_State* lua) {
     const StructOption option = TakeOption(lua, format, position);
     luaL_argcheck(lua, position <= length && option.padding + option.size <= length - position, 2,
                   "data string too short");
-    luaL_checkstack(lua, 2, "too many results");  // for the value, and for the position at the end
+    luaL_checkstack(lua, 2, "too many results");  // room for the value and the final position
     position += option.padding;
     const char* at = data + position;
     switch (option.letter) {
@@ -320,7 +320,7 @@ int Size(lua_State* lua) {
     if (option.letter == 's') luaL_argerror(lua, 1, "option 's' has no fixed size");
     if (option.letter == 'c' && option.size == 0)
       luaL_argerror(lua, 1, "option 'c0' has no fixed size");
-    // As in Redis, unknown letters are no error here.
+    // As in Redis, struct.size ignores unknown letters.
     if (!IsLetterOrDigit(option.letter)) ApplyMark(lua, format, option.letter);
   }
   lua_pushinteger(lua, static_cast<lua_Integer>(position));

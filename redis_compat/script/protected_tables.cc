@@ -14,7 +14,7 @@ constexpr const char* kRefusal = "Attempt to modify a readonly table";
 
 void PushKey(lua_State* lua) { lua_pushlightuserdata(lua, const_cast<char*>(&kReal)); }
 
-/// Pushes the real table if there is a read-only one at `index`. Returns whether there is.
+/// If the value at `index` is a read-only proxy, pushes its real table and returns true.
 bool PushReal(lua_State* lua, int index) {
   if (!lua_istable(lua, index) || lua_getmetatable(lua, index) == 0) return false;
   PushKey(lua);
@@ -34,20 +34,19 @@ void CheckMayChange(lua_State* lua) {
   lua_error(lua);
 }
 
-/// Replaces a function that changes its first argument.
+/// Wraps a Lua function that modifies a table, so that it rejects read-only tables.
 int ChangeTable(lua_State* lua) {
   CheckMayChange(lua);
   return CallOriginal(lua);
 }
 
-/// Replaces a function that reads its first argument.
+/// Wraps a Lua function that reads a table, so that it sees through read-only proxies.
 int ReadTable(lua_State* lua) {
   if (PushReal(lua, 1)) lua_replace(lua, 1);
   return CallOriginal(lua);
 }
 
-/// Replaces a function that changes the elements of its first argument. A read-only table looks
-/// empty to it.
+/// Wraps a Lua function that reorders or removes elements, so that read-only tables look empty.
 int ChangeElements(lua_State* lua) {
   if (PushReal(lua, 1)) {
     lua_pop(lua, 1);
@@ -60,7 +59,7 @@ int ChangeElements(lua_State* lua) {
 int Pairs(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TTABLE);
   lua_settop(lua, 1);
-  lua_pushvalue(lua, lua_upvalueindex(1));  // next
+  lua_pushvalue(lua, lua_upvalueindex(1));  // the upvalue is Lua's `next` function
   lua_insert(lua, 1);
   lua_pushnil(lua);
   return 3;

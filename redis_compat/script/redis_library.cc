@@ -14,8 +14,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kNumberTextMax = 32;                  // length of "%.17g"
-constexpr double kExactIntegerMax = 9007199254740992;  // 2^53
+constexpr size_t kNumberTextMax = 32;  // enough for any number formatted with "%.17g"
+constexpr double kExactIntegerMax = 9007199254740992;  // doubles hold integers exactly up to 2^53
 
 int RaiseError(lua_State* lua, std::string_view text) {
   PushErrorValue(lua, text);
@@ -53,7 +53,8 @@ const char* TakeArgs(lua_State* lua, ScriptState& state) {
 }
 
 int CallCommand(lua_State* lua, bool raises) {
-  // A command counts as one instruction, however long it takes. So the hook also runs before each.
+  // A command counts as one Lua instruction however long it takes, so the hook runs before each
+  // command.
   if (const lua_Hook hook = lua_gethook(lua)) hook(lua, nullptr);
   ScriptState& state = ScriptState::Of(lua);
   ClearBuffer(state.reply, ScriptHost::kKeptBytesMax);
@@ -131,7 +132,7 @@ int WriteLog(lua_State* lua) {
     size_t size = 0;
     const char* const text = lua_tolstring(lua, i, &size);
     if (text == nullptr) continue;
-    // An escape has four bytes, and the log makes a copy.
+    // An escaped byte takes four bytes, and the logger copies the line.
     if (!state.EnsureCapacity(2 * (state.reply.size() + 4 * size)))
       return RaiseError(lua, "the line of redis.log() is larger than script-memory-max");
     if (i > 2) state.reply += ' ';
@@ -150,8 +151,8 @@ int SetProtocol(lua_State* lua) {
   return 0;
 }
 
-/// Accepts the flags that Redis accepts, without effect. The changes of a script are one record,
-/// which always goes to the log and to all replicas.
+/// redis.set_repl accepts Redis's flags but ignores them. A script's changes are one record, which
+/// always goes to the log and to all replicas.
 int SetReplication(lua_State* lua) {
   constexpr double kAllFlags = 3;
   if (lua_gettop(lua) != 1) return RaiseError(lua, "redis.set_repl() requires two arguments.");

@@ -15,8 +15,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kDoubleTextMax = 32;       // length of "%.17g"
-constexpr uint64_t kValuesBetween = 16384;  // values between two checks of limits
+constexpr size_t kDoubleTextMax = 32;       // enough for any number formatted with "%.17g"
+constexpr uint64_t kValuesBetween = 16384;  // limits are checked after this many values
 
 void Need(lua_State* lua, int slots) { luaL_checkstack(lua, slots, "a reply is too deep"); }
 
@@ -57,7 +57,7 @@ void PushKeyed(lua_State* lua, const char* name, int64_t count, std::string_view
 }
 
 void PushVerbatim(lua_State* lua, std::string_view bytes) {
-  constexpr size_t kFormatBytes = 3;  // a colon follows
+  constexpr size_t kFormatBytes = 3;  // a verbatim string begins with its format, as in "txt:"
   Need(lua, 4);
   lua_createtable(lua, 0, 1);
   lua_createtable(lua, 0, 2);
@@ -91,7 +91,7 @@ void AppendBulk(std::string& out, std::string_view bytes) {
 
 void AppendNull(std::string& out, int protocol) { out += protocol == 3 ? "_\r\n" : "$-1\r\n"; }
 
-/// The text on top of the stack. As in Redis, a NUL ends it.
+/// Returns the string on top of the stack. As in Redis, it is cut at the first NUL.
 std::string_view LineAt(lua_State* lua, int index) { return lua_tostring(lua, index); }
 
 void AppendOneLine(std::string& out, std::string_view text) {
@@ -114,7 +114,7 @@ void AppendDouble(std::string& out, int protocol, double value) {
   out += "\r\n";
 }
 
-/// Converts as Redis does on x86: a value that does not fit becomes the smallest integer.
+/// Converts a double to an integer as Redis does on x86: a value out of range becomes INT64_MIN.
 int64_t IntegerOf(double value) {
   constexpr double kEnd = 9223372036854775808.0;
   return value >= -kEnd && value < kEnd ? static_cast<int64_t>(value)
@@ -129,7 +129,7 @@ void RecordCounted(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
-/// Appends replies in one protocol.
+/// Converts Lua values to RESP2 or RESP3 replies.
 class Appender {
  public:
   Appender(lua_State* lua, int protocol, int script_protocol, std::string& out)
@@ -139,8 +139,8 @@ class Appender {
         script_protocol_(script_protocol),
         out_(out) {}
 
-  /// Appends the value on top of the stack, and pops it. A table may contain itself many times. So
-  /// the size is checked, and others may run meanwhile.
+  /// Pops the value on top of the stack and appends it as a reply. A table may contain itself many
+  /// times, so the size is checked and other clients may run meanwhile.
   void Append() {
     if (++count_ % kValuesBetween == 0 && state_.host->LetOthersRun())
       luaL_error(lua_, "Script killed by user with SCRIPT KILL...");
@@ -195,7 +195,7 @@ class Appender {
     }
   }
 
-  /// Pushes the field `name` if it has this type. Returns whether it has.
+  /// Pushes the field `name` and returns true if the field has the given type.
   [[nodiscard]] bool Push(const char* name, int type) {
     lua_pushstring(lua_, name);
     lua_rawget(lua_, -2);
@@ -346,7 +346,7 @@ void PushReplyValue(lua_State* lua, std::string_view& reply) {
   const auto [kind, text, number] = TakeReplyToken(reply);
   switch (kind) {
     case ReplyKind::kError:
-      PushErrorValue(lua, {text.data() - 1, text.size() + 1});  // with the '-' before it
+      PushErrorValue(lua, {text.data() - 1, text.size() + 1});  // include the leading '-'
       lua_pushboolean(lua, 1);
       return lua_setfield(lua, -2, "ignore_error_stats_update");
     case ReplyKind::kStatus:

@@ -21,19 +21,18 @@
 namespace cloakroom {
 namespace {
 
-constexpr int kHookInstructions = 10'000;  // about 100 us
+constexpr int kHookInstructions = 10'000;  // the hook runs about every 100 us
 constexpr size_t kLargeValueBytes = size_t{16} << 10;
-// Most scripts leave little garbage, and a collection costs more than that is worth. So garbage may
-// grow to this size, which fits into the processor's cache. Beyond it, each run pays for a step of
-// the collector.
+// Most scripts leave too little garbage to justify a collection, so garbage may grow to this size,
+// which fits in the CPU cache. Above it, each script run performs one collector step.
 constexpr size_t kGarbageBytes = size_t{512} << 10;
 constexpr int kStepKib = 32;
 constexpr std::string_view kKilled = "ERR Script killed by user with SCRIPT KILL...";
-constexpr int kPausePercent = 200;  // parameters of the collector; these are Lua's defaults
+constexpr int kPausePercent = 200;  // Lua's default garbage collector parameters
 constexpr int kStepPercent = 200;
 
-/// Values at the bottom of Lua's stack. They are ready for each run, which must not allocate before
-/// it is in protected mode.
+/// Values that stay at the bottom of Lua's stack, because a script run must not allocate before it
+/// enters protected mode.
 enum Slot : int { kGlobals = 1, kRun, kLoad, kErrorHandler };
 
 void Release(ScriptState& state, void* block, size_t bytes) {
@@ -73,7 +72,7 @@ void* Allocate(void* data, void* block, size_t old_bytes, size_t new_bytes) {
     lua_sethook(state.lua, lua_gethook(state.lua), LUA_MASKCOUNT, 1);
   if (state.memory_bytes > state.collect_from_bytes) [[unlikely]] {
     state.collect_from_bytes = SIZE_MAX;
-    // Sets when the collector begins, and collects nothing yet.
+    // Re-enables the garbage collector without collecting anything yet.
     lua_gc(state.lua, LUA_GCRESTART, 0);
   }
   return allocated;
@@ -101,7 +100,7 @@ void PushTextOf(lua_State* lua, int index) {
 /// Converts the error that has ended a script into a table, and adds the place where it was raised.
 int HandleError(lua_State* lua) {
   lua_settop(lua, 1);
-  if (IsProtected(lua, 1)) {  // the table gets new fields below
+  if (IsProtected(lua, 1)) {  // fields are added below, so the table must be writable
     lua_newtable(lua);
     lua_replace(lua, 1);
   }
@@ -128,7 +127,8 @@ int HandleError(lua_State* lua) {
 /// Called regularly while Lua code runs. A killed script gets an error on each line from then on,
 /// because pcall may catch the first one.
 void Interrupt(lua_State* lua, lua_Debug* /*place*/) {
-  lua_sethook(lua, Interrupt, LUA_MASKCOUNT, kHookInstructions);  // Allocate may have changed it
+  // Allocate may have shortened the hook's interval.
+  lua_sethook(lua, Interrupt, LUA_MASKCOUNT, kHookInstructions);
   if (!ScriptState::Of(lua).host->LetOthersRun()) return;
   ScriptState::Of(lua).killed = true;
   lua_sethook(lua, Interrupt, LUA_MASKLINE, 0);
@@ -170,8 +170,8 @@ int RunProtected(lua_State* lua) {
   lua_rawgeti(lua, LUA_REGISTRYINDEX, run.script.function);
   const int status = lua_pcall(lua, 0, 1, 3);
   if (status != 0) ScriptState::Of(lua).built_bytes = 0;  // free memory for the error reply
-  // The stack is emptied, because a reply can be as deep as the free stack allows. That is as deep
-  // as in Redis.
+  // Free stack space limits the nesting of a reply. Emptying the stack gives the same limit as in
+  // Redis.
   lua_replace(lua, 2);
   lua_settop(lua, 2);
   if (status == 0 && ScriptState::Of(lua).killed)  // the script has caught the error
@@ -229,7 +229,7 @@ struct ScriptEngine::Impl {
   lua_State* lua = nullptr;
   uint64_t runs = 0;
   size_t text_bytes = 0;
-  // The keys are the texts and hashes of the scripts themselves.
+  // The map keys point into the Script objects.
   absl::flat_hash_map<std::string_view, std::unique_ptr<Script>> by_text;
   absl::flat_hash_map<std::string_view, const Script*> by_sha;
 
@@ -238,8 +238,8 @@ struct ScriptEngine::Impl {
   bool collects = false;
 
   std::string account;
-  bool has_its_json = false;                          // the global `cjson` is that of `account`
-  absl::flat_hash_map<std::string, uint64_t> random;  // ScriptState::random of the other accounts
+  bool has_its_json = false;  // whether the global `cjson` belongs to `account`
+  absl::flat_hash_map<std::string, uint64_t> random;  // the math.random state of inactive accounts
 
   void Open();
   void Collect();
@@ -283,8 +283,8 @@ void ScriptEngine::Impl::Close() {
   lua_close(lua);
 }
 
-/// Collects garbage after a run, if that pays. Lua 5.1 does not collect when an allocation fails,
-/// so the next script must find free memory.
+/// Collects garbage after a script if it is worthwhile. Lua 5.1 does not collect when an allocation
+/// fails, so memory must be free before the next script starts.
 void ScriptEngine::Impl::Collect() {
   const Unlimited unlimited(state);
   state.collect_from_bytes = SIZE_MAX;
@@ -300,7 +300,7 @@ void ScriptEngine::Impl::Collect() {
   living_bytes = std::min(state.memory_bytes, most);
 }
 
-/// Forgets the least recently used script that was not loaded with `keep`.
+/// Evicts the least recently used script that was not loaded with `keep`.
 void ScriptEngine::Impl::ForgetOne() {
   auto oldest = by_text.end();
   for (auto at = by_text.begin(); at != by_text.end(); ++at)
@@ -342,7 +342,7 @@ Result<const Script*> ScriptEngine::Load(std::string_view text, bool keep) {
   lua_State* const lua = impl.lua;
   std::string why;
   int status = 0;
-  // The first try may fail for garbage, which Collect frees.
+  // The first attempt may run out of memory because of garbage, which Collect then frees.
   for (int tries = 0; tries < 2; ++tries) {
     lua_pushvalue(lua, kLoad);
     lua_pushlightuserdata(lua, &loading);
@@ -389,7 +389,7 @@ void ScriptEngine::Run(const Script& script, std::span<const std::string_view> k
   };
   lua_sethook(lua, Interrupt, LUA_MASKCOUNT, kHookInstructions);
   impl.state.killed = impl.state.error_was_counted = false;
-  // The last script may have changed these parameters.
+  // The previous script may have changed the garbage collector's parameters.
   lua_gc(lua, LUA_GCSETPAUSE, kPausePercent);
   lua_gc(lua, LUA_GCSETSTEPMUL, kStepPercent);
   lua_gc(lua, LUA_GCSTOP, 0);

@@ -38,7 +38,7 @@ class ScriptEngine {
   static constexpr size_t kUnkeptMax = 500;
 
   struct Options {
-    std::string_view redis_version;  // reported to scripts; must have static lifetime
+    std::string_view redis_version;  // the version for scripts; must have static lifetime
     size_t memory_bytes_max = 0;     // Lua's memory limit; scripts that exceed it fail
   };
   ScriptEngine(ScriptHost& host, const Options& options);

@@ -18,7 +18,8 @@
 #include "redis_compat/script/script_state.h"
 
 extern "C" {
-// Only Debian installs headers for these two libraries.
+// Only Debian installs headers for lua-bitop and lua-cjson, so their entry points are declared
+// here.
 int luaopen_bit(lua_State* lua);
 int luaopen_cjson(lua_State* lua);
 }
@@ -26,7 +27,7 @@ int luaopen_cjson(lua_State* lua);
 namespace cloakroom {
 namespace {
 
-/// Counts with 64 bits, because Lua's own function overflows.
+/// Replaces Lua's unpack, whose 32-bit element count can overflow.
 int Unpack(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TTABLE);
   const int first = luaL_optint(lua, 2, 1);
@@ -53,8 +54,8 @@ int LoadString(lua_State* lua) {
   return Compile(lua, {text, size}, luaL_optstring(lua, 2, text));
 }
 
-/// Collects the whole text before it compiles. The reader function runs Lua code, which must not
-/// happen while the parser runs.
+/// Replaces Lua's load, and reads the whole source before compiling. The reader function runs Lua
+/// code, which must not happen while the parser runs.
 int Load(lua_State* lua) {
   const char* const name = luaL_optstring(lua, 2, "=(load)");
   luaL_checktype(lua, 1, LUA_TFUNCTION);
@@ -91,7 +92,7 @@ int Load(lua_State* lua) {
   return Compile(lua, {text, size}, name);
 }
 
-/// As in Redis, returns only the text of an error that is a table.
+/// Replaces Lua's pcall. As in Redis, an error table is reduced to its message.
 int ProtectedCall(lua_State* lua) {
   luaL_checkany(lua, 1);
   const int status = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0);
@@ -129,8 +130,7 @@ int ProtectedCallWithHandler(lua_State* lua) {
   return lua_gettop(lua);
 }
 
-/// Limits the number of digits, because Lua's own function overflows its buffer for the smallest
-/// integer.
+/// Limits the digits of bit.tohex, which overflows its buffer for the smallest integer.
 int ToHex(lua_State* lua) {
   constexpr int kDigitsMax = 8;
   if (lua_gettop(lua) > 1 && !lua_isnil(lua, 2)) {
@@ -233,7 +233,7 @@ void OpenScriptLibraries(lua_State* lua) {
     lua_setfield(lua, 1, name);
   }
   lua_getfield(lua, 1, "redis");
-  lua_setfield(lua, 1, "server");  // Valkey's name
+  lua_setfield(lua, 1, "server");  // Valkey calls the `redis` library `server`
   // Scripts get read-only globals. Reading an unknown one is an error.
   lua_createtable(lua, 0, 1);
   lua_pushcfunction(lua, RefuseGlobal);

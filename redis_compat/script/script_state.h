@@ -18,9 +18,9 @@ namespace cloakroom {
 /// that their functions allocate, because a Lua error is a longjmp, which runs no destructor.
 struct ScriptState {
   ScriptHost* host = nullptr;
-  std::string_view redis_version;   // reported to scripts
-  int protocol = 2;                 // for replies to the running script, which may change it
-  size_t out_bytes_max = SIZE_MAX;  // see ScriptEngine::Run
+  std::string_view redis_version;   // the version that scripts see
+  int protocol = 2;                 // the RESP version of replies to the script
+  size_t out_bytes_max = SIZE_MAX;  // the reply is cut off at this output size
 
   // Buffers for the command that the script is calling.
   std::vector<std::string_view> args;

@@ -1,5 +1,4 @@
-// The SHA1 function is deprecated, but not wrong. With EVP, a hash of one block takes half as much
-// time again.
+// OpenSSL's SHA1 functions are deprecated, but the EVP interface takes 50 % longer for one block.
 #define OPENSSL_SUPPRESS_DEPRECATED
 
 #include "redis_compat/script/sha1_text.h"

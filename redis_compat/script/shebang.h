@@ -17,7 +17,7 @@ struct Shebang {
     kNotInCluster = 1 << 3,
     kAllowCrossSlotKeys = 1 << 4,
   };
-  bool given = false;  // without the line, only the script's commands are checked
+  bool given = false;  // without a shebang, only the script's commands are checked
   uint8_t flags = 0;
   size_t bytes = 0;  // the line's length, excluding the newline
 

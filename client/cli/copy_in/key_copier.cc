@@ -13,12 +13,14 @@ constexpr size_t kBatchBytes = size_t{8} << 20;
 constexpr size_t kQueuedBytesMax = size_t{256} << 10;
 constexpr int64_t kAbsent = -2;
 constexpr int64_t kLasting = -1;
-// A key that is gone from the source and has less time left in the target has expired.
+// A key that is gone from the source counts as expired if its TTL in the target is below this
+// limit.
 constexpr int64_t kExpiringMs = 1000;
 
 }  // namespace
 
-/// Lists the keys that the target does not have. Then `listed` is false only for others' keys.
+/// Adds the keys that the target lacks to the ledger. Afterwards, `listed` is false only for keys
+/// that another client has written.
 Result<std::vector<KeyCopier::Holding>> KeyCopier::Claim(uint32_t db,
                                                          std::span<const std::string> keys) {
   Peer& peer = target_.peer();
@@ -95,7 +97,7 @@ Result<bool> KeyCopier::Copy(uint32_t db, std::span<const std::string> keys) {
   return Copy(db, taken);
 }
 
-/// Lists keys of the source that the target has from elsewhere, if they may be replaced.
+/// Adds conflicting keys to the ledger so that they are overwritten, or fails without --replace.
 Result<void> KeyCopier::TakeOver(uint32_t db, const std::vector<std::string>& keys) {
   if (!replace_)
     return Fail(Code::kInvalid,

@@ -40,7 +40,7 @@ class KeyCopier {
   /// The state of a key in the target.
   struct Holding {
     bool listed = false;
-    int64_t left_ms = 0;  // as returned by PTTL
+    int64_t left_ms = 0;  // the remaining TTL, as returned by PTTL
   };
 
   [[nodiscard]] Result<std::vector<Holding>> Claim(uint32_t db, std::span<const std::string> keys);
@@ -57,7 +57,7 @@ class KeyCopier {
   const bool replace_;
   size_t batch_keys_ = 8;
   size_t largest_bytes_ = 0;
-  std::vector<std::pair<uint32_t, std::string>> unsettled_;  // database and key
+  std::vector<std::pair<uint32_t, std::string>> unsettled_;  // pairs of database and key
 };
 
 }  // namespace cloakroom::copy_in

@@ -10,9 +10,9 @@ namespace cloakroom::copy_in {
 namespace {
 
 constexpr std::string_view kIndexKey = "cloakroom:copy-in";
-// Applications rarely use it, so KEYS and DBSIZE show them only their own keys.
+// Applications rarely use database 15, so the ledger stays out of their KEYS and DBSIZE.
 constexpr uint32_t kLedgerDb = 15;
-constexpr size_t kScannedAtOnce = 64;  // sets
+constexpr size_t kScannedAtOnce = 64;  // ledger sets per scan step
 constexpr std::string_view kSeal = "end";
 
 }  // namespace

@@ -51,7 +51,7 @@ class Ledger {
   Peer& target_;
   uint32_t db_ = 0;  // the database that holds the ledger
   std::string name_;
-  std::vector<std::string> sets_;  // by slot
+  std::vector<std::string> sets_;  // the ledger's set names, indexed by slot
 };
 
 }  // namespace cloakroom::copy_in

@@ -17,16 +17,16 @@
 namespace cloakroom::copy_in {
 namespace {
 
-constexpr TimeMs kRoundMs = 10;      // between two rounds that copy changes
-constexpr TimeMs kScanMs = 250;      // between two looks at the source's nodes and offsets
-constexpr TimeMs kSliceMs = 250;     // of scanning, before changes are copied again
-constexpr TimeMs kRetryMs = 250;     // after an error
-constexpr TimeMs kStillMs = 1000;    // without a write, before the copy is finished
+constexpr TimeMs kRoundMs = 10;      // pause between two rounds of copying changes
+constexpr TimeMs kScanMs = 250;      // interval for polling the source's nodes and offsets
+constexpr TimeMs kSliceMs = 250;     // how long to scan before copying changes again
+constexpr TimeMs kRetryMs = 250;     // delay before a retry after an error
+constexpr TimeMs kStillMs = 1000;    // the copy finishes after this long without a write
 constexpr TimeMs kLingerMs = 5500;   // a node holds the requests of a lost connection for 5 s
-constexpr TimeMs kRestMsMax = 5000;  // after a round with a large value
+constexpr TimeMs kRestMsMax = 5000;  // longest pause after copying a large value
 constexpr size_t kRestBytesPerMs = 10'000;
 
-/// The order of the work: see README.md.
+/// The main loop of copy-in. README.md describes its stages.
 class LiveCopy {
  public:
   explicit LiveCopy(const Options& options)
@@ -151,7 +151,8 @@ class LiveCopy {
     }
   }
 
-  /// Copies the keys that the streams have named, and plans scans for what they have not.
+  /// Copies the keys that replication reported as changed, and schedules scans for unreported
+  /// changes.
   [[nodiscard]] Result<void> CopyChanges() {
     WalkAgain(streams_.TakeBegun());
     ChangedKeys::Changes changes = changes_.Take();
@@ -169,7 +170,7 @@ class LiveCopy {
     return {};
   }
 
-  /// Copies `keys` and removes them. After an error, the rest is left.
+  /// Copies `keys` in batches. After an error, `keys` holds only the keys that are not copied yet.
   [[nodiscard]] Result<bool> CopyAll(uint32_t db, std::vector<std::string>& keys) {
     bool any_written = false;
     while (!keys.empty()) {
@@ -197,7 +198,7 @@ class LiveCopy {
     return {};
   }
 
-  /// Deletes some of the copied keys that the source has no longer.
+  /// Deletes a batch of copied keys that no longer exist in the source.
   [[nodiscard]] Result<void> StepOfSweep(Ledger::Cursor& cursor) {
     Ledger::KeysByDb listed;
     TRY(Ledger::Cursor next, ledger_.Scan(cursor, listed));
@@ -218,12 +219,12 @@ class LiveCopy {
     return {};
   }
 
-  /// Called when all that the source had at `then_ms` has arrived.
+  /// Called when the target has all data that the source had at `then_ms`.
   [[nodiscard]] Result<void> InSync(TimeMs then_ms) {
     arrived_ms_ = then_ms;
     if (std::exchange(stage_, Stage::kInSync) != Stage::kInSync) {
-      written_ms_ = Now();  // a scan does not tell writes from old keys
-      // Scripts wait for the line that a pipe gets.
+      written_ms_ = Now();  // a scan cannot distinguish new writes from old keys
+      // Piped output keeps the wording "In step", because users' scripts wait for it.
       options_.display.print(
           fmt::format("In {} with {}.", isatty(STDOUT_FILENO) != 0 ? "sync" : "step", Shards()));
       if (!finishing_)
@@ -275,7 +276,7 @@ class LiveCopy {
     return {};
   }
 
-  /// Reads the streams, and attends to the user.
+  /// Reads the replication streams, checks for user input, and updates the progress display.
   [[nodiscard]] Result<void> Breathe() {
     streams_.Read();
     if (interrupted_ && stage_ != Stage::kSealed) return Fail(Code::kBusy, "interrupted");
@@ -321,21 +322,21 @@ class LiveCopy {
   bool finishing_ = options_.only_scans;
   bool told_of_writes_ = false;
   bool interrupted_ = false;
-  std::vector<std::string> opened_ids_;  // the ids of the source that the ledger knows
+  std::vector<std::string> opened_ids_;  // the source ids under which the ledger is registered
   std::vector<PeerAddress>
-      known_primaries_;  // with --scan, a change of primaries restarts the copy
+      known_primaries_;  // With --scan, a change of the source's primaries restarts the copy.
   uint64_t final_keys_ = 0;
 
-  // What is left to do.
-  Ledger::KeysByDb changed_;  // of the current round
+  // The remaining work.
+  Ledger::KeysByDb changed_;  // the changed keys of the current round
   std::optional<Ledger::Cursor> sweep_;
-  std::vector<PeerAddress> unwalked_;  // primaries whose walks are not planned yet
+  std::vector<PeerAddress> unwalked_;  // primaries whose scans are not scheduled yet
   std::deque<Walk> walks_;
   uint64_t walked_keys_ = 0;
   uint64_t keys_to_walk_ = 0;
 
   bool failed_ = false;  // the connections were dropped after an error
-  std::string trouble_;  // the last error; empty: a round has succeeded since
+  std::string trouble_;  // the last error, cleared when a round succeeds
   TimeMs trouble_since_ms_ = 0;
   TimeMs scanned_ms_ = 0;
   TimeMs arrived_ms_ = 0;  // all writes before this time have arrived

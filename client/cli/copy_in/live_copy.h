@@ -19,7 +19,7 @@ struct Options {
   bool refuse_unsupported = true;  // false: skip keys of unsupported types
   TimeMs patience_ms = 60'000;     // how long to keep retrying a failing server
   tables::Display display;
-  /// Polled frequently. Returning true has the same effect as SIGUSR1.
+  /// A callback that is polled frequently. Returning true has the same effect as SIGUSR1.
   std::function<bool()> asks_to_finish;
 };
 

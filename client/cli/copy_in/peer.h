@@ -64,7 +64,7 @@ class Peer {
   Endpoint endpoint_;
   std::optional<Link> link_;
   std::string queued_;
-  std::deque<bool> owed_;  // per unanswered command: whether it came from AddQuiet
+  std::deque<bool> owed_;  // per pending reply: whether AddQuiet sent the command
   size_t unsent_ = 0;      // how many unanswered commands are still in `queued_`
   uint32_t db_ = 0;
   bool failed_ = false;

@@ -13,7 +13,7 @@
 namespace cloakroom::copy_in {
 namespace {
 
-// Clocks that differ by less count as equal. The difference may only be the delay of an answer.
+// Clocks within this tolerance count as equal, because network latency can explain the difference.
 constexpr TimeMs kSameClockMs = 500;
 constexpr int kRedirectsMax = 5;
 
@@ -38,7 +38,7 @@ Result<void> Source::Greet(TimeMs target_ms) {
                 node.name());
   is_cluster_ = InfoField(info, "cluster_enabled") == "1";
   const bool same_clock = std::abs(source_ms - target_ms) <= kSameClockMs;
-  absolute_ = same_clock && InfoNumber(info, "redis_version") >= 7;  // it has PEXPIRETIME
+  absolute_ = same_clock && InfoNumber(info, "redis_version") >= 7;  // Redis 7 added PEXPIRETIME
   if (!same_clock)
     Log(LogLevel::kWarning,
         "The clock of the source is {} ms ahead of the target's. Keys keep their TTL, but expiry "
@@ -67,7 +67,7 @@ Result<void> Source::DiscoverAt(const PeerAddress& address) {
   TRY(const std::string text, asked.Text({"CLUSTER", "NODES"}));
   Result<RedisNodes> view = ParseRedisNodes(text, address.host);
   if (!view) return Fail(view.error().code, "{}: {}", asked.name(), view.error().message);
-  // Another cluster at an address of the source would have all copied keys deleted.
+  // If another cluster took over a source address, following it would delete all copied keys.
   const auto is_known = [this](const RedisNodes::Node& node) {
     return std::ranges::count(ids_, node.id) > 0;
   };
@@ -78,7 +78,7 @@ Result<void> Source::DiscoverAt(const PeerAddress& address) {
   ids_.clear();
   std::vector<Peer*> peers;
   for (RedisNodes::Node& node : view->nodes) {
-    // Certificates name hosts.
+    // With TLS, connect by hostname so that the certificate matches.
     if (endpoint_.tls && !node.hostname.empty()) node.address.host = node.hostname;
     if (node.address != address) known_.push_back(node.address);
     if (node.is_primary) primaries_.push_back(node.address);
@@ -91,7 +91,8 @@ Result<void> Source::DiscoverAt(const PeerAddress& address) {
   return {};
 }
 
-// The node that was asked may be the one that is behind, so another one is asked next.
+// The last queried node may have an outdated view of the cluster, so the next query goes to
+// another.
 void Source::Close() {
   for (auto& [address, peer] : peers_) peer.Close();
   std::rotate(known_.begin(), known_.begin() + 1, known_.end());
@@ -163,7 +164,8 @@ Result<void> Source::Fetch(uint32_t db, std::span<const std::string> keys, bool 
   return {};
 }
 
-// If the key changes between the two replies, its stream names it, and it is fetched again.
+// If a key changes between the TTL and DUMP replies, replication reports it, and it is fetched
+// again.
 Result<void> Source::TakeAnswer(const Question& question, bool with_payload, Visit visit,
                                 std::vector<Question>& again) {
   Peer& node = *question.node;

@@ -75,7 +75,7 @@ class Source {
   std::vector<PeerAddress> known_;  // all nodes, in the order they are tried
   std::vector<PeerAddress> primaries_;
   std::vector<std::string> ids_;
-  std::vector<Peer*> owners_;  // indexed by slot
+  std::vector<Peer*> owners_;  // each slot's primary
 };
 
 }  // namespace cloakroom::copy_in

@@ -63,7 +63,7 @@ bool Streams::Follow(std::span<const PeerAddress> primaries) {
   for (const PeerAddress& primary : primaries) {
     const auto is_it = [&](const Followed& each) { return each.link->primary() == primary; };
     if (std::ranges::any_of(followed_, is_it)) continue;
-    // Check reports link failures, so the log need not repeat them.
+    // Streams::Check reports link failures, so the log need not repeat them.
     const FollowerLink::Options options{primary, options_, LogLevel::kVerbose};
     followed_.push_back({std::make_unique<FollowerLink>(clock_, loop_, network_, changes_, options,
                                                         FollowerLink::Events())});
@@ -88,12 +88,12 @@ void Streams::Read() {
 }
 
 void Streams::Wait(TimeMs span_ms) {
-  loop_.RunOnce();  // the loop's time has stood still meanwhile
+  loop_.RunOnce();  // refresh the loop's cached time before starting the timer
   timer_->Start(span_ms);
   loop_.Run();
 }
 
-// A stream that continues under another id is that of a new primary, which may lack writes.
+// A changed replication id means that a new primary has taken over, which may lack some writes.
 std::vector<PeerAddress> Streams::TakeBegun() {
   std::vector<PeerAddress> begun;
   for (Followed& each : followed_) {

@@ -50,7 +50,7 @@ class Streams {
  private:
   struct Followed {
     std::unique_ptr<FollowerLink> link;
-    std::string history{};  // as of the last TakeBegun
+    std::string history{};  // the replication id at the last TakeBegun
     uint64_t full_syncs = 0;
   };
 
@@ -64,7 +64,7 @@ class Streams {
   TlsLayer tls_layer_;
   std::optional<TlsContext> tls_;
   TlsNetwork network_;
-  std::unique_ptr<Timer> timer_;  // ends Wait
+  std::unique_ptr<Timer> timer_;  // the timer that ends Wait
   std::list<Followed> followed_;
 };
 

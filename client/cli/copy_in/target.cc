@@ -60,7 +60,8 @@ Result<void> Target::Reconnect() {
     endpoint.port = port;
   }
   endpoints.push_back(first_);
-  // The last node may answer, and yet be cut off from the others. So it comes last.
+  // Try the previous node last, because it may respond even though it is partitioned from the
+  // cluster.
   const auto last = std::ranges::find_if(endpoints, [this](const Endpoint& each) {
     return each.host == peer_.endpoint().host && each.port == peer_.endpoint().port;
   });
@@ -77,7 +78,7 @@ Result<void> Target::Reconnect() {
 bool Target::Close() {
   peer_.Close();
   const bool broken = peer_.TakeBroken();
-  lost_ |= broken && !view_;  // a single server may have started again
+  lost_ |= broken && !view_;  // a standalone server may have restarted and lost writes
   return broken;
 }
 
@@ -89,7 +90,7 @@ Result<void> Target::Verify() {
   return Fail(Code::kUnavailable, "a shard of the target has failed over, and may have lost keys");
 }
 
-// WAIT answers the least of all shards, so it tells nothing if one of them has no replica.
+// WAIT returns the minimum over all shards, so it proves nothing if any shard has no replica.
 Result<void> Target::AwaitReplicas() {
   TRY_VOID(DiscoverNodes());
   if (!view_) return {};

@@ -19,7 +19,7 @@ namespace cloakroom {
 namespace {
 
 constexpr std::array<std::string_view, 4> kAccessColumns = {"kind", "account", "address", "detail"};
-/// Counts equal entries.
+/// Maps each distinct entry to the number of its occurrences.
 using AccessEntries = std::map<std::array<std::string, kAccessColumns.size()>, int64_t>;
 
 void AddAccountEntries(ServerControl& server, AccessEntries& entries) {
@@ -93,7 +93,7 @@ Result<void> AccessList(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return {};
 }
 
-/// ACCESS.RESET -> how many connections it has closed. Backups end with their connections.
+/// ACCESS.RESET -> the number of closed connections. Backups on those connections are aborted.
 Result<void> AccessReset(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ServerControl& server = ctx.server;
   size_t closed = 0;

@@ -1,4 +1,4 @@
-// ACL: the commands about users and their rights.
+// The ACL command, which manages accounts and their permissions.
 
 #include <fmt/format.h>
 
@@ -22,8 +22,8 @@
 namespace cloakroom {
 namespace {
 
-/// Changes the users as `plan` says. In a cluster the client waits until that is agreed on.
-///   plan  returns the changes. It is called again if another node was faster
+/// Applies changes to accounts. In a cluster, the client waits until the nodes have agreed on them.
+///   plan  returns the changes, and is called again after a concurrent change by another node
 template <typename Plan>
 Result<void> ChangeUsers(CommandContext& ctx, Plan plan) {
   const auto begin = [&]() -> Result<JobId> {
@@ -47,7 +47,7 @@ void ShowRulesInAudit(const CommandContext& ctx, Args args) {
   ctx.executor.audit().ShowArguments(ctx.client, Args(views));
 }
 
-/// ACL SETUSER name [rule ...] -> OK. A wrong rule changes nothing.
+/// ACL SETUSER name [rule ...] -> OK. If any rule is invalid, nothing changes.
 Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
   const auto plan = [&]() -> Result<AclUsers> {
     TRY_VOID(CheckUserName(args[2]));
@@ -70,7 +70,7 @@ Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// ACL DELUSER name [name ...] -> how many were removed.
+/// ACL DELUSER name [name ...] -> the number of removed accounts.
 Result<void> AclDelUser(CommandContext& ctx, Args args, Reply& reply) {
   const auto plan = [&]() -> Result<AclUsers> {
     AclUsers changes;
@@ -85,8 +85,8 @@ Result<void> AclDelUser(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(ctx.client.wait.Progress<Wait::Job>().count);
 }
 
-/// ACL LOAD -> OK. A wrong line changes nothing. As in Redis 7, the clients of all users but the
-/// default one must log in again.
+/// ACL LOAD -> OK. If any line is invalid, nothing changes. As in Redis 7.0, the clients of all
+/// accounts except `default` must log in again.
 Result<void> AclLoad(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const auto plan = [&ctx] {
     Result<AclUsers> changes = ctx.server.users.ReadFile();
@@ -112,8 +112,8 @@ Result<void> AclSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Ok();
 }
 
-/// How many pairs WriteSelector writes. Redis has no namespaces, so they are told only if a rule
-/// names them.
+/// The number of pairs that WriteSelector writes. Redis has no namespaces, so they are listed only
+/// if a rule names them.
 size_t PairsOfSelector(const Selector& selector) {
   return selector.NamespaceRules().empty() ? 3 : 4;
 }
@@ -126,8 +126,7 @@ void WriteSelector(const Selector& selector, Reply& reply) {
     reply.Pair("namespaces", rules);
 }
 
-/// ACL GETUSER name -> flags, passwords, the rights and the selectors; nil if there is no such
-/// user.
+/// ACL GETUSER name -> flags, passwords, permissions and selectors, or nil for an unknown account.
 Result<void> AclGetUser(CommandContext& ctx, Args args, Reply& reply) {
   const AclUser* const user = ctx.server.users.accounts().Find(args[2]);
   if (user == nullptr) return reply.Null();
@@ -157,7 +156,7 @@ Result<void> AclList(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return {};
 }
 
-/// ACL USERS -> their names.
+/// ACL USERS -> the names of all accounts.
 Result<void> AclUserNames(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const AclUsers& users = ctx.server.users.accounts().users();
   reply.Array(users.size());
@@ -208,7 +207,7 @@ Result<void> AclGenPass(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Bulk(password);
 }
 
-/// ACL LOG [count | RESET] -> the latest refusals.
+/// ACL LOG [count | RESET] -> the most recent denials.
 Result<void> AclLog(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return SubcommandSyntaxError("ACL", args[1]);
   DenialLog& log = ctx.server.users.accounts().log();

@@ -1,4 +1,4 @@
-// CLIENT and its subcommands. client_kill.cc has KILL, client_line.cc the lines of LIST.
+// CLIENT and its subcommands. KILL is in client_kill.cc, and the format of LIST in client_line.cc.
 
 #include "redis_compat/modules/server/client.h"
 
@@ -16,7 +16,7 @@ namespace {
 
 Result<void> SyntaxError() { return Fail(Code::kInvalid, "syntax error"); }
 
-/// CLIENT ID -> the connection's number.
+/// CLIENT ID -> the connection's id.
 Result<void> ClientId(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(ctx.client.id));
 }
@@ -48,7 +48,7 @@ Result<void> ClientSetInfo(CommandContext& ctx, Args args, Reply& reply) {
 
 /// CLIENT INFO -> this connection's line of CLIENT LIST.
 Result<void> ClientInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  // ForEach updates the sizes of the buffers.
+  // Go through ForEach, because it refreshes each client's buffer statistics.
   std::string line;
   const TimeMs steady = ctx.shard.steady();
   ctx.server.clients.ForEach([&](ClientState& client) {
@@ -80,8 +80,9 @@ Result<void> ClientList(CommandContext& ctx, Args args, Reply& reply) {
     if (!fits) return;
     const std::string line =
         ClientLineFor(ctx.server.options.RedisVersion(), ClientLine(client, steady));
+    // The buffer doubles, and the reply copies it.
     if (const size_t size = lines.size() + line.size(); size > lines.capacity())
-      fits = ctx.executor.buffers().TakeScratch(5 * size);  // it doubles, and the reply copies it
+      fits = ctx.executor.buffers().TakeScratch(5 * size);
     if (fits) lines += line;
   };
   if (ids.empty()) {
@@ -125,7 +126,7 @@ Result<void> ClientUnpause(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Ok();
 }
 
-/// CLIENT REPLY ON | OFF | SKIP -> OK for ON. The others have no reply.
+/// CLIENT REPLY ON | OFF | SKIP -> OK for ON, and no reply for OFF or SKIP.
 Result<void> ClientReply(CommandContext& ctx, Args args, Reply& reply) {
   ReplyMode& mode = ctx.client.options.reply_mode;
   if (args.Is(2, "ON")) {
@@ -162,8 +163,8 @@ Result<void> ClientNoTouch(CommandContext& ctx, Args args, Reply& reply) {
   return Switch(args, ctx.client.options.no_touch, reply);
 }
 
-/// CLIENT MAX-LAG ms | SERVER -> OK. This replica refuses reads of the connection while it is
-/// further behind. 0 sets no limit, and SERVER that of replica-max-lag.
+/// CLIENT MAX-LAG ms | SERVER -> OK. A replica rejects the connection's reads while it lags by more
+/// than `ms`. 0 means no limit, and SERVER uses replica-max-lag.
 Result<void> ClientMaxLag(CommandContext& ctx, Args args, Reply& reply) {
   if (args.Is(2, "SERVER")) {
     ctx.client.options.lag_max_ms.reset();

@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-/// Parses a pair `NAME value` of the new form, at arguments i and i + 1.
+/// Parses a `NAME value` filter of CLIENT KILL at arguments i and i + 1.
 Result<void> ReadFilter(const CommandContext& ctx, Args args, size_t i, ClientFilter& filter) {
   const std::string_view value = args[i + 1];
   if (args.Is(i, "ID")) {
@@ -46,7 +46,7 @@ Result<void> ReadFilter(const CommandContext& ctx, Args args, size_t i, ClientFi
 /// [SKIPME yes|no] -> how many were closed.
 Result<void> ClientKill(CommandContext& ctx, Args args, Reply& reply) {
   ClientFilter filter;
-  if (args.size() == 3) {  // the old form, which may close the own connection
+  if (args.size() == 3) {  // the old syntax, which may close the caller's own connection
     filter.address = args[2];
     if (ctx.server.clients.Kill(filter, ctx.client) == 0)
       return Fail(Code::kInvalid, "No such client");

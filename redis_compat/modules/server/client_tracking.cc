@@ -16,8 +16,8 @@ namespace cloakroom {
 namespace {
 
 struct TrackingRequest {
-  TrackingMode mode;                       // without prefixes
-  std::vector<std::string_view> prefixes;  // in the order of the arguments
+  TrackingMode mode;                       // the requested mode, without its prefixes
+  std::vector<std::string_view> prefixes;  // the PREFIX arguments, in order
 };
 
 Result<TrackingRequest> ParseTracking(CommandContext& ctx, Args args) {
@@ -50,7 +50,7 @@ Result<TrackingRequest> ParseTracking(CommandContext& ctx, Args args) {
   return request;
 }
 
-/// A member of `prefixes` that begins with `prefix`, or with which that begins. nullptr: none.
+/// Returns a member of `prefixes` that overlaps with `prefix`, or nullptr if there is none.
 const std::string* OverlapOf(const TrackingMode::Prefixes& prefixes, std::string_view prefix) {
   const auto next = prefixes.lower_bound(prefix);
   if (next != prefixes.begin() && prefix.starts_with(*std::prev(next))) return &*std::prev(next);
@@ -83,7 +83,7 @@ Result<TrackingMode> NextTrackingMode(const TrackingMode* old, TrackingRequest r
     mode.prefixes.emplace(prefix);
   }
   if (mode.bcast && mode.prefixes.empty())
-    mode.prefixes.emplace();  // it covers all earlier ones
+    mode.prefixes.emplace();  // the empty prefix covers all earlier prefixes
   else if (old != nullptr)
     mode.prefixes.insert(old->prefixes.begin(), old->prefixes.end());
   mode.caching = old != nullptr && old->caching;
@@ -109,7 +109,7 @@ Result<void> SwitchTracking(CommandContext& ctx, Args args) {
 
 }  // namespace
 
-// BCAST waits for the primaries of all shards. One that confirms later has the cache dropped.
+// BCAST waits for the primaries of all shards. A late confirmation invalidates the client's cache.
 Result<void> ClientTracking(CommandContext& ctx, Args args, Reply& reply) {
   constexpr TimeMs kConfirmMs = 1000;
   ClientState& client = ctx.client;
@@ -136,7 +136,7 @@ Result<void> ClientCaching(CommandContext& ctx, Args args, Reply& reply) {
                 yes ? "YES" : "NO", yes ? "OPTIN" : "OPTOUT");
   mode->caching = true;
   if (ctx.client.origin.is_forwarded)
-    return {};  // its node sends this as a part of the next request
+    return {};  // the forwarding node sends CACHING with the next request, and expects no reply
   return reply.Ok();
 }
 

@@ -1,4 +1,4 @@
-// COMMAND, which describes the commands from their rows.
+// COMMAND, which describes the entries of the command table.
 
 #include "redis_compat/modules/server/command.h"
 
@@ -18,7 +18,7 @@
 namespace cloakroom {
 namespace {
 
-/// COMMAND -> the row of every command.
+/// COMMAND -> the description of every command.
 Result<void> All(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const auto& commands = ctx.executor.registry().commands();
   static_cast<void>(reply.Array(commands.size()));
@@ -31,7 +31,7 @@ Result<void> Count(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(ctx.executor.registry().commands().size()));
 }
 
-/// COMMAND INFO [name ...] -> the row of each command, nil for an unknown one.
+/// COMMAND INFO [name ...] -> the description of each command, or nil for an unknown one.
 Result<void> InfoOf(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() == 2) return All(ctx, args, reply);
   static_cast<void>(reply.Array(args.size() - 2));
@@ -45,7 +45,7 @@ Result<void> InfoOf(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// COMMAND DOCS [name ...] -> a map of the commands that exist.
+/// COMMAND DOCS [name ...] -> a map with the documentation of each known command.
 Result<void> Docs(CommandContext& ctx, Args args, Reply& reply) {
   const Registry& registry = ctx.executor.registry();
   std::vector<const Command*> commands;
@@ -121,8 +121,8 @@ Result<void> Help(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
         "The names of commands."}});
 }
 
-/// Hides the arguments of the command in GETKEYS. It may be renamed or misspelled, so its name does
-/// not tell whether they are secret.
+/// Redacts the arguments of the command in GETKEYS. That command may be renamed or misspelled, so
+/// its name does not show whether they are secret.
 void RedactAskedAbout(std::span<std::string> args) {
   for (size_t i = 2; i < args.size(); ++i)
     if (i > 2 || args[i].size() >= kTokenBytesMin) args[i] = kRedacted;

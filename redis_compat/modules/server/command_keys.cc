@@ -17,7 +17,7 @@ struct Target {
   std::vector<size_t> keys;
 };
 
-/// Whether the command has keys. Sharded channels have a slot, but are no keys.
+/// Whether the command has keys. Sharded channels have a slot, but are not keys.
 bool HasKeys(const Command& command) {
   const std::vector<KeySpec> specs = KeySpecsOf(command);
   return command.spec->find_keys != nullptr ||
@@ -43,7 +43,7 @@ Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
 
 }  // namespace
 
-/// COMMAND GETKEYS command [arg ...] -> its keys.
+/// COMMAND GETKEYS command [arg ...] -> the command's keys.
 Result<void> CommandGetKeys(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Target target, ReadTarget(ctx, args));
   static_cast<void>(reply.Array(target.keys.size()));

@@ -59,14 +59,14 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
   for (size_t i = 2; i < args.size(); i += 2) settings.emplace_back(args[i], args[i + 1]);
   const auto set = [&]() -> Result<JobId> {
     TRY(const JobId job, ctx.server.options.Set(settings));
-    return ctx.client.multi.in_exec ? kNoJob : job;  // nothing can wait in a transaction
+    return ctx.client.multi.in_exec ? kNoJob : job;  // a command cannot block in a transaction
   };
   TRY_VOID(AwaitJob(ctx, set));
   return reply.Ok();
 }
 
-/// An unknown option may be a guess at the name of a secret. If the arguments are not in pairs, a
-/// password with a blank may have come as several arguments.
+/// An unknown option may be a misspelled secret one. If the arguments are not in pairs, a password
+/// with a space may have been split into several arguments.
 void RedactConfigSet(std::span<std::string> args) {
   const bool in_pairs = args.size() % 2 == 0;
   for (size_t i = 2; i + 1 < args.size(); i += 2) {

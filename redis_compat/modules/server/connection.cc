@@ -1,4 +1,4 @@
-// PING, ECHO, AUTH, HELLO, SELECT, RESET, QUIT, and the row of CLIENT.
+// PING, ECHO, AUTH, HELLO, SELECT, RESET, QUIT, and the table entry of CLIENT.
 
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/context.h"
@@ -44,8 +44,8 @@ Result<void> Select(CommandContext& ctx, Args args, Reply& reply) {
 
 Result<void> Authenticate(CommandContext& ctx, std::string_view user, std::string_view password) {
   Accounts& accounts = ctx.server.users.accounts();
-  // Only the node that forwards a client sends this on its channel. It has checked the password,
-  // and sends the client's rights in its place.
+  // On a forwarded connection, AUTH comes from the forwarding node. That node has checked the
+  // password, and sends the client's permissions in its place.
   if (ctx.client.origin.is_forwarded) {
     ctx.client.auth.ceiling = password;
     accounts.Adopt(ctx.client, user);
@@ -114,7 +114,7 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
       ClientState trial;  // checks the name before anything changes
       TRY_VOID(SetClientName(trial, *name));
     } else {
-      // After AUTH, the argument may be the rest of a password with a blank.
+      // After AUTH, an unknown option may be part of a password that contains a space.
       return Fail(Code::kInvalid, "Syntax error in HELLO option '{}'", user ? kRedacted : args[i]);
     }
   }

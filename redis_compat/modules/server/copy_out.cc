@@ -1,4 +1,4 @@
-// COPYOUT, which copies the state to a Redis and keeps that up to date.
+// COPYOUT, which copies the data to a Redis server and keeps the copy up to date.
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_args.h"
@@ -56,7 +56,7 @@ Result<void> CopyOutStop(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// COPYOUT WAIT -> OK when the full copy is done and changes follow it.
+/// COPYOUT WAIT -> OK once the initial copy is complete and changes are being streamed.
 Result<void> CopyOutWait(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const CopyStatus status = ctx.server.copy_out.status();
   if (!status.active())
@@ -66,7 +66,7 @@ Result<void> CopyOutWait(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return ctx.Suspend(await::Event::kCopyChanged);
 }
 
-/// COPYOUT STATUS -> a map.
+/// COPYOUT STATUS -> a map that describes the copy's progress.
 Result<void> CopyOutStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const CopyStatus status = ctx.server.copy_out.status();
   reply.Map(8);

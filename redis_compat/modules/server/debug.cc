@@ -13,8 +13,8 @@
 namespace cloakroom {
 namespace {
 
-/// DEBUG DIGEST -> 32 hex digits. They are equal for states that look equal to clients. Other
-/// clients are served meanwhile.
+/// DEBUG DIGEST -> 32 hex digits, which match on servers whose data looks the same to clients. The
+/// command does not block other clients.
 Result<void> Digest(CommandContext& ctx, Reply& reply) {
   if (ctx.client.multi.in_exec)
     return Fail(Code::kInvalid, "DEBUG DIGEST is not allowed inside a transaction");
@@ -29,7 +29,7 @@ bool IsLocal(const ClientState& client) {
          address.starts_with('/');
 }
 
-/// enable-debug-command; a digest reveals no secret and changes nothing, so it is always allowed.
+/// Checks enable-debug-command. DIGEST is exempt, because it reveals no secret and changes nothing.
 bool Allowed(const CommandContext& ctx) {
   const std::optional<std::string> option = ctx.server.options.Get("enable-debug-command");
   return option == "yes" || (option == "local" && IsLocal(ctx.client));

@@ -16,7 +16,7 @@ bool IsAmong(std::string_view token, std::initializer_list<std::string_view> lis
   return std::find(list.begin(), list.end(), token) != list.end();
 }
 
-/// Tokens are written in capitals.
+/// Whether a word of the syntax is a token, which is an upper-case keyword.
 bool IsToken(std::string_view token) {
   if (token == "=" || token == "~") return true;
   const auto lower = [](char c) { return c >= 'a' && c <= 'z'; };
@@ -59,7 +59,7 @@ DocArgument Leaf(std::string_view token) {
 
 bool IsPureToken(const DocArgument& argument) { return argument.type == "pure-token"; }
 
-/// A group of arguments. Its name joins their names.
+/// Builds a group of arguments, named by joining the names of its members.
 DocArgument Group(std::string_view type, Arguments arguments) {
   DocArgument group;
   group.type = type;
@@ -77,8 +77,8 @@ DocArgument AsBlock(Arguments arguments) {
   return Group("block", std::move(arguments));
 }
 
-/// The argument to which a token belongs. In `n f v ...`, the names after the count become a
-/// repeated block.
+/// Attaches a token to its values. In `n f v ...`, the names after the count become a repeated
+/// block.
 DocArgument WithToken(const DocArgument& token, Arguments values) {
   if (values.size() > 2 && values[0].type == "integer" && values.back().multiple) {
     values.back().multiple = false;
@@ -153,8 +153,8 @@ class Parser {
     }
   }
 
-  /// Parses a group in brackets, and adds it. If it repeats the arguments before it, marks those
-  /// instead.
+  /// Parses and adds a bracketed group. If the group repeats the preceding arguments, marks them as
+  /// repeatable instead.
   void AddGroup(Arguments& flat, bool optional, int depth) {
     std::vector<Arguments> alternatives;
     while (true) {
@@ -164,7 +164,7 @@ class Parser {
       if (token_ != "|") break;
       Advance();
     }
-    if (!token_.empty()) Advance();  // the closing bracket
+    if (!token_.empty()) Advance();  // skip the closing bracket
     if (alternatives.empty()) return;
     if (alternatives.size() == 1 && MarkRepeated(flat, alternatives[0])) return;
 
@@ -185,8 +185,8 @@ class Parser {
     return argument;
   }
 
-  /// If `sequence` is `a b ...` and `flat` ends in `a b`, makes those multiple. Returns whether it
-  /// is so.
+  /// If `sequence` is `a b ...` and `flat` ends in `a b`, marks `a b` as repeatable and returns
+  /// true.
   static bool MarkRepeated(Arguments& flat, const Arguments& sequence) {
     if (!sequence.back().multiple || sequence.size() > flat.size()) return false;
     Arguments once = sequence;

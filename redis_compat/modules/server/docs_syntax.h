@@ -15,7 +15,7 @@ struct DocArgument {
   bool optional = false;
   bool multiple = false;
   bool multiple_token = false;         // the token is repeated with each value
-  std::vector<DocArgument> arguments;  // for oneof and block
+  std::vector<DocArgument> arguments;  // the members of a oneof or block
 
   friend bool operator==(const DocArgument&, const DocArgument&) = default;
 };

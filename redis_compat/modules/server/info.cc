@@ -1,4 +1,4 @@
-// INFO: the choice of sections. The sections themselves are in info_*.cc.
+// The INFO command, which selects sections. The sections themselves are in info_*.cc.
 
 #include "redis_compat/modules/server/info.h"
 

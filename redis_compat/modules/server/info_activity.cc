@@ -32,8 +32,8 @@ TimeMs AverageTtlMs(CommandContext& ctx, uint32_t db) {
   return std::max<TimeMs>(ctx.keys.MeanDeadline(db) - ctx.now, 0);
 }
 
-/// Figures of Redis's active defragmentation. It does not exist here, because tables compact their
-/// own pages.
+/// Writes zeros for Redis's active defragmentation, which is not needed because tables compact
+/// their own pages.
 void NoDefragmentation(InfoText& info) {
   for (const std::string_view name :
        {"total_active_defrag_time", "current_active_defrag_time", "active_defrag_hits",
@@ -50,7 +50,7 @@ uint64_t CommandsUs(const auto& commands) {
   return sum_us;
 }
 
-/// Figures about the event loop, which explain how long clients may have waited.
+/// Writes event-loop statistics, which show how long clients may have waited.
 void InfoLoop(Executor& executor, const ServerMetrics& metrics, InfoText& info) {
   const CommandMeter::Counters& counters = executor.meter().counters();
   const LoopMetrics& loop = metrics.loop;
@@ -177,7 +177,7 @@ void InfoKeyspace(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& i
     if (size == 0) continue;
     std::string line = fmt::format("keys={},expires={},avg_ttl={}", size,
                                    ctx.keys.SizeWithDeadline(db), AverageTtlMs(ctx, db));
-    // Redis 7.0 has no such part, so it stands only where it says something.
+    // Redis 7.0 has no `subexpiry`, so it is omitted when zero to keep older parsers working.
     if (const size_t hashes = ctx.keys.SizeWithFieldDeadlines(db); hashes > 0)
       line += fmt::format(",subexpiry={}", hashes);
     info.Field(fmt::format("db{}", db), line);

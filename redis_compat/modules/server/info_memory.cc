@@ -35,7 +35,7 @@ void Usage(const MemoryFigures& figures, InfoText& info) {
   info.Bytes("cgroup_memory_limit", process.cgroup_limit);
 }
 
-/// The memory of scripts. Functions do not exist here, so their fields are 0.
+/// Writes the memory usage of scripts. Redis functions are unsupported, so their fields are 0.
 void Scripts(const Executor::ScriptFigures& scripts, InfoText& info) {
   info.Bytes("used_memory_lua", scripts.lua_bytes);
   info.Field("used_memory_vm_eval", scripts.lua_bytes);
@@ -61,7 +61,8 @@ void Fragmentation(const MemoryMetrics& process, InfoText& info) {
   info.Field("mem_fragmentation_bytes", Excess(process.resident, process.used));
 }
 
-/// The memory of tables. Small entries are in slabs, and each large one is a block of malloc's own.
+/// Writes the memory usage of tables. Small entries are in slabs, and large ones are allocated
+/// separately.
 void Structures(const MemoryFigures& figures, InfoText& info) {
   info.Field("mem_table_index", figures.index_bytes());
   info.Field("mem_slabs", figures.slab_bytes());

@@ -29,7 +29,7 @@ void WriteLoading(const PersistenceStatus& status, InfoText& info) {
       std::max(static_cast<double>(status.loaded_bytes) / static_cast<double>(took_ms), 1.0);
   info.Field("loading_start_time", status.loading_since_ms / 1000);
   info.Field("loading_total_bytes", status.total_bytes);
-  info.Field("loading_rdb_used_mem", 0);  // a snapshot does not contain this figure
+  info.Field("loading_rdb_used_mem", 0);  // snapshots do not record their memory usage
   info.Field("loading_loaded_bytes", status.loaded_bytes);
   info.Decimal("loading_loaded_perc", Percent(status.loaded_bytes, status.total_bytes));
   info.Field("loading_eta_seconds",
@@ -38,7 +38,7 @@ void WriteLoading(const PersistenceStatus& status, InfoText& info) {
 
 void WriteSnapshots(const PersistenceStatus& status, InfoText& info) {
   const bool saving = status.saving || status.saving_backup;
-  // There is no fork. These fields are about the buffers of a snapshot.
+  // The server never forks, so the copy-on-write fields report a snapshot's buffers instead.
   info.Field("current_cow_peak", status.save_memory_peak_bytes);
   info.Field("current_cow_size", status.save_memory_bytes);
   info.Field("current_cow_size_age", 0);

@@ -112,7 +112,8 @@ void InfoModules(CommandContext& /*ctx*/, const InfoFields& /*fields*/, InfoText
 
 void InfoWarnings(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Warnings");
-  if (ctx.server.warnings == nullptr || IsTenant(ctx.client)) return;  // they name accounts
+  // Warnings may name other accounts.
+  if (ctx.server.warnings == nullptr || IsTenant(ctx.client)) return;
   const std::vector<ServerWarning> warnings = ctx.server.warnings->Own();
   info.Field("warning_count", warnings.size());
   for (size_t i = 0; i < warnings.size(); ++i) {

@@ -14,7 +14,7 @@ namespace {
 
 using Link = ReplicationStatus::Link;
 
-/// Fills an id with zeros to the length of Redis's ids.
+/// Pads a replication id with zeros to the length that Redis uses.
 std::string ReplicationId(const std::string& history) {
   return history + std::string(40 - std::min<size_t>(history.size(), 40), '0');
 }
@@ -42,7 +42,7 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
   info.Field("slave_read_repl_offset", std::max(offset, status.received));
   info.Field("slave_repl_offset", offset);
   if (status.link == Link::kSync) {
-    info.Field("master_sync_total_bytes", 0);  // the size is not known before the end
+    info.Field("master_sync_total_bytes", 0);  // the size is unknown until the sync ends
     info.Field("master_sync_read_bytes", status.sync_bytes);
     info.Field("master_sync_left_bytes", 0);
     info.Field("master_sync_perc", "0.00");
@@ -58,9 +58,9 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
     info.Field("replica_held_back_records", status.received - status.newest);
     info.Field("replica_promoting", status.promoting ? 1 : 0);
   }
-  // Sentinel never promotes a replica of priority 0. During a full sync the old state is gone, and
-  // a promotion would give an empty primary. A delayed replica would refuse the promotion. One that
-  // has stopped following a Redis lacks all changes since.
+  // Sentinel never promotes a replica with priority 0. A replica is unfit during a full sync (it is
+  // empty), if it is delayed (it would refuse), or if it has stopped following a Redis (it is
+  // stale).
   const bool unfit = ctx.shard.loading() || status.apply_delay_ms > 0 || status.stopped;
   info.Field("slave_priority",
              unfit ? "0" : ctx.server.options.Get("replica-priority").value_or("100"));

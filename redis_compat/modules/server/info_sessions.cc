@@ -1,4 +1,4 @@
-// INFO sessions: the figures of each namespace.
+// INFO sessions: statistics for each namespace.
 
 #include <fmt/format.h>
 
@@ -17,8 +17,7 @@ namespace {
 // There can be any number of namespaces, so only the first ones are listed.
 constexpr size_t kListedMax = 100;
 
-// The first words of INFO's other fields, which are followed by "_". Fields of redis-server are
-// among them.
+// The prefixes of all other INFO fields, including those of redis-server, up to the first "_".
 constexpr std::string_view kPrefixes =
     "acl active allocator aof arch async atomicvar audit backup binding blocked cgroup client "
     "clients cloakroom cluster cmdstat config configured connected copy current db disk dump "
@@ -36,8 +35,7 @@ constexpr std::string_view kNumbered = "db listener slave";
 
 bool IsLowerCase(char c) { return c >= 'a' && c <= 'z'; }
 
-/// Whether another field has this name, or can have it in another state: "role", "db0",
-/// "used_memory".
+/// Whether `name` could collide with another INFO field, such as "role", "db0" or "used_memory".
 bool MayBeField(std::string_view name) {
   const auto end = std::find_if_not(name.begin(), name.end(), IsLowerCase);
   const std::string_view prefix = name.substr(0, static_cast<size_t>(end - name.begin()));

@@ -1,4 +1,4 @@
-// LATENCY and INFO latencystats: what has held the server up, and how long commands take.
+// LATENCY and INFO latencystats, which report server stalls and command durations.
 
 #include <fmt/format.h>
 
@@ -60,7 +60,7 @@ Result<void> LatencyHistory(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// LATENCY RESET [event ...] -> how many events were forgotten.
+/// LATENCY RESET [event ...] -> the number of events that were reset.
 Result<void> LatencyReset(CommandContext& ctx, Args args, Reply& reply) {
   LatencyEvents& events = ctx.executor.meter().latency_events();
   size_t count = args.size() == 2 ? events.Reset() : 0;
@@ -102,7 +102,7 @@ std::string_view AdviceOn(std::string_view event) {
          "large value, a slow disk, or that the machine has stalled the process.";
 }
 
-/// LATENCY DOCTOR -> a report for a person.
+/// LATENCY DOCTOR -> a human-readable report.
 Result<void> LatencyDoctor(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const LatencyEvents& events = ctx.executor.meter().latency_events();
   if (events.all().empty())
@@ -121,7 +121,7 @@ Result<void> LatencyDoctor(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Verbatim(text);
 }
 
-/// Adds `command` and its subcommands, as far as they were called.
+/// Collects `command` and its subcommands, skipping any that were never called.
 void AddCalled(const Command& command, std::vector<const Command*>& called) {
   if (command.stats.calls > 0) called.push_back(&command);
   for (const auto& sub : command.subcommands) AddCalled(*sub, called);

@@ -31,7 +31,7 @@ Result<void> MemoryUsage(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(ctx.keys.EntryBytes(*entry)));
 }
 
-/// Writes a map whose size is not known before its end.
+/// Writes a map reply whose size is not known in advance.
 class MapWriter {
  public:
   explicit MapWriter(Reply& reply) : reply_(reply), body_(text_, reply.protocol()) {}
@@ -48,7 +48,7 @@ class MapWriter {
     Name(name);
     static_cast<void>(body_.Double(value));
   }
-  /// Begins a pair. The caller writes its value.
+  /// Writes a map key, and returns the Reply to which the caller writes the value.
   Reply& Nested(std::string_view name) {
     Name(name);
     return body_;
@@ -150,7 +150,8 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
 /// MEMORY DOCTOR -> a text with problems and remedies.
 Result<void> MemoryDoctor(CommandContext& ctx, Args, Reply& reply) {
   MemoryFigures figures = MeasureMemory(ctx);
-  if (IsTenant(ctx.client)) figures.compression.incompressible.clear();  // prefixes and namespaces
+  // The list names other accounts' key prefixes and namespaces.
+  if (IsTenant(ctx.client)) figures.compression.incompressible.clear();
   return reply.Verbatim(DiagnoseMemory(figures, ctx.server.process.metrics()));
 }
 
@@ -166,7 +167,6 @@ Result<void> MemoryMallocStats(CommandContext& ctx, Args, Reply& reply) {
   return reply.Verbatim(report.empty() ? "Stats not supported for the current allocator" : report);
 }
 
-/// MEMORY HELP
 Result<void> MemoryHelp(CommandContext&, Args, Reply& reply) {
   return ReplyHelp(reply, "MEMORY",
                    {{"DOCTOR", "What seems wrong with memory, and what to do about it."},

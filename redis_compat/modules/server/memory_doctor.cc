@@ -12,20 +12,20 @@ namespace cloakroom {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
-constexpr uint64_t kTooLittle = 5 * kMiB;   // with less used memory, ratios mean nothing
-constexpr double kPeakRatio = 1.5;          // peak to used memory
-constexpr double kWasteRatio = 1.25;        // memory held to memory needed
-constexpr uint64_t kWasteMin = 10 * kMiB;   // smaller waste does not matter
-constexpr uint64_t kClientMax = 200 << 10;  // mean for each client
+constexpr uint64_t kTooLittle = 5 * kMiB;   // ratios are meaningless below this memory usage
+constexpr double kPeakRatio = 1.5;          // tolerated ratio of peak to used memory
+constexpr double kWasteRatio = 1.25;        // tolerated ratio of held to needed memory
+constexpr uint64_t kWasteMin = 10 * kMiB;   // waste below this size is not reported
+constexpr uint64_t kClientMax = 200 << 10;  // tolerated average memory per client
 constexpr uint64_t kManyUncompressed = 10'000;
 constexpr double kNearLimit = 0.9;
 constexpr double kOverLimit = 1.01;      // eviction keeps memory near the limit
-constexpr double kManyTombstones = 0.1;  // part of maxmemory
-constexpr double kSlabFillMin = 0.8;     // compacting keeps it above 0.9, but takes time
-// Part of the control group's limit that maxmemory should take.
+constexpr double kManyTombstones = 0.1;  // tolerated share of tombstones in maxmemory
+constexpr double kSlabFillMin = 0.8;     // compaction keeps slabs 90 % full, but takes time
+// The recommended maxmemory, as a fraction of the cgroup limit.
 constexpr double kCgroupHeadroom = 0.75;
 
-/// Whether `held` exceeds `wanted` by so much that it matters.
+/// Whether `held` exceeds `wanted` by enough to be reported.
 bool Wastes(uint64_t held, uint64_t wanted) {
   return Ratio(held, wanted) > kWasteRatio && held - wanted > kWasteMin;
 }

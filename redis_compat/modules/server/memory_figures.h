@@ -13,13 +13,13 @@ namespace cloakroom {
 /// One set of measurements for INFO memory, MEMORY STATS and MEMORY DOCTOR.
 struct MemoryFigures {
   MemoryMetrics process;
-  Table::Memory databases;  // including their collections
+  Table::Memory databases;  // memory of all databases, including collections
   SessionSpace::Parts sessions;
   IdleCompressor::Figures compression;
-  int64_t compression_us = 0;     // see Shard::compressing_us
-  uint64_t tombstones = 0;        // in bytes
+  int64_t compression_us = 0;     // time spent on compression
+  uint64_t tombstones = 0;        // bytes used by tombstones
   uint64_t freeing = 0;           // used memory that is being freed incrementally
-  uint64_t history = 0;           // in bytes
+  uint64_t history = 0;           // bytes used by session history
   uint64_t ordinary_history = 0;  // the part of `history` that is dropped first
   uint64_t evictable = 0;         // see Evictor::EvictableSessionBytes
   uint64_t keys = 0;

@@ -7,7 +7,7 @@
 namespace cloakroom {
 namespace {
 
-/// MODULE LIST -> the loaded modules: none.
+/// MODULE LIST -> an empty list, because modules are unsupported.
 Result<void> ModuleList(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return reply.Array(0);
 }

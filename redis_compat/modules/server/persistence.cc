@@ -50,7 +50,7 @@ Result<void> Backup(CommandContext& ctx, Args args, Reply& reply) {
   return HasAllData(ctx.server.cluster) ? FinishBackup(ctx, reply) : reply.Ok();
 }
 
-/// BGSAVE [SCHEDULE] -> a line, at once.
+/// BGSAVE [SCHEDULE] -> a status line, without waiting for the save.
 Result<void> BgSave(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2 || (args.size() == 2 && !args.Is(1, "SCHEDULE")))
     return Fail(Code::kInvalid, "syntax error");
@@ -62,16 +62,15 @@ Result<void> BgSave(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Simple(now ? "Background saving started" : "Background saving scheduled");
 }
 
-/// BGREWRITEAOF -> a line, at once. Starts a snapshot, after which the log can be truncated. A
-/// snapshot in progress does not count, because it may lack the newest records.
+/// BGREWRITEAOF -> a status line, immediately. Starts a snapshot, after which the log can be
+/// truncated. A snapshot in progress does not count, because it may lack the newest records.
 Result<void> BgRewriteAof(CommandContext& ctx, Args /*args*/, Reply& reply) {
   TRY(const bool now, ctx.server.persistence.ScheduleSave(SaveOf::kSnapshot));
   return reply.Simple(now ? "Background append only file rewriting started"
                           : "Background append only file rewriting scheduled");
 }
 
-/// LASTSAVE -> when the newest save was safe on disk, in unix seconds. At first it is when the
-/// process began.
+/// LASTSAVE -> the Unix time at which the last save became durable, or initially the start time.
 Result<void> LastSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Integer(ctx.server.persistence.status().last_save_ms / 1000);
 }

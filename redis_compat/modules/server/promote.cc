@@ -1,4 +1,4 @@
-// PROMOTE, which makes a replica a primary and says how many held back records to apply.
+// PROMOTE, which makes a replica a primary and chooses how many delayed records to apply.
 
 #include <string>
 #include <utility>

@@ -24,8 +24,8 @@ Result<void> SetPrimary(CommandContext& ctx, std::string_view host, uint16_t por
 /// REPLICAOF host port | NO ONE -> OK
 Result<void> ReplicaOf(CommandContext& ctx, Args args, Reply& reply) {
   const ReplicationStatus before = ctx.server.replication.status();
-  // If a failover has left it unclear which node is the primary, REPLICAOF decides it. This node is
-  // a replica then.
+  // If a failover has left it unclear which node is the primary, this node is a replica, and
+  // REPLICAOF resolves the situation.
   const bool fails_over = before.failover != FailoverState::kNone;
   if (fails_over && !before.is_replica)
     return Fail(Code::kInvalid, "REPLICAOF not allowed while failing over.");
@@ -53,7 +53,8 @@ Result<FailoverRequest> ParseFailover(Args args) {
         return Fail(Code::kInvalid, "FAILOVER timeout must be greater than 0");
     } else if (args.Is(at, "TO") && at + 2 < args.size() && !request.target) {
       TRY(const int64_t port, args.Integer(at + 2));
-      const bool is_port = port > 0 && port <= UINT16_MAX;  // no replica has another port
+      // A port out of range matches no replica.
+      const bool is_port = port > 0 && port <= UINT16_MAX;
       request.target = {std::string(args[at + 1]), static_cast<uint16_t>(is_port ? port : 0)};
       at += 2;
     } else if (args.Is(at, "FORCE") && !request.forced) {
@@ -65,7 +66,7 @@ Result<FailoverRequest> ParseFailover(Args args) {
   return request;
 }
 
-/// Why no replica can take over for this request. Empty: one can.
+/// Returns why no replica can take over for this request, or an empty string if one can.
 std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRequest& request) {
   bool is_replica = false;
   bool is_online = false;
@@ -86,7 +87,7 @@ std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRe
   return "FAILOVER needs a replica whose version supports it: upgrade it first";
 }
 
-/// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms] -> OK, at once
+/// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms] -> OK, without waiting for the failover.
 Result<void> Failover(CommandContext& ctx, Args args, Reply& reply) {
   if (ctx.server.cluster != nullptr)
     return Fail(
@@ -159,8 +160,8 @@ Result<void> AnswerRole(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return {};
 }
 
-/// Suspends the command unless `enough` holds or its time is over. A timeout of 0 ms means no
-/// limit. Inside EXEC no command waits.
+/// Suspends the command unless `enough` is true or the timeout has passed. A timeout of 0 means no
+/// limit. Commands in a transaction or script never wait.
 Result<void> AwaitEnough(CommandContext& ctx, bool enough, int64_t timeout_ms) {
   if (enough || ctx.client.multi.in_exec) return {};
   TimeMs& until_ms = ctx.client.wait.until_ms;
@@ -186,7 +187,7 @@ Result<void> RefuseOnReplica(const CommandContext& ctx, std::string_view name) {
               name);
 }
 
-/// Finds what the client's WAIT is about. Returns false if a failover has lost that.
+/// Determines which write the client's WAIT refers to. Returns false if a failover has lost it.
 bool HasWrites(const CommandContext& ctx) {
   ClientState& client = ctx.client;
   if (client.LossNow() != WriteLoss::kNone) {
@@ -211,8 +212,8 @@ Result<void> WaitForReplicas(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(count);
 }
 
-/// WAITAOF numlocal numreplicas timeout -> 1 if the last write is on our disk, on how many
-/// replicas' disks
+/// WAITAOF numlocal numreplicas timeout -> whether the client's last write is on the local disk,
+/// and how many replicas have it on disk.
 Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(RefuseOnReplica(ctx, "WAITAOF"));
   TRY(const int64_t local_wanted, args.Integer(1));

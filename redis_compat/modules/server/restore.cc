@@ -155,7 +155,7 @@ std::optional<uint32_t> LocateRestoredSlot(Args args) {
 }  // namespace
 
 void RegisterRestore(Registry& registry) {
-  // Without kWrite, because the category @write must not grant it.
+  // BACKUP.RESTORE lacks kWrite, because the ACL category @write must not grant it.
   static const CommandSpec kRestore[] = {
       {.name = "backup.restore",
        .arity = 3,

@@ -1,5 +1,4 @@
-// EVAL, EVALSHA, their _RO variants, and SCRIPT. command/script_runner.h and script/ run the
-// scripts.
+// EVAL, EVALSHA, their _RO variants, and SCRIPT. ScriptRunner runs the scripts.
 
 #include <algorithm>
 #include <string>
@@ -23,7 +22,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kKeysBegin = 3;  // after the name, the script and the number of keys
+constexpr size_t kKeysBegin = 3;  // keys follow the command name, the script and numkeys
 
 Result<size_t> ScriptKeyCount(Args args) {
   TRY(const int64_t count, args.Integer(2));
@@ -36,17 +35,17 @@ Result<size_t> ScriptKeyCount(Args args) {
 bool FindScriptKeys(Args args, std::vector<size_t>& keys) {
   const Result<size_t> count = ScriptKeyCount(args);
   for (size_t i = 0; count && i < *count; ++i) keys.push_back(kKeysBegin + i);
-  return true;  // with a wrong number, there are no keys
+  return true;  // an invalid numkeys yields no keys
 }
 
 Error NoSuchScript() { return {Code::kVerbatim, "NOSCRIPT No matching script. Please use EVAL."}; }
 
-/// nullptr: the server is no node of a cluster.
+/// Returns the scripts that cluster nodes share, or nullptr on a standalone server.
 SharedScripts* SharedScriptsOf(const CommandContext& ctx) {
   return ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->scripts();
 }
 
-/// The script with this SHA-1. One that has come from another node is compiled first.
+/// Finds a script by its SHA-1, and compiles it first if it came from another node.
 ///   errors  NOSCRIPT, and those of ScriptEngine::Load
 Result<const Script*> FindScript(CommandContext& ctx, std::string_view sha) {
   ScriptEngine& engine = ctx.executor.scripts().engine();
@@ -105,7 +104,7 @@ Result<void> EvalHash(CommandContext& ctx, Args args, bool reads_only, Reply& re
 Result<void> Eval(CommandContext& ctx, Args args, Reply& reply) {
   return EvalText(ctx, args, false, reply);
 }
-/// EVAL_RO script numkeys [key ...] [arg ...] -> what the script returns. It must not write.
+/// EVAL_RO script numkeys [key ...] [arg ...] -> the result of a script that must not write.
 Result<void> EvalReadOnly(CommandContext& ctx, Args args, Reply& reply) {
   return EvalText(ctx, args, true, reply);
 }
@@ -117,7 +116,7 @@ Result<void> EvalShaReadOnly(CommandContext& ctx, Args args, Reply& reply) {
   return EvalHash(ctx, args, true, reply);
 }
 
-/// SCRIPT LOAD script -> its SHA-1.
+/// SCRIPT LOAD script -> the script's SHA-1.
 Result<void> ScriptLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Script* const script, LoadScript(ctx, args[2], true));
   if (SharedScripts* const shared = SharedScriptsOf(ctx)) shared->Share(script->text, true);
@@ -148,7 +147,7 @@ Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// SCRIPT KILL -> OK. Ends the slow script that is under way, if it has changed nothing.
+/// SCRIPT KILL -> OK. Aborts the running slow script if it has not written yet.
 Result<void> ScriptKill(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ScriptRunner& scripts = ctx.executor.scripts();
   if (scripts.busy() && scripts.caller().auth.user != ctx.client.auth.user && IsTenant(ctx.client))
@@ -256,7 +255,7 @@ Result<void> AwaitScripts(CommandContext& ctx, std::span<const std::string_view>
         missing.emplace_back(sha);
     return missing.empty() ? kNoJob : shared->Search(std::move(missing));
   };
-  return IgnoreFailure(AwaitJob(ctx, search));  // a search that was long ago has ended, too
+  return IgnoreFailure(AwaitJob(ctx, search));  // an expired job also means that the search is over
 }
 
 void RegisterScripting(Registry& registry) { registry.Add(kScripting); }

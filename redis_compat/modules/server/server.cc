@@ -1,4 +1,4 @@
-// TIME, MONITOR and SHUTDOWN, and the rows of INFO, CONFIG and SLOWLOG.
+// TIME, MONITOR and SHUTDOWN, and the table entries of INFO, CONFIG and SLOWLOG.
 
 #include "redis_compat/modules/server/server.h"
 
@@ -27,7 +27,7 @@ Result<void> Time(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
   if (ctx.client.multi.in_exec)
     return Fail(Code::kInvalid, "MONITOR isn't allowed for DENY BLOCKING client");
-  if (ctx.client.options.monitor) return {};  // one OK is enough
+  if (ctx.client.options.monitor) return {};  // a repeated MONITOR gets no reply
   ctx.server.clients.StartMonitor(ctx.client);
   return reply.Ok();
 }
@@ -37,7 +37,7 @@ Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> SaveAfterLog(CommandContext& ctx, bool force) {
   const PersistenceStatus status = ctx.server.persistence.status();
   if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob && (status.saving || status.saving_backup))
-    return ctx.Suspend(await::Event::kSaveEnded);  // that snapshot lacks the newest changes
+    return ctx.Suspend(await::Event::kSaveEnded);  // the running snapshot lacks the newest changes
   const auto saved =
       AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kSnapshot); });
   if (saved || force || IsSuspended(saved)) return IgnoreFailure(saved);

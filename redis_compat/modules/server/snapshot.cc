@@ -20,7 +20,7 @@ Result<BackupControl*> BackupsOf(CommandContext& ctx) {
   return backups;
 }
 
-/// Records the time of a complete backup. A failure does not fail that.
+/// Records the time of a completed backup. The backup succeeds even if recording fails.
 Result<void> RecordBackup(CommandContext& ctx) {
   ctx.client.wait.Progress<Wait::Job>().count = 1;
   return IgnoreFailure(AwaitJob(ctx, [&ctx] {
@@ -75,7 +75,7 @@ Result<void> SnapshotRead(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Bulk(chunk->bytes);
 }
 
-/// SNAPSHOT DONE -> OK when this moment is recorded as the time of the last backup.
+/// SNAPSHOT DONE -> OK once the current time is recorded as the time of the last backup.
 Result<void> SnapshotDone(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return FinishBackup(ctx, reply);
 }

@@ -1,5 +1,5 @@
-// SYNC, PSYNC and REPLCONF: the part of Redis's replication with which tools fetch a dump file. No
-// changes follow the file, so a Redis that wants to be a replica gets none.
+// SYNC, PSYNC and REPLCONF: the part of Redis replication that tools use to fetch an RDB file. No
+// changes follow the file, so Redis replicas are rejected.
 
 #include <fmt/format.h>
 
@@ -17,7 +17,8 @@
 namespace cloakroom {
 namespace {
 
-/// A replica goes on to SYNC after errors, so its connection is marked.
+/// A Redis replica falls back to SYNC after an error, so its connection is marked to reject that
+/// too.
 Result<void> RefuseRedisReplica(CommandContext& ctx) {
   ctx.client.options.is_redis_replica = true;
   return Fail(Code::kUnavailable,
@@ -25,12 +26,13 @@ Result<void> RefuseRedisReplica(CommandContext& ctx) {
               "date, and redis-cli --rdb fetches an RDB file");
 }
 
-/// REPLCONF option value [option value ...] -> OK for what a tool says before SYNC.
+/// REPLCONF option value [option value ...] -> OK for the options that tools send before SYNC.
 Result<void> ReplConf(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() % 2 == 0) return Fail(Code::kInvalid, "syntax error");
   for (size_t i = 1; i < args.size(); i += 2) {
     if (args.Is(i, "CAPA") && args.Is(i + 1, "EOF")) ctx.client.options.takes_end_mark = true;
-    if (args.Is(i, "CAPA") || args.Is(i, "VERSION")) continue;  // every Redis reads the file
+    // The RDB file does not depend on these options.
+    if (args.Is(i, "CAPA") || args.Is(i, "VERSION")) continue;
     if (args.Is(i, "RDB-ONLY") && args[i + 1] == "1") continue;
     if (args.Is(i, "RDB-FILTER-ONLY") && args.Is(i + 1, "FUNCTIONS"))
       return Fail(Code::kUnavailable, "There are no functions to put into an RDB file");
@@ -51,7 +53,7 @@ Result<void> PSync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
 Result<void> PauseMigration(CommandContext& ctx) {
   ClusterControl& cluster = *ctx.server.cluster;
   const TimeMs steady = ctx.shard.steady();
-  // While the client waits for a snapshot, the value changes each second to extend the pause.
+  // While the client waits for a snapshot, the pause setting is renewed every second.
   TRY_VOID(AwaitJob(ctx, [&] {
     return cluster.requests().Set(MigrationPause::SettingOf(cluster.self()),
                                   fmt::format("{} {}", ctx.client.id, steady / 1000));
@@ -69,12 +71,12 @@ void SendEmptyDump(ClientState& client, Reply& reply) {
 }
 
 void SendOwnDump(CommandContext& ctx) {
-  ctx.client.options.reply_mode = ReplyMode::kOff;  // a reply would stand amid the file
+  ctx.client.options.reply_mode = ReplyMode::kOff;  // a reply would corrupt the RDB file
   if (!ctx.client.options.takes_dump) ctx.server.persistence.SendDump(ctx.client);
 }
 
-/// `redis-cli --cluster backup` sends SYNC to one node after the other that CLUSTER NODES has
-/// called a master. It sends no REPLCONF, but knows the mark at the end of a file.
+/// `redis-cli --cluster backup` sends SYNC to each node that CLUSTER NODES lists as a master. It
+/// sends no REPLCONF, but understands the EOF marker.
 Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
   const ClusterControl& cluster = *ctx.server.cluster;
   const Topology* const topology = cluster.topology();
@@ -86,8 +88,9 @@ Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
   if (shard != nullptr && shard->primary != cluster.self())
     return Fail(Code::kUnavailable,
                 "This node is not the primary of shard {}. Start the backup again", shard->id);
+  // A spare may still hold stale data from its time as a replica.
   if (shard == nullptr)
-    SendEmptyDump(ctx.client, reply);  // a spare may still have what it once had as a replica
+    SendEmptyDump(ctx.client, reply);
   else
     SendOwnDump(ctx);
   return {};
@@ -101,7 +104,8 @@ Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& reply) {
     return Fail(Code::kInvalid, "SYNC needs a connection that receives no push messages");
   if (client.options.knows_nodes && !client.options.takes_end_mark && !client.options.takes_dump)
     return SyncForClusterBackup(ctx, reply);
-  // An older redis-cli would take the mark for a size of 0, and report an empty file as a success.
+  // An older redis-cli would read the EOF marker as a size of 0, and report an empty file as a
+  // success.
   if (!client.options.takes_end_mark && !client.options.takes_dump)
     return Fail(Code::kUnavailable,
                 "The size of an RDB file is not known in advance, so SYNC needs REPLCONF capa eof. "

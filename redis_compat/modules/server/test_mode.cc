@@ -24,7 +24,7 @@ Result<void> TestReset(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// TEST.ADVANCE milliseconds -> OK.
 Result<void> TestAdvance(CommandContext& ctx, Args args, Reply& reply) {
-  // Exceeds every timeout, while a session's age and timeout together still fit their 40 bits.
+  // The total advance may exceed any timeout, but a session's age plus timeout must fit in 40 bits.
   constexpr TimeMs kTotalMaxMs = 2 * kSpanMsMax;
   TRY_VOID(CheckInTestMode(ctx));
   TRY(const TimeMs span_ms, args.Integer(1, "milliseconds is not an integer or out of range"));

@@ -40,7 +40,7 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
                 "Transaction discarded: it has commands for the primary and others for this node");
   }
   TRY_VOID(AwaitQueuedScripts(ctx));
-  // Eviction for the queue may remove a watched key.
+  // Evicting keys to make room for the transaction may remove a watched key.
   if (!ctx.executor.watches().Broken(client)) TRY_VOID(ctx.executor.EnsureQueueFits(ctx));
   if (ctx.executor.watches().Broken(client)) {
     ctx.executor.Forget(client);
@@ -60,7 +60,7 @@ Result<void> Discard(CommandContext& ctx, Args /*args*/, Reply& reply) {
 /// WATCH key [key ...] -> OK.
 Result<void> Watch(CommandContext& ctx, Args args, Reply& reply) {
   if (ctx.client.multi.is_open) return Fail(Code::kInvalid, "WATCH inside MULTI is not allowed");
-  // EXEC fails already, so more watches change nothing.
+  // Once a watched key has changed, EXEC will fail, so further watches are unnecessary.
   if (!ctx.client.multi.watch_dirty)
     for (const std::string_view key : args.From(1)) ctx.executor.watches().Watch(ctx.client, key);
   return reply.Ok();

@@ -23,9 +23,10 @@ constexpr TimeMs kHandOverMs = 500;  // how long commands wait for a replica tha
 // A primary with a hung disk waits longer: a replica may need two slow syncs to confirm everything.
 constexpr TimeMs kHungHandOverMs = 5000;
 constexpr TimeMs kHandOverAgainMs = 5000;
-constexpr TimeMs kDrainMs = 1000;  // how long a shard outlives its last slot
+constexpr TimeMs kDrainMs = 1000;  // how long a shard is kept after losing its last slot
 
-/// Whether no epoch goes back, and each keeps one primary, which alone changes its in-sync set.
+/// Whether epochs never decrease, and each epoch has one primary that alone changes the in-sync
+/// set.
 [[maybe_unused]] bool RespectsEpochs(const Topology& before, const Topology& next, uint64_t run) {
   return std::ranges::all_of(next.shards, [&](const TopologyShard& shard) {
     const TopologyShard* const old = before.FindShard(shard.id);
@@ -63,7 +64,8 @@ void ClusterMember::Tick() {
   const Topology* const newest = topology();
   if (newest != nullptr && attendance_.Learn(*newest) &&
       DecidesForAll(*newest, node(), [this](NodeId id) { return AbsentMs(id); })) {
-    // Planning waits for contact with every node after the join. Nodes answer this at once.
+    // Placement needs contact with every node after a join, so send a request that nodes answer at
+    // once.
     for (const TopologyNode& other : newest->nodes)
       if (other.id != node()) Send(other.id, {.kind = NodeMessageKind::kAskQuiet});
   }
@@ -99,7 +101,7 @@ void ClusterMember::Propose(Topology next) {
   const Result<void> begun =
       register_->Replace(version, std::move(next), [this](TopologyRegister::Outcome outcome) {
         proposing_ = false;
-        // A later attempt does no harm if this one is chosen after all.
+        // Retrying the handover is harmless even if the failed proposal is chosen after all.
         if (outcome != TopologyRegister::Outcome::kOk && handover_ == Handover::kProposed)
           handover_ = Handover::kWaits;
         tick_->Start(0);
@@ -110,7 +112,7 @@ void ClusterMember::Propose(Topology next) {
   Log(LogLevel::kWarning, "The topology cannot be changed: {}", begun.error().message);
 }
 
-/// The changes that only the primary may make.
+/// Applies the topology changes that only a shard's primary may make.
 bool ClusterMember::ChangeReplicas(Topology& next) {
   TopologyShard* const shard = ShardIn(next, shard_);
   if (shard == nullptr || shard->epoch != led_epoch_) return false;
@@ -148,7 +150,8 @@ std::vector<NodeId> ClusterMember::FitSuccessors(const Topology& next, TopologyS
   return SuccessorsOf(next, shard);
 }
 
-/// Begins the next epoch if a replica has everything. If that takes too long, this node goes on.
+/// Starts the next epoch once a replica has all records. After a timeout, this node stays the
+/// primary.
 bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
   DCHECK(handover_ == Handover::kWaits && shard.epoch == led_epoch_ && !host_->IsBusy());
@@ -160,7 +163,7 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
     if (has_readers || !host_->HasAnswered() ||
         !replicas_->Has(successor, host_->newest().sequence))
       continue;
-    DCHECK(!Serves());  // otherwise the successor could lack a later record
+    DCHECK(!Serves());  // a primary that still served could write records that its successor lacks
     DCHECK(successor != node() && HasNode(InSyncOf(shard.replicas), successor));
     ++shard.epoch;
     shard.primary = kNoNode;
@@ -189,7 +192,8 @@ bool ClusterMember::ChangeMembers(Topology& next) {
   self.build = kNodeBuild;
   self.reads = self.reads && AllSupport(next, Feature::kReadLeases);
   const bool is_member = next.Find(self.id) != nullptr;
-  // Until then this node would grant no lease, and the primary would lose its own.
+  // A node grants no lease just after its start, so joining earlier could cost the primary its
+  // lease.
   const bool may_vote = env_.clock.BootUs() - started_us_ >= LeaseVoter::kGrantMs * 1000;
   const bool joins = !is_member && !was_member_ && joins_ && may_vote;
   if (is_member) self.leaves = next.Find(self.id)->leaves;
@@ -207,7 +211,7 @@ bool ClusterMember::ChangeMembers(Topology& next) {
   for (const TopologyShard& shard : next.shards)
     if (shard.leaves && HasSlots(next, shard.id))
       plan_.draining_until_us[shard.id] = now_us + kDrainMs * 1000;
-  // With a node that has just died, there would seem to be enough for a further shard.
+  // Counting a node that has just died could make the cluster seem large enough for another shard.
   if (std::ranges::any_of(next.nodes, [this](const TopologyNode& other) {
         return other.id != node() && attendance_.IsInDoubt(other.id, SinceContactMs(other.id));
       }))

@@ -16,10 +16,10 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kPatienceMs = 3000;  // after this time, a proposed change is reconsidered
-// How long the other replicas are awaited if this one has been with no primary since its start. Its
-// files may have lost records in a way that it cannot notice.
+// How long an election waits for other replicas if this replica has not caught up since it started.
+// Its files may have lost records undetectably.
 constexpr TimeMs kRestartedMs = 2000;
-constexpr TimeMs kUnfitMs = 10'000;  // how long a replica that could not lead gives way to others
+constexpr TimeMs kUnfitMs = 10'000;  // how long others are preferred after a failed promotion
 // How far a recovery raises the epoch. The old cluster cannot have reached that epoch meanwhile.
 constexpr uint64_t kRecoveredEpochs = 1'000'000;
 
@@ -82,7 +82,7 @@ void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
   if (topology() != nullptr) Direct();
 }
 
-/// Makes `shard` the shard of the local replica. `same_incarnation`: see Begin's `state_is_whole`.
+/// Assigns the local replica to `shard`. `same_incarnation` is `state_is_whole` of Begin.
 void ClusterMember::TakeShard(ShardId shard, bool same_incarnation) {
   DCHECK(!leads() && followed_epoch_ == 0);
   shard_ = shard;
@@ -104,7 +104,7 @@ ShardHost::Position ClusterMember::PositionHere() const {
 }
 
 void ClusterMember::Suspend() {
-  DCHECK(!leads());  // a primary never gives up records
+  DCHECK(!leads());  // a primary never discards records
   host_ = nullptr;
   followed_epoch_ = 0;
   role_is_due_ = false;
@@ -182,7 +182,8 @@ void ClusterMember::DiscountStall() {
   if (replicas_) replicas_->OnOwnStall(stall_us);
 }
 
-/// Whether the primary has just made contact and is not busy. No detour helps a busy one.
+/// Whether the primary has made contact recently and is not busy. A detour cannot help a busy
+/// primary.
 bool ClusterMember::ReachesPrimary(ShardId id) const {
   const Topology* const newest = topology();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
@@ -210,7 +211,7 @@ void ClusterMember::FindDetours(const Topology& newest) {
   }
 }
 
-// Messages
+// Handling messages from other nodes
 
 void ClusterMember::Send(NodeId to, const ShardMessage& message) {
   if (to == node()) {
@@ -321,7 +322,8 @@ void ClusterMember::Changed() {
   const TopologyShard* const shard = newest.FindShard(shard_);
   if (replicas_ && shard != nullptr && shard->epoch == led_epoch_)
     replicas_->OnTopologyChanged(newest.version, *shard);
-  // A process leads only while the topology names its run. A busy one steps down after its command.
+  // A process leads only while the topology names its run id. If it is busy, it steps down after
+  // the current command.
   DCHECK(!leads() || role_is_due_ ||
          (shard != nullptr && shard->epoch == led_epoch_ && shard->run == run()));
   CheckRole();
@@ -355,7 +357,7 @@ void ClusterMember::Direct() {
       unfit_until_us_ = env_.clock.BootUs() + kUnfitMs * 1000;
       return;
     }
-    DCHECK(PositionHere().epoch <= shard->epoch);  // the epochs in a log never go back
+    DCHECK(PositionHere().epoch <= shard->epoch);  // epochs in a log never decrease
     led_epoch_ = shard->epoch;
     replicas_ = std::make_unique<InSyncReplicas>(env_.clock, *shard, PositionHere().sequence);
     Log(LogLevel::kNotice, "This node is the primary of shard {} from epoch {} on", shard_,
@@ -388,7 +390,7 @@ void ClusterMember::StopLeading() {
 }
 
 void ClusterMember::OnFence(NodeId from, const PeerAddress& address, const ShardEntry& asked) {
-  if (host_ == nullptr || host_->IsBusy()) return;  // the voter asks again
+  if (host_ == nullptr || host_->IsBusy()) return;  // the voter will repeat its request
   if (asked.epoch < mark_.fenced_epoch || asked.epoch == led_epoch_) return;
   const Topology* const newest = topology();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(shard_);
@@ -398,7 +400,8 @@ void ClusterMember::OnFence(NodeId from, const PeerAddress& address, const Shard
   if (led_epoch_ != 0) StopLeading();
   Rest();
   if (has_withdrawn_) return;  // the election skips a replica that does not answer
-  // The position is read after the replica has stopped. What it confirmed later would be missed.
+  // The log position is read only after replication has stopped, or later confirmations would be
+  // missed.
   DCHECK(followed_epoch_ == 0 && !lease_->Holds(shard_));
   const ShardHost::Position position = PositionHere();
   const bool is_fit = host_->CanWrite() && env_.clock.BootUs() >= unfit_until_us_;
@@ -425,22 +428,22 @@ bool ClusterMember::IsCandidate() const {
 }
 
 bool ClusterMember::BeginNewIncarnation() {
-  DCHECK(!leads());  // a primary never gives up records
+  DCHECK(!leads());  // a primary never discards records
   if (InjectBug(Bug::kKeepsIncarnation)) return true;
   if (new_incarnation_ == 0) {
     new_incarnation_ = mark_.incarnation = RandomId(env_.random);
     KeepMark();
   }
   if (kept_incarnation_ != new_incarnation_) return false;
-  DCHECK(incarnation() == kept_incarnation_);  // the primary is told the one that is on disk
+  DCHECK(incarnation() == kept_incarnation_);  // only a persisted incarnation is reported
   new_incarnation_ = 0;
   return true;
 }
 
-// The primary
+// Acting as the primary
 
 bool ClusterMember::IsLeaseDelayed() const {
-  // Voters may apply a large record right after this node has made it.
+  // Voters may stall on a large record right after this node has stalled while writing it.
   constexpr TimeMs kDelayMaxMs = 2 * Liveness::kBusyMaxMs + Lease::kRenewMs;
   return lease_->WasHeld(shard_, kDelayMaxMs) && !lease_->Holds(shard_) &&
          (liveness_.HasStalled(Lease::kHoldMs + Lease::kRenewMs) ||
@@ -472,7 +475,7 @@ void ClusterMember::Confirmed(NodeId node, uint64_t incarnation, uint64_t sequen
 void ClusterMember::HandOver() {
   if (hands_over_ || led_epoch_ == 0) return;
   hands_over_ = true;
-  if (handover_ == Handover::kNo) handover_until_us_ = 0;  // a former attempt may have failed
+  if (handover_ == Handover::kNo) handover_until_us_ = 0;  // skip the delay after a failed handover
   tick_->Start(0);
 }
 

@@ -134,11 +134,11 @@ class ClusterMember {
     return register_->Receive(from, message);
   }
 
-  // The shard.
+  // Functions for this node's shard.
 
   /// The current or last shard of the local replica. kNoShard: it has had none.
   [[nodiscard]] ShardId shard() const { return shard_; }
-  /// The epoch in which this process is the primary. 0: it is not.
+  /// The epoch in which this process is the primary, or 0 if it is not the primary.
   [[nodiscard]] uint64_t led_epoch() const { return led_epoch_; }
   /// The epoch whose primary this replica follows. 0: none.
   [[nodiscard]] uint64_t followed_epoch() const { return followed_epoch_; }
@@ -238,7 +238,7 @@ class ClusterMember {
   std::unique_ptr<Timer> to_itself_timer_;
   std::vector<ShardMessage> to_itself_;
   Liveness liveness_{env_.clock};
-  bool has_stalled_ = false;  // since the last Tick
+  bool has_stalled_ = false;  // the loop has stalled since the last Tick
   bool tick_waits_ = false;   // the last Tick yielded to pending messages
   bool proposing_ = false;
   bool was_member_ = false;  // this node has been in the topology
@@ -258,7 +258,7 @@ class ClusterMember {
   bool role_is_due_ = false;       // Direct could not act, because the replica was busy
   bool has_withdrawn_ = false;
   PeerAddress followed_;
-  std::unique_ptr<InSyncReplicas> replicas_;  // while this process leads
+  std::unique_ptr<InSyncReplicas> replicas_;  // set while this process is the primary
   enum class Handover : uint8_t { kNo, kWaits, kProposed };
   Handover handover_ = Handover::kNo;  // the state of a handover
   bool hands_over_ = false;            // HandOver was called

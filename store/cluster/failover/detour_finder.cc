@@ -37,8 +37,8 @@ void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
   searches_ = missed_ms > kUnreachableMs;
   if (now_us - asked_us_ < kSearchAgainUs) return;
   asked_us_ = now_us;
-  // A primary talks to the voters by itself, but not while it waits for the leases of former voters
-  // to end. Then they must ask it for a sign of life, as other nodes do.
+  // A primary normally contacts the voters, but not while it waits for former voters' leases to
+  // expire. During that time, voters must probe it like other nodes do.
   if (!HasNode(newest.voters, self_) || missed_ms > kReachableMs) Ask(primary_, shard);
   if (!searches_) return;
   for (const NodeId voter : newest.voters)
@@ -46,7 +46,7 @@ void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
 }
 
 bool DetourFinder::IsIdleProbeDue(const Topology& newest, ShardId shard, int64_t now_us) const {
-  // A probe needs a connection, so among many shards only those that clients have used get one.
+  // A probe needs a connection, so in a large cluster only the shards that clients use are probed.
   if (used_until_us_ == 0 && newest.shards.size() > kAlwaysProbedMax) return false;
   const int64_t round_us = std::clamp<int64_t>(std::ssize(newest.nodes) * kIdleRoundPerNodeUs,
                                                kIdleRoundMinUs, kIdleRoundMaxUs);

@@ -13,13 +13,13 @@ namespace {
 
 constexpr int64_t kAskAgainUs = 30'000;
 constexpr int64_t kForgottenUs = 2'000'000;  // a node that is being removed may still answer
-// Voters act in list order, this far apart, because simultaneous proposals refuse each other.
+// Voters act in list order at this interval, because simultaneous proposals would conflict.
 constexpr TimeMs kRankMs = 30;
 
-// No failover begins while an ordinary grant to the old primary still holds.
+// No failover may begin while an ordinary lease grant to the old primary is still valid.
 static_assert(kFailoverTimeoutMinMs > LeaseVoter::kGrantMs);
 
-/// How many voters act before `self`. The last primary is probably gone, so it is the last one.
+/// Returns how many voters act before `self`. The old primary is probably down, so it acts last.
 TimeMs RankOf(const Topology& topology, NodeId self, NodeId primary) {
   if (self == primary) return static_cast<TimeMs>(topology.voters.size()) - 1;
   TimeMs rank = 0;
@@ -59,7 +59,7 @@ struct Election::Ranking {
   // Whether `best` has every promised record, because an in-sync replica has kept its incarnation.
   bool is_complete = false;
   TimeMs others_ms = INT32_MAX;  // how long to wait for in-sync replicas that have not answered
-  // If `best` avoids failover, it brings this replica up to date and then hands over to it.
+  // The replica to which `best` hands over after updating it, if `best` avoids failover.
   NodeId successor = kNoNode;
 };
 
@@ -96,7 +96,8 @@ bool Election::Step(Topology& next) {
   return changes;
 }
 
-/// Whether a quorum of voters confirms the primary's timeout. Asks them once it has passed here.
+/// Whether a quorum of voters confirms that the primary has timed out. The voters are asked only
+/// after the timeout has passed on this node.
 bool Election::IsGone(const Topology& topology, const TopologyShard& shard) {
   Shard& state = shards_[shard.id];
   const TimeMs rank_ms = RankOf(topology, self_, shard.primary) * kRankMs;
@@ -122,9 +123,9 @@ void Election::OnQuiet(NodeId voter, const ShardMessage& answer) {
   }
 }
 
-/// Asks the replicas that have not answered yet to take no records of earlier epochs.
+/// Asks each replica that has not answered yet to reject records of earlier epochs.
 void Election::Fence(Shard& state, const TopologyShard& shard) {
-  DCHECK(shard.primary == kNoNode);  // the epoch is raised first
+  DCHECK(shard.primary == kNoNode);  // the epoch is incremented before replicas are fenced
   const int64_t now_us = clock_.BootUs();
   if (state.fenced_us != 0 && now_us - state.fenced_us < kAskAgainUs) return;
   state.fenced_us = now_us;

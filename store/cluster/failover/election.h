@@ -51,15 +51,15 @@ class Election {
     uint64_t last_epoch = 0;
     uint64_t last_sequence = 0;
     TimeMs doubt_ms = 0;  // how long to wait for the other in-sync replicas
-    bool led = false;     // it led the previous epoch, or is unfit to lead
+    bool led = false;     // the replica led the previous epoch, or is unfit to lead
     Rollback rollback = Rollback::kNone;
   };
   struct Shard {
-    // While there is a primary.
+    // State while the shard has a primary.
     std::vector<NodeId> quiet{};  // voters that confirm the primary's timeout
     int64_t asked_us = 0;
     NodeId former = kNoNode;  // the last primary
-    // While there is no primary.
+    // State while the shard has no primary.
     uint64_t epoch = 0;     // the epoch of `reports`
     int64_t since_us = 0;   // when the first report arrived
     int64_t fenced_us = 0;  // when kFence was last sent

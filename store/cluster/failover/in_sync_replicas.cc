@@ -11,10 +11,11 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kSampleEachUs = 25'000;
-constexpr size_t kSamplesMax = 300;        // enough for the longest wait of IsLate
-constexpr int64_t kPresentUs = 1'500'000;  // a replica confirms something at least once a second
-constexpr int64_t kNearlyUs = 100'000;     // how late a replica may be that is taken in
-constexpr int64_t kAbsentUs = 5'000'000;   // an outgoing replica does not wait for an absent one
+constexpr size_t kSamplesMax = 300;        // enough samples to cover the longest timeout in IsLate
+constexpr int64_t kPresentUs = 1'500'000;  // a live replica acknowledges at least once a second
+constexpr int64_t kNearlyUs = 100'000;     // maximum lag for joining the in-sync set
+// An outgoing replica does not wait for one that has been silent this long.
+constexpr int64_t kAbsentUs = 5'000'000;
 
 }  // namespace
 
@@ -99,7 +100,7 @@ std::optional<uint64_t> InSyncReplicas::CommitIndex() {
   std::erase(proposed, self_);
   const bool lasting = std::any_of(in_sync_.begin(), in_sync_.end(),
                                    [&](NodeId node) { return HasNode(proposed, node); });
-  // Until it is known which replicas stay in sync, nothing more can be promised.
+  // The commit index cannot advance until it is known which replicas stay in sync.
   if (!lasting && !InjectBug(Bug::kPromisesWithoutLastingReplica)) return promised_;
   if (InjectBug(Bug::kForgetsStruckOutAtOnce)) awaited = proposed;
   uint64_t all = UINT64_MAX;
@@ -109,7 +110,8 @@ std::optional<uint64_t> InSyncReplicas::CommitIndex() {
     all = std::min(all, confirmed);
     if (InjectBug(Bug::kOneReplicaSuffices)) break;
   }
-  // The next primary may come from either in-sync set, so each member has what is promised.
+  // The next primary may come from the old or the new in-sync set, so both must have all committed
+  // records.
   DCHECK(std::ranges::all_of(Awaited(), [&](NodeId node) {
     return all == 0 || (replicas_.contains(node) && replicas_.at(node).confirmed >= all);
   }));
@@ -132,17 +134,18 @@ uint64_t InSyncReplicas::ConfirmedBy(NodeId node, uint64_t incarnation) const {
              : 0;
 }
 
-/// Whether the replica is late with a record that was made long ago.
+/// Whether the replica has failed to confirm a record within its timeout.
 bool InSyncReplicas::IsLate(const Replica& replica, bool is_last) const {
   const auto lacking =
       std::find_if(samples_.begin(), samples_.end(),
                    [&replica](const Sample& sample) { return sample.newest > replica.confirmed; });
   if (lacking == samples_.end()) return false;
-  // Without the last replica besides the primary, one death would stop the shard.
+  // The last in-sync replica gets more time, because without it a single failure would stop the
+  // shard.
   const bool hurries = awaited_ > replica.confirmed && !is_last;
   const TimeMs patience_ms = hurries ? kLateWhileAwaitedMs : kLateMs;
   int64_t since_us = std::max(lacking->at_us, lag_reset_us_);
-  // A busy replica is awaited, unless an answer waits and another replica is ahead.
+  // A busy replica gets more time, unless a reply is waiting and another replica is ahead.
   if (!hurries || !Has(kNoNode, replica.confirmed + 1))
     since_us = std::clamp(replica.busy_us, since_us, since_us + Liveness::kBusyMaxMs * 1000);
   return clock_.BootUs() - since_us > patience_ms * 1000;
@@ -214,7 +217,8 @@ bool InSyncReplicas::Change(uint64_t version, TopologyShard& next,
         replica.out_epoch = epoch_;
         replica.out_sequence = newest_;
       } else if (!replica.in_sync && !never(replica.node) && HasCaughtUp(known) && MayJoin(known)) {
-        DCHECK(known.confirmed >= std::max(promised_, answered_alone_));  // it may be promoted
+        // Any in-sync replica may be promoted.
+        DCHECK(known.confirmed >= std::max(promised_, answered_alone_));
         replica.in_sync = true;
         replica.incarnation = known.incarnation;
         replica.out_epoch = replica.out_sequence = 0;

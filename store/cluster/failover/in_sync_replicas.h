@@ -20,7 +20,8 @@ class InSyncReplicas {
  public:
   /// How late a replica may confirm a record before it is removed from the in-sync set.
   static constexpr TimeMs kLateMs = 1000;
-  static constexpr TimeMs kLateWhileAwaitedMs = 200;  // while a reply waits for the record
+  // The limit while a reply waits for the record.
+  static constexpr TimeMs kLateWhileAwaitedMs = 200;
 
   /// `shard` names this node as its primary. `newest` is the newest record before the epoch.
   InSyncReplicas(Clock& clock, const TopologyShard& shard, uint64_t newest);
@@ -62,10 +63,10 @@ class InSyncReplicas {
 
  private:
   struct Replica {
-    uint64_t incarnation = 0;  // 0: it has not confirmed anything in this epoch
+    uint64_t incarnation = 0;  // 0 until the replica confirms a record in this epoch
     uint64_t confirmed = 0;
     int64_t last_contact_us = 0;
-    int64_t busy_us = 0;  // until when it counts as busy; 0: never
+    int64_t busy_us = 0;  // the replica counts as busy until this time
   };
   struct Sample {
     int64_t at_us;
@@ -87,7 +88,7 @@ class InSyncReplicas {
   int64_t lag_reset_of_new_us_ = 0;  // when OnOwnStall was called last
   std::map<NodeId, Replica> replicas_;
   std::deque<Sample> samples_;   // when records were written, oldest first
-  std::vector<NodeId> in_sync_;  // as of the newest topology; includes the primary
+  std::vector<NodeId> in_sync_;  // the newest topology's in-sync set, including the primary
 
   // A proposed change whose outcome is unknown. Meanwhile the old and the new set must confirm.
   struct Proposal {

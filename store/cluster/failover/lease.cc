@@ -63,7 +63,7 @@ void Lease::Ask() {
   // A proposer may have died while replacing the topology.
   if (needed_version_ > version_) events_.refresh();
   const int64_t now_us = clock_.BootUs();
-  // Former voters may have granted a lease that still holds, and may not be among the present ones.
+  // A lease granted by former voters may still be valid, and the current voters may not know of it.
   const int64_t list_from_us = list_since_us_ + LeaseVoter::kGrantMs * 1000;
   const bool list_is_old = now_us >= list_from_us || InjectBug(Bug::kAsksNewVotersAtOnce);
   ShardMessage question{
@@ -101,7 +101,8 @@ void Lease::Answered(NodeId voter, const ShardMessage& answer) {
     const bool held_before = clock_.BootUs() < held.until_us;
     const TimeMs hold_ms = InjectBug(Bug::kTrustsClocks) ? LeaseVoter::kGrantMs : kHoldMs;
     held.until_us = std::max(held.until_us, round.began_us + hold_ms * 1000);
-    DCHECK(held.until_us <= clock_.BootUs() + kHoldMs * 1000);  // whatever the voters granted
+    // A long grant does not lengthen the lease.
+    DCHECK(held.until_us <= clock_.BootUs() + kHoldMs * 1000);
     if (!held_before && clock_.BootUs() < held.until_us) events_.gained(entry.id);
   }
 }

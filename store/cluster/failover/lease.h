@@ -85,7 +85,7 @@ class Lease {
   std::map<ShardId, Held> shards_;
   bool has_readers_ = false;
 
-  // From the newest topology.
+  // Values cached from the newest topology.
   uint64_t version_ = 0;
   uint64_t list_ = 0;
   std::vector<NodeId> voters_;

@@ -47,7 +47,7 @@ ShardMessage LeaseVoter::Answer(const ShardMessage& request, const Topology& rec
     if (asked.epoch < grant.epoch && !InjectBug(Bug::kGrantsOldEpochs)) continue;
     if (grant.run != request.run && now_us < grant.until_us && !InjectBug(Bug::kGrantsTwice))
       continue;
-    // Grants never overlap, not even with one that a restart has made this voter forget.
+    // Lease grants never overlap, even if this voter has forgotten one in a restart.
     DCHECK(asked.epoch >= grant.epoch && (grant.run == request.run || now_us >= grant.until_us));
     DCHECK(grant.epoch > 0 || request.run == 0 || now_us >= started_us_ + kGrantMs * 1000);
     const TimeMs span_ms = std::clamp(asked.span_ms, kGrantMs, kLongGrantMs);
@@ -70,7 +70,8 @@ void LeaseVoter::Ended(const ShardMessage& message) {
 void LeaseVoter::OnBusy(const ShardMessage& notice) {
   for (auto& [shard, grant] : grants_) {
     if (grant.known_run != notice.run) continue;
-    // A process that has stalled before it learned of its appointment cannot name the epoch.
+    // A primary that stalled before learning of its appointment cannot name its epoch in a busy
+    // notice.
     const bool is_new = grant.epoch < grant.known_epoch;
     if (is_new || std::ranges::count(notice.shards, grant.known_epoch, &ShardEntry::epoch) > 0)
       grant.quiet_since_us = clock_.BootUs();

@@ -44,7 +44,7 @@ class LeaseVoter {
     uint64_t epoch = 0;  // the highest epoch that this voter has granted
     int64_t until_us = 0;
     int64_t quiet_since_us = 0;
-    // From the newest topology.
+    // Values cached from the newest topology.
     uint64_t known_epoch = 0;
     uint64_t known_run = 0;
   };

@@ -5,8 +5,8 @@
 
 namespace cloakroom {
 
-/// The length of the stall since OnRunning. The usual time between two calls is no part of it, so
-/// that a node which stalls again and again still notices a dead one.
+/// Returns the length of the stall since OnRunning. The normal interval between calls is excluded,
+/// so that a node that stalls repeatedly still detects dead peers.
 int64_t Liveness::StallUs(int64_t now_us) const {
   constexpr int64_t kUsualGapUs = 100'000;
   const int64_t gap_us = now_us - ran_us_;
@@ -16,7 +16,7 @@ int64_t Liveness::StallUs(int64_t now_us) const {
 int64_t Liveness::OnRunning() {
   const int64_t now_us = clock_.BootUs();
   const int64_t stall_us = StallUs(now_us);
-  DCHECK(now_us >= ran_us_);  // leases rely on this clock too
+  DCHECK(now_us >= ran_us_);  // the boot clock must be monotonic, also for leases
   ran_us_ = now_us;
   if (stall_us == 0) return 0;
   resumed_us_ = now_us;

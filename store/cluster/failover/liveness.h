@@ -44,7 +44,7 @@ class Liveness {
  private:
   struct Peer {
     int64_t last_contact_us = 0;
-    std::optional<int64_t> busy_us{};  // when its last notice arrived
+    std::optional<int64_t> busy_us{};  // when the node's last busy notice arrived
   };
   [[nodiscard]] int64_t StallUs(int64_t now_us) const;
 

@@ -11,12 +11,12 @@
 namespace cloakroom {
 namespace {
 
-/// Whether a node that has a replica of `shard` is to give it up.
+/// Whether a node must give up its replica of `shard`.
 bool Goes(const TopologyNode& node, const TopologyShard& shard) {
   return node.leaves || (node.shard != kNoShard && node.shard != shard.id);
 }
 
-/// How many nodes that stay have a replica of `shard` that counts, or can get one at once.
+/// Counts the remaining nodes that have a usable replica of `shard`, or can get one immediately.
 ///   hurries  whether an operator is waiting, so that unreachable nodes do not count
 size_t ReplicasInSight(const Topology& topology, const TopologyShard& shard,
                        SinceContact since_contact_ms, bool hurries) {
@@ -62,7 +62,7 @@ bool AddReplicas(const Topology& topology, TopologyShard& shard, uint64_t newest
   for (const TopologyNode& node : topology.nodes) {
     if (node.shard != shard.id || shard.leaves || node.leaves || node.witness) continue;
     if (topology.ShardWith(node.id) != nullptr || !IsAlive(since_contact_ms(node.id))) continue;
-    // The new replica has none of the records promised so far.
+    // The new replica has none of the records acknowledged so far.
     shard.replicas.insert(
         std::ranges::lower_bound(shard.replicas, node.id, {}, &ShardReplica::node),
         {.node = node.id, .out_epoch = shard.epoch, .out_sequence = newest});

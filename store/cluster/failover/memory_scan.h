@@ -14,7 +14,7 @@
 namespace cloakroom {
 
 struct NodeMemory {
-  uint64_t data_bytes = 0;  // memory for the data in its slots
+  uint64_t data_bytes = 0;  // memory used by the data in the node's slots
   uint64_t used_bytes = 0;  // all memory in use
   friend bool operator==(const NodeMemory&, const NodeMemory&) = default;
 };
@@ -48,7 +48,8 @@ class MemoryScan {
   Clock& clock_;
   const Events events_;
   int64_t asks_from_us_ = 0;
-  std::map<NodeId, std::pair<int64_t, NodeMemory>> answers_;  // with their arrival times
+  // Each node's answer and its arrival time.
+  std::map<NodeId, std::pair<int64_t, NodeMemory>> answers_;
 };
 
 }  // namespace cloakroom

@@ -19,16 +19,16 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kLooksMax = 2048;  // pairs of a shard and a node that one call looks at
-constexpr size_t kHelpersMax = 8;   // nodes of third shards that are tried for an exchange
+constexpr size_t kLooksMax = 2048;  // maximum pairs of shard and node examined per call
+constexpr size_t kHelpersMax = 8;   // maximum spare nodes tried for one exchange
 
-/// What is wrong with the nodes of shards. Earlier parts outweigh later ones.
+/// The components of a placement's cost. Earlier components outweigh later ones.
 enum Part : uint8_t {
   kLacking,        // the square of the number of needed replicas that a shard lacks
-  kComingLacking,  // the same of the shard that is about to be made
+  kComingLacking,  // like kLacking, for the shard that is about to be created
   kZonePairs,      // pairs of needed replicas in one zone
   kMachinePairs,
-  kFurther,  // the same three of all replicas that a shard takes
+  kFurther,  // the same three costs, counting optional replicas too
   kFurtherZonePairs,
   kFurtherMachinePairs,
   kParts,
@@ -39,7 +39,7 @@ Cost Sum(Cost a, const Cost& b, int64_t factor = 1) {
   for (size_t part = 0; part < kParts; ++part) a[part] += factor * b[part];
   return a;
 }
-/// The parts of `cost` before `end`.
+/// Returns only the components of `cost` that precede `end`.
 Cost Before(Part end, Cost cost) {
   std::fill(cost.begin() + end, cost.end(), 0);
   return cost;
@@ -48,22 +48,23 @@ bool IsGain(const Cost& change) { return change < Cost{}; }
 
 struct Group;
 
-/// A node that stays, is not lost, and can have a replica that counts.
+/// A node that is neither leaving nor lost, and whose replica counts towards the replication
+/// factor.
 struct Member {
-  /// What is given up if it goes to another shard, the least first.
+  /// A node's role, in ascending order of what is lost if the node moves to another shard.
   enum class Role : uint8_t { kFree, kBehind, kInSync, kPrimary };
   TopologyNode* node = nullptr;
   Place place{};
-  Group* group = nullptr;  // that it is meant for
+  Group* group = nullptr;  // the shard to which the node is assigned
   Role role = Role::kFree;
   bool is_alive = false;
   bool may_move = false;
 };
 
-/// A shard that stays, with the nodes that are meant for it.
+/// A shard that is not being removed, with the nodes assigned to it.
 struct Group {
   ShardId id = kNoShard;
-  const TopologyShard* shard = nullptr;  // nullptr: it is about to be made
+  const TopologyShard* shard = nullptr;  // nullptr if the shard is about to be created
   std::vector<Member*> members{};
   Cost cost{};
   size_t alive = 0;
@@ -136,9 +137,9 @@ class Placer {
     for (Member& member : members_)
       if (member.may_move && (member.group == nullptr || CanSpare(*member.group)))
         spares_.push_back(&member);
-    // Of equal moves the first is taken. If the places with the most free nodes give first, the
-    // nodes that are left for the last shard are not all in one place.
-    std::map<uint64_t, int64_t> free_nodes;  // by zone, and by machine
+    // Ties between moves go to the first. Taking nodes first from the zones and machines with the
+    // most free nodes keeps the nodes that remain for the last shard spread out.
+    std::map<uint64_t, int64_t> free_nodes;  // free nodes per zone and per machine
     for (const Member* const member : spares_)
       for (const uint64_t place : {member->place.zone, ~member->place.machine})
         free_nodes[place] += member->group == nullptr ? 1 : 0;
@@ -147,7 +148,7 @@ class Placer {
     });
   }
 
-  /// `has` and `replica` are those of the node now, or nullptr.
+  /// Adds a node to the plan. `has` and `replica` are its current shard and replica, or nullptr.
   void Enter(TopologyNode& node, const TopologyShard* has, const ShardReplica* replica) {
     const std::optional<TimeMs> since_contact = since_contact_ms_(node.id);
     Group* const group = GroupOf(node.shard == kNoShard && has != nullptr ? has->id : node.shard);
@@ -177,12 +178,13 @@ class Placer {
       group->is_whole = false;
   }
 
-  /// Whether a group can give a node away and lose nothing that it needs.
+  /// Whether a shard can give up a node and still have all the replicas that it needs.
   [[nodiscard]] bool CanSpare(const Group& group) const {
     return group.shard == nullptr || group.alive > rules_.replication_factor();
   }
 
-  /// The cost of a group without `out` and with `in`, if given. The members furthest apart count.
+  /// Returns a group's cost after removing `out` and adding `in`, either of which may be nullptr.
+  /// The cost is based on the members that are furthest apart.
   [[nodiscard]] Cost CostOf(const Group& group, const Member* out, const Member* in) {
     rest_.clear();
     for (const Member* const member : group.members)
@@ -215,8 +217,8 @@ class Placer {
     return group == nullptr ? Cost{} : Sum(CostOf(*group, out, in), group->cost, -1);
   }
 
-  /// The move of a spare node to or from one of the `chosen` that lowers the parts before `end` the
-  /// most. Of equal ones, it is the one that gives up the least.
+  /// Finds the move of a spare node to or from a `chosen` group that most reduces the cost
+  /// components before `end`. Ties go to the least disruptive move.
   [[nodiscard]] std::optional<Move> BestMove(const std::vector<Group*>& chosen, Part end) {
     std::optional<Move> best;
     std::tuple<Cost, bool, Member::Role, Cost> best_rank;
@@ -241,8 +243,8 @@ class Placer {
     return best;
   }
 
-  /// The first of two moves that lower the cost together: `group` takes a node of another group,
-  /// which gets one of `group` or a spare one for it. BestMove then finds the second.
+  /// Finds the first move of a swap that lowers the cost: `group` takes a node from another group,
+  /// which gets a spare or a node of `group` in return. BestMove then finds the second move.
   [[nodiscard]] std::optional<Move> BeginExchange(Group& group) {
     const bool exists = group.shard != nullptr;
     const bool is_crowded = group.cost[kZonePairs] > 0;
@@ -250,7 +252,7 @@ class Placer {
     const std::vector<Member*> helpers = HelpersOf(group);
     std::vector<Member*> offers = helpers;
     offers.insert(offers.end(), group.members.begin(), group.members.end());
-    std::optional<std::pair<Member*, Member*>> best;  // taken, given
+    std::optional<std::pair<Member*, Member*>> best;  // the node to take, and the node to give
     std::tuple<Cost, bool, Member::Role> best_rank;
     for (Member& taken : members_) {
       Group* const other = taken.group;
@@ -274,8 +276,9 @@ class Placer {
     const auto [taken, given] = *best;
     if (given->group != &group || CanSpare(group)) return Move{given, taken->group};
     if (CanSpare(*taken->group)) return Move{taken, &group};
-    if (!helpers.empty()) return Move{helpers.front(), &group};  // then it can spare one
-    // One shard must do without a replica for a while. It is the one that is at risk anyway.
+    // With a helper, the group can spare a node.
+    if (!helpers.empty()) return Move{helpers.front(), &group};
+    // One shard must temporarily lose a replica, so choose the shard that is already at risk.
     return MayRisk(group) ? std::optional(Move{given, taken->group}) : std::nullopt;
   }
 
@@ -284,7 +287,7 @@ class Placer {
            group.alive >= rules_.replication_factor();
   }
 
-  /// Some spare nodes outside `group`, in different places, that no shard needs.
+  /// Returns a few unneeded nodes outside `group`, in different zones or machines.
   [[nodiscard]] std::vector<Member*> HelpersOf(const Group& group) {
     std::vector<Member*> helpers;
     for (Member* const member : spares_) {
@@ -300,7 +303,7 @@ class Placer {
     return helpers;
   }
 
-  /// Whether nothing else is wrong or under way, so that `group` may lack a replica for a while.
+  /// Whether the cluster is healthy and stable enough for `group` to lack a replica temporarily.
   [[nodiscard]] bool MayRisk(const Group& group) const {
     const bool are_whole = std::ranges::all_of(
         groups_, [this](const Group& each) { return each.is_whole && IsSound(each); });
@@ -326,8 +329,8 @@ class Placer {
             std::ranges::all_of(groups_, &Group::is_whole));
   }
 
-  /// Whether the member's shard relies on a node that has not arrived. Its primary would release
-  /// the member at once, since it waits only for nodes that can come.
+  /// Whether the member's shard relies on a node that has no replica of it yet. The primary would
+  /// release the member immediately, because it waits only for nodes that are free to join.
   [[nodiscard]] static bool Waits(const Member& member) {
     return member.group != nullptr && member.group->shard != nullptr && member.group->awaits;
   }
@@ -340,7 +343,7 @@ class Placer {
     return Placing::kMoved;
   }
 
-  /// Gives a free delayed node to the shard with the fewest of them.
+  /// Assigns a free delayed node to the shard that has the fewest delayed replicas.
   bool PlaceDelayed() {
     for (const auto& [node, group] : delayed_) {
       if (group != nullptr || !IsAlive(since_contact_ms_(node->id))) continue;
@@ -356,7 +359,7 @@ class Placer {
     return false;
   }
 
-  /// Takes a node out of a shard that does not need it: a lost one, or one too many.
+  /// Removes a lost or surplus node from its shard.
   bool MakeSpare() {
     for (const auto& [node, group] : lost_) {
       // Keep a lost voter until it is replaced.
@@ -380,21 +383,22 @@ class Placer {
 
   struct Candidate {
     Place place;
-    std::pair<int64_t, int64_t> shared{};  // with how many that count it shares zone, and machine
+    // How many counted members share its zone, and its machine.
+    std::pair<int64_t, int64_t> shared{};
   };
 
   Topology& next_;
   const SinceContact since_contact_ms_;
   const PlacementOptions options_;
   const ShardRules rules_;
-  const bool is_modern_;  // whether all nodes know kSpare
-  const bool repairs_;    // whether nodes may change their shard only to be further apart
+  const bool is_modern_;  // whether all nodes support kSpare
+  const bool repairs_;    // whether nodes may change shards merely to spread replicas
   std::vector<Group> groups_;
   std::vector<Member> members_;
-  std::vector<Member*> spares_;  // members that may move, and whose shard can do without one
+  std::vector<Member*> spares_;  // movable members of shards that can spare a node
   std::vector<std::pair<TopologyNode*, Group*>> lost_;
   std::vector<std::pair<TopologyNode*, Group*>> delayed_;
-  std::vector<Candidate> rest_;  // of CostOf, which so allocates nothing
+  std::vector<Candidate> rest_;  // scratch buffer that keeps CostOf from allocating
 };
 
 }  // namespace

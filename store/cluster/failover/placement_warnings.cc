@@ -12,15 +12,16 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kApartMin = 3;  // places, so that none has most votes
+// With fewer failure domains, one would hold a majority of the votes.
+constexpr size_t kApartMin = 3;
 constexpr size_t kShardsNamedMax = 8;
 
-/// A machine or a zone.
+/// A failure domain: a machine or a zone.
 struct Domain {
   std::string name;
-  size_t nodes = 0;  // that can have a replica
+  size_t nodes = 0;  // nodes that can hold a replica
   size_t votes = 0;
-  std::vector<ShardId> crowded{};  // shards with too many replicas here
+  std::vector<ShardId> crowded{};  // shards with too many replicas in this domain
 };
 using Domains = std::map<uint64_t, Domain>;
 
@@ -82,7 +83,7 @@ class Review {
     }
   }
 
-  /// A machine should have one replica of a shard, and a zone not all of them.
+  /// Warns if a machine has several replicas of a shard, or a zone has all of them.
   void WarnOfReplicas(std::vector<std::string>& warnings) {
     const size_t apart = of_zones_ ? std::min<size_t>(replicas_, 2) : replicas_;
     size_t shards = 0;
@@ -96,7 +97,7 @@ class Review {
       for (const auto& [key, count] : counts)
         if (count > 1 && counts.size() < apart) domains_[key].crowded.push_back(shard.id);
     }
-    size_t usable = 0;  // nodes, if no shard has two in one domain
+    size_t usable = 0;  // usable nodes, if each shard has at most one per domain
     for (const auto& [key, domain] : domains_) usable += std::min(domain.nodes, shards);
     const bool can_spread = usable >= shards * apart;
     if (hindrance_.empty() && !MayMoveSlots(topology_))
@@ -124,10 +125,11 @@ class Review {
   const std::string_view kind_;
   const size_t replicas_;
   Domains domains_;
-  std::string_view hindrance_;  // why the cluster does not do what it could
+  std::string_view hindrance_;  // why the cluster does not fix the placement by itself
 };
 
-/// Operators drain a shard to stop its nodes, and dedicate one so that logins do not need it.
+/// Operators drain a shard in order to stop its nodes, and dedicate a shard so that logins do not
+/// depend on it.
 void WarnOfDrained(const Topology& topology, SinceContact since_contact_ms, bool or_dedicated,
                    std::vector<std::string>& warnings) {
   std::vector<NodeId> drained;

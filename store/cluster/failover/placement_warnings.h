@@ -12,7 +12,7 @@ namespace cloakroom {
 /// The largest cluster that the tests run. The manual and the chart name the same number.
 inline constexpr size_t kTestedNodesMax = 256;
 
-/// Empty unless the cluster has more nodes than were tested.
+/// Returns a warning if the cluster has more nodes than were tested, and otherwise an empty string.
 [[nodiscard]] std::string SizeWarning(const Topology& topology);
 
 /// Warns of replicas and votes that would be lost together, and that the cluster cannot spread by

@@ -7,8 +7,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kEntryBytesMin = 22;         // with its size
-constexpr TimeMs kSpanMsMax = 1'000'000'000;  // a longer one is damage
+constexpr size_t kEntryBytesMin = 22;         // the smallest entry, including its size prefix
+constexpr TimeMs kSpanMsMax = 1'000'000'000;  // a longer duration indicates corruption
 
 void AppendEntry(std::string& out, const ShardEntry& entry) {
   std::string part;
@@ -55,7 +55,7 @@ std::string EncodeShardPayload(const ShardMessage& message) {
   return out;
 }
 
-// A newer build may send more at the end of an entry, or of the payload.
+// A newer build may append fields to an entry or to the payload.
 Result<ShardMessage> DecodeShardPayload(NodeMessageKind kind, std::string_view payload) {
   ByteReader in(payload);
   ShardMessage message{.kind = kind};

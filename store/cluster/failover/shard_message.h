@@ -15,7 +15,7 @@ namespace cloakroom {
 /// A replica's state in an in-place rollback. See PROTOCOL.md, "Rollbacks".
 enum class Rollback : uint8_t {
   kNone,
-  kMissed,  // it was asked to roll back, and still has its later records
+  kMissed,  // the replica was asked to roll back, but still has its later records
   kDone,
 };
 

@@ -20,7 +20,7 @@ namespace {
 
 /// How many shards the cluster has had. Each id is used once.
 constexpr std::string_view kMadeSetting = "shards-made";
-/// Limits how long one call of PlanShards holds the loop.
+/// Limits how long one call of PlanShards blocks the event loop.
 constexpr size_t kGrowthStepsMax = 100;
 
 size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwise) {
@@ -31,14 +31,14 @@ size_t NumberIn(const Topology& topology, std::string_view name, size_t otherwis
   return static_cast<size_t>(number);
 }
 
-/// Whether a node could not read a topology with several shards.
+/// Whether any node is too old to read a topology with several shards.
 bool HasOldNode(const Topology& topology) { return !AllSupport(topology, Feature::kShards); }
 
 size_t Staying(const Topology& topology) {
   return static_cast<size_t>(std::ranges::count(topology.shards, false, &TopologyShard::leaves));
 }
 
-/// Whether the rules allow one shard more than those that stay, and enough nodes are alive for it.
+/// Whether the rules allow another shard, and enough nodes are alive for it.
 bool HasNodesForAnother(const Topology& topology, SinceContact since_contact_ms) {
   const ShardRules rules = ShardRules::Of(topology);
   const size_t shards = Staying(topology);
@@ -49,7 +49,7 @@ bool HasNodesForAnother(const Topology& topology, SinceContact since_contact_ms)
   return static_cast<size_t>(nodes) >= (shards + 1) * rules.replication_factor();
 }
 
-/// The commands that keep the cluster from adding a second shard by itself. Empty: there are none.
+/// Lists the commands that keep the cluster from adding a second shard automatically, if any.
 std::string SplitObstacles(const Topology& topology) {
   std::string text;
   if (topology.shards.size() > 1 || ShardRules::Of(topology).shards_max != 0) return text;
@@ -75,7 +75,7 @@ bool MayAddShard(const Topology& topology, SinceContact since_contact_ms) {
          (SplitObstacles(topology).empty() || InjectBug(Bug::kSplitsDespiteRefusals));
 }
 
-/// How many replicas of a shard are on nodes that stay there and are not lost.
+/// Counts a shard's replicas on nodes that are neither leaving it nor lost.
 size_t NodesOf(const Topology& topology, const TopologyShard& shard,
                SinceContact since_contact_ms) {
   return static_cast<size_t>(
@@ -93,14 +93,15 @@ bool IsUsed(const Topology& topology, ShardId shard) {
                              [shard](const auto& other) { return other.transfer.to == shard; });
 }
 
-/// Has a shard without slots leave that would wait in vain for a primary.
+/// Marks a shard for removal if it has no slots and can no longer get a primary.
 bool GiveUpEmpty(Topology& next, SinceContact since_contact_ms) {
   for (TopologyShard& shard : next.shards) {
     if (shard.leaves || shard.primary != kNoNode || HasSlots(next, shard.id)) continue;
     const bool is_vain = std::ranges::any_of(shard.replicas, [&](const ShardReplica& replica) {
       const std::optional<TimeMs> since_contact = since_contact_ms(replica.node);
       if (next.Find(replica.node)->leaves) return !IsAlive(since_contact);
-      return shard.epoch == FirstEpochOf(shard.id) && IsLost(since_contact);  // it never had one
+      // The shard has never had a primary.
+      return shard.epoch == FirstEpochOf(shard.id) && IsLost(since_contact);
     });
     if (is_vain) return shard.leaves = true;
   }
@@ -125,10 +126,11 @@ bool Reprieve(Topology& next, SinceContact since_contact_ms) {
   return true;
 }
 
-/// Has shards leave until there are enough nodes for the others.
+/// Marks shards for removal until there are enough nodes for the remaining shards.
 bool Shrink(Topology& next, SinceContact since_contact_ms) {
   const ShardRules rules = ShardRules::Of(next);
-  // A death alone ends no shard. But a node that leaves cannot wait for a lost one to replace it.
+  // A node failure alone never removes a shard. However, a leaving node cannot wait for a lost node
+  // to replace it.
   const bool is_asked = std::ranges::any_of(next.nodes, [&next](const TopologyNode& node) {
     return node.leaves && !node.delayed && next.ShardWith(node.id) != nullptr;
   });
@@ -189,7 +191,7 @@ ShardId ComingShard(const Topology& topology, SinceContact since_contact_ms) {
   return NextShardId(topology);
 }
 
-/// Makes the shard `id`, once the nodes that are meant for it are free.
+/// Creates shard `id` once the nodes assigned to it are free.
 bool MakeShard(Topology& next, ShardId id, SinceContact since_contact_ms) {
   DCHECK(id == NextShardId(next));  // a reused id would reuse epochs
   TopologyShard shard{.id = id, .epoch = FirstEpochOf(id)};

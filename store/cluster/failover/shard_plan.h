@@ -19,7 +19,7 @@ struct ShardRules {
   static constexpr std::string_view kNodesSetting = "cluster-nodes";
   static constexpr size_t kReplicasMax = 10;
 
-  size_t replicas = 1;    // per shard, not counting the primary
+  size_t replicas = 1;    // replicas per shard, not counting the primary
   size_t shards_max = 0;  // 0: as many as there are nodes for
 
   [[nodiscard]] static ShardRules Of(const Topology& topology);
@@ -55,9 +55,9 @@ struct PlanState {
   /// Outgoing shards that had slots a moment ago, and until when they are kept. Their primaries
   /// may still hold replies that wait for other shards.
   std::map<ShardId, int64_t> draining_until_us{};
-  bool expects_more = false;  // see Attendance::expects_more
-  bool is_growing = false;    // see Attendance::is_growing
-  size_t rotation = 0;        // see PlaceNodes
+  bool expects_more = false;  // a node has just joined, so more may follow
+  bool is_growing = false;    // nodes are joining in quick succession
+  size_t rotation = 0;        // the round-robin cursor of PlaceNodes
 };
 
 /// Creates a shard, removes one, or places a node, as the number of nodes demands. While shards

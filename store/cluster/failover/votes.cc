@@ -15,9 +15,9 @@ namespace {
 
 constexpr TimeMs kSurelyAliveMs = 300;
 constexpr size_t kVotersWanted = 3;
-constexpr size_t kVotersOfMany = 5;  // in a cluster of several shards
+constexpr size_t kVotersOfMany = 5;  // the number of voters in a cluster with several shards
 
-/// What nodes can have in common, so that they may fail together.
+/// The failure domains that nodes can share.
 enum Tie : uint8_t { kZone, kMachine, kShard, kTies };
 
 struct Seat {
@@ -28,17 +28,17 @@ struct Seat {
 };
 using Seats = std::vector<const Seat*>;
 
-/// What is wrong with a list of voters. Earlier flaws outweigh later ones.
+/// The possible flaws of a set of voters. Earlier flaws outweigh later ones.
 enum Flaw : uint8_t {
   kOutgoing,
   kAlone,
   kLost,
   kNoContact,
   kDrainedMajority,
-  kMajority,  // one for each tie
+  kMajority,  // one counter per kind of failure domain
   kMiscount = kMajority + static_cast<int>(kTies),
   kDrained,
-  kVoterPairs,  // one for each tie
+  kVoterPairs,  // one counter per kind of failure domain
   kAloneAndReplica = kVoterPairs + static_cast<int>(kTies),
   kFlaws,
 };
@@ -64,7 +64,7 @@ class VoterChoice {
         topology.shards, [this](const auto& shard) { return !spreads_ || !IsDrained(shard); });
     if (first != topology.shards.end()) leader_ = first->primary;
     for (const TopologyShard& shard : topology.shards) {
-      if (topology.shards.size() == 1) break;  // without its only shard, a cluster has no use
+      if (topology.shards.size() == 1) break;  // a cluster cannot outlive its only shard anyway
       for (const ShardReplica& replica : shard.replicas) {
         Seat& seat = all_[static_cast<size_t>(topology.Find(replica.node) - topology.nodes.data())];
         seat.ties[kShard] = shard.replicas.front().node;
@@ -79,7 +79,8 @@ class VoterChoice {
     }
   }
 
-  /// Better voters, which differ as little as possible: those that take over may just have died.
+  /// Finds a better set of voters with as few changes as possible, because a new voter may have
+  /// just died.
   [[nodiscard]] std::optional<std::vector<NodeId>> Step() {
     best_flaws_ = FlawsOf(voters_);
     // An unreachable voter may only be restarting.
@@ -90,7 +91,8 @@ class VoterChoice {
     TrySwaps();
     if (best_.empty()) TryOtherCounts();
     if (best_.empty()) return std::nullopt;
-    DCHECK(FlawsOf(best_) < FlawsOf(voters_));  // so the steps come to an end
+    // Each step improves the voters, so the steps terminate.
+    DCHECK(FlawsOf(best_) < FlawsOf(voters_));
     DCHECK(best_.size() % 2 == voters_.size() % 2);
     std::vector<NodeId> ids;
     for (const Seat* const seat : best_) ids.push_back(seat->node->id);
@@ -105,7 +107,8 @@ class VoterChoice {
     const size_t count = seats.size();
     flaws[kAlone] = count == 1 ? 1 : 0;
     flaws[kMiscount] = std::max(count, wanted_) - std::min(count, wanted_);
-    // Of two nodes only one votes. If that is the primary, the other one can die without harm.
+    // A two-node cluster has one voter. If the primary is the voter, the replica can fail without
+    // harm.
     flaws[kAloneAndReplica] = count == 1 && seats.front()->node->id != leader_ ? 1 : 0;
     for (size_t i = 0; i < count; ++i) {
       const Seat& seat = *seats[i];
@@ -146,7 +149,8 @@ class VoterChoice {
     }
   }
 
-  /// Two voters more, or two fewer. An even number bears no more losses than the odd one below it.
+  /// Tries adding or removing two voters. An even count tolerates no more failures than the next
+  /// lower odd one.
   void TryOtherCounts() {
     for (size_t i = 0; i < voters_.size() && voters_.size() > 2; ++i) {
       for (size_t j = 0; j < i; ++j) {
@@ -175,10 +179,10 @@ class VoterChoice {
   const NodeId self_;
   const size_t wanted_;
   const bool spreads_;
-  NodeId leader_ = kNoNode;  // the primary of the first shard that is needed
+  NodeId leader_ = kNoNode;  // the primary of the first shard that is not drained
   std::vector<Seat> all_;
   Seats voters_;
-  Seats others_;  // that could vote
+  Seats others_;  // nodes that could become voters
   Seats best_;
   Flaws best_flaws_{};
 };

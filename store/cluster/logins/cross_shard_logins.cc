@@ -13,10 +13,10 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kSessionBytesMax = 2'000'000;  // with the rest, it fits into one message
+constexpr size_t kSessionBytesMax = 2'000'000;  // a session and its header must fit in one message
 constexpr int64_t kRememberedUs = 60'000'000;
 constexpr int64_t kWindDownUs = 1'000'000;  // how long a handover waits for jobs
-constexpr int64_t kAbandonedUs = 300'000;   // a handover that stops asking was called off
+constexpr int64_t kAbandonedUs = 300'000;   // a handover that stops polling counts as cancelled
 
 Result<IssuedSession> TryAgain(std::string_view why) {
   return Fail(Code::kVerbatim, "TRYAGAIN {}", why);
@@ -29,7 +29,7 @@ std::string LoginCallOf(uint64_t job) { return 'l' + std::to_string(job); }
 CrossShardLogins::CrossShardLogins(ShardRpc& rpc, Random& random, Events events)
     : rpc_(rpc), random_(random), events_(std::move(events)) {
   rpc.transport.SetHandler(NodeMessageKind::kLoginAnswer, [&rpc](const auto& message) {
-    // An earlier process of this node may have used the number of a call, but not in this epoch.
+    // Call numbers may repeat after a restart of this node, but never within an epoch.
     const Result<LoginAnswer> answer = DecodeLoginAnswer(message.payload);
     if (answer && answer->epoch == rpc.epoch)
       rpc.calls.OnReply(NodeMessageKind::kLogin, answer->number, message.payload);
@@ -68,7 +68,7 @@ bool CrossShardLogins::WindDown(bool others_are_done) {
 }
 
 void CrossShardLogins::StepWinding() {
-  if (rpc_.NowUs() - winding_->asked_us > kAbandonedUs) {  // the role stays here
+  if (rpc_.NowUs() - winding_->asked_us > kAbandonedUs) {  // the handover was cancelled
     rpc_.woken.merge(winding_->waiters);
     return winding_.reset();
   }
@@ -120,7 +120,7 @@ uint64_t CrossShardLogins::End(std::vector<SessionKey> successors,
   return last_;
 }
 
-/// The outcome has an element of `evicted` for each session that has ended.
+/// Ends the next successor session. The job's outcome has one `evicted` element per ended session.
 void CrossShardLogins::EndNext(Job& job, std::vector<SessionKey> successors, size_t ended) {
   DCHECK(job.stage == Stage::kAsks && !job.outcome);
   if (successors.empty())
@@ -145,7 +145,8 @@ std::vector<uint64_t> CrossShardLogins::ReportReuses(const Actor& actor) {
   return revoking;
 }
 
-/// Follows the session for up to `hops` further shards. The job has an outcome only if it fails.
+/// Reports token reuse to the session's shard, following it through up to `hops` further shards.
+/// The job gets an outcome only if it fails.
 void CrossShardLogins::ReportReuse(Job& job, const SessionKey& session, size_t hops) {
   Call(job,
        {.operation = LoginMessage::Operation::kReuse, .next = session, .only_ns = job.request.ns},
@@ -196,7 +197,7 @@ std::optional<Result<IssuedSession>> CrossShardLogins::OutcomeOf(uint64_t number
                                : ended->second.outcome;
 }
 
-// The job has waited for all in-sync replicas of both shards, so it is enough to count those.
+// The job has waited for all in-sync replicas of both shards, so counting them is enough.
 const SessionPolicy* CrossShardLogins::UnmetAckPolicy(uint64_t number, uint32_t slot) const {
   const auto job = jobs_.find(number);
   const bool is_kept = job != jobs_.end();
@@ -213,14 +214,14 @@ const SessionPolicy* CrossShardLogins::UnmetAckPolicy(uint64_t number, uint32_t 
   return is_met ? nullptr : &policy;
 }
 
-/// Forgets jobs that are over, but for a while not what they have led to.
+/// Removes finished jobs, but keeps their outcomes for a minute.
 void CrossShardLogins::PutAway() {
   const int64_t now_us = rpc_.NowUs();
   std::erase_if(jobs_, [this, now_us](auto& each) {
     auto& [number, job] = each;
     if (job.stage != Stage::kOver) return false;
     rpc_.woken.insert(job.waiters.begin(), job.waiters.end());
-    if (!job.outcome) return true;  // no client needs an outcome
+    if (!job.outcome) return true;  // no client is waiting for this job's result
     const Ended& ended =
         ended_[number] = {NameOf(job.request.token, job.request.user), job.request.ns,
                           std::move(job.outcome), now_us, job.topology};
@@ -254,7 +255,7 @@ bool CrossShardLogins::IsUnderWay(const SlotSet& slots) const {
   if (cursor_ && (unsearched_ & slots).any()) return true;
   return std::ranges::any_of(jobs_, [&slots, now_us = rpc_.NowUs()](const auto& each) {
     const Job& job = each.second;
-    // What takes longer may wait for the slots to move. The next owner will see to it.
+    // An overdue job may itself be waiting for the slot migration, so the next owner resolves it.
     return now_us < job.until_us && job.stage <= Stage::kEnding && slots[job.slot()];
   });
 }
@@ -296,7 +297,7 @@ void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) 
     handle(answer);
     return CallStatus::kDone;
   };
-  // If a failover lost the record that has parked the session, it would live in both shards.
+  // If a failover lost the record that parked the session, the session would exist in both shards.
   const bool waits = job.stage == Stage::kArrives && !InjectBug(Bug::kMovesLoginTooEarly);
   rpc_.calls.Start(
       LoginCallOf(job.number),
@@ -355,7 +356,8 @@ void CrossShardLogins::Park(Job& job) {
   request.login_key = job.request.login_key;
   Result<OutgoingSession> outgoing =
       BeginOutgoing(sessions, shown, request, shard_.now(), random_, job.new_token, batch_);
-  const AckLevel required = batch_.required();  // the token may have counted as reuse
+  // Presenting the token may have triggered reuse detection.
+  const AckLevel required = batch_.required();
   shard_.Commit(batch_);
   if (!outgoing) return FinishAfter(required, job, tl::unexpected(std::move(outgoing).error()));
   job.outgoing = *outgoing;
@@ -364,7 +366,7 @@ void CrossShardLogins::Park(Job& job) {
   Call(job, {.next = outgoing->next}, [this, &job](const auto& answer) { OnArrived(job, answer); });
 }
 
-/// The request to make the session, or to refuse it if it has ended meanwhile.
+/// Encodes the request to create the session, or to refuse it if it has ended meanwhile.
 std::string CrossShardLogins::EncodeArrival(const Job& job, LoginMessage message) const {
   const SessionSpace& sessions = rpc_.sessions();
   SessionSpace::Placed described;
@@ -382,7 +384,7 @@ std::string CrossShardLogins::EncodeArrival(const Job& job, LoginMessage message
   if (AllSupport(rpc_.peers.topology(), Feature::kNamedVictims))
     message.victims = job.request.victims;
   message.is_login = job.request.is_login;
-  // Where transits are reported, a revocation that overlaps with this one is repeated.
+  // If all nodes report transits, a revocation that overlaps with this move is repeated.
   message.knows_revocation =
       message.to && (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits) ||
                      WasJustRevoked(sessions, described.op, shard_.now()));
@@ -404,17 +406,17 @@ void CrossShardLogins::OnArrived(Job& job, const LoginAnswer& answer) {
   DCHECK(job.stage == Stage::kArrives && !job.outcome);
   if (answer.state == LoginAnswer::State::kMade)
     return Complete(job, IssuedOf(answer, job.new_token));
-  // NOSESSION may answer a retry, after the session has arrived and ended.
+  // A retry gets NOSESSION if the session has already arrived and then ended.
   if (!answer.refusal || answer.refusal->code == Code::kNoSession) return Refuse(job);
   Settle(job, tl::unexpected(*answer.refusal));
   Undo(job);
 }
 
-/// Removes the parked session, because the other shard has taken it for good.
+/// Removes the parked session, because the destination has accepted it permanently.
 void CrossShardLogins::Complete(Job& job, const Result<IssuedSession>& outcome) {
   DCHECK(job.is_parked() && rpc_.Serves(job.slot()));
   EndOutgoing(rpc_.sessions(), job.outgoing, shard_.now(), batch_);
-  if (batch_.empty()) return Refuse(job);  // it has ended here
+  if (batch_.empty()) return Refuse(job);  // the session ended while it was parked
   shard_.Commit(batch_);
   // From now on, only the destination has the session.
   DCHECK(rpc_.sessions().FindLive(job.outgoing.parked, shard_.now()) == nullptr);
@@ -431,8 +433,8 @@ void CrossShardLogins::FinishAfter(AckLevel level, Job& job, const Result<Issued
   });
 }
 
-/// Has the other shard refuse the session for good, and then undoes the login. If the session lives
-/// here, that shard may instead declare its arrival final.
+/// Asks the destination to refuse the session permanently, and then undoes the login. If the
+/// session is still live in this shard, the destination may instead declare its arrival final.
 void CrossShardLogins::Refuse(Job& job) {
   DCHECK(job.is_parked());
   using Operation = LoginMessage::Operation;
@@ -460,7 +462,7 @@ void CrossShardLogins::Undo(Job& job) {
 }
 
 bool CrossShardLogins::IsOutgoing(std::string_view ns, std::string_view user, uint64_t client) {
-  // The search may not have reached the user's sessions yet.
+  // The scan for parked sessions may not have reached this user's sessions yet.
   if (cursor_ && !user.empty())
     for (const SessionKey& key : rpc_.sessions().departing())
       if (rpc_.sessions().Find(key, shard_.now()).view.user == user) IsParked(key);

@@ -32,7 +32,7 @@ class CrossShardLogins {
     std::string user{};
     std::optional<AuthTime> auth_at{};
     std::optional<SessionCap> cap{};
-    std::vector<SessionHandle> victims{};  // see ArrivalRequest
+    std::vector<SessionHandle> victims{};  // sessions to evict together with the login
     std::string login_key{};
     std::optional<TimeMs> auth_wall{};  // `auth_at` as the client's wall-clock time
     std::string to{};                   // the chosen token; with one, `user` may be empty
@@ -150,10 +150,10 @@ class CrossShardLogins {
     std::string owner{};  // the session's user before the job; empty if anonymous
     std::string new_token{};
     OutgoingSession outgoing{};
-    std::set<uint64_t> waiters{};  // clients
+    std::set<uint64_t> waiters{};  // the ids of waiting clients
     std::optional<Result<IssuedSession>> outcome{};
     uint64_t probe = 0;     // the last job that HasArrived started for this one
-    uint64_t topology = 0;  // see LoginAnswer
+    uint64_t topology = 0;  // the topology version in the last LoginAnswer
 
     [[nodiscard]] std::string_view user() const { return owner.empty() ? request.user : owner; }
     [[nodiscard]] bool is_parked() const {
@@ -166,7 +166,7 @@ class CrossShardLogins {
   };
   /// A finished job, kept for a client that asks late or retries its command.
   struct Ended {
-    std::string name;  // see NameOf
+    std::string name;  // the token and user, as joined by NameOf
     std::string ns;
     std::optional<Result<IssuedSession>> outcome;
     int64_t ended_us = 0;
@@ -199,7 +199,7 @@ class CrossShardLogins {
   Random& random_;
   const Events events_;
   SessionTransits transits_{rpc_.clock};
-  std::map<uint64_t, Job> jobs_;  // running
+  std::map<uint64_t, Job> jobs_;  // running jobs, by number
   std::map<uint64_t, Ended> ended_;
   std::unordered_map<std::string, uint64_t> succeeded_;  // job numbers, by NameOf
   uint64_t last_ = 0;
@@ -207,12 +207,12 @@ class CrossShardLogins {
     int64_t since_us = 0;
     int64_t asked_us = 0;  // the last call of WindDown
     bool is_done = false;
-    std::set<uint64_t> waiters{};  // clients
+    std::set<uint64_t> waiters{};  // the ids of waiting clients
   };
   std::optional<Winding> winding_;
   TimeMs began_ = 0;
   SlotSet unsearched_;
-  std::optional<uint64_t> cursor_;  // of the scan of unsearched_
+  std::optional<uint64_t> cursor_;  // the scan position within unsearched_
   WriteBatch batch_;
 };
 

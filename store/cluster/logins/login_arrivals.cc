@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-/// The session that a message names, if it is of a namespace that the message allows.
+/// Finds the session that a message names, if it is in a namespace that the message allows.
 FoundSession FindAllowed(const SessionSpace& sessions, const LoginMessage& message, TimeMs now) {
   const FoundSession found = FindSession(sessions, message.next, now);
   const bool is_allowed =
@@ -58,7 +58,8 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
     return true;
   }
   if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size())) return false;
-  message->now += (rpc_.NowUs() - asked.received_us) / 1000;  // waiting here prolongs no session
+  // Time spent waiting must not extend the session.
+  message->now += (rpc_.NowUs() - asked.received_us) / 1000;
   batch_.Clear();
   const bool only_counts = message->operation == LoginMessage::Operation::kReuse &&
                            !MayRevokeOnReuse(rpc_.peers.topology().settings, "");
@@ -107,7 +108,7 @@ std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool i
       made = *std::move(arrived);
     }
     if (!made) {
-      // The message may come twice, and the next time there may be no reason to refuse.
+      // Record the refusal, because a duplicate of the message might otherwise be accepted later.
       batch_.Clear();
       if (arrives) RefuseArrival(sessions, message.next, shard_.now(), batch_);
       answer.refusal = made.error();
@@ -185,7 +186,7 @@ std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& m
   if (!is_good || (reader.Next(op) && (op.kind != kOpSessionMerge || !Decode(op, merge, strings))))
     return Fail(Code::kUnavailable, "malformed message from shard {}", message.from);
   const std::string_view user = described.user.empty() ? message.user : described.user;
-  // With a receipt, the session had arrived before the block, and must not be rolled back.
+  // A session with a receipt arrived before the user was blocked, and must not be rolled back.
   if (described.user.empty() && IsBlocked(shard_.keys(), described.ns, user, shard_.now()) &&
       !HasReceipt(rpc_.sessions(), message.next, shard_.now()) &&
       !InjectBug(Bug::kArrivalIgnoresBlock))
@@ -218,7 +219,7 @@ std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& m
   Result<IssuedSession> made =
       AddArrived(rpc_.sessions(), described, request, shard_.now(), batch_);
   if (!work.End()) return std::nullopt;
-  // The op is also that of a renewal or a moving slot, so applying it reports nothing.
+  // Renewals and slot migration use the same op, so the login event must be reported separately.
   if (made && !batch_.empty() && request.is_login && !user.empty()) {
     shard_.Commit(batch_);
     const SessionSpace::Found found = rpc_.sessions().Find(message.next, shard_.now());

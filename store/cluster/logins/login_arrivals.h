@@ -18,10 +18,10 @@ class LoginArrivals {
  private:
   [[nodiscard]] bool Handle(const RpcTransport::Message& asked);
   [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message, bool is_full);
-  /// No value: the session cannot be accepted yet.
+  /// Creates the incoming session. Returns no value if it cannot be accepted yet.
   [[nodiscard]] std::optional<Result<IssuedSession>> Arrive(const LoginMessage& message);
   [[nodiscard]] Result<IssuedSession> Repeat(const LoginMessage& message) const;
-  /// Both return false if the session cannot be ended yet.
+  /// End and Reuse return false if the session cannot be ended yet.
   [[nodiscard]] bool Reuse(const LoginMessage& message, LoginAnswer& answer);
   [[nodiscard]] bool End(const LoginMessage& message, LoginAnswer& answer);
 

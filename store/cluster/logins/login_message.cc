@@ -9,10 +9,10 @@
 namespace cloakroom {
 namespace {
 
-// Parts of a message that may be absent.
+// Flags for the optional fields of a message.
 constexpr uint64_t kHasAuth = 1;
 constexpr uint64_t kHasCap = 2;
-constexpr uint64_t kHasAuthWall = 4;  // it stands behind the op, where build 1 passes over it
+constexpr uint64_t kHasAuthWall = 4;  // this field follows the op, where build 1 ignores it
 constexpr uint64_t kHasTo = 8;
 constexpr uint64_t kHasIdle = 16;
 constexpr uint64_t kHasAbs = 32;

@@ -21,25 +21,25 @@ struct LoginMessage {
     kArrive = 1,  // create the session
     kRefuse = 2,  // end the session, and refuse its token from now on
     kReuse = 3,   // a client has presented one of the session's rotated tokens
-    // With Feature::kSessionStores.
+    // Operations that need Feature::kSessionStores.
     kEnd = 4,     // a DESTROY named a token whose successor is `next`: see SuccessorSession
     kRepeat = 5,  // return the session, if `next` was rotated to `to`
-    // With Feature::kSessionTransits.
-    kWithdraw = 6,  // kRefuse, unless IsArrivalFinal
+    // Operations that need Feature::kSessionTransits.
+    kWithdraw = 6,  // like kRefuse, unless the arrival is already final
     kFind = 7,      // read-only: kMade if the session has arrived, else kRefused; not final
   };
   Operation operation{};
   ShardId from = kNoShard;
-  uint64_t epoch = 0;   // of the sending primary
+  uint64_t epoch = 0;   // the sending primary's epoch
   uint64_t number = 0;  // the sender's call number
   SessionKey next;      // the session's token
 
   std::string_view only_ns{};  // kReuse, for build 4 and later: see SessionSpace::Reuse
 
-  // kArrive.
+  // Fields of kArrive.
   std::string_view user{};
   TimeMs now = 0;                  // the sender's store time, the base of the times in `op`
-  std::optional<AuthTime> auth{};  // in the sender's store time
+  std::optional<AuthTime> auth{};  // the authentication time, in the sender's store time
   /// `auth` as the client's wall-clock time, which is unaffected by message latency.
   std::optional<TimeMs> auth_wall{};
   std::optional<SessionCap> cap{};
@@ -51,11 +51,11 @@ struct LoginMessage {
   bool knows_revocation = false;
   std::optional<TimeMs> idle_ms{};
   std::optional<TimeMs> abs_ms{};
-  std::vector<SessionHandle> victims{};  // with Feature::kNamedVictims
+  std::vector<SessionHandle> victims{};  // sessions to evict; needs Feature::kNamedVictims
 
   /// kEnd, kRepeat: the session must be in one of these namespaces. Empty: any namespace.
   std::vector<std::string> namespaces{};
-  Actor actor{};  // for the audit log
+  Actor actor{};  // who caused the request, for the audit log
 };
 
 struct LoginAnswer {
@@ -65,20 +65,20 @@ struct LoginAnswer {
     kEnded = 3,    // the answer to kEnd, and to kReuse if the session is absent
     kFinal = 4,    // kWithdraw came too late
   };
-  uint64_t epoch = 0;   // as in LoginMessage
-  uint64_t number = 0;  // as in LoginMessage
+  uint64_t epoch = 0;   // the epoch from the request
+  uint64_t number = 0;  // the call number from the request
   State state{};
   /// kMade: the session, with times relative to the answer. `refusal` is empty if the sender asked
   /// for kRefuse or kReuse.
   IssuedSession made{};
   std::optional<Error> refusal{};
 
-  // kMade under `ack replicas`, with Feature::kSessionTransits.
+  // Fields of kMade under `ack replicas`. They need Feature::kSessionTransits.
   std::string ns{};
   uint64_t topology = 0;  // from this version on, each in-sync replica has the session
 
-  // kEnded.
-  SessionKey asked{};                     // LoginMessage::next
+  // Fields of kEnded.
+  SessionKey asked{};                     // the token that the request named
   bool has_ended = false;                 // this message ended a session
   std::optional<SessionKey> successor{};  // set if the session has moved on to a third shard
 };

@@ -14,16 +14,16 @@
 namespace cloakroom {
 namespace {
 
-// The value has a '0' or '1' for each bucket of namespaces. The setting is absent if all are '0'.
+// This setting has a '0' or '1' for each hash bucket of namespaces, and is absent if all are '0'.
 constexpr const char* kReuseSetting = "reuse-revokes";
 constexpr size_t kReuseBuckets = 128;
 
 // A setting's value is "yes", or the OwnersNumber and the shards without scattered sessions:
 // "815:[0][2]".
 
-// A new kBlocksSetting comes with a second one, which no shard needs. A shard marks it in the
-// change that announces its scattered sessions, and from then on refuses transactions that add
-// more. So once it is gone, no such session is unknown.
+// A new kBlocksSetting comes with a temporary companion setting. A shard marks the companion when
+// it announces its scattered sessions, and then refuses transactions that add more. Once the
+// companion is gone, all scattered sessions are therefore known.
 constexpr std::string_view kNewPrefix = "new-";
 
 std::string MarkOf(ShardId shard) { return fmt::format("[{}]", shard); }
@@ -32,7 +32,8 @@ bool IsMarked(const std::string& value, ShardId shard) {
   return value.find(MarkOf(shard)) != std::string::npos;
 }
 
-/// Has the setting `name` stand, without the mark of `self`. Returns whether that is a change.
+/// Ensures that the setting `name` exists without the mark of `self`. Returns whether `next`
+/// changed.
 bool Keep(Topology& next, const std::string& name, ShardId self) {
   const auto [at, is_new] = next.settings.try_emplace(name, "yes");
   if (!IsMarked(at->second, self)) return is_new;
@@ -40,8 +41,8 @@ bool Keep(Topology& next, const std::string& name, ShardId self) {
   return true;
 }
 
-/// Marks the setting `name` for `self`, or removes it if all other shards have done so. Returns
-/// whether that is a change.
+/// Adds the mark of `self` to the setting `name`, or removes the setting if all other shards have
+/// marked it. Returns whether `next` changed.
 bool Release(Topology& next, const std::string& name, ShardId self) {
   std::string& value = next.settings.at(name);
   const std::string owners = fmt::format("{}:", OwnersNumber(next));
@@ -63,7 +64,8 @@ bool MayRevokeOnReuse(const std::map<std::string, std::string>& settings, std::s
          buckets[SlotOf(ns) % kReuseBuckets] == '1';
 }
 
-/// Updates the setting of MayRevokeOnReuse. All shards have the policies, so only one does it.
+/// Updates the setting behind MayRevokeOnReuse. Every shard has the policies, so one shard is
+/// enough.
 bool ScatteredNamespaces::ChangeReuse(Topology& next, ShardId self) {
   constexpr int64_t kPauseUsPerNamespace = 5;
   const SessionSpace& sessions = shard_.keys().sessions();
@@ -119,7 +121,8 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
   shard_.keys().ForEachBlockNamespace(
       [&needed](std::string_view ns) { needed.insert(NamespaceSetting(kBlocksSetting, ns)); });
   bool changes = ChangeReuse(next, self);
-  // A later version voids the proposal, even one that changes nothing.
+  // Any later topology version, even an unchanged one, voids this shard's pending proposal of a
+  // mark.
   for (const std::string& name : needed) {
     if (name.starts_with(kBlocksSetting) && !next.settings.contains(name))
       next.settings[NamespaceSetting(kNewPrefix, name)] = "yes";

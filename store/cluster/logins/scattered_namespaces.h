@@ -52,7 +52,8 @@ class ScatteredNamespaces {
   const Shard& shard_;
   int64_t next_reuse_check_us_ = 0;
   // All three maps are keyed by the setting's name.
-  std::map<std::string, Since> standing_;     // when Admit first found it without this shard's mark
+  // When Admit first saw the setting without this shard's mark.
+  std::map<std::string, Since> standing_;
   std::map<std::string, int64_t> wanted_us_;  // the last call of Admit
   // The topology version on which this shard proposed its mark ("no scattered sessions"). The
   // proposal may still be accepted until a later version exists.

@@ -29,7 +29,7 @@ void ShardLogins::OnTopologyChanged() {
   const SlotSet gained = KeySlotsOf(moves_.own() & ~before);
   if (gained.any()) cross_shard_.Begin(gained);
   all_answer_ = AllSupport(*newest, Feature::kUserChecks);
-  // With one shard, a waiting login applies the cap itself.
+  // With a single shard, a waiting login enforces the session limit locally.
   if (newest->shards.size() < 2) checks_.Stop();
   checks_.OnTopologyChanged();
   answers_.OnTopologyChanged();
@@ -60,7 +60,7 @@ bool ShardLogins::Step() {
   if (rpc_.epoch == 0) return false;
   checks_.Step();
   answers_.Step();
-  // A node with clients runs enough iterations for the scan anyway.
+  // A node with clients runs enough iterations to finish the scan without requesting more.
   const bool searches = cross_shard_.Step() && !moves_.has_clients();
   return rpc_.Flush() || searches;
 }

@@ -11,10 +11,10 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kEndBytes = 64;  // of the op that ends a session
-// Between two logins of a user. Their times then tell their order, whichever shards have them.
+constexpr size_t kEndBytes = 64;  // the size of the op that ends a session
+// The minimum gap between two logins of a user, so that their timestamps order them across shards.
 constexpr int64_t kBetweenUs = 2000;
-constexpr size_t kLastCountsMax = 8192;  // a job whose count is forgotten counts again
+constexpr size_t kLastCountsMax = 8192;  // a job whose entry is dropped must count again
 
 uint64_t UserHashOf(const UserMessage& message) {
   return HashBytes(message.user, HashBytes(message.ns, 0));
@@ -41,7 +41,7 @@ bool UserAnswers::Handle(const RpcTransport::Message& asked) {
   if (message->operation == Operation::kEvict) return Evict(asked.from, *message);
   if (message->operation == Operation::kCount) return Count(asked.from, *message);
   if (message->operation == Operation::kResolve) return Resolve(asked.from, *message);
-  // A held slot may already have a new owner, with revocations that this shard lacks.
+  // A migrating slot may already have a new owner, with revocations that this shard lacks.
   if (!rpc_.Serves(SlotOf(message->user))) return false;
   if (message->operation == Operation::kCheck)
     Reply(asked.from, Check(*message));
@@ -51,7 +51,7 @@ bool UserAnswers::Handle(const RpcTransport::Message& asked) {
 }
 
 void UserAnswers::Reply(NodeId to, const UserAnswer& answer, AckLevel level) {
-  // Even an answer without a change of its own may report that a session has ended.
+  // Even a read-only answer may reveal that a session has ended.
   if (level == AckLevel::kMemory && rpc_.shard.replica_acks().readers_lag())
     level = AckLevel::kReaders;
   rpc_.transport.Send(to, NodeMessageKind::kUserAnswer, Encode(answer), level);
@@ -72,7 +72,7 @@ void UserAnswers::TakeForLock(const RpcTransport::Message& asked, const UserMess
   }
 }
 
-/// Tells the first login that it has the lock. Returns whether the lock is still needed.
+/// Grants the lock to the first waiting login. Returns whether the lock is still needed.
 bool UserAnswers::StepLock(Lock& lock) {
   const int64_t now_us = rpc_.NowUs();
   while (!lock.logins.empty() &&
@@ -115,7 +115,7 @@ bool UserAnswers::AwaitsDeparture(const UserMessage& message) {
   return true;
 }
 
-/// Counts the sessions and replies. Returns false if that is not possible now.
+/// Counts the user's sessions and sends the answer. Returns false if the request must wait.
 bool UserAnswers::Count(NodeId from, const UserMessage& message) {
   if (AwaitsDeparture(message) || logins_.IsAboutToLogIn(message.ns, message.user)) return false;
   if (!InjectBug(Bug::kCapMissesSession)) checks_.RestartRivals(from, message);
@@ -147,7 +147,7 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
     answer.count = sessions.users().Count(*ns, message.user, now);
     for (const UserSession& each :
          sessions.users().Oldest(*ns, message.user, now, nullptr, UserAnswer::kListedMax)) {
-      // A newer preset may have cut its lifetimes.
+      // A newer preset may have shortened the session's lifetime.
       if (FindSession(sessions, each.key, now).state == SessionSpace::TokenState::kEnded)
         --answer.count;
       else
@@ -158,7 +158,7 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
   return true;
 }
 
-/// Replies with the session of an old token. Returns false if that is not possible now.
+/// Answers with the successor of a rotated token. Returns false if the request must wait.
 bool UserAnswers::Resolve(NodeId from, const UserMessage& message) {
   if (!message.destination) return true;
   if (!rpc_.Owns(message.destination->slot()) || logins_.IsOutgoing(*message.destination, 0))
@@ -169,7 +169,7 @@ bool UserAnswers::Resolve(NodeId from, const UserMessage& message) {
   return true;
 }
 
-/// Ends the sessions and replies. Returns false if that is not possible now.
+/// Evicts the requested sessions and sends the answer. Returns false if the request must wait.
 bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
   if (!rpc_.MayLog(kEndBytes * message.handles.size()) || AwaitsDeparture(message)) return false;
   UserAnswer answer = AnswerTo(message);
@@ -178,7 +178,8 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
   const JobId job(from, message.epoch, message.number);
   Progress& progress = jobs_[job];
   progress.round = std::max(progress.round, message.round);
-  // A later count has seen these sessions alive, and may have led to other victims.
+  // An eviction is stale if a later count has seen its sessions alive and may have chosen other
+  // victims.
   const bool is_stale = last_counts_[UserHashOf(message)] != job || progress.round > message.round;
   if (message.added_bytes != 0 && progress.ended.empty()) {
     sessions.work().Begin(shard_.now());
@@ -186,7 +187,8 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
         sessions, {ns, nullptr, message.handles}, message.user, message.added_bytes, shard_.now());
     if (!sessions.work().End()) return false;
     if (!fits) {
-      if (!is_stale) last_counts_.erase(UserHashOf(message));  // a duplicate must not evict either
+      // A duplicate message must not evict again.
+      if (!is_stale) last_counts_.erase(UserHashOf(message));
       answer.revoked = fits.error().message;
       Reply(from, answer);
       return true;

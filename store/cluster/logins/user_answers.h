@@ -37,15 +37,15 @@ class UserAnswers {
   struct Login {
     RpcTransport::Message asked;
     JobId job;
-    bool is_due;  // an answer is owed once it holds the lock
+    bool is_due;  // the login must be answered once it holds the lock
   };
   /// What this shard has done for a job, so that late and duplicate messages change nothing.
   struct Progress {
     uint64_t round = 0;                      // the highest round of the job's counts and evictions
-    std::vector<UserAnswer::Session> ended;  // evicted since the job's last count
+    std::vector<UserAnswer::Session> ended;  // sessions evicted since the job's last count
   };
   struct Lock {
-    std::deque<Login> logins;  // the first one holds the lock
+    std::deque<Login> logins;  // queued logins, of which the first holds the lock
     int64_t free_from_us = 0;
   };
   [[nodiscard]] bool Handle(const RpcTransport::Message& asked);
@@ -67,7 +67,7 @@ class UserAnswers {
   // The job of the last count, by a hash of namespace and user. It fences evictions.
   std::map<uint64_t, JobId> last_counts_;
   std::map<JobId, Progress> jobs_;
-  std::map<std::pair<std::string, std::string>, Lock> locks_;  // by namespace and user
+  std::map<std::pair<std::string, std::string>, Lock> locks_;  // locks by namespace and user
 };
 
 }  // namespace cloakroom

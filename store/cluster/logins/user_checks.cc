@@ -12,7 +12,7 @@
 namespace cloakroom {
 namespace {
 
-// An outcome holds while the lock surely does.
+// The result of a check is valid only as long as the user's lock is certain to be held.
 constexpr int64_t kValidUs = UserChecks::kLockUs / 2;
 constexpr int64_t kKeptUs = 6'000'000;
 
@@ -25,7 +25,7 @@ std::string CheckCallOf(uint64_t client, ShardId shard) {
 
 UserChecks::UserChecks(ShardRpc& rpc) : rpc_(rpc) {
   rpc.transport.SetHandler(NodeMessageKind::kUserAnswer, [&rpc](const auto& message) {
-    // An earlier process of this node may have used the number of a call, but not in this epoch.
+    // Call numbers may repeat after a restart of this node, but never within an epoch.
     const Result<UserAnswer> answer = DecodeUserAnswer(message.payload);
     if (answer && answer->epoch == rpc.epoch)
       rpc.calls.OnReply(NodeMessageKind::kUser, answer->round, message.payload);
@@ -99,7 +99,7 @@ void UserChecks::AskToResolve(Job& job, const SessionKey& token) {
   Call(job, kNoShard, std::move(message), &UserChecks::OnResolved);
 }
 
-/// The session may have got further tokens in other shards.
+/// The session may have been rotated again into further shards.
 CallStatus UserChecks::OnResolved(Job& job, const UserAnswer& answer) {
   if (answer.successor) job.resolved = answer.successor;
   if (answer.successor && !rpc_.Owns(answer.successor->slot()) && ++job.count < RotatedToken::kMax)
@@ -159,7 +159,7 @@ void UserChecks::Step() {
       End(job.client);
       continue;
     }
-    // The sessions are counted again, now with the new one.
+    // Count the user's sessions again, now including the new session.
     job.request.self = *made ? std::optional(**made) : std::nullopt;
     job.request.auth_wall = job.request.auth_at = std::nullopt;
     job.login = nullptr;
@@ -249,7 +249,7 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   if (answer.owners != owners_ || job.waiting.erase(answer.from) == 0)
     return CallStatus::kRetrySoon;
   job.count += answer.count;
-  // The other wall clock is believed as far as the times of question and answer allow.
+  // Clamp the other shard's timestamp to the interval between the request and its answer.
   const TimeMs answered = std::max(std::min(answer.wall, rpc_.ReadAt()), job.asked_wall);
   for (const UserAnswer::Session& each : answer.sessions) {
     std::erase(job.evicted, each.handle);
@@ -264,7 +264,7 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   return CallStatus::kDone;
 }
 
-/// Called when all shards have counted.
+/// Applies the session limit once all shards have reported their counts.
 void UserChecks::Decide(Job& job) {
   DCHECK(job.waiting.empty() && !job.outcome && job.request.cap.max != 0);
   const SessionCap& cap = job.request.cap;
@@ -273,11 +273,11 @@ void UserChecks::Decide(Job& job) {
   if (cap.on_limit == OnLimit::kReject)
     return Settle(job, Fail(Code::kSessionLimit, "{}", cap.max));
   std::ranges::stable_sort(job.counted, {}, &Counted::seen_wall);
-  // A shard may have further sessions behind those that it has listed, one of which may be `self`.
+  // A shard lists only its oldest sessions, and one of the listed sessions may be `self`.
   const uint64_t over = live - cap.max;
   job.counted.resize(std::min<uint64_t>({over, job.counted.size(), UserAnswer::kListedMax - 1}));
   job.counts_again = job.counted.size() < over;
-  if (job.counted.empty()) return Settle(job, {});  // presets have ended all that were listed
+  if (job.counted.empty()) return Settle(job, {});  // presets have expired all listed sessions
   for (const Counted& each : job.counted)
     if (job.evicted.size() < kEvictedListedMax) job.evicted.push_back(each.handle);
   job.evictions == nullptr ? Settle(job, {}) : Evict(job);

@@ -85,7 +85,7 @@ class UserChecks {
 
  private:
   struct Counted {
-    TimeMs seen_wall;  // by this node's clock
+    TimeMs seen_wall;  // the session's last use, by this node's clock
     SessionHandle handle;
     ShardId shard;
   };
@@ -97,7 +97,7 @@ class UserChecks {
     /// The victims, except those that a shard reports it did not end. A restarted round loses its
     /// answers, but the next count shows which sessions remain.
     std::vector<SessionHandle> evicted{};
-    std::optional<SessionKey> resolved{};    // see Resolve
+    std::optional<SessionKey> resolved{};    // the successor that Resolve has found
     LoginOutcome login{};                    // set between EvictAfter and the end of the login
     std::shared_ptr<Evictions> evictions{};  // set by EvictAfter
     // The current round of counting or evicting.
@@ -106,10 +106,10 @@ class UserChecks {
     int64_t asked_us = 0;
     uint64_t count = 0;
     std::vector<Counted> counted{};  // when evicting: the victims whose shards have not answered
-    bool counts_again = false;       // after this round
+    bool counts_again = false;       // another count must follow this round
     std::optional<Result<void>> outcome{};
     int64_t settled_us = 0;
-    bool is_outdated = false;  // another login has counted since it was settled
+    bool is_outdated = false;  // another login has counted since this check finished
   };
   using OnAnswer = CallStatus (UserChecks::*)(Job& job, const UserAnswer& answer);
 
@@ -128,9 +128,9 @@ class UserChecks {
   void Settle(Job& job, Result<void> outcome);
 
   ShardRpc& rpc_;
-  uint64_t owners_ = 0;                // see OwnersNumber
+  uint64_t owners_ = 0;                // the OwnersNumber of the newest topology
   std::map<ShardId, uint32_t> slots_;  // one slot of each shard, by which calls address it
-  std::map<uint64_t, Job> jobs_;       // by client
+  std::map<uint64_t, Job> jobs_;       // running checks, by client id
   uint64_t last_ = 0;
 };
 

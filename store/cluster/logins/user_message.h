@@ -27,13 +27,13 @@ struct UserMessage {
     kResolve = 6,  // return the successor of the old token `destination`: see SuccessorSession
   };
   Operation operation{};
-  uint64_t epoch = 0;   // of the requesting primary
+  uint64_t epoch = 0;   // the requesting primary's epoch
   uint64_t number = 0;  // the requester's job
-  uint64_t round = 0;   // of the call
+  uint64_t round = 0;   // the requester's call number
   std::string_view ns{};
   std::string_view user{};
   std::optional<TimeMs> auth_wall{};     // kCheck, kLock: AUTHAT as wall-clock time
-  std::vector<SessionHandle> handles{};  // kEvict
+  std::vector<SessionHandle> handles{};  // the sessions that kEvict ends
   /// kCount, with Feature::kSessionTransits: see SessionTransits::DelayDepartures.
   std::optional<uint16_t> delay_ms{};
   /// Sent with `delay_ms`, and only by build 8, which evicts before the login: the key under which
@@ -50,14 +50,14 @@ struct UserAnswer {
   static constexpr size_t kListedMax = 256;
   struct Session {
     SessionHandle handle;
-    TimeMs unseen_ms = 0;  // since its last recorded use
+    TimeMs unseen_ms = 0;  // the time since the session's last recorded use
     friend bool operator==(const Session&, const Session&) = default;
   };
-  uint64_t epoch = 0;  // as in UserMessage, like `number` and `round`
+  uint64_t epoch = 0;  // copied from the request, like `number` and `round`
   uint64_t number = 0;
   uint64_t round = 0;
   ShardId from = kNoShard;
-  uint64_t owners = 0;    // see OwnersNumber
+  uint64_t owners = 0;    // the responder's OwnersNumber
   TimeMs wall = 0;        // the wall-clock time of the answer
   std::string revoked{};  // kCheck, kLock, kEvict: the reason for a refusal, or empty
   uint64_t count = 0;     // kCount: sessions. kCheck, kLock: 1 if the user is blocked
@@ -67,7 +67,7 @@ struct UserAnswer {
   std::optional<uint32_t> quiet_us{};
   /// With `quiet_us`: why the message's `destination` would be refused.
   enum class Obstacle : uint8_t { kNone = 0, kNoMemory = 1, kExists = 2 } obstacle{};
-  std::optional<SessionKey> successor{};  // kResolve
+  std::optional<SessionKey> successor{};  // the result of kResolve
 };
 
 [[nodiscard]] std::string Encode(const UserMessage& message);

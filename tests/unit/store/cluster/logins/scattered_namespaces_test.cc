@@ -9,7 +9,8 @@
 namespace cloakroom {
 namespace {
 
-// The primary of a user asks other shards at a REVOKE ALL only if it knows the setting.
+// A user's shard asks other shards during REVOKE ALL only if it knows that the namespace is
+// scattered.
 TEST(ScatteredNamespacesTest, TheFirstScatteredSessionWaitsForAllPrimariesButNotForEver) {
   ManualClock clock;
   SeededRandom random(1);
