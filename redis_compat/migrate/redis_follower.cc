@@ -175,8 +175,7 @@ Result<void> RedisFollower::TakeAnswer(std::string_view line) {
     case Answer::kCapabilities:
     case Answer::kVersion:
       if (refused)
-        Log(LogLevel::kVerbose, "The primary answers REPLCONF with: {}",
-            RedactedReply(line.substr(1)));
+        Log(LogLevel::kVerbose, "The primary rejected REPLCONF: {}", RedactedReply(line.substr(1)));
       break;
     case Answer::kPsync:
       return TakeSyncAnswer(line);
@@ -234,8 +233,8 @@ Result<void> RedisFollower::TakeFullSync(std::string_view text) {
   int64_t offset = 0;
   if (blank != kIdBytes || !ParseInteger(text.substr(blank + 1), offset) || offset < 0)
     return Fail(Code::kInvalid, "the primary answers PSYNC with: FULLRESYNC {}", text);
-  Log(LogLevel::kNotice, "Full sync from the primary: {}, at byte {}", text.substr(0, blank),
-      offset);
+  Log(LogLevel::kNotice, "Full sync from the primary: replication id {}, offset {}",
+      text.substr(0, blank), offset);
   new_id_ = text.substr(0, blank);
   new_offset_ = static_cast<uint64_t>(offset);
   state_ = State::kWaiting;
@@ -254,7 +253,7 @@ Result<void> RedisFollower::TakePartialSync(std::string_view id) {
   stream_.Resume();
   state_ = State::kStream;
   ++counters_.partial_syncs;
-  Log(LogLevel::kNotice, "The primary continues after byte {}", stream_.applied());
+  Log(LogLevel::kNotice, "Partial resync accepted at offset {}", stream_.applied());
   return {};
 }
 

@@ -114,7 +114,7 @@ Result<void> SyncPayload::FeedReader(std::string_view bytes) {
     TRY_VOID(import_.Finish());
     const RdbReader::Counters& read = reader_.counters();
     if (!refuse_unsupported_ && read.functions + read.module_data > 0)
-      Log(LogLevel::kWarning, "Left out: {} function libraries and {} module data entries",
+      Log(LogLevel::kWarning, "Skipped {} function libraries and {} module data entries",
           read.functions, read.module_data);
     return Judge();
   }

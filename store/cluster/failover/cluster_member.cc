@@ -244,7 +244,8 @@ void ClusterMember::OnMessage(const PeerAddress& from, const NodeMessage& messag
   if (message.kind < NodeMessageKind::kLease) return;
   const Result<ShardMessage> read = DecodeShardPayload(message.kind, message.payload);
   if (!read) {
-    return Log(LogLevel::kWarning, "Node {:016x} has sent {}", message.from, read.error().message);
+    return Log(LogLevel::kWarning, "Ignoring a message from node {:016x}: {}", message.from,
+               read.error().message);
   }
   Take(message.from, from, *read);
 }

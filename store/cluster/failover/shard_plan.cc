@@ -166,7 +166,7 @@ bool RemoveEmpty(Topology& next, const PlanState& state) {
     return shard.leaves && !IsUsed(next, shard.id) && !state.draining_until_us.contains(shard.id);
   });
   if (empty == next.shards.end()) return false;
-  Log(LogLevel::kNotice, "Shard {} has no slots any more, and is removed", empty->id);
+  Log(LogLevel::kNotice, "Removing shard {}, which has no slots left", empty->id);
   next.shards.erase(empty);
   return true;
 }
@@ -266,7 +266,7 @@ bool ChooseOutgoingShards(Topology& next, SinceContact since_contact_ms) {
 bool PlanShards(Topology& next, SinceContact since_contact_ms, PlanState& state) {
   if (next.shards.empty()) return false;
   if (ChooseOutgoingShards(next, since_contact_ms)) {
-    Log(LogLevel::kNotice, "{} of {} shards stay, and any others migrate their slots",
+    Log(LogLevel::kNotice, "Keeping {} of {} shards; the slots of any others will be migrated",
         Staying(next), next.shards.size());
     return true;
   }

@@ -249,7 +249,7 @@ class FollowTest(unittest.TestCase):
             begun = writer.rounds
             wait_for(lambda: writer.rounds > begun + 20)
             client.call("CLIENT", "KILL", "TYPE", "replica")
-            self.logged(server, "The primary continues after byte", cuts)
+            self.logged(server, "Partial resync accepted at offset", cuts)
         writer.stop()
         self.compare(client, copy)
         self.assertEqual(server.log().count("Full sync done"), 1)

@@ -47,7 +47,7 @@ TEST_F(FootprintTest, SessionCommandsThatCanObserveEachOtherConflict) {
   EXPECT_TRUE(Conflict("EVAL redis.call(ARGV[1]) 1 a session.put", "SESSION.LIST web ana"));
 }
 
-TEST_F(FootprintTest, AScriptMayUseSessionsUnlessItsCallsNameOtherCommands) {
+TEST_F(FootprintTest, ScriptIsAssumedToUseSessionsUnlessItCallsOnlyOtherCommands) {
   const auto may_use = [this](std::string_view text) {
     const std::string_view args[] = {"EVAL", text, "1", "session.1"};
     return FootprintOf(*registry.Resolve(Args(args))->spec, Args(args), {registry, settings})
@@ -66,7 +66,7 @@ TEST_F(FootprintTest, AScriptMayUseSessionsUnlessItsCallsNameOtherCommands) {
   EXPECT_TRUE(Conflict("EVALSHA unknown 0", "SESSION.GET a"));
 }
 
-TEST_F(FootprintTest, CommandsOfOneSlotOverlap) {
+TEST_F(FootprintTest, PipelinedCommandsInOneSlotDoNotConflict) {
   Footprint logout = Of("SESSION.DESTROY a");
   FootprintSet set;
   for (const uint32_t slot : {1U, 1U, 2U}) {
@@ -76,7 +76,7 @@ TEST_F(FootprintTest, CommandsOfOneSlotOverlap) {
   }
 }
 
-TEST_F(FootprintTest, TokensConflictOnlyWhereReuseRevokes) {
+TEST_F(FootprintTest, TokenCommandsConflictOnlyIfReuseRevokesSessions) {
   EXPECT_FALSE(Conflict("SESSION.GET a", "SESSION.GET b"));
   (settings["reuse-revokes"] = std::string(128, '0'))[SlotOf("bank") % 128] = '1';
   for (const std::string use :
@@ -87,7 +87,7 @@ TEST_F(FootprintTest, TokensConflictOnlyWhereReuseRevokes) {
   }
 }
 
-TEST_F(FootprintTest, ACapReachesOtherSlotsOnlyInAScatteredNamespace) {
+TEST_F(FootprintTest, SessionLimitAffectsOtherSlotsOnlyInAScatteredNamespace) {
   EXPECT_FALSE(Conflict("SESSION.CREATE web ana MAX 1 EVICT", "SESSION.GET a"));
   settings["scattered:web"] = "yes";
   EXPECT_TRUE(Conflict("SESSION.CREATE web ana MAX 1 EVICT", "SESSION.GET a"));
@@ -104,7 +104,7 @@ TEST_F(FootprintTest, RowCommandsThatCanObserveEachOtherConflict) {
   EXPECT_TRUE(Conflict("FRIEND.ADD web 1 2", "FRIEND.CLEAR web 2"));
 }
 
-TEST_F(FootprintTest, IndependentCommandsOverlap) {
+TEST_F(FootprintTest, PipelinedIndependentCommandsDoNotConflict) {
   settings["scattered:web"] = "yes";
   EXPECT_FALSE(Conflict("SESSION.ROTATE a USER ana", "SESSION.ROTATE b TO c USER ben"));
   EXPECT_FALSE(Conflict("SESSION.PUT web a ana", "SESSION.CREATE web ben"));

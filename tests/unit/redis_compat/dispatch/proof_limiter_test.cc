@@ -5,7 +5,7 @@
 namespace cloakroom {
 namespace {
 
-TEST(ProofLimiterTest, ABusyNodeDefersAndABusySessionIsRefused) {
+TEST(ProofLimiterTest, DeviceProofIsDeferredAtNodeLimitAndRejectedAtSessionLimit) {
   using enum ProofLimiter::Verdict;
   ProofLimiter limiter;
   const SessionHandle busy = SessionHandle::FromBytes("busy--------");

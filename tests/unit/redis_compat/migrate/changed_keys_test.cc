@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-/// What a command in database 1 makes ChangedKeys note, or its error.
+/// Returns what ChangedKeys records for a command in database 1, or its error.
 std::string RecordedFor(const std::string& command, const ChangedKeys::Options& options = {}) {
   std::istringstream in(command);
   const std::vector<std::string> args(std::istream_iterator<std::string>(in), {});
@@ -34,7 +34,7 @@ std::string RecordedFor(const std::string& command, const ChangedKeys::Options& 
   return fmt::format("{}", fmt::join(noted, " "));
 }
 
-TEST(ChangedKeysTest, RecordsTheKeysOfACommandInTheirDatabases) {
+TEST(ChangedKeysTest, ChangedKeysAreRecordedWithTheirDatabase) {
   EXPECT_EQ(RecordedFor("MSET a 1 b 2"), "1:a 1:b");
   EXPECT_EQ(RecordedFor("RESTORE-ASKING a 0 payload"), "1:a");
   EXPECT_EQ(RecordedFor("MOVE a 3"), "1:a 3:a");
@@ -43,23 +43,23 @@ TEST(ChangedKeysTest, RecordsTheKeysOfACommandInTheirDatabases) {
   EXPECT_EQ(RecordedFor("CLUSTER SETSLOT 5 STABLE"), "");
 }
 
-// It may be a command of a newer server, or one that was renamed.
-TEST(ChangedKeysTest, EachArgOfAnUnknownCommandMayBeAKey) {
+// An unknown command may come from a newer server, or may have been renamed.
+TEST(ChangedKeysTest, UnknownCommandArgumentsAreAllTreatedAsKeys) {
   EXPECT_EQ(RecordedFor("NOVEL a b"), "1:a 1:b");
   EXPECT_EQ(RecordedFor("NOVEL"), "deleted");
 }
 
-TEST(ChangedKeysTest, TellsOfChangesThatNameNoKeys) {
+TEST(ChangedKeysTest, FlushAndSwapdbAreRecordedAsChangesToUnknownKeys) {
   EXPECT_EQ(RecordedFor("FLUSHALL ASYNC"), "deleted");
   EXPECT_EQ(RecordedFor("SWAPDB 0 1"), "deleted written");
   EXPECT_EQ(RecordedFor("CLUSTER FLUSHSLOT 5"), "deleted written");
 }
 
-TEST(ChangedKeysTest, DropsNamesThatDoNotFit) {
+TEST(ChangedKeysTest, ChangedKeyNamesAreDroppedAtTheMemoryLimit) {
   EXPECT_EQ(RecordedFor("DEL a b c", {.bytes_max = 200}), "deleted written");
 }
 
-TEST(ChangedKeysTest, RefusesWhatItCannotFollow) {
+TEST(ChangedKeysTest, UnsupportedReplicatedCommandsAreRejected) {
   EXPECT_TRUE(RecordedFor("ARSET jobs:1 1-1 f v").ends_with("skip leaves it out"));
   EXPECT_EQ(RecordedFor("ARSET jobs:1 1-1 f v", {.refuse_unsupported = false}), "");
   EXPECT_TRUE(RecordedFor("EVAL script 0").starts_with("command EVAL replicates a script"));

@@ -50,20 +50,20 @@ class LagProbeTest : public testing::Test {
   SimPeerPtr redis;
 };
 
-TEST_F(LagProbeTest, AnIdleRedisCausesNoLagButAHungOneDoes) {
+TEST_F(LagProbeTest, ReplicationLagGrowsIfRedisHangsButNotIfItIsIdle) {
   EXPECT_LT(LagAfter(30'000, Info(100)), kHealthyMs);
   EXPECT_GE(LagAfter(3000, ""), 3000);
   EXPECT_LT(LagAfter(LagProbe::kReplyTimeoutMs, Info(100)), kHealthyMs);
 }
 
-TEST_F(LagProbeTest, TheLagKeepsGrowingWhenTheLinkGoesDown) {
+TEST_F(LagProbeTest, ReplicationLagKeepsGrowingWhileTheLinkIsDown) {
   LagAfter(3000, "");
   link.up = false;
   EXPECT_EQ(LagAfter(1000, Info(100)), 4000);
   EXPECT_TRUE(redis->closed);
 }
 
-TEST_F(LagProbeTest, ASlowStreamLagsByTheAgeOfWhatItLacks) {
+TEST_F(LagProbeTest, ReplicationLagIsTheAgeOfTheOldestMissingData) {
   LagAfter(1000, Info(200));
   EXPECT_EQ(LagAfter(2000, Info(300)), 3000);
   link.offset = link.read_offset = 250;
@@ -72,7 +72,7 @@ TEST_F(LagProbeTest, ASlowStreamLagsByTheAgeOfWhatItLacks) {
   EXPECT_LT(LagAfter(10, Info(300)), kHealthyMs);
 }
 
-TEST_F(LagProbeTest, WithoutThePrimarysOffsetTheStreamMustDeliverItsPings) {
+TEST_F(LagProbeTest, ReplicationLagReliesOnPingsIfThePrimaryOffsetIsUnknown) {
   for (const std::string& info : {Info(100, "slave"), std::string("-NOPERM no\r\n")}) {
     link.read_offset = ++link.offset;
     EXPECT_LT(LagAfter(LagProbe::kPingGapMaxMs, info), kHealthyMs);
@@ -80,11 +80,11 @@ TEST_F(LagProbeTest, WithoutThePrimarysOffsetTheStreamMustDeliverItsPings) {
   }
 }
 
-TEST_F(LagProbeTest, ARedisThatHasLostItsOwnPrimaryLags) {
+TEST_F(LagProbeTest, ReplicationLagGrowsIfTheSourceHasLostItsOwnPrimary) {
   EXPECT_EQ(LagAfter(3000, Info(100, "slave\r\nmaster_link_status:down")), 3000);
 }
 
-TEST_F(LagProbeTest, WithUselessRepliesOnlyTheStreamCounts) {
+TEST_F(LagProbeTest, ReplicationLagReliesOnTheStreamIfInfoRepliesAreUnusable) {
   link.replication_id = "another";
   for (const std::string& info : {Info(100), std::string("-NOAUTH no\r\n"), std::string("?\r\n"),
                                   "$99999\r\n" + std::string(99'999, 'x')}) {

@@ -5,7 +5,7 @@
 namespace cloakroom {
 namespace {
 
-TEST(RedisNodesTest, TellsOwnersAndThePrimariesThatMayGetSlots) {
+TEST(RedisNodesTest, ClusterNodesParserFindsSlotOwnersAndEmptyPrimaries) {
   const Result<RedisNodes> known = ParseRedisNodes(
       "a :7000@17000 myself,master - 0 0 1 connected 0-99 101-16383 [5->-b]\n"
       "b ::1:7001@17001,b.example,shard-id=x master,fail - 0 0 2 disconnected 100\n"
@@ -25,7 +25,7 @@ TEST(RedisNodesTest, TellsOwnersAndThePrimariesThatMayGetSlots) {
   EXPECT_EQ(known->owners[100], 1U);
 }
 
-TEST(RedisNodesTest, SaysWhatIsWrong) {
+TEST(RedisNodesTest, ClusterNodesParserExplainsInvalidInput) {
   const auto error = [](std::string_view text) {
     return ParseRedisNodes(text, "asked").error().message;
   };

@@ -6,7 +6,7 @@ namespace cloakroom {
 namespace {
 
 // A node that does not vote reports the time since its start.
-TEST(LongUptimeTest, ASpanOfWeeksStaysReadable) {
+TEST(LongUptimeTest, FailoverMessageDecodesAfterWeeksOfUptime) {
   ShardMessage message{.kind = NodeMessageKind::kQuiet};
   message.shards.push_back({.id = 0, .epoch = 1, .span_ms = TimeMs{30} * 86'400'000});
   const Result<ShardMessage> read = DecodeShardPayload(message.kind, EncodeShardPayload(message));

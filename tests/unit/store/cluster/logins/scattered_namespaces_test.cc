@@ -11,7 +11,7 @@ namespace {
 
 // A user's shard asks other shards during REVOKE ALL only if it knows that the namespace is
 // scattered.
-TEST(ScatteredNamespacesTest, TheFirstScatteredSessionWaitsForAllPrimariesButNotForEver) {
+TEST(ScatteredNamespacesTest, FirstScatteredSessionWaitsForAllPrimariesUntilTimeout) {
   ManualClock clock;
   SeededRandom random(1);
   const Shard shard(clock, random, {});

@@ -128,7 +128,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
   WriteBatch batch;
 };
 
-TEST_F(SessionTransitsTest, ALoginObeysPausesAndWakesItsOwnClients) {
+TEST_F(SessionTransitsTest, LoginRespectsPausesAndWakesOnlyItsOwnClients) {
   a.rpc.may_write = b.rpc.may_write = false;
   const uint64_t job = Renew();
   for (const uint64_t client : {7U, 9U}) EXPECT_FALSE(at_a.logins.OutcomeOf(job, client));
@@ -143,7 +143,7 @@ TEST_F(SessionTransitsTest, ALoginObeysPausesAndWakesItsOwnClients) {
   EXPECT_EQ(a.rpc.woken, (std::set<uint64_t>{7, 9}));
 }
 
-TEST_F(SessionTransitsTest, OnlyTheOldestStalledDepartureWakesALogout) {
+TEST_F(SessionTransitsTest, LogoutIsWokenOnlyByTheOldestStalledSessionMove) {
   lost = NodeMessageKind::kLogin;
   Renew();
   RunFor(kOtherShardMs + 10);
@@ -161,7 +161,7 @@ TEST_F(SessionTransitsTest, OnlyTheOldestStalledDepartureWakesALogout) {
   EXPECT_TRUE(a.rpc.woken.contains(7));
 }
 
-TEST_F(SessionTransitsTest, ARepeatedLogoutWaitsUntilBothCopiesHaveEnded) {
+TEST_F(SessionTransitsTest, LogoutRetryWaitsUntilBothShardsHaveEndedTheSession) {
   RenewHalfway();
   const PresentedToken token(old_id);
   ASSERT_EQ(DestroySessions(a.rpc.sessions(), {&token, 1}, a.shard.now(), batch), 1U);
@@ -172,14 +172,14 @@ TEST_F(SessionTransitsTest, ARepeatedLogoutWaitsUntilBothCopiesHaveEnded) {
   EXPECT_FALSE(Lives(b, new_id));
 }
 
-TEST_F(SessionTransitsTest, AnUnusedArrivalIsUndone) {
+TEST_F(SessionTransitsTest, SessionMoveIsUndoneIfTheNewIdWasNotUsed) {
   RenewHalfway();
   FailOver();
   EXPECT_TRUE(Lives(a, old_id));
   EXPECT_FALSE(Lives(b, new_id));
 }
 
-TEST_F(SessionTransitsTest, AUsedArrivalStays) {
+TEST_F(SessionTransitsTest, SessionMoveIsKeptIfTheNewIdWasUsed) {
   RenewHalfway();
   ASSERT_TRUE(IncrementSession(b.rpc.sessions(), new_id, "cart", 1, b.shard.now(), batch));
   b.shard.Commit(batch);
@@ -188,14 +188,14 @@ TEST_F(SessionTransitsTest, AUsedArrivalStays) {
   EXPECT_TRUE(Lives(b, new_id));
 }
 
-TEST_F(SessionTransitsTest, AFailoverDoesNotUndoALogout) {
+TEST_F(SessionTransitsTest, FailoverDoesNotUndoLogoutOfAMovingSession) {
   RenewHalfway();
   DestroyNewId();
   FailOver();
   EXPECT_FALSE(Lives(a, old_id));
 }
 
-TEST_F(SessionTransitsTest, ARetryDoesNotUndoALogout) {
+TEST_F(SessionTransitsTest, SessionMoveRetryDoesNotUndoLogout) {
   RenewHalfway();
   DestroyNewId();
   RunFor(1000);
@@ -204,13 +204,13 @@ TEST_F(SessionTransitsTest, ARetryDoesNotUndoALogout) {
   EXPECT_FALSE(Lives(b, new_id));
 }
 
-TEST_F(SessionTransitsTest, ACapDoesNotCountASessionTwice) {
+TEST_F(SessionTransitsTest, SessionLimitCountsAMovingSessionOnlyOnce) {
   RenewHalfway();
   EXPECT_EQ(AwaitCheck(at_b, 2), "fits");
 }
 
 // Shard b counts before the session arrives, and shard a after it has left.
-TEST_F(SessionTransitsTest, ACapDoesNotMissASession) {
+TEST_F(SessionTransitsTest, SessionLimitDoesNotMissAMovingSession) {
   lost = NodeMessageKind::kUser;
   EXPECT_EQ(Check(at_b, 1), "waits");
   RunFor(10);
@@ -220,7 +220,7 @@ TEST_F(SessionTransitsTest, ACapDoesNotMissASession) {
   EXPECT_EQ(AwaitCheck(at_b, 1), "limit 1");
 }
 
-TEST_F(SessionTransitsTest, ACapHoldsWhenItsLockIsLost) {
+TEST_F(SessionTransitsTest, SessionLimitIsEnforcedWhenTheUserLockIsLost) {
   ASSERT_EQ(AwaitCheck(at_a, 2), "fits");
   at_b.answers.Stop();
   ASSERT_EQ(AwaitCheck(at_b, 2), "fits");
@@ -228,7 +228,7 @@ TEST_F(SessionTransitsTest, ACapHoldsWhenItsLockIsLost) {
   EXPECT_EQ(AwaitCheck(at_a, 2), "limit 2");
 }
 
-TEST_F(SessionTransitsTest, ACapCountsALoginThatIsPausedBeyondItsLock) {
+TEST_F(SessionTransitsTest, SessionLimitCountsAPausedLoginWhoseLockExpired) {
   const std::string anonymous_session = IdIn(a);
   Put(a, anonymous_session, "");
   ASSERT_EQ(AwaitCheck(at_a, 2), "fits");
@@ -242,7 +242,7 @@ TEST_F(SessionTransitsTest, ACapCountsALoginThatIsPausedBeyondItsLock) {
   EXPECT_EQ(AwaitCheck(at_b, 2), "limit 2");
 }
 
-TEST_F(SessionTransitsTest, AnEvictionThatACountHasOvertakenEndsNothing) {
+TEST_F(SessionTransitsTest, EvictionRequestIsIgnoredAfterANewerSessionCount) {
   a.rpc.may_write = false;
   const auto evictions = LogInAndEvict();
   RunFor(10);
@@ -255,7 +255,7 @@ TEST_F(SessionTransitsTest, AnEvictionThatACountHasOvertakenEndsNothing) {
   EXPECT_TRUE(evictions->outcome && Lives(a, old_id));
 }
 
-TEST_F(SessionTransitsTest, AnEvictionFollowsItsLogin) {
+TEST_F(SessionTransitsTest, EvictionRunsOnlyAfterTheLogin) {
   const auto evictions = LogInAndEvict();
   EXPECT_TRUE(Lives(a, old_id) && at_b.checks.IsEvicting("web", "ana"));
   RunFor(10);
@@ -265,7 +265,7 @@ TEST_F(SessionTransitsTest, AnEvictionFollowsItsLogin) {
   EXPECT_EQ((*evictions->outcome)->size(), 1U);
 }
 
-TEST_F(SessionTransitsTest, ALoginSparesASessionThatHasMovedSinceTheCount) {
+TEST_F(SessionTransitsTest, LoginDoesNotEvictASessionThatMovedAfterBeingCounted) {
   const std::string oldest = OldestIn(kSlotCount - 1);
   const std::string moving = IdIn(a);
   for (const std::string& id : {moving, IdIn(a)}) Put(a, id, "ana");
@@ -279,21 +279,21 @@ TEST_F(SessionTransitsTest, ALoginSparesASessionThatHasMovedSinceTheCount) {
   EXPECT_TRUE(Lives(b, new_id));
 }
 
-TEST_F(SessionTransitsTest, AVictimThatAlsoExceedsTheLimitInItsShardEndsOnce) {
+TEST_F(SessionTransitsTest, EvictionEndsASessionOnceIfBothShardsSelectIt) {
   const std::string oldest = OldestIn(kSlotCount - 1);
   EXPECT_EQ(LogInRemotely(1, [] {}), 1U);
   EXPECT_FALSE(Lives(b, oldest));
 }
 
 // The slot's next owner would still have the session.
-TEST_F(SessionTransitsTest, ALoginLeavesAVictimInAHeldSlotForLater) {
+TEST_F(SessionTransitsTest, LoginPostponesEvictionInAMigratingSlot) {
   const std::string oldest = OldestIn(kSlotCount - 2);
   EXPECT_EQ(LogInRemotely(1, [this] { b.held.set(kSlotCount - 2); }), 0U);
   EXPECT_TRUE(Lives(b, oldest));
 }
 
 // The next owner of the user's slot may have revoked the login already.
-TEST_F(SessionTransitsTest, AHeldSlotChecksNoLogin) {
+TEST_F(SessionTransitsTest, LoginCheckWaitsWhileTheUserSlotMigrates) {
   b.held.set(SlotOf("ana"));
   EXPECT_EQ(Check(at_a, 0), "waits");
   RunFor(10);
