@@ -14,15 +14,8 @@ namespace cloakroom {
 namespace {
 
 constexpr int kRunsMax = 3;  // maximum reruns of a handler while memory is short
-
-/// Whether MULTI may queue a command while memory is full. As in Redis, most commands are refused,
-/// because the queue takes memory. Transactions that delete or log out are allowed.
-bool QueuesWhileFull(const MultiQueue& queue, const CommandSpec& spec) {
-  constexpr size_t kQueueBytesMax = size_t{4} << 20;
-  constexpr uint64_t kMayDelete = kWrite | kRunsScripts | kSessionKeys;
-  return ((spec.flags & kMayDelete) != 0 || queue.AnyHas(kMayDelete)) &&
-         queue.memory_bytes() < kQueueBytesMax;
-}
+// While memory is full, MULTI queues only this much, and only commands that store no new data.
+constexpr size_t kQueuedWhileFullBytesMax = size_t{4} << 20;
 
 Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
   const LogSpace log_space = shard.durability().ReserveLogSpace(bytes);
@@ -77,7 +70,7 @@ bool RefusesMemory(Shard& shard, const ServerControl& server, const ClientState&
   const bool grows = (spec.flags & kDenyOom) != 0 ||
                      ((spec.flags & kRunsQueue) != 0 && client.multi.queue.AnyHas(kDenyOom)) ||
                      (client.multi.is_open && (spec.flags & kEndsQueue) == 0 &&
-                      !QueuesWhileFull(client.multi.queue, spec));
+                      client.multi.queue.memory_bytes() >= kQueuedWhileFullBytesMax);
   return grows && server.clients.paused() == PauseMode::kOff && !shard.FreeMemory();
 }
 

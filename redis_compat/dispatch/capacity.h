@@ -10,8 +10,8 @@ namespace cloakroom {
 // refused, or suspended for await::Capacity without side effects and rerun in a later iteration.
 
 /// Whether to refuse a command because memory is over its limit and nothing can be evicted. This
-/// applies to commands that may grow. Inside MULTI it applies to others too, because the queue
-/// takes memory, but not to deletes and logouts.
+/// applies to commands that may grow. Inside MULTI it applies to all commands once the queue is
+/// large, because the queue takes memory.
 [[nodiscard]] bool RefusesMemory(Shard& shard, const ServerControl& server,
                                  const ClientState& client, const CommandSpec& spec);
 

@@ -68,6 +68,12 @@ class RedisVersionTest(ReplicaCase):
         self.assertEqual(client.call("EVAL", writes, 0, "WAIT", 1, 0), 0)
         self.assertEqual(client.call("EVAL", writes, 0, "WAITAOF", 1, 1, 0), [0, 0])
 
+    def test_read_only_transaction_runs_while_memory_is_full(self) -> None:
+        _, client = self.start()
+        for command in ("SET a 1", "CONFIG SET maxmemory 1", "MULTI", "GET a"):
+            client.call(*command.split())
+        self.assertEqual(client.call("EXEC"), [b"1"])
+
     def test_acl_log_entry_keeps_its_id_and_creation_time_when_repeated(self) -> None:
         _, client = self.start()
         client.raw("AUTH", "ana", "wrong")

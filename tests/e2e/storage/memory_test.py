@@ -118,8 +118,7 @@ class BesideRedis(unittest.TestCase):
         self.both("EXEC")
         self.both("GET", "s")
         self.both("MULTI")
-        for line in ["GET s", "PING", "SET s 3"]:
-            self.both(*words(line))
+        self.both("SET", "s", "3")
         self.both("EXEC")
         for last in ["DISCARD", "EXEC", "RESET"]:
             self.both("MULTI")

@@ -16,8 +16,7 @@ constexpr size_t kValue = 600'000;
 
 class MemoryTransactionTest : public MemoryLimitTest {};
 
-// As in Redis: EXEC is refused whole when something in its queue may grow, and while memory is over
-// its limit not even a read is queued.
+// As in Redis: EXEC is refused whole when something in its queue may grow.
 TEST_F(MemoryTransactionTest, TransactionsAreRefusedWhole) {
   Fill(10);
   EXPECT_EQ(h.Run("MULTI"), "+OK\r\n");
@@ -27,7 +26,8 @@ TEST_F(MemoryTransactionTest, TransactionsAreRefusedWhole) {
   EXPECT_EQ(h.Run("EXEC"), kExecOom);
   EXPECT_EQ(h.Run("STRLEN", "key1"), ":200\r\n") << "and MULTI is over";
   EXPECT_EQ(h.Run("MULTI"), "+OK\r\n");
-  EXPECT_EQ(h.Run("GET", "key1"), kOom);
+  EXPECT_EQ(h.Run("GET", "key1"), "+QUEUED\r\n");
+  EXPECT_EQ(h.Run("SET", "key1", "v"), kOom);
   EXPECT_EQ(h.Run("EXEC"), "-EXECABORT Transaction discarded because of previous errors.\r\n");
   EXPECT_EQ(h.Run("MULTI"), "+OK\r\n");
   EXPECT_EQ(h.Run("DISCARD"), "+OK\r\n");
