@@ -173,6 +173,8 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   keys_ = call.keys;
   slot_.reset();
   if (!call.keys.empty()) slot_ = SlotOf(call.keys.front());
+  declared_slot_ = slot_;
+  knows_local_keys_ = false;
   crosses_slots_ =
       caller.origin.cluster_aware && (!says.given || says.Has(Shebang::kAllowCrossSlotKeys));
   arguments_ = call.arguments;
@@ -309,6 +311,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
     key_args_.push_back(1);
   else if (!FindKeys(spec, args, key_args_))
     return std::nullopt;
+  if (key_args_.empty() && (spec.flags & (kWrite | kReadonly)) != 0) knows_local_keys_ = true;
   for (const size_t at : key_args_) {
     const bool is_hashed = has_plain_keys && static_cast<int>(at) == spec.keys.first;
     const uint32_t slot = is_hashed ? FirstKey(spec, args).position.slot : SlotOf(args[at]);
@@ -316,7 +319,9 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
     if (!slot_ && is_open) slot_ = slot;
     const bool is_another = slot_ != slot;
     if (!has_many) {
-      if (is_another) parts_.meter.forecast().RecordInScript(Obstacle::kScriptKeys);
+      // Only the slot of KEYS is certain to belong to the shard that runs the script.
+      if (is_another || (slot != declared_slot_ && !knows_local_keys_))
+        parts_.meter.forecast().RecordInScript(Obstacle::kScriptKeys);
       continue;
     }
     if (!is_open)

@@ -128,9 +128,11 @@ class ScriptRunner final : private ScriptHost {
   ClientState client_;  // the internal client that runs a script's commands
 
   // The running script.
-  bool in_exec_ = false;          // the script runs inside EXEC's open record
-  std::optional<uint32_t> slot_;  // the slot of the script's keys
-  bool crosses_slots_ = false;    // each command may use a different slot of this shard
+  bool in_exec_ = false;                   // the script runs inside EXEC's open record
+  std::optional<uint32_t> slot_;           // the slot of the script's keys
+  bool crosses_slots_ = false;             // each command may use a different slot of this shard
+  std::optional<uint32_t> declared_slot_;  // the slot of KEYS, by which the script is routed
+  bool knows_local_keys_ = false;          // a command such as SCAN has named keys of this shard
   bool reads_only_ = false;
   bool lacks_memory_ = false;
   bool writes_ = false;  // the script has called a command that may write
