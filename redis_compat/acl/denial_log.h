@@ -18,7 +18,7 @@ class DenialLog {
  public:
   struct Item {
     DenialReason reason = DenialReason::kCommand;
-    std::string_view context;  // "toplevel", "multi" or "lua"
+    std::string_view context;  // where the command ran: "toplevel", "multi" or "lua"
     std::string object;        // the command, key, channel or namespace
     std::string user;
     std::string client;  // the client's line in CLIENT LIST format

@@ -69,7 +69,7 @@ class Permissions {
 [[nodiscard]] bool MayListChannel(const AclUser& user, std::string_view channel);
 [[nodiscard]] bool MayListPattern(const AclUser& user, std::string_view pattern);
 
-// An account with neither namespaces nor keys is for monitoring, and passes the checks below.
+// An account with neither namespaces nor keys is for monitoring, and may observe all of them.
 
 /// Whether INFO and events may show `user` anything about `ns`.
 [[nodiscard]] bool MayWatchNamespace(const AclUser& user, std::string_view ns);

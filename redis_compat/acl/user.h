@@ -79,7 +79,7 @@ struct LookalikeSpace {
 };
 [[nodiscard]] std::optional<LookalikeSpace> FindFalseBlank(std::string_view text);
 
-///   errors  kInvalid  the name is empty, too long, or contains whitespace or NUL
+/// Fails with kInvalid if the account name is empty, too long, or contains whitespace or NUL.
 [[nodiscard]] Result<void> CheckUserName(std::string_view name);
 
 }  // namespace cloakroom

@@ -46,8 +46,8 @@ struct OptionValue {
   std::string text;
   int64_t number = 0;               // the numeric value, a choice's index, or a peer's port
   std::vector<std::string> args;    // the values of a list, or a peer's host
-  std::vector<OutputLimit> limits;  // kOutputLimits: normal, replica, pubsub
-  std::vector<int64_t> numbers;     // kSaveRules: seconds, changes, ...; kKeep: bytes, milliseconds
+  std::vector<OutputLimit> limits;  // output limits for normal, replica and pubsub clients
+  std::vector<int64_t> numbers;     // pairs of seconds and changes, or a size and a duration
 };
 
 /// The definition of an option.

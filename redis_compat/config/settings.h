@@ -61,7 +61,7 @@ struct TlsSettings {
   bool replication = false;
   bool cluster = false;
   TlsIdentity own;
-  TlsIdentity as_client;  // for outgoing connections; if empty, `own` is used
+  TlsIdentity as_client;  // the identity for outgoing connections; defaults to `own`
   std::string ca_file;
   std::string ca_folder;
   std::string dh_file;
@@ -71,7 +71,7 @@ struct TlsSettings {
   std::string ciphers;
   std::string cipher_suites;
   bool prefers_own_ciphers = false;
-  bool resumes = false;  // tls-session-caching
+  bool resumes = false;  // the tls-session-caching option
   uint32_t sessions_max = 0;
   uint32_t session_s = 0;
   uint32_t reload_s = 0;  // tls-auto-reload-interval; 0: never
@@ -83,12 +83,12 @@ struct Settings {
   /// Addresses to listen on: "127.0.0.1", "::1", "*" for all of IPv4, "::*" for all of IPv6. A
   /// leading "-" marks an address as optional. Empty: no TCP.
   std::vector<std::string> bind;
-  uint16_t port = 0;  // 0: no unencrypted TCP
+  uint16_t port = 0;  // 0 disables unencrypted TCP
   TlsSettings tls;
   int tcp_backlog = 0;
   std::string unix_socket;              // an empty path disables the Unix socket
-  uint32_t unix_socket_mode = 0;        // 0: the umask decides
-  std::string unix_socket_group;        // empty: the process's group
+  uint32_t unix_socket_mode = 0;        // 0 leaves the socket's mode to the umask
+  std::string unix_socket_group;        // defaults to the process's group
   std::vector<std::string> admin_bind;  // addresses for admin-port, in the form of `bind`
   uint16_t admin_port = 0;              // metrics and health over HTTP; 0: off
   std::string admin_socket;             // a Unix socket that serves the admin pages; empty: none
@@ -96,10 +96,10 @@ struct Settings {
   int timeout_s = 0;                    // idle clients are closed after this time; 0: never
   uint32_t clients_max = 0;
   uint32_t databases = 0;
-  std::string required_password;  // requirepass; empty: none
+  std::string required_password;  // the requirepass option, if set
   std::string acl_file;           // the path of the ACL file, if any
   uint32_t denials_logged_max = 128;
-  bool new_users_have_channels = false;  // acl-pubsub-default
+  bool new_users_have_channels = false;  // the acl-pubsub-default option
   bool protected_mode = false;
   std::string_view redis_version;  // the full version number that clients see
 
@@ -121,26 +121,26 @@ struct Settings {
   std::string dump_file;  // dbfilename: written by BGSAVE, and imported if `dir` is empty
   std::string redis_log;  // appendfilename: the Redis log to import if `dir` is empty
   bool import_skips_other_types = false;
-  bool dumps_for_valkey = false;  // rdb-dialect
+  bool dumps_for_valkey = false;  // the rdb-dialect option
   std::string backup_dir;         // where BACKUP writes
 
-  uint64_t bulk_bytes_max = 0;          // proto-max-bulk-len
-  uint64_t query_buffer_bytes_max = 0;  // client-query-buffer-limit
+  uint64_t bulk_bytes_max = 0;          // the proto-max-bulk-len option
+  uint64_t query_buffer_bytes_max = 0;  // the client-query-buffer-limit option
   OutputLimit output_limit_normal;
   OutputLimit output_limit_replica;
   OutputLimit output_limit_pubsub;
 
-  uint64_t memory_bytes_max = 0;  // maxmemory; 0: no limit
+  uint64_t memory_bytes_max = 0;  // the maxmemory option; 0 means no limit
   Evictor::Options eviction;      // maxmemory-policy, -samples, -eviction-tenacity
   uint32_t lfu_log_factor = 0;
-  uint32_t lfu_decay_minutes = 0;    // lfu-decay-time
+  uint32_t lfu_decay_minutes = 0;    // the lfu-decay-time option
   uint32_t compress_after_s = 0;     // 0 disables compression
   int64_t clients_memory_max = 0;    // maxmemory-clients: bytes, or a negated percentage; 0: off
   bool clients_memory_auto = false;  // maxmemory-clients auto
 
   uint32_t event_classes = 0;  // notify-keyspace-events: bits of EventClass
 
-  int64_t slow_log_threshold_us = 0;  // negative: no slow log
+  int64_t slow_log_threshold_us = 0;  // a negative value disables the slow log
   int64_t latency_threshold_ms = 0;   // latency-monitor-threshold; 0: off
   TimeMs busy_reply_ms = 0;
   uint64_t script_bytes_max = 0;
@@ -154,19 +154,19 @@ struct Settings {
   uint32_t sorted_compact_member_bytes_max = 0;
   int hz = 0;
   uint32_t poll_pause_us = 0;
-  uint64_t backlog_bytes_max = 0;  // repl-backlog-size
+  uint64_t backlog_bytes_max = 0;  // the repl-backlog-size option
   std::optional<PeerAddress> replica_of;
-  std::string primary_user;      // masteruser
-  std::string primary_password;  // masterauth
+  std::string primary_user;      // the masteruser option
+  std::string primary_password;  // the masterauth option
   int replication_timeout_s = 0;
   int replicas_min = 0;  // min-replicas-to-write; 0: writes need no replicas
   int replicas_lag_max_s = 0;
   // replica-max-lag: a replica that lags more than this rejects reads; 0: no limit
   int replica_lag_max_ms = 0;
-  int apply_delay_s = 0;            // replica-apply-delay
-  std::string announce_host;        // replica-announce-ip
+  int apply_delay_s = 0;            // the replica-apply-delay option
+  std::string announce_host;        // the replica-announce-ip option
   bool replica_reads = false;       // in a cluster, each node serves reads locally
-  bool serves_stale = true;         // replica-serve-stale-data
+  bool serves_stale = true;         // the replica-serve-stale-data option
   std::string copy_out;             // the Redis to copy to; empty: none
   uint16_t announce_port = 0;       // port that replicas announce; 0: the port they listen on
   uint32_t replica_priority = 100;  // 0: never promote this replica

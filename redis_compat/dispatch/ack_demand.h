@@ -91,7 +91,7 @@ class AckDemand {
 
  private:
   std::optional<AckLevel> asked_;
-  bool unasked_ = false;  // whether any write had no level from a policy
+  bool unasked_ = false;  // whether any write uses the server's default ack level
   bool awaits_readers_ = false;
   SyncFor sync_for_ = SyncFor::kReply;
   std::vector<Awaited> awaited_;  // non-empty only if asked_ is set

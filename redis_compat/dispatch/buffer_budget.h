@@ -106,14 +106,14 @@ class BufferBudget {
 
   const MemoryBudget& data_;
   Process* process_ = nullptr;  // nullptr if no limits are configured
-  size_t margin_ = 0;           // 0: there is no soft limit
+  size_t margin_ = 0;           // 0 if there is no soft limit
   size_t used_ = 0;
   const ClientState* largest_ = nullptr;  // roughly the client with the largest buffers, if any
   size_t released_ = 0;  // bytes freed by large buffers since the last allocator check
   size_t measured_free_ = kUnlimited;
   size_t debited_ = 0;  // bytes allocated since the last Measure
   const ClientState* bursting_ = nullptr;
-  size_t reply_bytes_max_ = 0;  // cached for clients with small buffers; 0: outdated
+  size_t reply_bytes_max_ = 0;  // the cached reply limit for clients with small buffers; 0 if stale
   bool limited_ = false;
   bool had_shortage_ = false;
 };

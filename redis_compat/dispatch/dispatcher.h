@@ -33,7 +33,7 @@ class Dispatcher {
   };
 
   struct Prepared {
-    const Command* command = nullptr;  // nullptr: there is no such command
+    const Command* command = nullptr;  // nullptr if the command is unknown
     KeyRef first_key;                  // empty if the command has no key
     SessionKey first_token;            // the key of the session, if first_key is a token
     bool has_token = false;            // whether first_key is a token

@@ -63,7 +63,7 @@ class Executor {
   void ResetStats();
   /// For test mode: see Shard::Reset. The calling handler must not read the keyspace afterwards.
   void ResetState() { shard_.Reset(); }
-  /// For test mode: see StoreClock::Advance.
+  /// Advances the store's clock, in test mode.
   void AdvanceTime(TimeMs span_ms) {
     shard_.clock().Advance(span_ms);
     proofs_ = {};

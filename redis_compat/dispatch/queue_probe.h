@@ -19,7 +19,7 @@ namespace cloakroom {
 /// What EXEC would write.
 struct QueueProbe {
   uint64_t log_bytes = 0;
-  size_t reach = 0;                 // see WriteBatch::reach
+  size_t reach = 0;                 // the queue's total WriteBatch::reach
   std::vector<Position> positions;  // the table positions of the keys
 };
 

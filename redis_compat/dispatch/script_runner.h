@@ -127,7 +127,7 @@ class ScriptRunner final : private ScriptHost {
   ScriptEngine engine_;
   ClientState client_;  // the internal client that runs a script's commands
 
-  // The running script.
+  // State of the running script.
   bool in_exec_ = false;                   // the script runs inside EXEC's open record
   std::optional<uint32_t> slot_;           // the slot of the script's keys
   bool crosses_slots_ = false;             // each command may use a different slot of this shard
@@ -144,16 +144,16 @@ class ScriptRunner final : private ScriptHost {
   bool calls_ = false;                 // the script has called a command
   bool calls_secret_command_ = false;  // the script has called a secret or unknown command
   bool failed_ = false;
-  const Script* script_ = nullptr;  // nullptr: the script was refused
+  const Script* script_ = nullptr;  // nullptr if the script was refused
   std::span<const std::string_view> keys_;
   std::span<const std::string_view> arguments_;
-  std::optional<bool> names_sessions_;  // cached by MayHaveSecrets
+  std::optional<bool> names_sessions_;  // the cached result for MayHaveSecrets
   std::string monitored_;
   std::vector<size_t> key_args_;  // scratch buffer for key indexes
   std::string known_key_;
   Position known_position_;  // the position of known_key_
 
-  // The command on the fiber.
+  // State of the command that runs on the fiber.
   Fiber fiber_;
   ClientState* caller_ = nullptr;
   const Command* command_ = nullptr;

@@ -57,17 +57,17 @@ class FollowerLink final : private StreamEvents {
 
   /// The status for INFO replication.
   struct Status {
-    bool up = false;                     // master_link_status
+    bool up = false;                     // reported as master_link_status
     bool connecting = false;             // there is no connection yet
-    bool syncing = false;                // master_sync_in_progress
+    bool syncing = false;                // reported as master_sync_in_progress
     bool stopped = false;                // the link has stopped permanently
     bool refused = false;                // the primary has rejected the login or PSYNC
     int64_t since_contact_s = -1;        // master_last_io_seconds_ago; -1: not connected
     int64_t down_s = 0;                  // master_link_down_since_seconds; 0 while the link is up
-    uint64_t offset = 0;                 // slave_repl_offset
-    uint64_t read_offset = 0;            // slave_read_repl_offset
+    uint64_t offset = 0;                 // reported as slave_repl_offset
+    uint64_t read_offset = 0;            // reported as slave_read_repl_offset
     std::optional<uint64_t> sync_bytes;  // master_sync_total_bytes, if the primary has sent it
-    uint64_t sync_read_bytes = 0;        // master_sync_read_bytes
+    uint64_t sync_read_bytes = 0;        // reported as master_sync_read_bytes
     uint64_t full_syncs = 0;
     uint64_t partial_syncs = 0;
     // The id of the primary's history. Empty: the state contains none of its data.

@@ -45,7 +45,7 @@ class Source {
   /// Whether expiry times are Unix times rather than TTLs.
   [[nodiscard]] bool absolute() const { return absolute_; }
 
-  ///   errors  kUnavailable  the node is no longer a primary
+  /// Returns a primary's replication offset. Fails with kUnavailable if it is no longer a primary.
   [[nodiscard]] Result<Offset> OffsetOf(const PeerAddress& primary);
   /// Returns the number of keys in each of a primary's databases.
   [[nodiscard]] Result<std::map<uint32_t, uint64_t>> SizesOf(const PeerAddress& primary);

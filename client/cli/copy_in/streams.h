@@ -27,7 +27,7 @@ class Streams {
   Streams(const Streams&) = delete;
   Streams& operator=(const Streams&) = delete;
 
-  ///   errors  kInvalid  a certificate or key file is unusable
+  /// Enables TLS. Fails with kInvalid if a certificate or key file is unusable.
   [[nodiscard]] Result<void> UseTls(const TlsOptions& options);
   /// Follows exactly these primaries. Returns whether any existing stream was dropped.
   bool Follow(std::span<const PeerAddress> primaries);
@@ -44,7 +44,7 @@ class Streams {
   [[nodiscard]] size_t CountWaiting() const;
   /// Returns the bytes read so far from the dumps in progress.
   [[nodiscard]] uint64_t DumpBytes() const;
-  ///   errors  kUnavailable if a link is down; kInvalid if it has failed permanently
+  /// Fails with kUnavailable if a link is down, or with kInvalid if it has failed permanently.
   [[nodiscard]] Result<void> Check() const;
 
  private:

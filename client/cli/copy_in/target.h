@@ -40,7 +40,7 @@ class Target {
   const Endpoint first_;
   const ReadTargetView read_view_;
   Peer peer_;
-  std::optional<TargetView> view_;  // nullopt: a standalone server
+  std::optional<TargetView> view_;  // nullopt if the target is a standalone server
   std::string epochs_;
   bool lost_ = false;
 };

@@ -12,7 +12,7 @@ namespace cloakroom::copy_in {
 
 /// The parts of the target's CLUSTER STATUS that `copy-in` needs.
 struct TargetView {
-  std::string cluster;                                 // empty: the node is not in a cluster
+  std::string cluster;  // the cluster id; empty if the node is not in a cluster
   std::vector<std::pair<std::string, int>> addresses;  // the host and the port of each node
   bool is_of_replica = false;                          // the reporting node is a replica
   size_t shards = 0;

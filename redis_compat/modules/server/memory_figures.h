@@ -21,12 +21,12 @@ struct MemoryFigures {
   uint64_t freeing = 0;           // used memory that is being freed incrementally
   uint64_t history = 0;           // bytes used by session history
   uint64_t ordinary_history = 0;  // the part of `history` that is dropped first
-  uint64_t evictable = 0;         // see Evictor::EvictableSessionBytes
+  uint64_t evictable = 0;         // session memory that eviction could free
   uint64_t keys = 0;
   uint64_t sessions_live = 0;
   uint64_t overhead = 0;  // used memory other than keys, sessions and their values
   uint64_t dataset = 0;   // the rest of the used memory
-  uint64_t limit = 0;     // maxmemory; 0: none
+  uint64_t limit = 0;     // the maxmemory option; 0 means no limit
   bool replica = false;   // a replica keeps all of its primary's data, even above its own limit
 
   /// Used memory that does not count against the limit.
@@ -59,7 +59,7 @@ struct MemoryFigures {
 
 [[nodiscard]] MemoryFigures MeasureMemory(CommandContext& ctx);
 
-/// Returns 0 if `whole` is 0.
+/// Returns `part / whole`, or 0 if `whole` is 0.
 [[nodiscard]] inline double Ratio(uint64_t part, uint64_t whole) {
   return whole == 0 ? 0 : static_cast<double>(part) / static_cast<double>(whole);
 }

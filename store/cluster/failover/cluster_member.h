@@ -36,7 +36,7 @@ namespace cloakroom {
 class ClusterMember {
  public:
   struct Options {
-    std::string directory;  // see TopologyRegister::Options
+    std::string directory;  // the directory that holds this node's vote
     TopologyNode self{};    // how others reach this node; id and build are set here
     /// The settings of a cluster that Bootstrap creates.
     std::map<std::string, std::string> settings{};
@@ -225,7 +225,7 @@ class ClusterMember {
 
   const Env env_;
   const int64_t started_us_;
-  ShardHost* host_ = nullptr;  // nullptr: the replica is loading
+  ShardHost* host_ = nullptr;  // nullptr while the replica is loading
   Options options_;
   const uint64_t boot_;  // identifies this boot of the machine and this directory
   const Events events_;
@@ -251,9 +251,9 @@ class ClusterMember {
   ReplicaMark mark_;
   uint64_t kept_incarnation_ = 0;  // the incarnation that is on disk
   uint64_t new_incarnation_ = 0;   // set while BeginNewIncarnation waits for the disk
-  uint64_t led_epoch_ = 0;         // 0: this process does not lead
+  uint64_t led_epoch_ = 0;         // 0 unless this process is the primary
   uint64_t ended_epoch_ = 0;       // the last epoch that this process has stopped leading
-  uint64_t followed_epoch_ = 0;    // 0: this replica follows no primary
+  uint64_t followed_epoch_ = 0;    // 0 if this replica follows no primary
   int64_t unfit_until_us_ = 0;     // set when ShardHost::Lead fails
   bool role_is_due_ = false;       // Direct could not act, because the replica was busy
   bool has_withdrawn_ = false;

@@ -94,7 +94,7 @@ class Lease {
   uint64_t round_ = 0;
   std::array<Round, 4> rounds_;   // a distant voter may answer after the next request
   uint64_t needed_version_ = 0;   // the newest version that a voter knows and this node must fetch
-  int64_t current_until_us_ = 0;  // see KnowsNewestTopology
+  int64_t current_until_us_ = 0;  // KnowsNewestTopology is true until this time
 };
 
 }  // namespace cloakroom

@@ -20,7 +20,7 @@ struct ShardRules {
   static constexpr size_t kReplicasMax = 10;
 
   size_t replicas = 1;    // replicas per shard, not counting the primary
-  size_t shards_max = 0;  // 0: as many as there are nodes for
+  size_t shards_max = 0;  // 0 allows as many shards as there are nodes for
 
   [[nodiscard]] static ShardRules Of(const Topology& topology);
   /// Whether the cluster has, or once had, several shards.

@@ -41,13 +41,13 @@ class CrossShardLogins {
     std::optional<TimeMs> idle_ms{};
     std::optional<TimeMs> abs_ms{};
     std::string merge{};                    // a SessionMergeOp to apply, or empty
-    std::vector<std::string> namespaces{};  // for Repeat and End: see LoginMessage
+    std::vector<std::string> namespaces{};  // the namespaces that Repeat and End may access
     Actor actor{};
   };
   struct Events {
     /// Called when WindDown would return true.
     std::function<void()> wound_down;
-    /// See ScatteredNamespaces::Admit.
+    /// Whether this shard may store a scattered session. See ScatteredNamespaces::Admit.
     std::function<bool(const std::string& setting)> admit;
   };
 
@@ -73,7 +73,7 @@ class CrossShardLogins {
   /// Returns `winds_down()`. If true, the client is woken when the pause ends.
   [[nodiscard]] bool AwaitHandover(uint64_t client);
 
-  /// See ScatteredNamespaces::Admit.
+  /// Whether this shard may store a scattered session of `ns`. See ScatteredNamespaces::Admit.
   [[nodiscard]] bool Admit(std::string_view ns, std::string_view prefix = kScatteredSetting) const {
     return events_.admit(NamespaceSetting(prefix, ns));
   }

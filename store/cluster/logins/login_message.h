@@ -34,7 +34,7 @@ struct LoginMessage {
   uint64_t number = 0;  // the sender's call number
   SessionKey next;      // the session's token
 
-  std::string_view only_ns{};  // kReuse, for build 4 and later: see SessionSpace::Reuse
+  std::string_view only_ns{};  // the namespace that kReuse is limited to, since build 4
 
   // Fields of kArrive.
   std::string_view user{};

@@ -19,7 +19,7 @@ class ShardLogins {
   ShardLogins(ShardRpc& rpc, Random& random, ClusterMember& member, const SlotMoves& moves);
 
   [[nodiscard]] CrossShardLogins& cross_shard() { return cross_shard_; }
-  /// nullptr if some node's build is too old to answer checks.
+  /// Returns nullptr if some node is too old to answer user checks.
   [[nodiscard]] UserChecks* checks() { return all_answer_ ? &checks_ : nullptr; }
   /// Called when the topology has changed, and when this node begins to serve.
   void OnTopologyChanged();
@@ -30,7 +30,7 @@ class ShardLogins {
   /// Advances all jobs. Called between commands, in each iteration in which this node serves.
   /// Returns whether more work is ready.
   bool Step();
-  /// See CrossShardLogins::IsUnderWay.
+  /// Whether a cross-shard login keeps `slots` from migrating.
   [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const {
     return cross_shard_.IsUnderWay(slots);
   }

@@ -36,7 +36,7 @@ class UserChecks {
     SessionCap cap{};                   // the session limit across all shards
     /// The session being rotated, which is counted but never evicted. No value: a session is added.
     std::optional<SessionHandle> self{};
-    std::optional<SessionKey> old_token{};  // set only by Resolve
+    std::optional<SessionKey> old_token{};  // the token that Resolve looks up
     Actor actor{};
     friend bool operator==(const Request&, const Request&) = default;
   };
@@ -90,7 +90,7 @@ class UserChecks {
     ShardId shard;
   };
   struct Job {
-    uint64_t client = 0;  // after EvictAfter, a number that no client has
+    uint64_t client = 0;  // the client id, or an unused id after EvictAfter
     uint64_t number = 0;  // identifies the holder of the lock
     Request request;
     int64_t until_us = 0;
@@ -99,7 +99,7 @@ class UserChecks {
     std::vector<SessionHandle> evicted{};
     std::optional<SessionKey> resolved{};    // the successor that Resolve has found
     LoginOutcome login{};                    // set between EvictAfter and the end of the login
-    std::shared_ptr<Evictions> evictions{};  // set by EvictAfter
+    std::shared_ptr<Evictions> evictions{};  // receives the result of EvictAfter
     // The current round of counting or evicting.
     std::set<ShardId> waiting{};  // shards that have not answered
     TimeMs asked_wall = 0;

@@ -42,8 +42,9 @@ struct UserMessage {
   /// kEvict, sent only by build 8: the size of the incoming session. Nothing is evicted unless it
   /// will fit the quota. 0: no such check.
   uint64_t added_bytes = 0;
-  Actor actor{};                        // kEvict: for the audit log
-  std::optional<TimeMs> auth_age_ms{};  // instead of `auth_wall`, with Feature::kLoginAges
+  Actor actor{};  // who caused an eviction, for the audit log
+  // The login's age, which replaces `auth_wall` with Feature::kLoginAges.
+  std::optional<TimeMs> auth_age_ms{};
 };
 
 struct UserAnswer {
@@ -59,11 +60,11 @@ struct UserAnswer {
   ShardId from = kNoShard;
   uint64_t owners = 0;    // the responder's OwnersNumber
   TimeMs wall = 0;        // the wall-clock time of the answer
-  std::string revoked{};  // kCheck, kLock, kEvict: the reason for a refusal, or empty
-  uint64_t count = 0;     // kCount: sessions. kCheck, kLock: 1 if the user is blocked
+  std::string revoked{};  // why the request was refused, or empty
+  uint64_t count = 0;     // the session count, or for a check 1 if the user is blocked
   /// kCount: the least recently seen sessions, in this order. kEvict: those that were ended.
   std::vector<Session> sessions{};
-  /// For a message with `delay_ms`: see SessionTransits::QuietUs.
+  /// The time since the last session transit, if the request had `delay_ms`.
   std::optional<uint32_t> quiet_us{};
   /// With `quiet_us`: why the message's `destination` would be refused.
   enum class Obstacle : uint8_t { kNone = 0, kNoMemory = 1, kExists = 2 } obstacle{};

@@ -285,7 +285,8 @@ TEST_F(SessionTransitsTest, EvictionEndsASessionOnceIfBothShardsSelectIt) {
   EXPECT_FALSE(Lives(b, oldest));
 }
 
-// The slot's next owner would still have the session.
+// Evicting in a migrating slot would not work, because the slot's next owner would keep the
+// session.
 TEST_F(SessionTransitsTest, LoginPostponesEvictionInAMigratingSlot) {
   const std::string oldest = OldestIn(kSlotCount - 2);
   EXPECT_EQ(LogInRemotely(1, [this] { b.held.set(kSlotCount - 2); }), 0U);
