@@ -46,6 +46,13 @@ bool IsCommandName(std::string_view name) {
          name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.|_-") == std::string::npos;
 }
 
+/// Whether a script call is the probe that Redisson sends at its start. The probe reads two fixed
+/// keys only to see whether the server replies CROSSSLOT, and Redisson accepts either outcome.
+bool IsRedissonProbe(Args args) {
+  return args.size() >= 5 && args[2] == "2" && args[3] == "test1" && args[4] == "test2" &&
+         args[1].starts_with("redis.call('get', KEYS[1]");
+}
+
 }  // namespace
 
 const Topology* ShardForecast::topology() const {
@@ -60,6 +67,7 @@ void ShardForecast::RecordCommand(const ClientState& client, const Command& comm
   const CommandSpec& spec = *command.spec;
   const bool is_script = (spec.flags & kRunsScripts) != 0;
   Obstacle obstacle = is_script ? std::exchange(in_script_, Obstacle::kNone) : Obstacle::kNone;
+  if (is_script && IsRedissonProbe(args)) return;
   // RecordQueue and the script's runner judge what they call.
   const bool is_free =
       client.multi.in_exec || (spec.routing.split != nullptr && !client.origin.cluster_aware);

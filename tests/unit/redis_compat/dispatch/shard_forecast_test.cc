@@ -90,6 +90,31 @@ TEST_F(ShardForecastTest, EachObstacleIsCountedOnceACall) {
               HasSubstr("\nsecond_shard_refuses_mget_cluster_client_port:calls=1,remedy=Give"));
 }
 
+TEST_F(ShardForecastTest, ScriptCountsIfItUsesAKeyOutsideTheSlotOfKeys) {
+  const std::string script = "return redis.call('GET', ARGV[1])";
+  for (const bool cluster_aware : {false, true}) {
+    h.client().origin.cluster_aware = cluster_aware;
+    if (cluster_aware) JoinCluster().shards[0].primary = cluster.id;
+    EXPECT_THAT(Counted({{"EVAL", script, "0", "{a}1"}, {"EVAL", script, "1", "b", "{a}1"}}),
+                ElementsAre("eval script_keys 2"));
+    EXPECT_THAT(Counted({{"EVAL", script, "1", "a", "{a}1"},
+                         {"EVAL", "redis.call('PUBLISH', 'a', 'x')", "0"}}),
+                IsEmpty());
+  }
+  EXPECT_THAT(
+      Counted({{"SET", "a", "1"}, {"EVAL", "redis.call('DEL', redis.call('RANDOMKEY'))", "0"}}),
+      IsEmpty());
+}
+
+TEST_F(ShardForecastTest, RedissonProbeIsNotCounted) {
+  const std::string probe = "redis.call('get', KEYS[1]) redis.call('get', KEYS[2])";
+  EXPECT_THAT(Counted({{"EVAL", probe, "2", "test1", "test2"}, {"EVAL", "return 1", "0"}}),
+              IsEmpty());
+  EXPECT_THAT(Counted({{"EVAL", probe, "2", "a", "b"},
+                       {"EVAL", "return redis.call('del', unpack(KEYS))", "2", "test1", "test2"}}),
+              ElementsAre("eval keys 2"));
+}
+
 TEST_F(ShardForecastTest, TransactionsCountOnlyWhileTheyWouldNotBeSplit) {
   Topology& topology = JoinCluster();
   EXPECT_THAT(Counted(transaction), ElementsAre("exec multi 1"));
