@@ -105,7 +105,7 @@ ClusterNode::ClusterNode(const Env& env, const Settings& settings)
             member_->Post(to, kind, payload);
           },
           [this](std::string_view channel, std::string_view payload, bool sharded,
-                 Audience audience) { events_.message(channel, payload, sharded, audience); }),
+                 Audience audience) { pubsub_->Deliver(channel, payload, sharded, audience); }),
       events_timer_(env.scheduler.MakeTimer([] {})),
       seeds_(settings.cluster.join),
       move_options_{.hash_seed = env.random.Next(),
@@ -180,13 +180,20 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
   return links_->Start();
 }
 
-void ClusterNode::Attach(JobTable& jobs, ShardRpc& rpc, ShardRows& rows, Events events) {
+void ClusterNode::Attach(JobTable& jobs, ShardRpc& rpc, ShardRows& rows, PubSub& pubsub,
+                         Events events) {
   DCHECK(rpc_ == nullptr);
   requests_->Attach(jobs);
   events_ = std::move(events);
   scripts_.Attach(member_->run(), jobs,
                   {.post = std::bind_front(&ClusterMember::Post, member_.get()),
                    .compiled = events_.compiled_script});
+  subscribers_ = std::make_unique<SubscriberExchange>(
+      SubscriberExchange::Parts{env_.clock, env_.scheduler, jobs, pubsub,
+                                std::bind_front(&ClusterMember::Post, member_.get()),
+                                std::bind_front(&ClusterNode::IsBusy, this)},
+      member_->run(), KeyedHash{move_options_.hash_seed});
+  pubsub_ = &pubsub;
   rpc_ = &rpc;
   rows_ = &rows;
   rpc.peers.post = std::bind_front(&ClusterMember::Post, member_.get());
@@ -329,6 +336,7 @@ void ClusterNode::ConfigureWatchdog() {
 void ClusterNode::LearnSlots() {
   if (rows_ == nullptr || member_->topology() == nullptr) return;
   event_relay_.OnTopologyChanged(*member_->topology());
+  subscribers_->OnTopologyChanged(*member_->topology(), self());
   if (moves_ == nullptr) return rows_->OnTopologyChanged(*member_->topology());
   moves_->OnTopologyChanged();
   has_many_ = member_->topology()->shards.size() > 1;
@@ -346,6 +354,7 @@ void ClusterNode::LearnSlots() {
 void ClusterNode::TakeMessage(const NodeMessage& message) {
   if (topology() != nullptr) event_relay_.OnMessage(message, *topology());
   scripts_.OnMessage(message);
+  subscribers_->OnMessage(message);
   if (message.kind == NodeMessageKind::kForecast) events_.forecast(message.from, message.payload);
   if (message.kind == NodeMessageKind::kBackup) events_.backup(message.from, message.payload);
   if (message.kind == NodeMessageKind::kDiskHealth)
@@ -423,8 +432,8 @@ bool ClusterNode::EndIteration(int64_t slice_us, size_t served) {
   if (now_us >= health_due_us_) static_cast<void>(Health());
   requests_->Step();
   scripts_.Step(now_us);
-  if (member_->topology() != nullptr && events_.has_subscribers()) {
-    event_relay_.Announce(*member_->topology(), self(), events_.has_session_listeners());
+  if (member_->topology() != nullptr && pubsub_->NameCount() > 0) {
+    event_relay_.Announce(*member_->topology(), self(), pubsub_->HasSessionListeners());
     events_timer_->StartRound(EventRelay::kAnnounceUs / 1000);
   }
   if (event_relay_.any()) event_relay_.Flush(*topology(), self(), rpc_->shard.replica_acks());
@@ -456,6 +465,14 @@ ClusterControl::Contact ClusterNode::LastContact(NodeId node) const {
     contact.since_contact_ms = *since_contact_ms;
   if (copy_ != nullptr) contact.newest = copy_->ConfirmedBy(node);
   return contact;
+}
+
+void ClusterNode::Publish(std::string_view channel, std::string_view payload, bool sharded,
+                          bool by_all_shards) {
+  if (member_->leads())
+    event_relay_.Publish(channel, payload, sharded, by_all_shards);
+  else if (topology() != nullptr)
+    event_relay_.PublishFromReplica(*topology(), self(), channel, payload, sharded);
 }
 
 ClusterControl::Moves ClusterNode::moves() const {
@@ -533,6 +550,10 @@ std::vector<std::string> ClusterNode::Warnings() const {
   if (std::string text = admission_.WhoHasAnotherSecret(*topology()); !text.empty())
     warnings.push_back(std::move(text));
   if (HasStranger()) warnings.push_back(stranger_);
+  if (subscribers_->is_incomplete())
+    warnings.emplace_back(
+        "PUBSUB and PUBLISH count too few subscribers, because the channel names of the other "
+        "nodes exceed a sixteenth of this node's memory. Raise maxmemory");
   for (const auto& [node, at] : links_->namesakes().Seen())
     warnings.push_back(
         fmt::format("A second process with the id of node {:016x} is rejected: it is at {}:{}, and "

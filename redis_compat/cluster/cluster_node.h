@@ -13,6 +13,7 @@
 #include "redis_compat/cluster/health_watch.h"
 #include "redis_compat/cluster/node_requests.h"
 #include "redis_compat/cluster/script_exchange.h"
+#include "redis_compat/cluster/subscriber_exchange.h"
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/config/settings.h"
 #include "store/base/result.h"
@@ -75,10 +76,6 @@ class ClusterNode final : public ClusterControl {
     std::function<void(StreamPtr channel, std::string_view greeting)> client_accepted;
     /// Called when a replica connects. It will send REPLICATE.
     std::function<void(StreamPtr stream)> replica_accepted;
-    std::function<bool()> has_subscribers;
-    std::function<bool()> has_session_listeners;
-    /// Called with each key event or published message from another node.
-    EventRelay::Receive message;
     /// The text of a script that this node has compiled, or nullptr.
     std::function<const std::string*(std::string_view sha)> compiled_script;
     /// Called before an iteration if another node has flushed the scripts.
@@ -109,7 +106,7 @@ class ClusterNode final : public ClusterControl {
   /// Replaces the cluster secrets. An empty list or an error of TlsContext::WithKeys keeps them.
   [[nodiscard]] Result<void> SetSecrets(const std::vector<std::string>& secrets);
   /// Connects this node to its server, before the first iteration. `jobs` receives job outcomes.
-  void Attach(JobTable& jobs, ShardRpc& rpc, ShardRows& rows, Events events);
+  void Attach(JobTable& jobs, ShardRpc& rpc, ShardRows& rows, PubSub& pubsub, Events events);
   /// Opens a channel to the primary of `shard` for a client. nullptr: there is no connection now.
   [[nodiscard]] StreamPtr OpenChannel(ShardId shard, std::string_view greeting) {
     return shard_links_->Open(shard, greeting);
@@ -148,8 +145,8 @@ class ClusterNode final : public ClusterControl {
   void BeginBusyIteration() {
     copy_->PropagateAcks();
     read_grants_->Advance();
-    if (member_->topology() != nullptr && events_.has_subscribers())
-      event_relay_.Announce(*member_->topology(), self(), events_.has_session_listeners());
+    if (member_->topology() != nullptr && pubsub_->NameCount() > 0)
+      event_relay_.Announce(*member_->topology(), self(), pubsub_->HasSessionListeners());
   }
   /// Whether the primary of any shard has changed since BeginIteration.
   [[nodiscard]] bool has_new_primary() const { return !with_new_primary_.empty(); }
@@ -187,9 +184,8 @@ class ClusterNode final : public ClusterControl {
     return !holds_replies_;
   }
   void Publish(std::string_view channel, std::string_view payload, bool sharded,
-               bool by_all_shards) override {
-    event_relay_.Publish(channel, payload, sharded, by_all_shards);
-  }
+               bool by_all_shards) override;
+  [[nodiscard]] RemoteSubscribers* subscribers() override { return subscribers_.get(); }
   [[nodiscard]] Moves moves() const override;
   [[nodiscard]] CrossShardLogins* logins() override {
     return had_many_ ? &logins_->cross_shard() : nullptr;
@@ -237,6 +233,7 @@ class ClusterNode final : public ClusterControl {
   const bool is_witness_;
   Events events_;
   ShardRpc* rpc_ = nullptr;
+  PubSub* pubsub_ = nullptr;
   ShardRows* rows_ = nullptr;  // nullptr: Attach was not called yet
   TlsLayer tls_;
   Watchdog watchdog_{env_.clock, env_.scheduler, env_.side_loop};
@@ -246,6 +243,7 @@ class ClusterNode final : public ClusterControl {
   std::unique_ptr<ShardLinks> shard_links_;
   std::unique_ptr<PrimaryRelay> relay_;
   ScriptExchange scripts_{env_.clock};
+  std::unique_ptr<SubscriberExchange> subscribers_;
   EventRelay event_relay_;
   std::unique_ptr<Timer> events_timer_;  // wakes the loop while there are subscribers
   InboundLinks clients_{env_.scheduler, std::bind_front(&ClusterNode::AcceptClient, this)};

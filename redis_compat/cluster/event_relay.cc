@@ -69,6 +69,14 @@ void EventRelay::Publish(std::string_view channel, std::string_view payload, boo
   if (!by_all_shards) Append(messages_, channel, payload, sharded);
 }
 
+void EventRelay::PublishFromReplica(const Topology& newest, NodeId self, std::string_view channel,
+                                    std::string_view payload, bool sharded) {
+  std::string message;
+  Append(message, channel, payload, sharded);
+  for (const TopologyNode& node : newest.nodes)
+    if (node.id != self) post_(node.id, NodeMessageKind::kKeyEvents, message);
+}
+
 void EventRelay::Flush(const Topology& newest, NodeId self, const ReplicaAcks& acks) {
   const TopologyShard* const own = newest.ShardWith(self);
   const auto kind_for = [&newest](NodeId node) {

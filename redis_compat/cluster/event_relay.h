@@ -43,6 +43,10 @@ class EventRelay final : public RemoteListeners {
   /// spare nodes lack it, and the first shard sends it to them.
   void Publish(std::string_view channel, std::string_view payload, bool sharded,
                bool by_all_shards);
+  /// Sends a message directly to all other nodes. Cluster-aware clients may publish at a node that
+  /// is not a primary, and so has neither replicas nor registered listeners.
+  void PublishFromReplica(const Topology& newest, NodeId self, std::string_view channel,
+                          std::string_view payload, bool sharded);
   /// Sends the queued events. Key events wait for the replicas that hold read leases.
   void Flush(const Topology& newest, NodeId self, const ReplicaAcks& acks);
 

@@ -81,6 +81,7 @@ struct ClientState {
     bool is_forwarded = false;       // another node forwards its requests
     bool takes_write_marks = false;  // the forwarding node wants kWriteMark before replies
     bool is_loopback = false;        // the forwarding node is this node (loopback)
+    bool forwards_aware = false;     // the forwarded client came through cluster-client-port
   } origin;
 
   /// Maintained by Accounts.
@@ -182,6 +183,12 @@ struct ClientState {
     return subscribed() ? "pubsub" : "normal";
   }
   [[nodiscard]] bool is_blocked() const { return wait.pop_stage() >= Wait::Pop::kOnKeys; }
+  /// Closes the connection instead of answering the current command, unless its reply is muted.
+  void CloseInsteadOfReply() {
+    if (options.reply_mode != ReplyMode::kOn) return;
+    options.reply_mode = ReplyMode::kOff;
+    options.close_after_reply = true;
+  }
   /// `reply.loss`, unless the client has written again since WAIT reported it.
   [[nodiscard]] WriteLoss LossNow() const {
     return reply.loss == WriteLoss::kReported && reply.written != 0 ? WriteLoss::kNone : reply.loss;

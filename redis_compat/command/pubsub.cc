@@ -54,6 +54,7 @@ void PubSub::Subscribe(ClientState& client, Topic topic, std::string_view name) 
     subject.subscribers.push_back(&client);
     ++client.pubsub.counts[static_cast<size_t>(topic)];
     client.pubsub.memory_bytes += subject.bytes();
+    if (on_count_) on_count_(topic, name, subject.subscribers.size());
   }
   Confirm(client, topic, true, &name);
 }
@@ -108,6 +109,7 @@ void PubSub::Drop(ClientState& client, Topic topic, Subject& subject) {
   --client.pubsub.counts[which];
   client.pubsub.memory_bytes -= subject.bytes();
   if (!client.subscribed()) clients_.erase(mine);
+  if (on_count_) on_count_(topic, subject.name, subject.subscribers.size());
   if (!subject.subscribers.empty()) return;
   if (MayMatchSessionChannel(topic, subject.name)) --session_subjects_;
   Of(topic).erase(Of(topic).find(subject.name));
@@ -202,8 +204,9 @@ bool PubSub::AnySubscription(const ClientState& client,
   return false;
 }
 
-void PubSub::ForEach(Topic topic, FunctionRef<void(std::string_view name)> visit) const {
-  for (const auto& [name, subject] : Of(topic)) visit(name);
+void PubSub::ForEach(Topic topic,
+                     FunctionRef<void(std::string_view name, size_t subscribers)> visit) const {
+  for (const auto& [name, subject] : Of(topic)) visit(name, subject.subscribers.size());
 }
 
 size_t PubSub::Place(std::string& out, size_t at) {

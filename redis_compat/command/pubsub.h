@@ -64,6 +64,9 @@ class PubSub {
   size_t Deliver(std::string_view channel, std::string_view payload, bool sharded,
                  Audience audience = Audience::kAll);
   void set_observer(PublishObserver* observer) { observer_ = observer; }
+  /// Called whenever a channel or pattern gains or loses a subscriber.
+  using OnCount = std::function<void(Topic topic, std::string_view name, size_t subscribers)>;
+  void set_on_count(OnCount on_count) { on_count_ = std::move(on_count); }
   /// The permission check for each message on the server's own channels, which begin with `__`.
   using MayReceive = bool (*)(const AclUser& user, std::string_view channel,
                               std::string_view payload);
@@ -77,8 +80,13 @@ class PubSub {
   [[nodiscard]] bool HasSessionListeners() const { return session_subjects_ > 0; }
   /// The number of channels or patterns that have subscribers.
   [[nodiscard]] size_t Count(Topic topic) const { return Of(topic).size(); }
+  /// The sum of Count over all topics.
+  [[nodiscard]] size_t NameCount() const {
+    return Count(Topic::kChannel) + Count(Topic::kPattern) + Count(Topic::kShard);
+  }
   [[nodiscard]] size_t SubscribersOf(Topic topic, std::string_view name) const;
-  void ForEach(Topic topic, FunctionRef<void(std::string_view name)> visit) const;
+  void ForEach(Topic topic,
+               FunctionRef<void(std::string_view name, size_t subscribers)> visit) const;
 
   /// Whether any of the client's subscriptions satisfies the predicate.
   [[nodiscard]] bool AnySubscription(
@@ -145,6 +153,7 @@ class PubSub {
 
   ServerControl& server_;
   PublishObserver* observer_ = nullptr;
+  OnCount on_count_;
   MayReceive may_receive_ = nullptr;
   size_t session_subjects_ = 0;
   std::array<Subjects, kTopics> subjects_;

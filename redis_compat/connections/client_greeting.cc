@@ -8,6 +8,7 @@ namespace {
 constexpr uint8_t kNoTouchBit = 1;
 constexpr uint8_t kHasWrittenBit = 2;
 constexpr uint8_t kNoEvictBit = 4;
+constexpr uint8_t kClusterAwareBit = 8;
 
 }  // namespace
 
@@ -35,7 +36,8 @@ std::string EncodeGreeting(const ClientGreeting& greeting) {
   AppendInt(out, static_cast<uint8_t>(greeting.protocol));
   AppendInt(out, static_cast<uint8_t>((greeting.no_touch ? kNoTouchBit : 0) |
                                       (greeting.has_written ? kHasWrittenBit : 0) |
-                                      (greeting.no_evict ? kNoEvictBit : 0)));
+                                      (greeting.no_evict ? kNoEvictBit : 0) |
+                                      (greeting.cluster_aware ? kClusterAwareBit : 0)));
   AppendSized(out, greeting.address);
   AppendSized(out, greeting.name);
   if (greeting.shard == kNoShard) return out;
@@ -60,6 +62,7 @@ std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes) {
   greeting.no_touch = (bits & kNoTouchBit) != 0;
   greeting.has_written = (bits & kHasWrittenBit) != 0;
   greeting.no_evict = (bits & kNoEvictBit) != 0;
+  greeting.cluster_aware = (bits & kClusterAwareBit) != 0;
   greeting.address = reader.Sized();
   greeting.name = reader.Sized();
   if (version >= 2) {

@@ -38,7 +38,7 @@ struct LastWrite {
 ///     sized   user
 ///     varint  database
 ///     byte    version of RESP: 2 or 3
-///     byte    1: NO-TOUCH, 2: has written, 4: NO-EVICT
+///     byte    1: NO-TOUCH, 2: has written, 4: NO-EVICT, 8: uses cluster-client-port
 ///     sized   address
 ///     sized   name
 ///     varint  from version 2: the shard; other shards' primaries refuse the channel
@@ -63,6 +63,7 @@ struct ClientGreeting {
   LastWrite last_write{};
   std::string ceiling{};
   TimeMs confirmed_at = 0;
+  bool cluster_aware = false;
 
   friend bool operator==(const ClientGreeting&, const ClientGreeting&) = default;
 };

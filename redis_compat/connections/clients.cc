@@ -113,6 +113,7 @@ ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& gr
   client.route.confirmed_at = greeting.confirmed_at;
   accounts_.Adopt(client, greeting.user);
   client.origin.address = greeting.address;
+  client.origin.forwards_aware = greeting.cluster_aware;
   client.options.name = greeting.name;
   client.db = greeting.db;
   client.protocol = greeting.protocol;

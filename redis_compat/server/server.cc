@@ -255,7 +255,7 @@ void ServerImpl::WireCluster() {
         cluster_->Post(to, NodeMessageKind::kBackup, payload);
       });
   cluster_->Attach(
-      jobs_, dispatcher_.rpc(), dispatcher_.rows(),
+      jobs_, dispatcher_.rpc(), dispatcher_.rows(), dispatcher_.pubsub(),
       {.primary_changed = [this](bool is_here) { PrimaryChanged(is_here); },
        .other_primary_changed =
            [this](ShardId shard) {
@@ -282,14 +282,6 @@ void ServerImpl::WireCluster() {
              meter_.Wake();
              clients_.AcceptNode(std::move(stream));
            },
-       .has_subscribers =
-           [this] {
-             const PubSub& pubsub = dispatcher_.pubsub();
-             return pubsub.HasListeners() || pubsub.Count(Topic::kShard) > 0;
-           },
-       .has_session_listeners =
-           std::bind_front(&PubSub::HasSessionListeners, &dispatcher_.pubsub()),
-       .message = std::bind_front(&PubSub::Deliver, &dispatcher_.pubsub()),
        .compiled_script = [this](std::string_view sha) -> const std::string* {
          if (dispatcher_.executor().script_figures().scripts == 0) return nullptr;
          const Script* const script = dispatcher_.executor().scripts().engine().Find(sha);

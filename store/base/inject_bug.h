@@ -167,6 +167,10 @@ enum class Bug : uint8_t {
   kInvalidationOvertakes,  // an invalidation arrives before the reply that it invalidates
   // Session channels.
   kReportsMovingCopy,  // a shard reports the end of a session whose slot it does not own
+  // Subscriber counts.
+  kSkipsLostSubscriptions,  // a node does not fetch the changes that it has missed
+  kKeepsOldSubscriptions,   // the subscribers of a node's previous process stay counted
+  kCountsWithoutRefresh,    // PUBSUB does not wait for the newest changes at other nodes
   // Blocks.
   kArrivalIgnoresBlock,    // a login from another shard is not checked against the user's block
   kScatteredIgnoresBlock,  // nor is a login outside the user's shard

@@ -28,6 +28,7 @@ inline constexpr char kConfirm = '\x07';
 
 struct ClusterHealth;
 class CrossShardLogins;
+class RemoteSubscribers;
 class SharedScripts;
 class UserChecks;
 
@@ -98,6 +99,8 @@ class ClusterControl {
   /// Relays a message to the subscribers that replication does not reach: see EventRelay::Publish.
   virtual void Publish(std::string_view /*channel*/, std::string_view /*payload*/, bool /*sharded*/,
                        bool /*by_all_shards*/) {}
+  /// The subscribers at other nodes. nullptr: this node knows only its own.
+  [[nodiscard]] virtual RemoteSubscribers* subscribers() { return nullptr; }
   /// The remaining slot migration work of the whole cluster.
   struct Moves {
     uint32_t slots = 0;

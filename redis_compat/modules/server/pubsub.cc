@@ -3,12 +3,19 @@
 
 #include "redis_compat/command/pubsub.h"
 
+#include <algorithm>
+#include <string_view>
+#include <vector>
+
 #include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/remote_subscribers.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
+#include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 
 namespace cloakroom {
@@ -61,23 +68,71 @@ Result<void> SUnsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
   return UnsubscribeFrom(ctx, args, Topic::kShard);
 }
 
-/// Outside transactions and scripts, the sender's node asks all shards to publish.
-void PublishElsewhere(CommandContext& ctx, Args args, bool sharded) {
-  ClusterControl* const cluster = ctx.server.cluster;
-  if (cluster != nullptr) cluster->Publish(args[1], args[2], sharded, !ctx.client.multi.in_exec);
+/// The subscribers at other nodes. nullptr on a standalone server and at cluster-client-port.
+RemoteSubscribers* RemoteSubscribersFor(CommandContext& ctx) {
+  if (ctx.server.cluster == nullptr) return nullptr;
+  const ClientState::Origin& origin = ctx.client.origin.is_script
+                                          ? ctx.executor.started_scripts()->caller().origin
+                                          : ctx.client.origin;
+  return origin.cluster_aware || origin.forwards_aware ? nullptr
+                                                       : ctx.server.cluster->subscribers();
+}
+
+/// Like RemoteSubscribersFor, but first waits for the other nodes' newest changes. Transactions and
+/// scripts cannot wait.
+Result<RemoteSubscribers*> AwaitRemoteSubscribers(CommandContext& ctx) {
+  RemoteSubscribers* const remote = RemoteSubscribersFor(ctx);
+  if (remote != nullptr && !ctx.client.multi.in_exec)
+    TRY_VOID(AwaitJob(ctx, [remote]() -> Result<JobId> { return remote->Refresh(); }));
+  return remote;
+}
+
+/// Whether a subscriber's rights decide which messages of the channel it gets: see MayWatchMessage.
+bool IsServerChannel(std::string_view channel) {
+  return channel.starts_with("__keyspace@") || channel.starts_with("__keyevent@") ||
+         channel.starts_with(kSessionChannel) || channel == "__redis__:invalidate";
+}
+
+Result<void> PublishMessage(CommandContext& ctx, Args args, bool sharded, Reply& reply) {
+  // Outside transactions and scripts, the client's node sends the command to all shards.
+  const bool by_all_shards = !ctx.client.multi.in_exec;
+  if (ClusterControl* const cluster = ctx.server.cluster)
+    cluster->Publish(args[1], args[2], sharded, by_all_shards);
+  uint64_t receivers = ctx.executor.pubsub().Publish(args[1], args[2], sharded);
+  // The rights of remote subscribers are unknown, so their number could reveal other accounts.
+  if (const RemoteSubscribers* const remote = RemoteSubscribersFor(ctx);
+      remote != nullptr && (ctx.client.auth.rights == nullptr || !IsServerChannel(args[1])))
+    receivers += remote->ReceiversOf(args[1], sharded, by_all_shards);
+  return reply.Integer(static_cast<int64_t>(receivers));
 }
 
 /// PUBLISH channel message -> the number of receivers.
 Result<void> Publish(CommandContext& ctx, Args args, Reply& reply) {
-  PublishElsewhere(ctx, args, false);
-  return reply.Integer(
-      static_cast<int64_t>(ctx.executor.pubsub().Publish(args[1], args[2], false)));
+  return PublishMessage(ctx, args, /*sharded=*/false, reply);
 }
 
 /// SPUBLISH shardchannel message -> the number of receivers.
 Result<void> SPublish(CommandContext& ctx, Args args, Reply& reply) {
-  PublishElsewhere(ctx, args, true);
-  return reply.Integer(static_cast<int64_t>(ctx.executor.pubsub().Publish(args[1], args[2], true)));
+  return PublishMessage(ctx, args, /*sharded=*/true, reply);
+}
+
+/// Visits each channel or pattern that has subscribers at any node and `matches`, once.
+Result<void> ForEachSubscribed(CommandContext& ctx, Topic topic,
+                               FunctionRef<bool(std::string_view name)> matches,
+                               FunctionRef<void(std::string_view name)> visit) {
+  TRY(const RemoteSubscribers* const remote, AwaitRemoteSubscribers(ctx));
+  const PubSub& local = ctx.executor.pubsub();
+  local.ForEach(topic, [&](std::string_view name, size_t /*subscribers*/) {
+    if (matches(name)) visit(name);
+  });
+  if (remote == nullptr) return {};
+  std::vector<std::string_view> names;
+  remote->ForEach(topic, [&](std::string_view name) {
+    if (matches(name) && local.SubscribersOf(topic, name) == 0) names.push_back(name);
+  });
+  std::ranges::sort(names);
+  std::for_each(names.begin(), std::unique(names.begin(), names.end()), visit);
+  return {};
 }
 
 bool MaySee(const CommandContext& ctx, std::string_view channel) {
@@ -89,21 +144,25 @@ Result<void> ListChannels(CommandContext& ctx, Args args, Topic topic, Reply& re
   TRY(const Glob pattern, Glob::Parse(args.size() == 3 ? args[2] : ""));
   size_t count = 0;
   const size_t place = reply.DeferArray();
-  ctx.executor.pubsub().ForEach(topic, [&](std::string_view name) {
-    if ((args.size() == 3 && !pattern.Matches(name)) || !MaySee(ctx, name)) return;
+  const auto matches = [&](std::string_view name) {
+    return (args.size() == 2 || pattern.Matches(name)) && MaySee(ctx, name);
+  };
+  TRY_VOID(ForEachSubscribed(ctx, topic, matches, [&](std::string_view name) {
     static_cast<void>(reply.Bulk(name));
     ++count;
-  });
+  }));
   reply.SettleArray(place, count);
   return {};
 }
 
 Result<void> CountSubscribers(CommandContext& ctx, Args args, Topic topic, Reply& reply) {
+  TRY(const RemoteSubscribers* const remote, AwaitRemoteSubscribers(ctx));
   TRY_VOID(reply.Array((args.size() - 2) * 2));
   for (const std::string_view name : args.From(2)) {
     TRY_VOID(reply.Bulk(name));
-    const size_t count = MaySee(ctx, name) ? ctx.executor.pubsub().SubscribersOf(topic, name) : 0;
-    TRY_VOID(reply.Integer(static_cast<int64_t>(count)));
+    const uint64_t count = ctx.executor.pubsub().SubscribersOf(topic, name) +
+                           (remote != nullptr ? remote->SubscribersOf(topic, name) : 0);
+    TRY_VOID(reply.Integer(MaySee(ctx, name) ? static_cast<int64_t>(count) : 0));
   }
   return {};
 }
@@ -131,10 +190,10 @@ Result<void> PubSubShardNumSub(CommandContext& ctx, Args args, Reply& reply) {
 /// PUBSUB NUMPAT -> the number of patterns with subscribers.
 Result<void> PubSubNumPat(CommandContext& ctx, Args /*args*/, Reply& reply) {
   int64_t count = 0;
-  ctx.executor.pubsub().ForEach(Topic::kPattern, [&](std::string_view pattern) {
-    if (ctx.client.auth.rights == nullptr || MayListPattern(*ctx.client.auth.rights, pattern))
-      ++count;
-  });
+  const auto is_visible = [&](std::string_view pattern) {
+    return ctx.client.auth.rights == nullptr || MayListPattern(*ctx.client.auth.rights, pattern);
+  };
+  TRY_VOID(ForEachSubscribed(ctx, Topic::kPattern, is_visible, [&](std::string_view) { ++count; }));
   return reply.Integer(count);
 }
 

@@ -51,6 +51,8 @@ enum class Feature : uint8_t {
   kLoginAges = 10,      // AUTHAGE
   kRestoreKeepsBlocks = 10,
   kStreams = 11,
+  kSubscriberCounts = 11,
+  kUncertainClose = 11,
 };
 
 /// The first release that has `feature`.

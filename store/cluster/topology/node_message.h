@@ -73,6 +73,9 @@ enum class NodeMessageKind : uint8_t {
   kReadGranted = 45,
   // The warnings of a node: see store/cluster/node/warning_reports.h.
   kWarnings = 50,
+  // Subscriber counts: see redis_compat/cluster/subscriber_exchange.h.
+  kAskSubscribers = 51,
+  kSubscribers = 52,
 };
 
 struct NodeMessage {

@@ -13,6 +13,7 @@
 #include "tests/sim/cluster/lost_nodes.h"
 #include "tests/sim/cluster/restores.h"
 #include "tests/sim/cluster/simulation.h"
+#include "tests/sim/cluster/subscriber_counts.h"
 #include "tests/sim/plant_search.h"
 
 namespace cloakroom {
@@ -319,6 +320,19 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kIgnoresOtherSecrets, "IgnoresOtherSecrets"),
                     std::pair(Bug::kReportsWarningsOnce, "ReportsWarningsOnce"),
                     std::pair(Bug::kForgetsCopyOut, "ForgetsCopyOut")),
+    kName);
+
+using SubscriberCountsPlantedTest = PlantSearch;
+
+TEST_P(SubscriberCountsPlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) { return SimulateSubscriberCounts(seed).problem; });
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    PubSub, SubscriberCountsPlantedTest,
+    testing::Values(std::pair(Bug::kSkipsLostSubscriptions, "SkipsLostSubscriptions"),
+                    std::pair(Bug::kKeepsOldSubscriptions, "KeepsOldSubscriptions"),
+                    std::pair(Bug::kCountsWithoutRefresh, "CountsWithoutRefresh")),
     kName);
 
 using HistoryPlantedTest = PlantSearch;

@@ -71,6 +71,8 @@ class RespClient final : private StreamEvents {
   /// Sends a command, and closes the connection after `span_ms`. Returns all bytes that have come,
   /// or nothing if the connection has broken.
   std::optional<std::string> Listen(const Words& words, int64_t span_ms);
+  /// Lets a subscriber stay connected without checking what it receives.
+  void IgnoreMessages() { listens_ = true; }
   /// Sends commands, reads nothing for `span_ms`, and closes the connection after the first `count`
   /// replies. Returns those that have arrived.
   std::vector<RespValue> AskAndStall(const std::vector<Words>& commands, int64_t span_ms,

@@ -10,6 +10,7 @@
 #include "redis_compat/command/cluster/cluster_names.h"
 #include "tests/sim/cluster/lost_nodes.h"
 #include "tests/sim/cluster/resp_client.h"
+#include "tests/sim/cluster/subscriber_counts.h"
 #include "tests/sim/cluster/world.h"
 #include "tests/support/seeds.h"
 
@@ -171,6 +172,13 @@ TEST(MigrationSimTest, SlotMigrationCausesNoRedirectLoops) {
     if (!world.Await(20'000, [&] { return slots() > before; })) world.Problem("no slot migrates");
     world.Sleep(500);
   });
+}
+
+TEST(SubscriberCountsTest, PubSubCountsAllNodesDespitePartitionsAndRestarts) {
+  const std::optional<uint64_t> one = OneSeed();
+  const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(12)); ++seed)
+    EXPECT_EQ(SimulateSubscriberCounts(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 
 TEST(MaintenanceTest, NodeReplacementAddsNoShardAndOperatorMistakesRaiseWarnings) {
