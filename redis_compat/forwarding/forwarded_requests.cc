@@ -101,7 +101,8 @@ void ForwardedRequests::Lose(bool none_executed, uint32_t primary,
                               !InjectBug(Bug::kResendsFatalRequest);
     if (executed) request.lost_with = primary;
     if (executed && (!request.repeatable || may_be_fatal))
-      request.fate = Fate::kUncertain;
+      request.fate =
+          request.closes_if_uncertain && !request.muted ? Fate::kClose : Fate::kUncertain;
     else if (request.watched)
       request.fate = Fate::kUnwatched;
     if (request.fate == Fate::kSend)
@@ -113,6 +114,11 @@ void ForwardedRequests::Lose(bool none_executed, uint32_t primary,
   text_ = std::move(rest);
   begin_ = sent_ = 0;
   added_ = text_.size();
+}
+
+bool ForwardedRequests::AnyHas(Fate fate) const {
+  return std::any_of(requests_.begin() + static_cast<std::ptrdiff_t>(first_), requests_.end(),
+                     [fate](const Request& request) { return request.fate == fate; });
 }
 
 }  // namespace cloakroom

@@ -19,6 +19,7 @@ class ForwardedRequests {
   enum class Fate : uint8_t {
     kSend,       // it is sent, or sent again
     kUncertain,  // it may have been executed: the client gets an error
+    kClose,      // it may have been executed: the client is disconnected
     kUnwatched,  // an unexecuted EXEC whose watches are lost: the client gets a null
   };
 
@@ -36,6 +37,7 @@ class ForwardedRequests {
     // The last primary that was lost with this request in flight: see Lose. 0: none.
     uint32_t lost_with = 0;
     bool blocks = false;
+    bool closes_if_uncertain = false;  // see SlotRouter::ClosesIfUncertain
     // The offset of the digits of a blocking command's timeout, or of a login's age. 0: neither.
     size_t span_at = 0;
     int64_t moment_us = 0;  // the monotonic time at which the timeout ends, or the age begins
@@ -89,6 +91,7 @@ class ForwardedRequests {
   ///   has_stalled    whether a request with these bytes has stalled a primary's event loop
   void Lose(bool none_executed, uint32_t primary,
             FunctionRef<bool(std::string_view bytes)> has_stalled);
+  [[nodiscard]] bool AnyHas(Fate fate) const;
 
  private:
   static constexpr size_t kMemoryKept = 64;             // request capacity kept while idle

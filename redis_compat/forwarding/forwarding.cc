@@ -92,8 +92,10 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     return RunHere(connection, command, false);  // the dispatcher refuses it
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
-    if (HasBegun(client, *command))
+    if (HasBegun(client, *command)) {
+      if (router_.ClosesIfUncertain(*command)) client.CloseInsteadOfReply();
       return Refuse(connection, command, std::string(spec.routing.lost_job_error));
+    }
     const bool is_blind = router_.moves() == 0 && control_.cluster->expects_topology() &&
                           !InjectBug(Bug::kAnswersBeforeTopology);
     if (is_blind &&
@@ -214,7 +216,8 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
   const ForwardedRequests::Request request{
       .muted = Count(connection.client, command),
       .repeatable = IsRepeatable(spec),
-      .slot = HasSlot(to) ? static_cast<int32_t>(to.slot) : -1};
+      .slot = HasSlot(to) ? static_cast<int32_t>(to.slot) : -1,
+      .closes_if_uncertain = router_.ClosesIfUncertain(command)};
   if (blocks) [[unlikely]]
     channel.ForwardBlocking(spec, args, request);
   else if (const auto login = spec.login == nullptr ? std::nullopt : spec.login(args);
@@ -361,6 +364,7 @@ Forwarding::Verdict Forwarding::TakeMultiShard(Connection& connection, const Com
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   const bool muted = Count(connection.client, command);
   if ((spec.flags & kReadonly) != 0) routes_.Of(connection).order().KeepRead(command, args);
+  routes_.Of(connection).order().set_closes_if_uncertain(router_.ClosesIfUncertain(command));
   routes_.gatherer().Ask(routes_.Of(connection), command, args, muted);
   if ((spec.flags & kAudited) != 0) {
     AuditLog& audit = dispatcher_.executor().audit();
@@ -513,11 +517,19 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
     return AwaitReplies(connection);
   route.RecordRequest(plan.footprint());
   const bool muted = Count(client, command);
+  const bool closes = router_.ClosesIfUncertain(command) &&
+                      std::ranges::all_of(client.multi.queue.commands(), [this](const auto& each) {
+                        return router_.ClosesIfUncertain(*each.command);
+                      });
+  route.order().set_closes_if_uncertain(closes);
   if (way == Way::kSplit)
     routes_.gatherer().AskByShards(route, client, settings_.databases, footprint_context(), muted);
   else
-    route.To(shard).ForwardQueue(
-        {.db = plan.db(), .muted = muted, .repeatable = plan.repeatable(), .slot = plan.slot()});
+    route.To(shard).ForwardQueue({.db = plan.db(),
+                                  .muted = muted,
+                                  .repeatable = plan.repeatable(),
+                                  .slot = plan.slot(),
+                                  .closes_if_uncertain = closes});
   dispatcher_.executor().Forget(client);
   return Verdict::kForwarded;
 }

@@ -210,7 +210,8 @@ bool PrimaryChannel::Open() {
            .user = client.auth.user,
            .last_write = last_write_,
            .ceiling = CeilingOf(client),
-           .confirmed_at = confirmed_at_};
+           .confirmed_at = confirmed_at_,
+           .cluster_aware = client.origin.cluster_aware};
   told_rights_ = client.auth.rights;
   stream_ = context_.primaries.OpenChannel(shard_, told_);
   if (stream_ == nullptr) return false;
@@ -519,6 +520,7 @@ void PrimaryChannel::Answer(std::string_view reply) {
 /// Answers the oldest requests as long as they cannot be sent again.
 void PrimaryChannel::AnswerLost() {
   while (!requests_.empty() && requests_.front().fate != Fate::kSend) {
+    if (requests_.front().fate == Fate::kClose) return;
     if (requests_.front().fate == Fate::kUncertain) {
       ++context_.counters.uncertain;
       Answer(kUncertainReply);
@@ -576,6 +578,10 @@ void PrimaryChannel::Lose(bool none_executed) {
                    return context_.primaries.WasStalledBy(bytes);
                  });
   AnswerLost();
+  if (requests_.AnyHas(Fate::kClose)) {
+    ++context_.counters.uncertain;
+    return EndClient();
+  }
   watches_ = watches_ && !idle();  // WATCH itself may be sent again
   if (!idle() && changes_ == context_.primaries.changes(shard_))
     Wait();

@@ -14,6 +14,12 @@ namespace {
 constexpr size_t kGatherFactor = 3;  // of the budget: strings that double, and the merged copy
 constexpr size_t kMergeFactor = 5;   // of the process: also an index of the elements
 
+/// Whether a merged reply is UNCERTAIN, or a PARTIAL error that quotes a shard's UNCERTAIN.
+bool ReportsUncertain(std::string_view reply) {
+  return reply.starts_with("-UNCERTAIN") ||
+         (reply.starts_with("-PARTIAL") && reply.find(": UNCERTAIN") != std::string_view::npos);
+}
+
 }  // namespace
 
 bool ReplyOrder::idle() const {
@@ -224,6 +230,8 @@ void ReplyOrder::EndGathering() {
   repeats_ = 0;
   if (std::exchange(gives_up_ms_, 0) != 0) std::erase(context_.large_reads, &connection_);
   if (gathering->muted()) return;
+  if (closes_if_uncertain_ && ReportsUncertain(*reply))
+    return context_.iteration.replies().CloseAfterReply(connection_);
   std::string& out = connection_.output.Writer(context_.iteration.replies().pool());
   if (out.empty() && reply->size() > out.capacity())
     out.swap(*reply);

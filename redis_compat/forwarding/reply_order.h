@@ -49,6 +49,8 @@ class ReplyOrder {
     gathering_ = std::move(gathering);
   }
   [[nodiscard]] Gathering* gathering() const { return gathering_.get(); }
+  /// Sets SlotRouter::ClosesIfUncertain for the next multi-shard request.
+  void set_closes_if_uncertain(bool closes) { closes_if_uncertain_ = closes; }
   /// Saves the next gathering's read-only command, to retry it if its replies do not fit in memory.
   void KeepRead(const Command& command, Args args) { read_.Add(command, args); }
   /// For a client in ChannelContext::large_reads. Drops its replies if memory is short, calls `ask`
@@ -103,6 +105,7 @@ class ReplyOrder {
   MultiQueue read_;         // empty, or the command of KeepRead
   TimeMs gives_up_ms_ = 0;  // steady time; 0: the client is not in ChannelContext::large_reads
   int repeats_ = 0;
+  bool closes_if_uncertain_ = false;
   bool holds_pushes_ = false;
   bool last_is_alone_ = false;  // see Admit
 };

@@ -17,6 +17,7 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
   for (const SlotRange& range : newest.slots) with_slots_.insert(range.shard);
   keyless_ = HasSlots(local_shard()) || with_slots_.empty() ? local_shard() : *with_slots_.begin();
   splits_ = SplitsTransactions(&newest);
+  closes_if_uncertain_ = kCloseIfUncertain.IsOn(&newest);
   const uint64_t before = std::exchange(owners_number_, OwnersNumber(newest));
   const bool has_moved = owners_number_ != before || topology_.friend_slots != newest.friend_slots;
   topology_ = newest;

@@ -51,6 +51,11 @@ class SlotRouter {
   [[nodiscard]] uint64_t moves() const { return moves_; }
   /// See SplitsTransactions.
   [[nodiscard]] bool splits() const { return splits_; }
+  /// Whether kCloseIfUncertain is on and applies to the command. Cloakroom's own commands, whose
+  /// names contain a dot, keep the error because their callers handle it.
+  [[nodiscard]] bool ClosesIfUncertain(const Command& command) const {
+    return closes_if_uncertain_ && command.full_name.find('.') == std::string::npos;
+  }
   [[nodiscard]] const TopologySettings& settings() const { return topology_.settings; }
 
   using Route = KeyPlace;
@@ -66,6 +71,7 @@ class SlotRouter {
   uint64_t owners_number_ = 0;
   uint64_t moves_ = 0;
   bool splits_ = false;
+  bool closes_if_uncertain_ = false;
   Topology topology_;
   SlotSet own_slots_;
 };

@@ -218,7 +218,8 @@ std::string ForgetAndSetRules(const ClusterScan& scan, const ClusterRules& rules
     if (!gone) return gone.error().message;
     fmt::print(stderr, "the former node at {} is forgotten\n", NameOf(node));
   }
-  if (rules.role.empty() && rules.multi.empty() && rules.events.empty()) return {};
+  if (rules.role.empty() && rules.multi.empty() && rules.events.empty() && rules.uncertain.empty())
+    return {};
   const Result<std::string> set = SetRules(scan.member, rules);
   return set ? std::string() : set.error().message;
 }

@@ -194,15 +194,19 @@ Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern)
 
 Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules) {
   const std::pair<std::string_view, const std::string&> labels[] = {
-      {"role", rules.role},           {"multi", rules.multi},
-      {"events", rules.events},       {"failover-timeout", rules.failover_timeout},
-      {"placement", rules.placement}, {"replicas", rules.replicas},
-      {"shards", rules.shards},       {"nodes", rules.nodes}};
+      {"role", rules.role},
+      {"multi", rules.multi},
+      {"events", rules.events},
+      {"uncertain", rules.uncertain},
+      {"failover-timeout", rules.failover_timeout},
+      {"placement", rules.placement},
+      {"replicas", rules.replicas},
+      {"shards", rules.shards},
+      {"nodes", rules.nodes}};
   if (std::ranges::all_of(labels, [](const auto& each) { return each.second.empty(); }))
     return Fail(Code::kInvalid,
                 "specify --replicas, --shards, --nodes, --role, --multi, --events, "
-                "--placement or "
-                "--failover-timeout");
+                "--uncertain, --placement or --failover-timeout");
   TRY(Link link, Link::Open(endpoint));
   std::string text;
   for (const auto& [arg, value] : labels) {

@@ -34,6 +34,7 @@ struct ClusterRules {
   std::string role;
   std::string multi;
   std::string events;
+  std::string uncertain;
   std::string failover_timeout;
   std::string placement;
 };

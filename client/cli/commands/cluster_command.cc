@@ -236,6 +236,11 @@ void AddClientRules(CLI::App& command, ClusterRules& rules) {
                   "Which keyspace events cluster-client-port delivers: those of the node's own "
                   "shard, or all")
       ->check(CLI::IsMember({"own", "all"}, CLI::ignore_case));
+  command
+      .add_option("--uncertain", rules.uncertain,
+                  "What to do if a Redis command may or may not have run. close: disconnect the "
+                  "client; error: reply UNCERTAIN")
+      ->check(CLI::IsMember({"close", "error"}, CLI::ignore_case));
 }
 
 CLI::App* AddSetCommand(CLI::App& app, ClusterRules& rules) {

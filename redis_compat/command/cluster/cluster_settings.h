@@ -30,6 +30,10 @@ inline constexpr ClusterSwitch kRoleMaster{"ROLE", "cluster-role", "master", "tr
 inline constexpr ClusterSwitch kMultiSplit{"MULTI", "cluster-multi", "split", "refuse"};
 /// At `cluster-client-port`, a node reports only the key events of its own shard.
 inline constexpr ClusterSwitch kEventsOwn{"EVENTS", "cluster-events", "own", "all"};
+/// If the outcome of one of Redis's commands is unknown, the client is disconnected instead of
+/// getting UNCERTAIN.
+inline constexpr ClusterSwitch kCloseIfUncertain{"UNCERTAIN", "cluster-uncertain", "close",
+                                                 "error"};
 
 /// See Topology::settings.
 using TopologySettings = std::map<std::string, std::string>;

@@ -133,6 +133,7 @@ Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"MEET <ip> <port> [<cluster-port>]",
         "Joins this empty node to the cluster of the given node."},
        {"MYID", "The id of this node."},
+       {"MYSHARDID", "The id of this node's shard."},
        {"NODES", "A line for each node."},
        {"PLAN <count>", "What would move if that many shards joined, in JSON."},
        {"REPLICAS <node-id>", "The replicas of a node."},
@@ -142,6 +143,7 @@ Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"SET MOVES <YES|NO>", "Resumes or stops slot migration."},
        {"SET NODES <count>", "The intended number of nodes. One more completes no shard."},
        {"SET PLACEMENT <RING|RANGES>", "How a rebalance chooses the slots that move."},
+       {"SET UNCERTAIN <CLOSE|ERROR>", "What a client gets if a command's outcome is unknown."},
        {"SHARDS", "The shards with their slots and nodes."},
        {"SLOTS", "Which nodes have which slots."},
        {"STATUS", "The state of the cluster in JSON, with warnings."}});
@@ -209,6 +211,8 @@ constexpr CommandSpec kClusterSubcommands[] = {
     Row("meet", -4, kChange, "3.0.0", "Joins this node to the cluster of another node.",
         "ip port [cluster-bus-port]", InCluster<ClusterMeet>),
     Row("myid", 2, kStale, "3.0.0", "Returns the id of this node.", "", InCluster<ClusterMyId>),
+    Row("myshardid", 2, kStale, "7.2.0", "Returns the id of this node's shard.", "",
+        InCluster<ClusterMyShardId>, kTipVaries),
     Row("nodes", 2, kStale, "3.0.0", "Lists the nodes.", "", InCluster<ClusterNodes>, kTipVaries),
     Row("owners", 2, kStale, "7.0.0",
         "Returns a fingerprint of this node's view of slot ownership.", "",
@@ -231,7 +235,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
         InCluster<Unneeded<kNothingInstead>>),
     Row("set", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Changes cluster-wide settings.",
         "<REPLICAS count | SHARDS count | NODES count | MOVES <YES | NO> | "
-        "ROLE <MASTER | TRUE> | "
+        "ROLE <MASTER | TRUE> | UNCERTAIN <CLOSE | ERROR> | "
         "MULTI <SPLIT | REFUSE> | EVENTS <OWN | ALL> | FAILOVER-TIMEOUT milliseconds | CHECKED "
         "table | PLACEMENT <RING | RANGES>>",
         InCluster<ClusterSet>),
@@ -240,12 +244,12 @@ constexpr CommandSpec kClusterSubcommands[] = {
     Row("setslot", -4, kChange, "3.0.0", "Sets the migration state of a slot.",
         "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
         InCluster<Unneeded<kSlotsInstead>>),
-    Row("shards", 2, kStale, "7.0.0", "Lists the shards and their slots.", "",
+    Row("shards", 2, kLoading | kStale, "7.0.0", "Lists the shards and their slots.", "",
         InCluster<ClusterShards>, kTipVaries)
         .With(Routing{.shows_topology = true}),
     Row("slaves", 3, kAdmin | kStale | kExemptAsReport, "3.0.0", "Lists the replicas of a node.",
         "node-id", InCluster<ClusterReplicas>, kTipVaries),
-    Row("slots", 2, kStale, "3.0.0", "Lists which nodes have which slots.", "",
+    Row("slots", 2, kLoading | kStale, "3.0.0", "Lists which nodes have which slots.", "",
         InCluster<ClusterSlots>, kTipVaries)
         .With(Routing{.shows_topology = true}),
     Row("status", 2, kLoading | kStale, "7.0.0",

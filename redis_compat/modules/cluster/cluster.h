@@ -18,6 +18,8 @@ Result<void> ClusterNodes(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ClusterReplicas(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ClusterInfo(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ClusterMyId(CommandContext& ctx, Args args, Reply& reply);
+/// CLUSTER MYSHARDID -> 40 hex digits, which are the same on all nodes of a shard.
+Result<void> ClusterMyShardId(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER EPOCHS -> a hash that changes when any shard gets a new primary.
 Result<void> ClusterEpochs(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER OWNERS -> a hash of all slot owners, equal on nodes that agree about them.

@@ -226,6 +226,16 @@ Result<void> ClusterMyId(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Bulk(NodeIdText(ctx.server.cluster->self()));
 }
 
+/// A node outside any shard gets an id of its own, because CLUSTER SHARDS lists it as a shard.
+Result<void> ClusterMyShardId(CommandContext& ctx, Args /*args*/, Reply& reply) {
+  const ClusterView view(ctx);
+  const NodeId self = view.control().self();
+  const TopologyShard* const shard = view.ShardOf(self);
+  return reply.Bulk(fmt::format("{:016x}{:016x}{:08x}", view.topology().cluster,
+                                shard == nullptr ? self : kNoNode,
+                                shard == nullptr ? kNoShard : shard->id));
+}
+
 /// A new shard does not change the answer, because it has lost nothing.
 Result<void> ClusterEpochs(CommandContext& ctx, Args /*args*/, Reply& reply) {
   std::string epochs;

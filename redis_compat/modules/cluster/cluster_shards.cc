@@ -54,12 +54,13 @@ Result<Weight> ReadWeight(std::string_view text) {
   return static_cast<Weight>(std::lround(weight * kWeightOne));
 }
 
-Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Args args) {
+Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Feature feature,
+                     Args args) {
   const bool is_on = absl::EqualsIgnoreCase(std::string(args[3]), std::string(rule.on));
   if (!is_on && !absl::EqualsIgnoreCase(std::string(args[3]), std::string(rule.off)))
     return Fail(Code::kInvalid, "Invalid value {}, must be {} or {}", args[3], rule.on, rule.off);
   if (is_on)
-    TRY_VOID(CheckSupport(cluster.topology(), Feature::kClusterSettings,
+    TRY_VOID(CheckSupport(cluster.topology(), feature,
                           fmt::format("CLUSTER SET {} needs", rule.keyword)));
   return cluster.requests().SetEverywhere(rule.name, is_on ? rule.on : rule.off);
 }
@@ -140,11 +141,14 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
     if (args.Is(2, "CHECKED")) return SetChecked(*ctx.server.cluster, args[3]);
     if (args.Is(2, "FAILOVER-TIMEOUT")) return SetFailoverTimeout(*ctx.server.cluster, args[3]);
     for (const ClusterSwitch& rule : {kRoleMaster, kMultiSplit, kEventsOwn})
-      if (args.Is(2, rule.keyword)) return Switch(*ctx.server.cluster, rule, args);
+      if (args.Is(2, rule.keyword))
+        return Switch(*ctx.server.cluster, rule, Feature::kClusterSettings, args);
+    if (args.Is(2, kCloseIfUncertain.keyword))
+      return Switch(*ctx.server.cluster, kCloseIfUncertain, Feature::kUncertainClose, args);
     return Fail(
         Code::kInvalid,
         "Unknown setting {}, must be REPLICAS, SHARDS, NODES, MOVES, ROLE, MULTI, EVENTS, CHECKED, "
-        "PLACEMENT or FAILOVER-TIMEOUT",
+        "UNCERTAIN, PLACEMENT or FAILOVER-TIMEOUT",
         args[2]);
   });
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "store/cluster/logins/cross_shard_logins.h"
@@ -22,6 +23,9 @@ Result<Sent> AwaitSent(CommandContext& ctx) {
   auto outcome = ctx.executor.rows().outgoing().TakeOutcome(ctx.client.id);
   if (!outcome) return ctx.Suspend(await::RemoteCall{ctx.client.id});
   ctx.client.wait.End();
+  if (!*outcome && outcome->error().message.starts_with("UNCERTAIN") &&
+      kCloseIfUncertain.IsOn(ctx.server.cluster->topology()))
+    ctx.client.CloseInsteadOfReply();
   TRY(const OutgoingValues::Outcome known, *std::move(outcome));
   if (known == OutgoingValues::Outcome::kAgain) return ctx.RetryAfter(kSendRetryMs);
   return known == OutgoingValues::Outcome::kDone ? Sent::kDone : Sent::kNotDone;

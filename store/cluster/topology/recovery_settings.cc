@@ -36,7 +36,8 @@ bool SurvivesRecovery(std::string_view name) {
   return name.starts_with(kUserSetting) || name.starts_with(kTableCheckSetting) ||
          name.starts_with(kSingleShardSetting) || name == kIdFloorSetting ||
          name == kFailoverTimeoutSetting || name == kPlacementSetting || name == "cluster-role" ||
-         name == "cluster-multi" || name == "cluster-events" || name == "notify-keyspace-events";
+         name == "cluster-multi" || name == "cluster-events" || name == "cluster-uncertain" ||
+         name == "notify-keyspace-events";
 }
 
 void SetIdSkip(Topology& next, ShardId shard, std::optional<IdSkip> skip) {
