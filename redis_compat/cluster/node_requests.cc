@@ -113,7 +113,7 @@ Result<JobId> NodeRequests::Join(const PeerAddress& member) {
                       return joined ? std::optional(Result<void>()) : std::nullopt;
                     },
                 .trouble = [this, member]() -> std::string {
-                  const std::string reason = links_.TroubleWith(member);
+                  const std::string reason = links_.TroubleWith(member).message;
                   if (reason.empty()) return {};
                   return fmt::format(
                       "{}:{} cannot be reached ({}). Both nodes need the same "

@@ -12,13 +12,13 @@
 
 #include "client/cli/cluster/cluster_link.h"
 #include "store/base/text/host_name.h"
+#include "store/base/text/matched_replies.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr int kScanEachMs = 500;
 constexpr int kFailedScansMax = 12;  // in a row; a failover or a quick restart is over by then
-constexpr std::string_view kRemovedWarning = "This node was removed";
 
 /// What the wanted nodes tell at one moment.
 struct ClusterScan {
@@ -51,7 +51,7 @@ Result<ClusterReport> ReportOf(const Endpoint& node) {
 /// Whether a node refuses the login or the command, so that waiting is unlikely to help.
 bool IsDenial(const Error& error) {
   constexpr std::string_view kSigns[] = {"WRONGPASS", "NOAUTH",   "NOPERM",
-                                         "DENIED",    "ERR AUTH", "cluster support disabled"};
+                                         "DENIED",    "ERR AUTH", kClusterDisabled};
   return error.code == Code::kVerbatim &&
          std::ranges::any_of(kSigns, [&error](std::string_view sign) {
            return error.message.find(sign) != std::string::npos;
@@ -111,7 +111,7 @@ Result<ClusterScan> ScanCluster(const std::vector<Endpoint>& nodes) {
     if (report->cluster.empty() || report->Find(report->self) == nullptr) {
       const std::string why = report->warnings.empty() ? "" : report->warnings.front();
       if (report->cluster.empty()) ++scan.clusterless;
-      if (why.starts_with(kRemovedWarning)) scan.removed.push_back(node);
+      if (why.starts_with(kNodeRemoved)) scan.removed.push_back(node);
       if (scan.trouble.empty()) scan.trouble = fmt::format("{}: {}", AddressOf(node), why);
     } else if (!scan.report.cluster.empty() && report->cluster != scan.report.cluster) {
       return Fail(Code::kUnavailable, "{} and {} belong to different clusters",

@@ -10,6 +10,7 @@
 #include "client/cli/cluster/cluster_link.h"
 #include "store/base/number.h"
 #include "store/base/text/dated_name.h"
+#include "store/base/text/matched_replies.h"
 
 namespace cloakroom {
 namespace {
@@ -180,14 +181,14 @@ Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern)
   for (int attempt = 1;; ++attempt) {
     Result<std::string> saved = CallWithProgress(endpoint, {"BACKUP", name, "CLUSTER"});
     const std::string error = saved ? "" : saved.error().message;
-    if (error.starts_with("ERR unknown option") || error.starts_with("ERR A consistent backup")) {
+    if (error.starts_with("ERR unknown option") ||
+        error.starts_with(fmt::format("ERR {}", kBackupNeedsUpgrade))) {
       fmt::print(stderr,
                  "warning: a node has version 0.2.0 or older, so the backup is not one consistent "
                  "cut. Run table check after restoring it\n");
       return BackUpOneByOne(endpoint, link, name);
     }
-    if (error.ends_with("No consistent cut was possible"))
-      return SalvageShards(endpoint, name, error);
+    if (error.ends_with(kNoConsistentCut)) return SalvageShards(endpoint, name, error);
     if (!error.starts_with("TRYAGAIN") || attempt == backups::kBusyAttempts) return saved;
   }
 }

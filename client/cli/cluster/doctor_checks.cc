@@ -15,6 +15,7 @@
 #include "client/cli/cluster/cluster_link.h"
 #include "store/base/format.h"
 #include "store/base/number.h"
+#include "store/base/text/matched_replies.h"
 #include "store/tls/certificates.h"
 
 namespace cloakroom {
@@ -111,7 +112,7 @@ class NodeExam {
     // A server for other machines needs no certificate for its loopback address.
     if (!IsLoopbackOnly(endpoint.host) || IsLoopbackOnly(fields_["bind"]))
       CheckName(endpoint, endpoint.host);
-    if (report.error().message.ends_with("cluster support disabled"))
+    if (report.error().message.ends_with(kClusterDisabled))
       CheckSingleServer(*link);
     else
       Checked("the cluster", tl::unexpected(report.error()));
@@ -422,7 +423,7 @@ class NodeExam {
   void CheckCluster(const ClusterReport& report) {
     // The first sentence of a warning is the problem. Further ones give the cause or the remedy.
     for (const std::string& warning : report.warnings) {
-      if (warning.starts_with("On ")) continue;  // CheckWarnings asks that node
+      if (warning.starts_with(kNodeWarningPrefix)) continue;  // CheckWarnings asks that node
       const size_t end = warning.find(". ");
       Add("cluster", warning.substr(0, end),
           end != warning.npos ? warning.substr(end + 2)

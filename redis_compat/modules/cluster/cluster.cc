@@ -14,6 +14,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
 #include "store/base/hash.h"
+#include "store/base/text/matched_replies.h"
 
 namespace cloakroom {
 namespace {
@@ -93,8 +94,7 @@ Result<void> GetKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
 /// this node as a single server.
 template <Handler kHandler>
 Result<void> InCluster(CommandContext& ctx, Args args, Reply& reply) {
-  if (ctx.server.cluster == nullptr)
-    return Fail(Code::kUnavailable, "This instance has cluster support disabled");
+  if (ctx.server.cluster == nullptr) return Fail(Code::kUnavailable, kClusterDisabled);
   return kHandler(ctx, args, reply);
 }
 

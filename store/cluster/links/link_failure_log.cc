@@ -21,17 +21,17 @@ bool LinkFailureLog::MayLog() {
   return lines_++ < kLinesMax;
 }
 
-void LinkFailureLog::Report(std::string_view subject, std::string_view reason) {
+void LinkFailureLog::Report(std::string_view subject, std::string_view reason, Code code) {
   const auto known = reasons_.find(subject);
-  if ((known != reasons_.end() && known->second == reason) || !MayLog()) return;
+  if ((known != reasons_.end() && known->second.message == reason) || !MayLog()) return;
   if (reasons_.size() >= kSubjectsMax) reasons_.clear();
-  reasons_.insert_or_assign(std::string(subject), std::string(reason));
+  reasons_.insert_or_assign(std::string(subject), Error{code, std::string(reason)});
   Log(LogLevel::kWarning, "{} failed: {}", subject, reason);
 }
 
-std::string LinkFailureLog::ReasonOf(std::string_view subject) const {
+Error LinkFailureLog::ReasonOf(std::string_view subject) const {
   const auto known = reasons_.find(subject);
-  return known == reasons_.end() ? std::string() : known->second;
+  return known == reasons_.end() ? Error{} : known->second;
 }
 
 void LinkFailureLog::Resolve(std::string_view subject) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "store/base/result.h"
 #include "store/env/clock.h"
 
 namespace cloakroom {
@@ -20,9 +21,9 @@ class LinkFailureLog {
   explicit LinkFailureLog(Clock& clock) : clock_(clock) {}
 
   /// Logs that `subject` has failed, unless it last failed for the same reason.
-  void Report(std::string_view subject, std::string_view reason);
-  /// The reason of the last failure of `subject`. Empty: no failure is known.
-  [[nodiscard]] std::string ReasonOf(std::string_view subject) const;
+  void Report(std::string_view subject, std::string_view reason, Code code = Code::kUnavailable);
+  /// The reason of the last failure of `subject`. The message is empty if no failure is known.
+  [[nodiscard]] Error ReasonOf(std::string_view subject) const;
   /// Logs that `subject` has recovered, if it had failed.
   void Resolve(std::string_view subject);
 
@@ -30,7 +31,7 @@ class LinkFailureLog {
   [[nodiscard]] bool MayLog();
 
   Clock& clock_;
-  std::map<std::string, std::string, std::less<>> reasons_;  // by subject
+  std::map<std::string, Error, std::less<>> reasons_;  // by subject
   int64_t since_us_ = 0;
   int lines_ = 0;  // logged since since_us_
 };

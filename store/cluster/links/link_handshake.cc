@@ -30,7 +30,7 @@ LinkHandshake::LinkHandshake(const Env& env, const LinkIdentity& self, Target ta
     : LinkHandshake(env, self, TlsSide::kClient, std::move(done)) {
   target_ = std::move(target);
   if (!self_.tls && !IsLoopbackHost(target_.address.host)) {
-    failure_ = Error{Code::kUnavailable, std::string(kNeedsSecret)};
+    failure_ = Error{Code::kWrongPass, std::string(kNeedsSecret)};
     timer_->Start(0);
     return;
   }
@@ -53,7 +53,7 @@ void LinkHandshake::Begin(StreamPtr plain) {
   stream_ = std::move(plain);
   if (side_ == TlsSide::kServer) target_.address = ParsePeer(info.peer);
   if (!self_.tls && !info.loopback) {  // a name can lead anywhere
-    failure_ = Error{Code::kUnavailable, std::string(kNeedsSecret)};
+    failure_ = Error{Code::kWrongPass, std::string(kNeedsSecret)};
     stream_.reset();
     return timer_->Start(0);
   }
@@ -63,7 +63,7 @@ void LinkHandshake::Begin(StreamPtr plain) {
           if (peer)
             SendHello();
           else
-            Lose(peer.error().message);
+            Lose(peer.error().message, peer.error().code);
         });
   stream_->SetEvents(this);
   stream_->StartReading();
@@ -96,7 +96,8 @@ void LinkHandshake::Received(size_t size_bytes) {
   else if (side_ == TlsSide::kServer)
     Refuse(size.error());
   else
-    Lose("no Cloakroom node answers there, or only one of the two has cluster-secret-file");
+    Lose("no Cloakroom node answers there, or only one of the two has cluster-secret-file",
+         Code::kWrongPass);
 }
 
 /// The peer has introduced itself.
@@ -199,9 +200,8 @@ void LinkHandshake::Written() {
   End(std::move(made));
 }
 
-void LinkHandshake::Lose(std::string_view reason) {
-  End(tl::unexpected(failure_ ? *std::move(failure_)
-                              : Error{Code::kUnavailable, std::string(reason)}));
+void LinkHandshake::Lose(std::string_view reason, Code code) {
+  End(tl::unexpected(failure_ ? *std::move(failure_) : Error{code, std::string(reason)}));
 }
 
 void LinkHandshake::End(Result<NodeConnection> result) {

@@ -54,7 +54,8 @@ class LinkHandshake final : private StreamEvents {
   };
   /// Called once, from the event loop. It may destroy the handshake.
   ///   errors  kInvalid      the node has connected to itself
-  ///           kUnavailable, kDamaged  any other failure, with a message for the log
+  ///           kWrongPass    the two nodes seem to have no cluster secret in common
+  ///           other codes   any other failure, with a message for the log
   using Done = std::function<void(Result<NodeConnection> made)>;
 
   static constexpr TimeMs kLimitMs = 5000;  // for the whole handshake
@@ -70,7 +71,9 @@ class LinkHandshake final : private StreamEvents {
   // StreamEvents
   [[nodiscard]] std::span<char> ReadSpace() override;
   void Received(size_t size_bytes) override;
-  void Ended() override { Lose("the peer closed the connection before it had introduced itself"); }
+  void Ended() override {
+    Lose("the peer closed the connection before it had introduced itself", Code::kWrongPass);
+  }
   void Broken() override { Lose("the connection broke before the peer had introduced itself"); }
   void Written() override;
 
@@ -84,7 +87,7 @@ class LinkHandshake final : private StreamEvents {
   void Reply(const std::string& refusal);
   void Refuse(Error reason);
   void Succeed(NodeId peer);
-  void Lose(std::string_view reason);
+  void Lose(std::string_view reason, Code code = Code::kUnavailable);
   void End(Result<NodeConnection> result);
 
   Env env_;

@@ -72,7 +72,8 @@ void MessagePeer::Connected(Result<NodeConnection> made) {
   handshake_.reset();
   if (made) return Adopt(*std::move(made), true);
   // A list of all nodes is given to each of them, so it is no trouble if one finds itself there.
-  if (made.error().code != Code::kInvalid) shared_.troubles.Report(name_, made.error().message);
+  if (made.error().code != Code::kInvalid)
+    shared_.troubles.Report(name_, made.error().message, made.error().code);
   Failed();
 }
 

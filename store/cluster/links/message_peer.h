@@ -54,7 +54,7 @@ class MessagePeer final : private MessageLinkEvents {
   }
 
   /// Why there is no connection. Empty: there is one, or none was attempted.
-  [[nodiscard]] std::string trouble() const { return shared_.troubles.ReasonOf(name_); }
+  [[nodiscard]] Error trouble() const { return shared_.troubles.ReasonOf(name_); }
   [[nodiscard]] bool unused() const;
   [[nodiscard]] const PeerAddress& address() const { return address_; }
   [[nodiscard]] const std::vector<std::unique_ptr<MessageLink>>& links() const { return links_; }

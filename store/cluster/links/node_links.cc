@@ -196,9 +196,9 @@ bool NodeLinks::MayBeDuplicate() const {
          (own_address && own_address != shared_.self.address && own_address != vacant_address_);
 }
 
-std::string NodeLinks::TroubleWith(const PeerAddress& to) const {
+Error NodeLinks::TroubleWith(const PeerAddress& to) const {
   const auto peer = peers_.find(to);
-  return peer == peers_.end() ? std::string() : peer->second->trouble();
+  return peer == peers_.end() ? Error{} : peer->second->trouble();
 }
 
 std::vector<NodeLinks::Link> NodeLinks::links() const {

@@ -106,8 +106,8 @@ class NodeLinks {
   void SetTls(TlsContext tls) { shared_.self.tls = std::move(tls); }
 
   [[nodiscard]] std::vector<Link> links() const;
-  /// Why messages do not reach the node at `to`. Empty: no failure is known.
-  [[nodiscard]] std::string TroubleWith(const PeerAddress& to) const;
+  /// Why messages do not reach the node at `to`. The message is empty if no failure is known.
+  [[nodiscard]] Error TroubleWith(const PeerAddress& to) const;
 
  private:
   class NoticeReceiver;

@@ -1,10 +1,9 @@
 #include "store/cluster/node/admission.h"
 
-#include <algorithm>
-#include <iterator>
 #include <string_view>
 
 #include "store/base/format.h"
+#include "store/base/text/matched_replies.h"
 #include "store/cluster/links/link_address.h"
 #include "store/cluster/links/link_handshake.h"
 
@@ -16,13 +15,7 @@ constexpr TimeMs kAnswerMs = LinkHandshake::kLimitMs + 1000;
 constexpr std::string_view kSameSecret = "All nodes need the same cluster-secret-file";
 
 /// Whether a connection has failed in the way that it does between nodes with different secrets.
-bool IsAboutSecret(std::string_view trouble) {
-  constexpr std::string_view kSigns[] = {"secret", "key", "does not speak TLS",
-                                         "before it had introduced itself"};
-  return std::any_of(std::begin(kSigns), std::end(kSigns), [trouble](std::string_view sign) {
-    return trouble.find(sign) != trouble.npos;
-  });
-}
+bool IsAboutSecret(const Error& trouble) { return trouble.code == Code::kWrongPass; }
 
 }  // namespace
 
@@ -42,8 +35,8 @@ void Admission::Learn(const Topology& newest, NodeId self) {
 std::string Admission::WhyOutside(const Topology* known, NodeId self) const {
   if (known != nullptr && known->Find(self) != nullptr) return {};
   if (known != nullptr && (was_member_ || seeds_.empty()))
-    return "This node was removed from the cluster. Start it with an empty directory to add it "
-           "again";
+    return fmt::format("{} from the cluster. Start it with an empty directory to add it again",
+                       kNodeRemoved);
   if (known != nullptr) return "This node is joining the cluster, and waits for the voters";
   if (stays_out_)
     return "This node has data of its own, so it ignores cluster-join. If it is the first node, "
@@ -60,9 +53,9 @@ std::string Admission::WhyNotTakenIn() const {
   bool any_fails = false;
   bool is_about_secret = false;
   for (const PeerAddress& seed : seeds_) {
-    const std::string trouble = trouble_with_(seed);
-    if (trouble.empty()) continue;
-    AppendFormat(text, ". {} cannot be reached ({})", AddressText(seed), trouble);
+    const Error trouble = trouble_with_(seed);
+    if (trouble.message.empty()) continue;
+    AppendFormat(text, ". {} cannot be reached ({})", AddressText(seed), trouble.message);
     any_fails = true;
     is_about_secret = is_about_secret || IsAboutSecret(trouble);
   }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/result.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"
 #include "store/env/network.h"
@@ -15,8 +16,8 @@ namespace cloakroom {
 /// Explains to operators why this node is not in a cluster, and what to do about it.
 class Admission {
  public:
-  /// Returns why the node at `address` is unreachable. Empty: no failure is known.
-  using TroubleWith = std::function<std::string(const PeerAddress& address)>;
+  /// Returns why the node at `address` is unreachable. The message is empty if no failure is known.
+  using TroubleWith = std::function<Error(const PeerAddress& address)>;
 
   Admission(Clock& clock, TroubleWith trouble_with)
       : clock_(clock), trouble_with_(std::move(trouble_with)) {}

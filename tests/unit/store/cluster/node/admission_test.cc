@@ -18,7 +18,7 @@ using testing::Not;
 class AdmissionTest : public testing::Test {
  protected:
   static constexpr NodeId kSelf = 2;
-  static constexpr const char* kOtherKey = "the two have no common key or cipher suite";
+  const Error kOtherKey{Code::kWrongPass, "the handshake was refused"};
 
   AdmissionTest() {
     without.nodes = {{.id = 1, .host = "one", .port = 6379, .link_port = 16379}};
@@ -28,7 +28,7 @@ class AdmissionTest : public testing::Test {
   std::string Why(const Topology* known = nullptr) { return admission.WhyOutside(known, kSelf); }
 
   Topology without, with;
-  std::map<std::string, std::string> troubles;  // by host
+  std::map<std::string, Error> troubles;  // by host
   ManualClock clock;
   Admission admission{clock, [this](const PeerAddress& to) { return troubles[to.host]; }};
 };
@@ -58,7 +58,7 @@ TEST_F(AdmissionTest, AdvisesToFoundAClusterOnlyIfNoSeedCanHaveOne) {
   EXPECT_THAT(Why(), Not(advises)) << "no answer could come yet";
   clock.Advance(10'000);
   EXPECT_THAT(Why(), advises);
-  troubles["one"] = "connection refused";
+  troubles["one"] = {Code::kUnavailable, "connection refused"};
   EXPECT_THAT(Why(), AllOf(HasSubstr("one:16379 cannot be reached (connection refused)"),
                            Not(advises), Not(HasSubstr("secret"))));
   troubles["one"] = kOtherKey;
@@ -66,7 +66,7 @@ TEST_F(AdmissionTest, AdvisesToFoundAClusterOnlyIfNoSeedCanHaveOne) {
 }
 
 TEST_F(AdmissionTest, NamesMembersWithAnotherSecret) {
-  troubles["one"] = "connection refused";
+  troubles["one"] = {Code::kUnavailable, "cannot resolve valkey-1"};  // "key" means nothing here
   EXPECT_EQ(admission.WhoHasAnotherSecret(with), "");
   troubles["one"] = kOtherKey;
   EXPECT_THAT(admission.WhoHasAnotherSecret(with), HasSubstr("in common with one:6379. "));
