@@ -10,7 +10,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kJobsMax = 64;
-constexpr int64_t kLookAgainUs = 100'000;  // for trouble
+constexpr int64_t kLookAgainUs = 100'000;  // how often to check whether a job is stuck
 
 }  // namespace
 
@@ -40,7 +40,7 @@ void ClusterJobs::Step(const Topology* newest) {
   }
 }
 
-/// The outcome of a job, if it ends now.
+/// Returns the outcome of a job, or no value if the job is still running.
 std::optional<Result<void>> ClusterJobs::Look(Entry& entry, const Topology* newest) {
   Job& job = entry.job;
   if (job.check) {

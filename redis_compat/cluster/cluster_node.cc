@@ -24,8 +24,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kMoveStepMs = 1;   // between iterations while slots wait for another shard
-constexpr TimeMs kRowsSoonMs = 20;  // later work waits for the next iteration
+constexpr TimeMs kMoveStepMs = 1;  // the polling interval while a migration waits for another shard
+constexpr TimeMs kRowsSoonMs = 20;  // row work that is due within this time keeps the loop polling
 constexpr int64_t kLeaveMaxUs = 1'700'000;
 constexpr TimeMs kLeaveStepMs = 5;
 constexpr TimeMs kStrangerMs = 10'000;  // how long a node of another cluster is remembered
@@ -55,7 +55,7 @@ uint32_t MemoryMib(uint64_t limit_bytes, const Process& process) {
 
 }  // namespace
 
-/// Where other nodes and clients reach this node.
+/// Builds this node's topology entry, with the addresses for other nodes and clients.
 TopologyNode ClusterNode::EntryFor(const Settings& settings) const {
   const ClusterSettings& cluster = settings.cluster;
   const auto or_else = [](uint16_t announced, uint16_t own) { return announced ? announced : own; };
@@ -212,7 +212,7 @@ Result<void> ClusterNode::SetSecrets(const std::vector<std::string>& secrets) {
 }
 
 Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool state_is_whole) {
-  DCHECK(rpc_ != nullptr && shard_ == nullptr);  // once, after Attach
+  DCHECK(rpc_ != nullptr && shard_ == nullptr);  // Begin is called once, after Attach
   shard_ = &shard;
   disk_watch_ = &replication.persistence()->disk_watch();
   if (is_witness_ && IsWorthKeeping(shard.keys(), shard.now()))
@@ -259,7 +259,7 @@ void ClusterNode::Accepted(NodeConnection connection) {
   const Topology* const newest = topology();
   const TopologyShard* const own = newest == nullptr ? nullptr : newest->ShardWith(self());
   if (connection.use == LinkUse::kReplication) {
-    // A node that has just left this shard, or will soon be told of it, tries again elsewhere.
+    // Reject a replica that no longer belongs to this shard. It reconnects to the right primary.
     const bool has_copy = own != nullptr && std::any_of(own->replicas.begin(), own->replicas.end(),
                                                         [&connection](const ShardReplica& copy) {
                                                           return copy.node == connection.peer;
@@ -271,7 +271,7 @@ void ClusterNode::Accepted(NodeConnection connection) {
     const NodeId target =
         connection.target == kNoNode && own != nullptr ? own->primary : connection.target;
     const TopologyNode* const primary = newest == nullptr ? nullptr : newest->Find(target);
-    if (primary == nullptr) return;  // the other node tries again
+    if (primary == nullptr) return;  // the connecting node will retry
     if (target != self()) return relay_->Accept(std::move(connection.stream), *primary);
   }
   clients_.Add(std::move(connection.stream));
@@ -291,7 +291,7 @@ void ClusterNode::AcceptClient(StreamPtr channel, std::string_view greeting,
 
 void ClusterNode::TakeDetour(ShardId shard, const PeerAddress& via) {
   health_.RecordDetour(shard);
-  // Nodes before build 4 hand a connection on to the primary of their own shard.
+  // Nodes before build 4 relay connections only to the primary of their own shard.
   const auto leads_there = [&](const TopologyNode& node) {
     const TopologyShard* const its = topology()->ShardWith(node.id);
     return node.link_address() == via &&
@@ -300,7 +300,7 @@ void ClusterNode::TakeDetour(ShardId shard, const PeerAddress& via) {
   if (std::ranges::any_of(topology()->nodes, leads_there)) shard_links_->To(shard).SetDetour(via);
 }
 
-/// Lets each part of this node edit the next topology. Returns whether any has.
+/// Lets each component of this node edit the next topology. Returns whether anything changed.
 bool ClusterNode::ChangeTopology(Topology& next) {
   bool changes = moves_ != nullptr && moves_->Change(next);
   changes |= logins_ != nullptr && logins_->Change(next);
@@ -332,7 +332,7 @@ void ClusterNode::ConfigureWatchdog() {
     watchdog_.Configure(*newest, links_->identity(), member_->run());
 }
 
-/// Called when the topology has changed, or the role of this node.
+/// Called when the topology or this node's role has changed.
 void ClusterNode::LearnSlots() {
   if (rows_ == nullptr || member_->topology() == nullptr) return;
   event_relay_.OnTopologyChanged(*member_->topology());
@@ -387,7 +387,7 @@ bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
     const bool waits =
         (member_->leads() || member_->IsCandidate()) && env_.clock.MonotonicUs() < leaves_until_us_;
     if (!waits) return then();
-    member_->HandOver();  // again, if a handover that was under way has failed
+    member_->HandOver();  // retry, in case the previous handover has failed
     handover_->Start(kLeaveStepMs);
   });
   handover_->Start(kLeaveStepMs);
@@ -402,13 +402,14 @@ bool ClusterNode::BeginIteration() {
   for (const ShardId shard : std::exchange(with_new_primary_, {}))
     if (!is_here_ || shard != member_->shard()) events_.other_primary_changed(shard);
   if (copy_ == nullptr) return true;
-  copy_->PropagateAcks();  // replies may wait for them
+  copy_->PropagateAcks();  // replies may be waiting for acknowledgments
   read_grants_->Advance();
   has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs()) && has_shard_;
   if (std::exchange(slots_are_free_, false)) events_.slots_released();
   const bool serves = member_->Serves();
   if (serves && is_here_ && holds_replies_) {
-    // Replies that have waited for the lease leave first. The next command may outlast it again.
+    // Send the replies that have waited for the lease first, because the lease may expire again
+    // during the next command.
     moves_timer_->Start(0);
     return false;
   }
@@ -438,16 +439,17 @@ bool ClusterNode::EndIteration(int64_t slice_us, size_t served) {
   }
   if (event_relay_.any()) event_relay_.Flush(*topology(), self(), rpc_->shard.replica_acks());
   if (!is_here_) return false;
-  DCHECK(moves_ != nullptr && member_->topology() != nullptr);  // a chosen topology appointed it
+  // Only a chosen topology can appoint a primary.
+  DCHECK(moves_ != nullptr && member_->topology() != nullptr);
   moves_->Served(served, now_us);
   bool more = moves_->Step(slice_us);
   if (logins_->Step()) more = true;
   const bool waits = moves_->any_under_way() || !logins_->idle() || rows_->IsDue(kRowsSoonMs);
   if (!more && waits) moves_timer_->StartRound(kMoveStepMs);
-  return more || slots_are_free_;  // clients wait for that
+  return more || slots_are_free_;  // clients are waiting for the released slots
 }
 
-// ClusterControl
+// Implementation of ClusterControl
 
 ClusterControl::Contact ClusterNode::LastContact(NodeId node) const {
   Contact contact;

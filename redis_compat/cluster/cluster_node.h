@@ -268,12 +268,13 @@ class ClusterNode final : public ClusterControl {
   std::unique_ptr<ShardLogins> logins_;                  // nullptr: the shard is loading
   mutable std::pair<uint64_t, uint32_t> slots_to_move_;  // a cache: topology version, slot count
   bool has_many_ = false;                                // whether there are several shards
-  bool had_many_ = false;  // ever in this process; a login may outlast its target shard
+  // Whether this process has ever seen several shards; a login may outlast its target shard.
+  bool had_many_ = false;
   std::unique_ptr<Timer> moves_timer_;     // wakes the loop, mostly during slot migration
-  bool slots_are_free_ = false;            // not yet reported through Events
-  bool topology_is_new_ = false;           // not yet reported through Events
-  std::vector<ShardId> with_new_primary_;  // not yet reported through Events
-  bool is_here_ = false;                   // as last reported by `primary_changed`
+  bool slots_are_free_ = false;            // a slots_released event is pending
+  bool topology_is_new_ = false;           // a topology_changed event is pending
+  std::vector<ShardId> with_new_primary_;  // shards with a pending other_primary_changed event
+  bool is_here_ = false;                   // the role last reported by `primary_changed`
   bool holds_replies_ = false;             // `may_answer` last returned false
   bool has_shard_ = false;                 // according to the newest topology
   bool has_fresh_copy_ = false;

@@ -9,7 +9,8 @@ namespace {
 
 constexpr int64_t kListensUs = 4 * EventRelay::kAnnounceUs;
 constexpr std::string_view kWantsLogins = "\x01";
-constexpr size_t kEventBytesMax = size_t{1} << 20;  // per iteration; the excess is dropped
+// Events beyond this size in one iteration are dropped.
+constexpr size_t kEventBytesMax = size_t{1} << 20;
 static_assert(kEventBytesMax < kNodeMessageBytesMax);
 
 void Append(std::string& out, std::string_view channel, std::string_view payload, bool sharded) {
@@ -22,7 +23,7 @@ void Append(std::string& out, std::string_view channel, std::string_view payload
 }  // namespace
 
 void EventRelay::OnTopologyChanged(const Topology& newest) {
-  // An older node would show the names of users to subscribers who lack the namespace.
+  // An older node would show user names to subscribers without access to the namespace.
   allows_logins_ = AllSupport(newest, Feature::kSessionChecks);
 }
 

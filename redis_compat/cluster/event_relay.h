@@ -68,10 +68,10 @@ class EventRelay final : public RemoteListeners {
   // The events of each iteration, with the read index that they wait for.
   std::deque<std::pair<uint64_t, std::string>> held_;
   int64_t logins_until_us_ = 0;  // until when a node wants the session channels, or 0
-  bool wants_logins_ = false;    // as of the last announcement
+  bool wants_logins_ = false;    // whether the last announcement asked for session channels
   bool allows_logins_ = false;   // whether all nodes supported session channels at that time
   int64_t announced_us_ = 0;
-  uint64_t version_ = 0;  // of the topology at the last announcement
+  uint64_t version_ = 0;  // the topology version at the last announcement
 };
 
 }  // namespace cloakroom

@@ -16,7 +16,7 @@ bool IsReachable(const HealthWatch::Info& info, NodeId node) {
 }
 
 bool IsInSync(const HealthWatch::Info& info, const TopologyShard& shard) {
-  // After a restart the topology still tells of the last process.
+  // After a restart, the topology still describes the node's previous process.
   if (shard.primary == info.self) return info.has_fresh_copy;
   return std::any_of(
       shard.replicas.begin(), shard.replicas.end(), [&info](const ShardReplica& copy) {
@@ -54,7 +54,7 @@ bool HealthWatch::IsWithin(std::optional<int64_t> since_us, TimeMs span_ms) cons
   return since_us && clock_.MonotonicUs() - *since_us < span_ms * 1000;
 }
 
-/// Whether clients get to the primary of a shard, if that is another node.
+/// Whether this node can forward clients to a shard's primary on another node.
 bool HealthWatch::Reaches(const Info& info, const TopologyShard& shard) const {
   if (shard.primary == kNoNode || !info.has_link(shard.id)) return false;
   const auto detour = detours_us_.find(shard.id);
@@ -98,7 +98,8 @@ ClusterHealth HealthWatch::Look(const Info& info) {
   return health;
 }
 
-/// One shard is enough. Otherwise the death of a shard would take all nodes out of service.
+/// A node is ready if it can serve at least one shard. Otherwise one dead shard would take all
+/// nodes out of service.
 std::string HealthWatch::WhyNoAnswers(const Info& info, const ClusterHealth& health) {
   if (!info.is_chosen) return "this node has not reached a majority of the voters since its start";
   if (std::any_of(health.shards.begin(), health.shards.end(),
@@ -110,7 +111,8 @@ std::string HealthWatch::WhyNoAnswers(const Info& info, const ClusterHealth& hea
                      info.topology.voters.size());
 }
 
-/// Why the cluster cannot yet count on this node as it did on the one before it.
+/// Explains why this node has not yet taken over the duties of the process or node that it
+/// replaces.
 std::string HealthWatch::WhyNotInPlace(const Info& info, const ClusterHealth& health,
                                        const TopologyNode& self) {
   const Topology& topology = info.topology;
@@ -126,7 +128,8 @@ std::string HealthWatch::WhyNotInPlace(const Info& info, const ClusterHealth& he
   }
   if (was_in_place_) return {};
 
-  // A node that has returned empty has had no contact with its predecessor.
+  // A node that restarts with an empty disk has a new id, and has never had contact with its
+  // predecessor.
   const bool may_replace = info.is_new && IsWithin(member_us_, kReplacedMs);
   if (keeps_data && own == nullptr) {
     const TopologyShard* const lacking = may_replace ? ShardWithUnreachableReplica(info) : nullptr;
@@ -137,7 +140,7 @@ std::string HealthWatch::WhyNotInPlace(const Info& info, const ClusterHealth& he
     if (IsWithin(unplaced_us_, kPlacedMs))
       return "it is not decided yet whether this node becomes a replica";
   }
-  // This node may have gone to another shard than that of its predecessor.
+  // This node may have joined a different shard than the node that it replaces.
   if (const auto* const shard = keeps_data && may_replace ? ShardBehind(info, health) : nullptr)
     return fmt::format("this node is new, and shard {} lacks an in-sync replica", shard->id);
   const bool all_vote = std::all_of(topology.voters.begin(), topology.voters.end(),

@@ -34,8 +34,8 @@ class HealthWatch {
     bool is_chosen;  // otherwise no other node has confirmed the topology since the start
     NodeId self;
     bool is_new;           // this process has joined with an empty directory
-    bool serves;           // it is a primary with a lease
-    uint64_t incarnation;  // of its replica
+    bool serves;           // whether this node is a primary with a lease
+    uint64_t incarnation;  // the incarnation of this node's replica
     bool has_fresh_copy;   // the replica was caught up with a primary a moment ago
     SinceContact since_contact_ms;
     FunctionRef<DiskState(NodeId node)> disk_state;

@@ -26,12 +26,12 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kRemoveMs = 60'000;
-constexpr TimeMs kMoveMs = 24 * 3'600'000;  // slots may have to move first
+constexpr TimeMs kMoveMs = 24 * 3'600'000;  // the timeout for jobs that wait for slot migration
 constexpr TimeMs kTroubleMs = 10'000;
 constexpr TimeMs kAwayMs = 2000;  // a node is unreachable after this time without contact
 constexpr int64_t kAskVersionsAgainUs = 20'000;
 
-/// A job that ends as soon as the topology is as `change` makes it.
+/// Creates a job that ends as soon as the topology reflects `change`.
 ClusterJobs::Job JobOf(const std::function<bool(Topology& next)>& change) {
   return {.change = change, .outcome = [change](const Topology* now) {
             Topology next = *now;
@@ -39,7 +39,8 @@ ClusterJobs::Job JobOf(const std::function<bool(Topology& next)>& change) {
           }};
 }
 
-/// Checks that another shard can take the slots of `shard`: its key slots, or any.
+/// Checks that another shard can take over the slots of `shard`. Dedicated shards cannot take key
+/// slots.
 Result<void> CheckOthersTake(const Topology& topology, ShardId shard, bool key_slots) {
   if (std::ranges::any_of(topology.shards, [=](const TopologyShard& each) {
         return each.id != shard && each.weight > 0 && !each.leaves &&
@@ -75,7 +76,7 @@ Result<void> NodeRequests::CheckEmpty() const {
 }
 
 JobId NodeRequests::Begin(ClusterJobs::Job job) {
-  DCHECK(jobs_.has_value());  // Attach was called
+  DCHECK(jobs_.has_value());  // Attach must have been called
   member_.Consider();
   return jobs_->Begin(std::move(job));
 }
@@ -122,7 +123,7 @@ Result<JobId> NodeRequests::Join(const PeerAddress& member) {
                 }});
 }
 
-/// Refuses a change on which the voters cannot agree now.
+/// Rejects a change if a quorum of the voters is unreachable.
 Result<void> NodeRequests::CheckVoters() const {
   const Topology* const known = topology();
   if (known == nullptr) return Fail(Code::kUnavailable, "this node belongs to no cluster yet");
@@ -172,7 +173,8 @@ Result<JobId> NodeRequests::Remove(NodeId node) {
                      true);
 }
 
-/// Why a node that leaves cannot hand its tasks over. Empty: nothing is known.
+/// Explains why a leaving node cannot hand over its roles. Returns an empty string if no cause is
+/// known.
 std::string NodeRequests::TroubleOfRemoval(NodeId node) const {
   if (const Result<void> voters = CheckVoters(); !voters) return voters.error().message;
   const Topology& newest = *topology();
@@ -188,7 +190,7 @@ std::string NodeRequests::TroubleOfRemoval(NodeId node) const {
                      *all.full.begin());
 }
 
-/// Refuses a change that needs a primary of a shard which cannot get one.
+/// Rejects a change that needs a shard's primary if that shard cannot elect one.
 Result<void> NodeRequests::CheckAlive(const TopologyShard& shard) const {
   const bool has_copy = std::ranges::any_of(shard.replicas, [this](const ShardReplica& copy) {
     return copy.in_sync && IsReachable(copy.node);
@@ -232,14 +234,14 @@ Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots)
   return Begin(std::move(job));
 }
 
-/// What this node answers to a MemoryScan.
+/// Measures this node's memory use in response to a MemoryScan.
 std::optional<NodeMemory> NodeRequests::MeasureMemory() {
   if (shard_ == nullptr) return std::nullopt;
   const MemoryBudget& budget = shard_->Measure();
   return NodeMemory{budget.Needed() - std::min(budget.Needed(), budget.outside()), budget.Needed()};
 }
 
-/// Refuses to give up a cluster that can go on.
+/// Rejects a recovery while the old cluster can still operate.
 Result<void> NodeRequests::CheckLost() const {
   const TimeMs up_ms = (clock_.MonotonicUs() - started_us_) / 1000;
   if (up_ms < kAwayMs)
@@ -265,7 +267,7 @@ Result<void> NodeRequests::CheckLost() const {
               voters.size(), newest->voters.size());
 }
 
-/// Changes one shard. Other changes may come first, so `check` is asked again each time.
+/// Changes one shard. `check` runs before each attempt, because other changes may be applied first.
 Result<JobId> NodeRequests::ChangeShard(ShardId shard,
                                         const std::function<Result<void>(const Topology&)>& check,
                                         const std::function<bool(TopologyShard&)>& edit) {
@@ -330,7 +332,8 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
   const auto outcome = [shard](const Topology* now) -> std::optional<Result<void>> {
     if (now->FindShard(shard) == nullptr) return Result<void>();
     if (now->shards.size() > 1) return std::nullopt;
-    return Fail(Code::kUnavailable, "this is the only shard");  // another was abandoned meanwhile
+    // Another shard was abandoned in the meantime.
+    return Fail(Code::kUnavailable, "this is the only shard");
   };
   const auto change = [shard, margin = id_margin_](Topology& next) {
     if (next.FindShard(shard) == nullptr || next.shards.size() == 1) return false;
@@ -346,7 +349,8 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
     for (const auto* const ranges : {&next.slots, &next.friend_slots})
       for (const SlotRange& range : *ranges)
         if (range.shard == shard) slots.push_back({range.first, range.last});
-    AssignSlots(next, slots, next.shards.front().id);  // which then shares them
+    // The first shard takes all slots, and a rebalance then distributes them.
+    AssignSlots(next, slots, next.shards.front().id);
     SetIdSkip(next, shard, std::nullopt);
     if (!slots.empty())
       for (const TopologyShard& each : next.shards) SetIdSkip(next, each.id, IdSkip{margin, true});
@@ -375,13 +379,13 @@ Result<JobId> NodeRequests::SetEverywhere(std::string_view name, std::string_vie
   // A node that has just started waits for the others to confirm its topology.
   if (member_.topology() != nullptr && !is_set(member_.topology())) TRY_VOID(CheckVoters());
   struct Agreed {
-    uint64_t version = 0;  // the first that was seen to have the value; 0: none
+    uint64_t version = 0;  // the first topology version seen with the new value, or 0
     int64_t at_us = 0;
   };
   const auto agreed = std::make_shared<Agreed>();
   const auto change = [agreed, name = std::string(name),
                        value = std::string(value)](Topology& next) {
-    if (agreed->version != 0) return false;  // a later request may change it again
+    if (agreed->version != 0) return false;  // do not overwrite the value of a later request
     const auto [at, is_new] = next.settings.try_emplace(name);
     return std::exchange(at->second, value) != value || is_new;
   };

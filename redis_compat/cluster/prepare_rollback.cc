@@ -22,7 +22,7 @@ Result<void> PrepareRollback(Disk& disk, const Settings& settings, const Recover
       ReadState(disk, kept.directory, kept.directory + "/" + kept.log_name, until, keys);
   const bool has_shard = now.ShardWith(vote->node) != nullptr;
   if (!read && read.error().code == Code::kOutOfRange && has_shard) {
-    // A node that was rolled back before keeps its mark.
+    // A node that has already been rolled back keeps its rollback mark.
     TRY(const std::optional<RecordHeader> marked, LoadRollbackMark(disk, kept.directory));
     if (!marked) TRY_VOID(SaveRollbackMark(disk, kept.directory, {}));
     return Fail(Code::kOutOfRange,

@@ -11,17 +11,19 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kPollUs = 1'000'000;  // between two questions that no client waits for
+constexpr int64_t kPollUs = 1'000'000;  // the interval between background requests for scripts
 constexpr int64_t kLookAtPeersUs = 50'000;
-constexpr size_t kBytesOfOneShare = 4096;  // a larger script counts as several
+// A larger script counts as several toward the rate limit.
+constexpr size_t kBytesOfOneShare = 4096;
 constexpr size_t kUnsharedMax = 100;
-constexpr size_t kSearchedMax = 4096;  // hashes, in one search
+constexpr size_t kSearchedMax = 4096;  // the maximum number of hashes in one search
 
 }  // namespace
 
 void ScriptExchange::Attach(uint64_t run, JobTable& jobs, Events events) {
   run_ = run;
-  last_question_ = run / 2;  // an answer to the last process matches no question of this one
+  // Start at a random number, so that answers to the previous process match no request.
+  last_question_ = run / 2;
   jobs_ = &jobs;
   events_ = std::move(events);
 }
@@ -31,7 +33,8 @@ void ScriptExchange::Learn(const Topology& newest, NodeId self) {
   std::erase_if(peers_, [&](const auto& each) { return !is_on || !newest.Find(each.first); });
   for (const TopologyNode& node : newest.nodes) {
     if (!is_on || node.id == self || !peers_.try_emplace(node.id).second) continue;
-    // The voters have nearly all scripts. Another node is read once it shares one, or in a search.
+    // The voters have nearly all scripts. Another node's list is read only after it shares a
+    // script, or during a search.
     const bool has_link = HasNode(newest.voters, node.id) || HasNode(newest.voters, self);
     if (!has_link && !IsFullMesh(newest)) peers_[node.id].ask_us = INT64_MAX;
   }
@@ -48,7 +51,7 @@ const std::string* ScriptExchange::Compiled(std::string_view sha) const {
   return is_flushed_ ? nullptr : events_.compiled(sha);
 }
 
-// Scripts that clients send here
+// Scripts from this node's clients
 
 void ScriptExchange::RecordRun(std::string_view sha, std::string_view text, uint64_t& mark) {
   if (mark > library_.additions()) [[likely]]
@@ -58,7 +61,8 @@ void ScriptExchange::RecordRun(std::string_view sha, std::string_view text, uint
     mark = known->renew_at;
     return;
   }
-  // A script that runs again has a second burst, which texts that run only once cannot use up.
+  // Scripts that run repeatedly have their own burst allowance, which one-off scripts cannot use
+  // up.
   const bool is_first = std::exchange(mark, 1) == 0;
   if (MayAnnounce(is_first ? 1 : 2)) {
     Announce(text, false);
@@ -76,15 +80,15 @@ void ScriptExchange::Share(std::string_view text, bool keep) {
   if (MayAnnounce(1))
     Announce(text, keep);
   else
-    library_.Add(text, keep, true);  // the others read it when they ask next
+    library_.Add(text, keep, true);  // other nodes fetch the script at their next poll
 }
 
 bool ScriptExchange::MayAnnounce(int64_t bursts) const {
   return paid_until_us_ - clock_.MonotonicUs() < bursts * kBurst * kShareUs;
 }
 
-/// Sends a script to all nodes at once, so that it leaves before the reply to its client. Of a
-/// large one they are only told that there is something to read.
+/// Sends a script to all nodes immediately, ahead of the reply to its client. A large script is
+/// only announced, and the nodes fetch it.
 void ScriptExchange::Announce(std::string_view text, bool keep) {
   const int64_t now_us = clock_.MonotonicUs();
   const size_t shares = 1 + std::min(text.size(), ScriptLibrary::kPageBytes) / kBytesOfOneShare;
@@ -101,7 +105,7 @@ void ScriptExchange::Announce(std::string_view text, bool keep) {
 
 JobId ScriptExchange::Search(std::vector<std::string> shas) {
   if (peers_.empty()) return kNoJob;
-  DCHECK(jobs_ != nullptr);  // Attach was called
+  DCHECK(jobs_ != nullptr);  // Attach must have been called
   shas.resize(std::min(shas.size(), kSearchedMax));
   searches_.push_back({++last_search_, jobs_->Begin(), std::move(shas)});
   due_us_ = 0;
@@ -109,8 +113,9 @@ JobId ScriptExchange::Search(std::vector<std::string> shas) {
 }
 
 JobId ScriptExchange::Flush() {
-  // The time of day lets the flush count even if this node has missed earlier ones. A flush that
-  // no node can be told of must not undo what they get later.
+  // Numbering flushes by the wall clock makes a flush effective even if this node has missed
+  // earlier ones. A flush that cannot be sent to any node must not remove the scripts that they
+  // receive later.
   const auto wall_us = static_cast<uint64_t>(std::max<int64_t>(clock_.WallUs(), 0));
   Forget(peers_.empty() ? flushed_ : std::max(flushed_ + 1, wall_us));
   return Search({});
@@ -123,7 +128,7 @@ void ScriptExchange::Forget(uint64_t flushed) {
   unshared_.clear();
 }
 
-// Questions of this node
+// Requests to other nodes
 
 void ScriptExchange::Work(int64_t now_us) {
   due_us_ = now_us + kLookAtPeersUs;
@@ -170,7 +175,7 @@ void ScriptExchange::Ask(NodeId node, Peer& peer, int64_t now_us) {
   events_.post(node, NodeMessageKind::kAskScripts, EncodeScriptMessage(question));
 }
 
-// Messages of other nodes
+// Messages from other nodes
 
 void ScriptExchange::OnMessage(const NodeMessage& message) {
   const bool asks = message.kind == NodeMessageKind::kAskScripts;
@@ -180,7 +185,8 @@ void ScriptExchange::OnMessage(const NodeMessage& message) {
   if (sender == peers_.end() || !read) return;
   due_us_ = 0;
   Peer& peer = sender->second;
-  // The list of a new process is read from its beginning, at once. An answer begins there itself.
+  // When a peer restarts, its script list is read again from the start. An answer from the new
+  // process already starts there.
   const bool answers = !asks && read->number != 0;
   if (peer.run != read->run) peer = {.run = read->run, .question = answers ? peer.question : 0};
   if (read->flushed > flushed_) {
@@ -194,7 +200,8 @@ void ScriptExchange::OnMessage(const NodeMessage& message) {
   if (read->page.has_more && peer.question == 0) peer.ask_us = 0;
 }
 
-/// A script that is searched moves to the end of the list, unless the other node will come to it.
+/// Answers a request for scripts. A script that the peer is searching for moves to the end of the
+/// list, unless the peer will reach it anyway.
 void ScriptExchange::Answer(NodeId node, const ScriptMessage& question) {
   const bool goes_on = question.list_run == run_;
   const uint64_t next = goes_on ? question.page.next : 0;
@@ -217,7 +224,7 @@ void ScriptExchange::TakeAnswer(Peer& peer, const ScriptMessage& answer) {
   if (answer.number != peer.question) return;
   peer.question = 0;
   peer.ask_us = 0;
-  if (answer.flushed != flushed_) return;  // the next question tells it of the flush
+  if (answer.flushed != flushed_) return;  // the next request tells the peer about the flush
   const bool fits = TakePage(answer.page, peer.partial);
   peer.next = answer.page.next + (fits ? 0 : 1);
   peer.received = answer.search;
@@ -227,8 +234,8 @@ void ScriptExchange::TakeAnswer(Peer& peer, const ScriptMessage& answer) {
   peer.ask_us = clock_.MonotonicUs() + kPollUs * static_cast<int64_t>(peers_.size());
 }
 
-/// Adds the scripts of a page. `partial` has the beginning of the first, and gets that of the last.
-///   returns  false if the last one is cut, and its rest is of no use
+/// Adds the scripts of a page. `partial` carries a script that spans pages from one call to the
+/// next. Returns false if the last script is incomplete and its remainder is not needed.
 bool ScriptExchange::TakePage(const ScriptPage& page, std::string& partial) {
   std::string text = std::exchange(partial, {});
   if (page.offset == 0) text.clear();

@@ -10,7 +10,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBesidesText = 256;  // about the memory of an entry
+constexpr size_t kBesidesText = 256;  // the approximate memory overhead of an entry
 
 }  // namespace
 
@@ -52,7 +52,8 @@ const ScriptLibrary::Entry* ScriptLibrary::Add(std::string_view text, bool keep,
 }
 
 void ScriptLibrary::DisplaceOldest() {
-  DCHECK(!unkept_.empty() && !unkept_.front()->second.kept);  // scripts of SCRIPT LOAD stay
+  // Scripts from SCRIPT LOAD are never evicted.
+  DCHECK(!unkept_.empty() && !unkept_.front()->second.kept);
   const Entries::iterator oldest = unkept_.front();
   unkept_.pop_front();
   bytes_ -= oldest->second.text.size() + kBesidesText;
@@ -87,7 +88,8 @@ ScriptPage ScriptLibrary::Read(uint64_t serial, uint64_t offset, bool all) const
     }
     available -= std::min(available, rest.size() + 1);
   }
-  DCHECK(!page.has_more || (!page.pieces.empty() && page.next >= serial));  // the reader advances
+  // Every page must let the reader make progress.
+  DCHECK(!page.has_more || (!page.pieces.empty() && page.next >= serial));
   return page;
 }
 

@@ -25,7 +25,7 @@ class ScriptLibrary {
     std::string text;
     bool kept = false;      // loaded by SCRIPT LOAD, so never evicted
     bool is_own = false;    // this node has shared it
-    uint64_t serial = 0;    // its place in the list
+    uint64_t serial = 0;    // the script's position in the list
     uint64_t renew_at = 0;  // see additions()
   };
 

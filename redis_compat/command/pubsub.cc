@@ -10,12 +10,12 @@
 namespace cloakroom {
 namespace {
 
-// About the memory of one subscription beside the name: the subject, and the entries on both sides.
+// The approximate memory of one subscription, excluding the channel's name.
 constexpr size_t kSubscriptionBytes = 256;
-// Larger buffers, which a huge message has left, are freed.
+// A buffer that a large message has grown beyond this size is freed.
 constexpr size_t kKeepBytesMax = size_t{64} << 10;
 
-/// The number of subscriptions that a confirmation reports. Sharded channels are counted apart.
+/// The number of subscriptions that a confirmation reports. Shard channels are counted separately.
 uint32_t CountFor(const ClientState& client, Topic topic) {
   if (topic == Topic::kShard) return client.subscriptions_of(Topic::kShard);
   return client.subscriptions_of(Topic::kChannel) + client.subscriptions_of(Topic::kPattern);
@@ -92,7 +92,7 @@ void PubSub::Forget(ClientState& client) {
   }
 }
 
-/// Removes the client from the subject. The last subscriber takes its index.
+/// Removes a client from a channel or pattern. The last subscriber moves into the freed position.
 void PubSub::Drop(ClientState& client, Topic topic, Subject& subject) {
   const auto which = static_cast<size_t>(topic);
   const auto mine = clients_.find(&client);
@@ -179,7 +179,7 @@ size_t PubSub::Send(const Subject& subject, std::string_view channel, std::strin
     message_[0] = client->protocol == 2 ? '*' : '>';
     if (client == running_) {
       used_ = true;
-      // Each matching pattern adds a copy.
+      // Check the reply budget, because each matching pattern adds a copy of the message.
       if (kept_.size() > client->reply.budget) client->reply.is_cut = true;
       if (!client->reply.is_cut) kept_ += message_;
     } else {

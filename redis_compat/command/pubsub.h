@@ -34,7 +34,7 @@ class PublishObserver {
 /// Which subscribers get a message.
 enum class Audience : uint8_t {
   kAll,
-  kPlainClients,  // not those of cluster-client-port
+  kPlainClients,  // all clients except those at cluster-client-port
 };
 
 /// The subscriptions of all clients. All pub/sub messages are sent from here.

@@ -14,18 +14,21 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kTellChangeMs = 100;  // the least pause between messages, unless a row is new
-constexpr TimeMs kTellAgainMs = 1000;  // for nodes that have started since, or missed a message
-constexpr TimeMs kSplitHoldMs = 25 * 3'600'000;  // outlasts the pause of a nightly job
-constexpr TimeMs kSplitHoldStepMs = 1'800'000;   // the least extension that changes the topology
-constexpr TimeMs kSplitHoldAfterResetMs = 5000;  // lets clients show that they still need it
+constexpr TimeMs kTellChangeMs = 100;  // the minimum interval between reports, unless a row is new
+// Reports are repeated for nodes that have restarted or missed one.
+constexpr TimeMs kTellAgainMs = 1000;
+constexpr TimeMs kSplitHoldMs = 25 * 3'600'000;  // the hold outlasts the interval of a nightly job
+// The hold is extended in steps of this size, to limit topology changes.
+constexpr TimeMs kSplitHoldStepMs = 1'800'000;
+// After a reset, clients get this long to show that they still need a single shard.
+constexpr TimeMs kSplitHoldAfterResetMs = 5000;
 
 struct Advice {
   std::string_view reason;
   std::string_view remedy;
 };
 
-/// By Obstacle.
+/// The reason and remedy for each Obstacle, indexed by its value.
 constexpr Advice kAdvice[] = {
     {},
     {"keys", "Give its keys the same {tag}"},
@@ -68,7 +71,7 @@ void ShardForecast::RecordCommand(const ClientState& client, const Command& comm
   const bool is_script = (spec.flags & kRunsScripts) != 0;
   Obstacle obstacle = is_script ? std::exchange(in_script_, Obstacle::kNone) : Obstacle::kNone;
   if (is_script && IsRedissonProbe(args)) return;
-  // RecordQueue and the script's runner judge what they call.
+  // RecordQueue and ScriptRunner check the commands inside transactions and scripts.
   const bool is_free =
       client.multi.in_exec || (spec.routing.split != nullptr && !client.origin.cluster_aware);
   keys_.clear();
@@ -87,7 +90,8 @@ void ShardForecast::RecordQueue(const ClientState& client, const Command& exec) 
   for (const ClientState::WatchedKey& watched : client.multi.watched)
     slots.AddSlot(SlotOf(watched.key));
   bool needs_primary = !client.multi.watched.empty();
-  const Command* of_node = nullptr;  // changes the connection, or administers the node
+  // A queued command that changes the connection or administers the node.
+  const Command* of_node = nullptr;
   client.multi.queue.ForEach([&](const Command& command, Args args) {
     if (NeedsPrimary(*command.spec)) {
       needs_primary = true;
@@ -143,7 +147,7 @@ void ShardForecast::Reset() {
   resets_ = true;
 }
 
-// Empty counts are sent too, because the other nodes may have received older ones since.
+// The cleared counts are sent too, because other nodes may still hold this node's old counts.
 void ShardForecast::Clear() {
   own_.clear();
   received_.clear();
@@ -153,8 +157,7 @@ void ShardForecast::Clear() {
   pause_ms_ = 0;
 }
 
-// The payload is a varint that is 1 after a reset, and for each row its sized command, its obstacle
-// and its calls as varints.
+// Sends a Forecast message, whose format is in redis_compat/cluster/PROTOCOL.md.
 void ShardForecast::Tell(TimeMs now, FunctionRef<void(NodeId to, std::string_view payload)> post) {
   if (now - told_ms_ < pause_ms_ || topology() == nullptr) [[likely]]
     return;
@@ -172,7 +175,8 @@ void ShardForecast::Tell(TimeMs now, FunctionRef<void(NodeId to, std::string_vie
       post(node.id, payload);
 }
 
-// A setting is named after the reason. It holds its end in unix milliseconds, and a command.
+// Each hold is a topology setting named after its reason. The value is the expiry in Unix
+// milliseconds, followed by a command name.
 bool ShardForecast::Change(Topology& next, TimeMs wall_ms) {
   if (!AllSupport(next, Feature::kBackups)) return false;
   bool changes = false;
@@ -217,7 +221,8 @@ void ShardForecast::Receive(NodeId from, std::string_view payload) {
     const uint64_t obstacle = in.Varint();
     const uint64_t calls = in.Varint();
     if (!IsCommandName(command)) in.Fail();
-    if (obstacle != 0 && obstacle < std::size(kAdvice))  // a later build may know more
+    // Skip obstacles that only a newer build knows.
+    if (obstacle != 0 && obstacle < std::size(kAdvice))
       counts[{std::string(command), static_cast<Obstacle>(obstacle)}] = calls;
   }
   if (!in.ok()) return;

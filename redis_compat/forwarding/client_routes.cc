@@ -36,7 +36,8 @@ bool ClientRoutes::SyncTracking(ClientState& client) {
   return ListenToAll(client);
 }
 
-/// Keeps a channel to each other primary for a client with BCAST. Returns whether none is missing.
+/// Keeps a channel open to every other primary for a BCAST client. Returns whether all channels are
+/// open.
 bool ClientRoutes::ListenToAll(const ClientState& client) {
   const Tracker* const tracker = ClusterTrackerOf(client);
   if (tracker == nullptr || !tracker->bcast ||
@@ -163,7 +164,7 @@ void ClientRoutes::RepeatReads() {
 void ClientRoutes::Flush() {
   if (!context_.large_reads.empty()) RepeatReads();
   if (context_.lacks_broadcasts) RetrySoon();
-  // A channel may hand requests on to others.
+  // The list can grow during the loop, because a channel may reroute requests to other channels.
   for (size_t i = 0; i < context_.flushing.size(); ++i) context_.flushing[i]->Flush();
   context_.flushing.clear();
   if (!context_.held_up.empty())
@@ -173,7 +174,8 @@ void ClientRoutes::Flush() {
 
 bool ClientRoutes::EndIdle() {
   constexpr size_t kFewRoutes = 16;
-  constexpr int64_t kUsARoute = 20;  // those of blocked clients may be many, and stay for long
+  // Scans are rate-limited, because blocked clients can keep many routes for a long time.
+  constexpr int64_t kUsARoute = 20;
   const int64_t now_us = context_.clock.MonotonicUs();
   if (routes_.size() > kFewRoutes && now_us < leave_us_) return false;
   std::erase_if(routes_, [](const auto& each) {

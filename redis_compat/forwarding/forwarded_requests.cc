@@ -91,11 +91,11 @@ void ForwardedRequests::Lose(bool none_executed, uint32_t primary,
   size_t at = begin_;
   for (size_t i = first_; i < requests_.size(); ++i) {
     Request& request = requests_[i];
-    if (request.fate != Fate::kSend) continue;  // it has no bytes
+    if (request.fate != Fate::kSend) continue;  // a request that will not be resent has no bytes
     const size_t end = at + request.bytes;
     // A request whose last byte was not sent cannot have been executed.
     const bool executed = !none_executed && end <= sent_;
-    // A request that may have brought a primary down must not do so to the next one.
+    // A request that may have crashed a primary must not be sent to its successor.
     const bool may_be_fatal = ((request.lost_with != 0 && request.lost_with != primary) ||
                                has_stalled(std::string_view(text_).substr(at, request.bytes))) &&
                               !InjectBug(Bug::kResendsFatalRequest);

@@ -17,9 +17,9 @@ class ForwardedRequests {
  public:
   /// What happens to a request after its channel is lost.
   enum class Fate : uint8_t {
-    kSend,       // it is sent, or sent again
-    kUncertain,  // it may have been executed: the client gets an error
-    kClose,      // it may have been executed: the client is disconnected
+    kSend,       // the request is sent or resent
+    kUncertain,  // the request may have run, and the client gets an error
+    kClose,      // the request may have run, and the client is disconnected
     kUnwatched,  // an unexecuted EXEC whose watches are lost: the client gets a null
   };
 
@@ -32,8 +32,8 @@ class ForwardedRequests {
     bool watched = false;     // an EXEC that depends on watched keys
     Fate fate = Fate::kSend;
     int32_t slot = -1;    // the slot of its keys; -1: none
-    uint32_t ticket = 0;  // its position in the ReplyOrder
-    uint32_t part = 0;    // its part in the client's Gathering, from 1; 0: none
+    uint32_t ticket = 0;  // the request's position in the ReplyOrder
+    uint32_t part = 0;    // the 1-based part number in the client's Gathering, or 0
     // The last primary that was lost with this request in flight: see Lose. 0: none.
     uint32_t lost_with = 0;
     bool blocks = false;

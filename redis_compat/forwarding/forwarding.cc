@@ -89,7 +89,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   const bool of_rows = command != nullptr && (command->spec->flags & kTableCommand) != 0;
   if (of_rows && (client.multi.is_open || dispatcher_.rows().refusal())) [[unlikely]]
-    return RunHere(connection, command, false);  // the dispatcher refuses it
+    return RunHere(connection, command, false);  // the dispatcher rejects the command
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command)) {
@@ -158,8 +158,8 @@ Forwarding::Verdict Forwarding::TakeForPrimary(Connection& connection, const Com
   return ForwardTo(connection, router_.local_shard(), command, args, to, bytes);
 }
 
-/// Has a request wait until this node knows which shards there are. Every few seconds, those that
-/// wait are refused.
+/// Suspends a request until this node has received the topology. Waiting requests are rejected
+/// every few seconds.
 Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Command& command) {
   const int64_t now_us = clock_.MonotonicUs();
   if (no_topology_us_ == 0 ||
@@ -175,7 +175,7 @@ Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Comm
   return Verdict::kPaused;
 }
 
-/// Whether the dispatcher will refuse a command for lack of a right. It must not leave this node.
+/// Whether the client lacks permission for a command. Such a command must not be forwarded.
 bool Forwarding::LacksRight(const ClientState& client, const Command* command, Args args) const {
   return command != nullptr && !client.origin.is_forwarded &&
          ArityFits(command->spec->arity, args.size()) &&
@@ -242,15 +242,16 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
   const CommandSpec& spec = *command->spec;
   const ClientState& client = connection.client;
   if (!router_.has_many() && ReadsHere(connection, spec, args)) return false;
-  // The watches were lost with a channel. EXEC will answer a null, and then WATCH begins anew.
+  // The client's watches were lost with a channel, so WATCH has no effect until EXEC has returned
+  // null.
   if (client.multi.watch_dirty && (spec.flags & (kWatches | kUnwatches)) != 0) return false;
   const bool is_refused = (client.subscribed() && client.protocol == 2) ||
                           (!client.auth.logged_in && control_.users.PasswordRequired());
   return !is_refused;
 }
 
-/// Whether the command reads, and may do so here. While the primary watches keys, it also answers
-/// the reads: a key that this node shows may have changed there before it was watched.
+/// Whether this replica may answer a read. While the primary watches keys for the client, the
+/// primary must also answer its reads, because the replica's value may predate the WATCH.
 bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec, Args args) const {
   if (!connection.client.options.reads_here &&
       (!settings_.replica_reads || settings_.apply_delay_s > 0))
@@ -265,9 +266,8 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
   return connection.route == nullptr || connection.route->watching() == nullptr;
 }
 
-/// Decides about a request that is executed here, if its time has come.
-///   for_primary  whether it belongs to a transaction that the primary will execute, or that nobody
-///                will execute
+/// Lets a request run on this node once all earlier requests are answered. `for_primary` marks a
+/// command in a transaction that this node will not execute itself.
 Forwarding::Verdict Forwarding::RunHere(Connection& connection, const Command* command,
                                         bool for_primary) {
   if (ClientRoute* const route = connection.route) {
@@ -278,8 +278,8 @@ Forwarding::Verdict Forwarding::RunHere(Connection& connection, const Command* c
   return Verdict::kHere;
 }
 
-/// Whether CLIENT PAUSE on this node holds up a request, which could change something unless it is
-/// repeatable.
+/// Whether CLIENT PAUSE on this node blocks a request. A request that is not repeatable counts as a
+/// write.
 bool Forwarding::IsPaused(bool repeatable) const {
   const PauseMode mode = control_.clients.paused();
   return mode == PauseMode::kAll || (mode == PauseMode::kWrite && !repeatable);
@@ -307,14 +307,14 @@ bool Forwarding::EndIteration() {
   return primaries_.loopback().due();
 }
 
-/// Has the next command answer an error.
+/// Makes the next command fail with `error`.
 Forwarding::Verdict Forwarding::Misroute(std::string error) {
   dispatcher_.gate().SetMisroute(std::move(error));
   misroutes_ = true;
   return Verdict::kHere;
 }
 
-/// Has a command answer an error, after the replies to the requests before it.
+/// Makes a command fail with `error` once all earlier requests are answered.
 Forwarding::Verdict Forwarding::Refuse(Connection& connection, const Command* command,
                                        std::string error) {
   const Verdict verdict = RunHere(connection, command, false);
@@ -331,7 +331,7 @@ Forwarding::Verdict Forwarding::TakeMultiShard(Connection& connection, const Com
   if (const bool has_slot = HasSlot(to); has_slot || to.kind == Kind::kLocal) {
     ShardId shard = has_slot ? router_.OwnerOf(to.slot) : router_.keyless();
     if ((spec.flags & (kWatches | kUnwatches)) != 0) {
-      // EXEC runs here for the own shard, so its WATCH must not take the loopback channel.
+      // EXEC for this node's shard runs locally, so WATCH must not use the loopback channel.
       if (!is_idle && is_here() && shard == router_.own()) return AwaitReplies(connection);
       const PrimaryChannel* const watching = route == nullptr ? nullptr : route->watching();
       const bool elsewhere = watching != nullptr && has_slot && watching->shard() != shard;
@@ -344,7 +344,8 @@ Forwarding::Verdict Forwarding::TakeMultiShard(Connection& connection, const Com
     if (shard == kNoShard) shard = router_.local_shard();
     if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec, args))
       return RunHere(connection, &command, false);
-    // A request is in flight until its reply only if it takes a channel, even to this node.
+    // A command with a delayed reply uses the loopback channel, because only requests on a channel
+    // count as in flight.
     if (is_idle && is_here() && shard == router_.own() && !spec.routing.delivers_later) {
       if (has_slot && IsHeld(to.slot)) return Verdict::kPaused;
       connection.client.route.queues_for_primary = false;
@@ -406,8 +407,8 @@ bool Forwarding::QueueNeedsPrimary(const ClientState& client) const {
       });
 }
 
-/// Decides about a request that cannot go elsewhere: its client has connected to the shard's own
-/// node, or another node has sent it here.
+/// Routes a request that cannot be forwarded, because it comes from a cluster-aware client or from
+/// another node.
 Forwarding::Verdict Forwarding::TakeUnforwardable(Connection& connection, const Command* command,
                                                   Args args, const KeyRef& first_key) {
   ClientState& client = connection.client;
@@ -433,10 +434,11 @@ Forwarding::Verdict Forwarding::TakeUnforwardable(Connection& connection, const 
   SlotRouter::Route to = router_.Find(spec, args, first_key);
   if (spec.routing.may_scatter() && client.origin.takes_write_marks) {
     const bool is_part = IsPartOfFanOut(client, *command);
-    // The two nodes may disagree on whether the namespace is scattered. The one that believes so
-    // asks all shards.
+    // This node and the forwarding node may disagree on whether the namespace is scattered. The
+    // node that considers it scattered asks all shards.
     if (to.kind == Kind::kAll && !is_part) {
-      // This node would confirm the revocation to the other shards.
+      // Have the sender confirm a possibly late revocation first, because this node will vouch for
+      // it to the other shards.
       if ((spec.flags & kWrite) != 0 && args.size() > 2 &&
           AsksToConfirm(client, dispatcher_.shard(), control_.cluster, args[1], args[2],
                         connection.output.Writer(iteration_.replies().pool())))
@@ -452,17 +454,20 @@ Forwarding::Verdict Forwarding::TakeUnforwardable(Connection& connection, const 
   if (to.ObstacleFor(!client.origin.is_forwarded) != Obstacle::kNone)
     return Misroute(std::string(kCrossSlot));
   if (to.kind != Kind::kSplit) return TakeIfOwned(client, {&to.slot, 1});
-  // A node sends such a command whole only if it does not know the second shard yet.
+  // A node forwards a cross-slot command unsplit only if it has not yet learned of the second
+  // shard.
   if (router_.HasAllSlots(router_.own()) && !AnyHeld()) return Verdict::kHere;
   return Misroute("TRYAGAIN A shard was just added to the cluster: the command was not executed");
 }
 
-/// Decides about a request of TakeUnforwardable that needs all of `slots`.
+/// Runs an unforwardable request if this shard owns all of `slots`, and otherwise delays or
+/// redirects it.
 Forwarding::Verdict Forwarding::TakeIfOwned(ClientState& client, std::span<const uint32_t> slots) {
   for (const uint32_t slot : slots) {
     if (router_.OwnerOf(slot) == router_.own()) continue;
     if (client.origin.is_forwarded) return Verdict::kElsewhere;
-    // The old owner learns of the change first, and would send the client straight back.
+    // The slot's old owner learns of a migration first, and would redirect the client straight
+    // back.
     if (control_.cluster->IsAboutToOwn(slot)) {
       routes_.WakePausedSoon();
       return Verdict::kPaused;
@@ -502,7 +507,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
       plan.Decide(watching == nullptr ? kNoShard : watching->shard(), is_here());
   if (way == Way::kRefused) return Refuse(connection, &command, error);
   if (way == Way::kMixed)
-    client.multi.is_broken = client.multi.is_mixed = true;  // it answers EXECABORT
+    client.multi.is_broken = client.multi.is_mixed = true;  // EXEC will reply EXECABORT
   if (way == Way::kUnwatched) client.multi.watch_dirty = true;
   if (way != Way::kWhole && way != Way::kSplit)
     return RunHere(connection, &command, way != Way::kHere);

@@ -23,7 +23,8 @@ constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
 constexpr std::string_view kNoOp = "CLUSTER MYID\r\n";
 constexpr std::string_view kShardUnreachable = "-CLUSTERDOWN The shard is unreachable\r\n";
 
-/// The CLUSTER TRANSITS that follows a command to all shards. Empty: none does.
+/// Encodes the CLUSTER TRANSITS request that follows a command to all shards. Returns an empty
+/// string if none is needed.
 std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args args,
                             TimeMs delay_ms) {
   std::string bytes;
@@ -39,8 +40,8 @@ std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, A
   return bytes;
 }
 
-/// Tells the cluster the scripts of a queue if that calls an unknown one by its hash. The part with
-/// the text and the part with the hash may run at the same time.
+/// Shares a transaction's scripts with all nodes if it calls an unknown script by hash. The parts
+/// with the EVAL and the EVALSHA may run concurrently.
 void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
   if (!queue.AnyHas(kRunsScripts)) return;
   bool lacks_any = false;
@@ -57,7 +58,7 @@ void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
 }  // namespace
 
 bool IsPartOfFanOut(ClientState& client, const Command& command) {
-  // A suspended command runs again, and is then its own predecessor.
+  // A resumed command finds itself in last_command, so it keeps the result of its first run.
   if (client.usage.last_command != command.full_name)
     client.route.is_gathered = client.usage.last_command == "cluster|owners";
   return client.route.is_gathered;
@@ -70,7 +71,7 @@ void Gatherer::Ask(ClientRoute& route, const Command& command, Args args, bool m
   AskAll(route, command, args, muted, 0);
 }
 
-/// Sends each slot the part of a command that concerns its keys.
+/// Splits a command by slot, and sends each part to the slot's owner.
 void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args args, bool muted) {
   DCHECK(route.order().idle());
   const Routing& routing = command.spec->routing;
@@ -83,7 +84,8 @@ void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args args, 
       if (!IsReachable(shard)) dead.insert(shard);
   std::vector<CommandPart> parts = routing.split(*command.spec, args);
   const auto is_dead = [&](const auto& part) { return dead.contains(router_.OwnerOf(part.slot)); };
-  if (std::ranges::all_of(parts, is_dead)) dead.clear();  // only a reply concludes a gathering
+  // At least one part must be sent, because only a reply completes the request.
+  if (std::ranges::all_of(parts, is_dead)) dead.clear();
   std::string bytes;
   for (CommandPart& part : parts) {
     bytes.clear();
@@ -107,7 +109,8 @@ bool Gatherer::IsReachable(ShardId shard) {
   const ClusterControl& cluster = *control_.cluster;
   const TopologyShard* const found = cluster.topology()->FindShard(shard);
   if (found == nullptr) return false;
-  // This node may have just started.
+  // A node that has just started has had no contact yet, so count from when it learned of the
+  // shard.
   const TimeMs known_ms =
       primaries_.Knows(shard) ? primaries_.SinceChangeUs(shard) / 1000 : kUnreachableMsMax;
   return std::ranges::any_of(found->replicas, [&](const ShardReplica& copy) {
@@ -130,7 +133,8 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
   Gathering& all = *route.order().gathering();
   all.allows_partial = routing.AllowsPartial(args);
   const bool repeatable = IsRepeatable(*command.spec);
-  // This node must agree, too: it leaves out the shards that it believes to have no slots.
+  // This node's view of the slot owners must match too, because it skips shards that it believes to
+  // be empty.
   if (of_data)
     all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
   const std::string transits =
@@ -145,7 +149,7 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
     }
     // A shard without slots may have been drained, so that its nodes can be stopped.
     if (!router_.HasSlots(shard) && (of_data || !IsReachable(shard))) continue;
-    // Messages and checks are many, and must not each wait for a shard that is dead.
+    // PUBLISH and SESSION.CHECK are frequent, so they must not wait for a dead shard.
     const bool may_skip =
         all.allows_partial ? shard != router_.keyless()
                            : (command.spec->flags & kPubsub) != 0 && shard != router_.local_shard();
@@ -166,7 +170,7 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
     } else {
       AppendCommand(bytes, args.all());
     }
-    // To flush or to revoke twice does no harm.
+    // Repeating a flush or a revocation is harmless.
     ask(bytes, all.Expect(shard), repeatable || of_data);
     if (!of_data) continue;
     ask(kOwners, all.ExpectOwners(), true);
@@ -180,7 +184,7 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
 
 /// Returns the client's reply, or sends the command again because slots or sessions have moved.
 std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gathering& last) {
-  constexpr int kTransitAttempts = 8;  // however long they take
+  constexpr int kTransitAttempts = 8;  // this many attempts are made regardless of the deadline
   if (last.args.empty()) return last.Reply();
   const std::vector<std::string_view> args(last.args.begin(), last.args.end());
   const Command* const command = registry_.Resolve(Args(args));
@@ -206,7 +210,7 @@ std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gat
   return std::nullopt;
 }
 
-/// Whether a shard has no primary, or one that has missed its last messages.
+/// Whether a shard has no primary, or its primary has missed a heartbeat.
 bool Gatherer::SeemsDead(ShardId shard) const {
   constexpr TimeMs kUnreachableMsMax = 1250;  // an idle primary sends a message every second
   const ClusterControl& cluster = *control_.cluster;
@@ -226,7 +230,7 @@ void Gatherer::AskByShards(ClientRoute& route, ClientState& client, uint32_t dat
   CHECK(is_sent);
 }
 
-/// Sends the next parts of the route's transaction. Returns false if that has ended.
+/// Sends the next parts of a split transaction. Returns false if the transaction is finished.
 bool Gatherer::SendRound(ClientRoute& route, bool muted) {
   const std::vector<SplitTransaction::Part> parts =
       route.order().split()->NextRound([this](ShardId shard) { return SeemsDead(shard); });
@@ -236,7 +240,7 @@ bool Gatherer::SendRound(ClientRoute& route, bool muted) {
   for (const SplitTransaction::Part& part : parts) {
     const size_t number = route.order().gathering()->Expect(part.shard);
     route.To(part.shard)
-        .Forward(part.bytes, {.hidden = part.commands + 1,  // OK, and QUEUED for each
+        .Forward(part.bytes, {.hidden = part.commands + 1,  // skip MULTI's OK and each QUEUED
                               .repeatable = part.repeatable,
                               .part = static_cast<uint32_t>(number) + 1});
   }

@@ -92,8 +92,8 @@ bool Gathering::agrees() const {
 
 bool Gathering::needs_another() const {
   const ShardReplies replies = Replies();
-  // On a new channel, a primary of an older version takes a part for a whole command, and refuses
-  // it.
+  // On a new channel, an older primary mistakes one part of a multi-shard command for the whole
+  // command, and rejects it.
   const auto was_mistaken = [](const ShardReply& reply) {
     return reply.was_resent && reply.bytes.starts_with("-TRYAGAIN");
   };
@@ -102,7 +102,8 @@ bool Gathering::needs_another() const {
 }
 
 bool Gathering::OverlapsTransit(int64_t round_us) const {
-  const auto overlaps = [round_us](const Part& part) {  // an error counts as a transit just now
+  // An error reply is treated as a session in transit.
+  const auto overlaps = [round_us](const Part& part) {
     return part.role == Part::kTransits &&
            SessionTransits::MayHaveOverlapped(FirstToken(part.reply).number, round_us);
   };

@@ -66,7 +66,7 @@ class Gathering {
   [[nodiscard]] int attempts() const { return attempts_; }
   [[nodiscard]] bool done() const { return ended_ == parts_.size(); }
 
-  // These require done().
+  // The following functions require done().
 
   /// The reply to one part. No value: it was dropped.
   [[nodiscard]] std::optional<std::string_view> ReplyOf(size_t part) const {

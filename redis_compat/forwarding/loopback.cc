@@ -40,7 +40,7 @@ class Loopback::End final : public Stream {
   }
   [[nodiscard]] bool closed() const { return closed_; }
 
-  /// Calls the events that are due.
+  /// Delivers the stream's pending events.
   void Step() {
     Read();
     if (!closed_ && reading_ && arrived_.empty() && other_->closed_ && !end_told_) {
@@ -63,12 +63,12 @@ class Loopback::End final : public Stream {
   void Read() {
     while (!closed_ && reading_ && !arrived_.empty()) {
       const std::span<char> space = events_->ReadSpace();
-      if (space.empty()) return loopback_.Wake(pair_);  // to ask again
+      if (space.empty()) return loopback_.Wake(pair_);  // retry when the reader has buffer space
       const size_t size_bytes = std::min(space.size(), arrived_.size());
       std::copy_n(arrived_.data(), size_bytes, space.data());
       arrived_.erase(0, size_bytes);
       if (arrived_.empty() && arrived_.capacity() > kWindowBytes / 4) arrived_.shrink_to_fit();
-      if (!other_->unwritten_.empty()) loopback_.Wake(pair_);  // now there is space for it
+      if (!other_->unwritten_.empty()) loopback_.Wake(pair_);  // the other end can now write more
       events_->Received(size_bytes);
     }
   }
@@ -90,7 +90,7 @@ class Loopback::End final : public Stream {
   StreamEvents* events_ = nullptr;
   std::string arrived_;
   std::string unwritten_;
-  size_t written_ = 0;  // of unwritten_
+  size_t written_ = 0;  // the bytes of unwritten_ that have been delivered
   bool reading_ = false;
   bool end_told_ = false;
   bool break_told_ = false;

@@ -22,7 +22,7 @@ constexpr std::string_view kUncertainReply =
 constexpr std::string_view kNoPrimaryReply =
     "-CLUSTERDOWN No primary was found within 5 seconds: the command was not executed\r\n";
 
-// A stream that lasted for less has not ended the wait for a primary.
+// A stream that fails sooner than this does not reset the timeout for finding a primary.
 constexpr int64_t kSteadyUs = 1'000'000;
 
 std::string CeilingOf(const ClientState& client) {
@@ -36,7 +36,7 @@ bool PrimaryChannel::differs() const {
          told_.db != connection_.client.db;
 }
 
-/// Writes what must precede the client's next request.
+/// Sends any changes of the connection's state ahead of the client's next request.
 void PrimaryChannel::Prepare() {
   if (differs()) TellChanges();
   if (ChannelTracking::NeedsCaching(connection_.client))
@@ -84,7 +84,8 @@ void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args args,
                                   : ParseTimeout(args[timeout_arg]);
   if (client.wait.until_ms != kNoDeadline)
     timeout_ms = std::max<TimeMs>(client.wait.until_ms - context_.shard.steady(), 1);
-  if (connection_.peer_ended && timeout_ms) timeout_ms = 1;  // nothing must wait for it
+  // Do not block for a client that has disconnected.
+  if (connection_.peer_ended && timeout_ms) timeout_ms = 1;
   request.blocks = true;
   if (timeout_ms.value_or(0) == 0) {
     std::string bytes;
@@ -97,7 +98,8 @@ void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args args,
   client.wait.pop().stage = Wait::Pop::kForwarded;
 }
 
-// Any request will do. With the slot of the blocking command, it follows that to another shard.
+// Any request on the channel ends a blocking command. This request carries the same slot, so that
+// both are rerouted together.
 void PrimaryChannel::Unblock() {
   if (idle()) return;
   AppendCommand(requests_.Writer(context_.iteration.replies().pool()),
@@ -113,7 +115,7 @@ void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
   out.append("MULTI\r\n");
   queue.ForEach([&out](const Command& /*command*/, Args args) { AppendCommand(out, args.all()); });
   out.append("EXEC\r\n");
-  request.hidden = static_cast<uint32_t>(queue.size()) + 1;  // OK, and QUEUED for each command
+  request.hidden = static_cast<uint32_t>(queue.size()) + 1;  // skip MULTI's OK and each QUEUED
   request.watched = std::exchange(watches_, false);
   Add(request);
 }
@@ -161,7 +163,7 @@ void PrimaryChannel::BeforeHere(const Command* command) {
   Tell({"UNWATCH"});
 }
 
-/// Sends a command whose reply is only for this channel.
+/// Sends an internal command whose reply is hidden from the client.
 void PrimaryChannel::Tell(std::initializer_list<std::string_view> args) {
   AppendCommand(requests_.Writer(context_.iteration.replies().pool()), args);
   Add({.muted = true, .repeatable = true});
@@ -170,7 +172,7 @@ void PrimaryChannel::Tell(std::initializer_list<std::string_view> args) {
 /// Tells the primary what has changed about the client.
 void PrimaryChannel::TellChanges() {
   differs_ = false;
-  if (stream_ == nullptr) return;  // the greeting will tell
+  if (stream_ == nullptr) return;  // the next greeting will carry the client's state
   const ClientState& client = connection_.client;
   if (std::exchange(told_.protocol, client.protocol) != client.protocol)
     Tell({"HELLO", client.protocol == 3 ? "3" : "2"});
@@ -225,8 +227,8 @@ bool PrimaryChannel::Open() {
   return true;
 }
 
-/// Hands requests on whose slots belong to other shards, or whose shard is not there any more.
-/// Returns whether any are left.
+/// Reroutes the requests whose slots have moved or whose shard was removed. Returns whether any
+/// requests remain on this channel.
 bool PrimaryChannel::Reroute() {
   const SlotRouter& router = context_.router;
   const bool is_gone = !router.Has(shard_);
@@ -268,7 +270,7 @@ bool PrimaryChannel::Reopen() {
     return true;
   }
   if (!Open()) {
-    // A busy primary accepts no connection, but it is not missing.
+    // A busy primary accepts no connections, but that time does not count toward the timeout.
     if (context_.primaries.IsBusy(shard_)) waits_since_us_ = context_.clock.MonotonicUs();
     return false;
   }
@@ -336,13 +338,13 @@ void PrimaryChannel::HandBackWrites() {
 void PrimaryChannel::AddLoss(WriteLoss loss) {
   if (loss <= last_write_.loss) return;
   last_write_ = {.loss = loss};
-  if (stream_ != nullptr) Lose(true);  // the next greeting tells the primary
+  if (stream_ != nullptr) Lose(true);  // reconnect to report the lost write in the greeting
 }
 
 void PrimaryChannel::ForgetToldLoss() {
   if (last_write_.loss != WriteLoss::kReported) return;
   last_write_ = {};
-  if (stream_ != nullptr) Lose(true);  // the next greeting tells the primary
+  if (stream_ != nullptr) Lose(true);  // reconnect to clear the lost write at the primary
 }
 
 std::span<char> PrimaryChannel::ReadSpace() { return context_.read_space; }
@@ -385,11 +387,12 @@ void PrimaryChannel::Received(size_t size_bytes) {
     if (is_push || requests_.front().Shows(hidden_)) Show(piece, is_end);
     if (is_end && !is_push) EndReply();
   }
-  if (late_ && !requests_.any_sent()) return Lose(true);  // all its replies have come
+  // The former primary has sent all its replies.
+  if (late_ && !requests_.any_sent()) return Lose(true);
   Report();
 }
 
-/// Takes what `bytes` have of a kWriteMark. Returns false if that is malformed.
+/// Consumes all or part of a kWriteMark from `bytes`. Returns false if the mark is malformed.
 bool PrimaryChannel::TakeMark(std::string_view& bytes) {
   const std::string_view piece = bytes.substr(0, 1 + LastWrite::kBytes - mark_.size());
   bytes.remove_prefix(piece.size());
@@ -424,8 +427,8 @@ bool PrimaryChannel::TakeAmendment(std::string_view& bytes) {
                               std::string_view(whole).substr(kHeaderBytes));
 }
 
-/// Sends the requests again once the whole kConfirm has come. A part of a gathering cannot be sent
-/// alone, so its round is repeated.
+/// Resends the requests once a complete kConfirm has arrived. One part of a multi-shard command
+/// cannot be resent alone, so the whole round is repeated.
 void PrimaryChannel::Confirm() {
   if (mark_.size() <= sizeof(uint64_t)) return Report();
   if (idle()) return CloseOnProtocolError();
@@ -438,7 +441,7 @@ void PrimaryChannel::Confirm() {
     confirmed_at_ = static_cast<TimeMs>(LoadInt<uint64_t>(mark_.data() + 1));
     if (requests_.front().part != 0) Answer("-TRYAGAIN Another revocation has come first\r\n");
   }
-  --changes_;  // so that Lose does not wait for a primary
+  --changes_;  // make Lose reconnect without waiting for a new primary
   Lose(true);
 }
 
@@ -448,8 +451,8 @@ void PrimaryChannel::CloseOnProtocolError() {
   EndClient();
 }
 
-/// Appends a piece of a reply or push to the client's output. If the client also gets messages from
-/// this node, it gets the reply as a whole, so that no message comes in its middle.
+/// Appends part of a reply or push to the client's output. For subscribers and monitors, the reply
+/// is buffered until it is complete, so that no message splits it.
 void PrimaryChannel::Show(std::string_view piece, bool is_end) {
   const ClientState& client = connection_.client;
   std::string whole_reply;
@@ -517,7 +520,7 @@ void PrimaryChannel::Answer(std::string_view reply) {
   EndRequest();
 }
 
-/// Answers the oldest requests as long as they cannot be sent again.
+/// Answers the requests at the front of the queue that cannot be resent.
 void PrimaryChannel::AnswerLost() {
   while (!requests_.empty() && requests_.front().fate != Fate::kSend) {
     if (requests_.front().fate == Fate::kClose) return;
@@ -530,7 +533,8 @@ void PrimaryChannel::AnswerLost() {
   }
 }
 
-/// Called when the primary has closed the channel by itself, as for CLIENT KILL or for a limit.
+/// Called when the primary closes the channel deliberately, for example after CLIENT KILL or an
+/// exceeded limit.
 void PrimaryChannel::Ended() {
   if (late_) return Lose(false);
   EndClient();
@@ -566,8 +570,8 @@ void PrimaryChannel::Lose(bool none_executed) {
   }
   if (!idle()) order_.Restart(requests_.front());
   if (watches_) connection_.client.multi.watch_dirty = true;
-  // The mark of a pop leaves the primary at once, while its reply waits for the log and for
-  // replicas. Without one, a blocking command was waiting, and goes on with that at the next
+  // The primary sends a pop's write mark at once, while the reply waits for the log and the
+  // replicas. If no mark has arrived, the command was still blocked and can resume at the next
   // primary.
   const bool was_waiting = connection_.client.wait.pop_stage() >= Wait::Pop::kForwarded &&
                            !std::exchange(is_served_, false);
@@ -590,7 +594,7 @@ void PrimaryChannel::Lose(bool none_executed) {
   Report();
 }
 
-/// Whether the replies that the client has not taken reach their limit, divided by `divisor`.
+/// Whether the client's unread replies have reached 1/`divisor` of the output limit.
 bool PrimaryChannel::IsBackedUp(size_t divisor) const {
   const bool bursts =
       connection_.AwaitsReader() && context_.iteration.replies().TakeBurst(connection_);

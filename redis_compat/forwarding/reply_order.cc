@@ -11,8 +11,9 @@ namespace cloakroom {
 namespace {
 
 // The memory that a gathered reply needs, in multiples of its size.
-constexpr size_t kGatherFactor = 3;  // of the budget: strings that double, and the merged copy
-constexpr size_t kMergeFactor = 5;   // of the process: also an index of the elements
+// The buffer budget must cover string growth and the merged copy.
+constexpr size_t kGatherFactor = 3;
+constexpr size_t kMergeFactor = 5;  // the process limit must also cover an index of the elements
 
 /// Whether a merged reply is UNCERTAIN, or a PARTIAL error that quotes a shard's UNCERTAIN.
 bool ReportsUncertain(std::string_view reply) {
@@ -45,7 +46,7 @@ bool ReplyOrder::Admit(bool alone) {
 
 bool ReplyOrder::HoldsPushes(bool has_partial_reply) {
   const Tracker* const tracker = TrackerOf(connection_.client);
-  // A command that may wait for ever must not keep the cache stale.
+  // A command that may block forever must not delay invalidations.
   const bool may_pass =
       tracker == nullptr || idle() || InjectBug(Bug::kInvalidationOvertakes) ||
       ((tracker->last_forwarded == Tracker::Request::kWait || connection_.client.is_blocked()) &&
@@ -58,13 +59,14 @@ bool ReplyOrder::FollowsOnly(const ForwardedRequests& channel) const {
 }
 
 uint32_t ReplyOrder::TakeTicket(const ForwardedRequests& channel) {
-  if (gathering_ != nullptr) return 0;  // the client gets one reply, and no other is under way
+  // A multi-shard request is in flight alone, so it needs no ticket.
+  if (gathering_ != nullptr) return 0;
   if (tickets_.empty()) {
     const auto other = std::find_if(
         channels_.begin(), channels_.end(),
         [&channel](const ForwardedRequests* each) { return each != &channel && !each->empty(); });
     if (other == channels_.end()) return 0;
-    // So far all requests went there.
+    // All earlier requests used one other channel, and now need tickets too.
     first_ticket_ = 1;
     (*other)->SetTickets(first_ticket_);
     tickets_.resize((*other)->size());
@@ -121,16 +123,16 @@ void ReplyOrder::EndTicket(uint32_t ticket) {
   }
 }
 
-/// Whether a read must give up its memory for the oldest one. Otherwise incomplete reads could fill
-/// the budget, while their missing parts wait for it.
+/// Whether this read must release its memory in favor of the oldest read. Otherwise incomplete
+/// reads could fill the budget and deadlock.
 bool ReplyOrder::MustYield() const {
   return gives_up_ms_ != 0 && context_.large_reads.front() != &connection_ && !gathering_->done() &&
          gathering_->kept_bytes() > BufferBudget::kSmallBytes &&
          context_.iteration.client_memory().budget().CapacityWithin(2) == 0;
 }
 
-/// Counts the replies that are held here, and drops them if they do not fit. Returns false if the
-/// client was closed for that.
+/// Accounts for the buffered replies, and drops them if they exceed the budget. Returns false if
+/// the client was disconnected.
 bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   const size_t whole = partial_bytes + (gathering_ == nullptr ? 0 : gathering_->kept_bytes());
   connection_.gathered_bytes = 2 * (whole + early_bytes_);  // strings double as they grow
@@ -171,12 +173,12 @@ void ReplyOrder::Report(size_t partial_bytes) {
   size_t bytes = 0;
   for (const ForwardedRequests* channel : channels_) {
     bytes += channel->bytes();
-    // A channel that is not read buffers a window of replies.
+    // A paused channel can hold a full window of replies.
     if (!channel->empty() &&
         connection_.PendingBytes() + early_bytes_ >= ReplyWriter::kOutputUnchecked)
       connection_.gathered_bytes += Loopback::kWindowBytes;
   }
-  // A read that waits for memory is unanswered too. One whose channel has ended is not.
+  // A read that waits for memory counts as unanswered, unless its channel has been closed.
   if (gathering_ != nullptr && (bytes > 0 || gathering_->done())) bytes += read_.memory_bytes();
   connection_.forwarded_bytes = bytes;
   ClientState& client = connection_.client;

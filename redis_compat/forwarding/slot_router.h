@@ -63,7 +63,7 @@ class SlotRouter {
   [[nodiscard]] Route Find(const CommandSpec& spec, Args args, const KeyRef& first_key) const;
 
  private:
-  std::array<SlotMap, 2> owners_;  // of key slots, and of friend slots
+  std::array<SlotMap, 2> owners_;  // the owners of key slots and of friend slots
   std::vector<ShardId> shards_ = {0};
   std::set<ShardId> with_slots_ = {0};
   ShardId own_ = kNoShard;

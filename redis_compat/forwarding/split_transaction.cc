@@ -18,8 +18,8 @@
 namespace cloakroom {
 namespace {
 
-/// Removes the replies to MULTI and to the queued commands, which are a line each, from the
-/// beginning of `replies`. Returns the first error among them without its sign, if there is one.
+/// Skips the one-line replies to MULTI and the queued commands. Returns the text of the first error
+/// among them, if any.
 std::string_view SkipQueued(std::string_view& replies) {
   std::string_view error;
   for (std::string_view rest = replies;; replies = rest) {
@@ -33,8 +33,8 @@ std::string Discarded(std::string_view line) {
   return fmt::format("-EXECABORT Transaction discarded because of: {}\r\n", line);
 }
 
-/// A queued command cannot move or evict sessions of other shards. It can only end one by an old
-/// id, or scatter a namespace, which matters to lists and caps.
+/// A queued command cannot move or evict sessions in other shards. It can only end a session by an
+/// old id, or scatter a namespace, which affects listings and session limits.
 Footprint QueuedFootprint(const CommandSpec& spec, Args args, const FootprintContext& context) {
   const Footprint alone = FootprintOf(spec, args, context);
   Footprint queued{.kinds = alone.kinds};
@@ -110,7 +110,8 @@ std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
   return parts;
 }
 
-/// Divides each command whose keys are in several shards. It is divided by slot, and so only once.
+/// Splits each command whose keys span shards. Splitting by slot means that no command is split
+/// twice.
 void SplitTransaction::Divide() {
   std::vector<Piece> pieces;
   pieces.reserve(pending_.size());
@@ -131,17 +132,18 @@ void SplitTransaction::Divide() {
   pending_ = std::move(pieces);
 }
 
-/// The pending pieces by shard.
+/// Groups the pending commands by shard.
 std::vector<SplitTransaction::Sent> SplitTransaction::Group() const {
   const auto last = std::find_if(pending_.rbegin(), pending_.rend(),
                                  [](const Piece& piece) { return !piece.slots.empty(); });
-  CHECK(last != pending_.rend());  // a piece without a key is answered with one that has keys
+  // A keyless command is always sent together with one that has keys.
+  CHECK(last != pending_.rend());
   std::vector<Sent> parts;
   std::map<ShardId, size_t> places;
   const auto shard_of = [&](const Piece& piece) {
     return OwnerOf((piece.slots.empty() ? *last : piece).slots.front());
   };
-  std::map<ShardId, FootprintSet> earlier;  // the pieces of earlier commands
+  std::map<ShardId, FootprintSet> earlier;  // the footprints of earlier commands
   for (size_t at = 0, added = 0; at < pending_.size(); ++at) {
     const Piece& piece = pending_[at];
     for (; pending_[added].step != piece.step; ++added)
@@ -160,7 +162,7 @@ std::vector<SplitTransaction::Sent> SplitTransaction::Group() const {
   return parts;
 }
 
-/// Removes from the round what must wait for another part.
+/// Postpones the parts of this round that must wait for another part.
 void SplitTransaction::DeferBlocked() {
   const auto is_blocked = [](const Sent& sent) { return sent.is_blocked; };
   if (std::ranges::none_of(round_, is_blocked)) return;

@@ -49,7 +49,7 @@ class SplitTransaction {
   /// and not executed.
   void EndRound(const Gathering& replies);
 
-  // These require that the transaction is done.
+  // The following functions require a finished transaction.
 
   /// The reply to EXEC. If a part has failed: its error, or PARTIAL if another part was executed.
   [[nodiscard]] std::string Reply() const;
@@ -70,15 +70,15 @@ class SplitTransaction {
     size_t step = 0;
     std::vector<std::string_view> args{};
     std::vector<uint32_t> slots{};  // empty: it has no key
-    size_t number = 0;              // its part number in Step::pieces
-    uint32_t element = 0;           // its index in its part's reply to EXEC
+    size_t number = 0;              // the part number in Step::pieces
+    uint32_t element = 0;           // the command's index in the shard's reply to EXEC
     bool is_answered = false;
   };
   struct Sent {
     ShardId shard = kNoShard;
     std::vector<size_t> pieces{};  // indexes into pending_
     bool publishes = false;
-    bool is_blocked = false;  // it can observe an earlier command of another part
+    bool is_blocked = false;  // this part can observe an earlier command of another part
     uint32_t commands = 0;
   };
 
@@ -99,7 +99,7 @@ class SplitTransaction {
   uint32_t last_db_;
   std::string_view select_;  // the client's name for SELECT, which may be renamed
   std::vector<Step> steps_;
-  std::vector<Piece> pending_;  // not answered, in the order of the queue
+  std::vector<Piece> pending_;  // the unanswered commands, in queue order
   std::vector<Sent> round_;
 
   std::string failure_;  // the error of a part; empty: none has failed

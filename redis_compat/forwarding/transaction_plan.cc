@@ -15,7 +15,7 @@ TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& ro
                                  const FootprintContext& context, uint32_t databases,
                                  FunctionRef<bool(const CommandSpec&, Args)> reads_here)
     : client_(client), router_(router) {
-  std::set<std::string_view> scattered;  // by earlier commands of the queue
+  std::set<std::string_view> scattered;  // the namespaces that earlier queued commands scatter
   client.multi.queue.ForEach([&](const Command& command, Args args) {
     const CommandSpec& spec = *command.spec;
     if (NeedsPrimary(spec)) {
@@ -29,7 +29,7 @@ TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& ro
       if (its.scatters) scattered.insert(*its.scatters);
       if (its.kinds != 0) uses_sessions_ = true;
     } else if ((spec.flags & kNoScript) != 0) {
-      is_mixed_ = true;  // it changes the connection, or administers the node
+      is_mixed_ = true;  // the command changes the connection or administers the node
     } else if (const std::optional<uint32_t> db = SelectedDb(spec, args, databases)) {
       db_ = static_cast<int32_t>(*db);
     }
@@ -59,8 +59,8 @@ TransactionPlan::Decision TransactionPlan::Decide(ShardId watching, bool is_here
   return {Way::kUnwatched};
 }
 
-// The node that forwards a transaction has decided whether it may be split. If this one decided
-// again, by an older or newer topology, it could refuse a part after others were executed.
+// The forwarding node has already decided whether a transaction may be split. If the primary
+// decided again with a different topology, it could reject one part after others have run.
 std::string TransactionPlan::BoundError() const {
   const Obstacle obstacle = slots_.ObstacleFor({.watches = !client_.multi.watched.empty(),
                                                 .cluster_aware = !client_.origin.is_forwarded,

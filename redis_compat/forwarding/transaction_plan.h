@@ -21,16 +21,16 @@ class TransactionPlan {
  public:
   enum class Way : uint8_t {
     kHere,       // the transaction needs no primary
-    kMixed,      // it needs a primary, but also has commands that must run locally
-    kRefused,    // it is not allowed in a cluster with several shards
+    kMixed,      // some commands need a primary, while others must run locally
+    kRefused,    // the transaction is not allowed with several shards
     kUnwatched,  // the watched keys may have moved, so EXEC replies with a null
     kWhole,      // one shard executes it
     kSplit,      // each shard executes its part: see SplitTransaction
   };
   struct Decision {
     Way way = Way::kHere;
-    ShardId shard = kNoShard;  // for kWhole
-    std::string error{};       // for kRefused
+    ShardId shard = kNoShard;  // the target shard for kWhole
+    std::string error{};       // the error for kRefused
   };
 
   /// `reads_here` returns whether this node may answer a command as a replica.

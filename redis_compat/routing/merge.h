@@ -15,8 +15,9 @@ namespace cloakroom {
 struct ShardReply {
   uint32_t shard = 0;
   std::span<const size_t> keys;  // see CommandPart; empty if the shard got the whole command
-  std::string_view bytes;        // in RESP
-  bool was_resent = false;       // on a new channel, without the requests before it
+  std::string_view bytes;        // the reply in RESP
+  // The request was resent on a new channel, without the requests before it.
+  bool was_resent = false;
 
   [[nodiscard]] bool failed() const { return bytes.front() == '-'; }
 };
@@ -29,7 +30,8 @@ struct ShardReplies {
   int attempt = 1;
   std::optional<int64_t> earlier_sum;  // see Routing::sums_attempts; none if no shard succeeded
   uint64_t random = 0;
-  bool has_lost_reply = false;  // in this attempt or an earlier one, a shard may have run it unseen
+  // A shard may have run the command in some attempt without its reply arriving.
+  bool has_lost_reply = false;
 
   /// The first error, or nullptr.
   [[nodiscard]] const ShardReply* FirstFailed() const {

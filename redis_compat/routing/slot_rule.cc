@@ -29,7 +29,7 @@ KeyPlace PlaceOf(const CommandSpec& spec, Args args, const KeyRef& first_key) {
     return {KeyPlace::Kind::kSlot, SlotOf(args[at])};
   std::vector<size_t> keys;
   if (!FindKeys(spec, args, keys) || keys.empty()) return {KeyPlace::Kind::kLocal, 0};
-  // A key that lacks its value: the command will be refused, whoever gets it.
+  // If the last key has no value, any shard can reject the command.
   const auto step = static_cast<size_t>(std::max(spec.keys.step, 1));
   if (spec.keys.last < 0 && (args.size() - keys.front()) % step != 0)
     return {KeyPlace::Kind::kLocal, 0};
@@ -48,7 +48,8 @@ bool SplitsTransactions(const Topology* topology) {
 void QueueSlots::Add(const Command& command, Args args, KeyPlace place) {
   using enum KeyPlace::Kind;
   const CommandSpec& spec = *command.spec;
-  const bool publishes = (spec.flags & kPubsub) != 0;  // see EventRelay::Publish
+  // Any shard can publish a message: see EventRelay::Publish.
+  const bool publishes = (spec.flags & kPubsub) != 0;
   if (place.kind == kLocal || publishes) return;
   if (spec.routing.has_cursor()) place.kind = kAll;
   if (place.kind == kSlot) return AddSlot(place.slot);

@@ -21,27 +21,27 @@ inline constexpr std::string_view kCrossSlot =
 /// Why a multi-shard cluster refuses a command. Nodes exchange these numbers: never reuse one.
 enum class Obstacle : uint8_t {
   kNone = 0,
-  kKeys = 1,           // it has keys of several slots, and cannot be split
+  kKeys = 1,           // a cross-slot command that cannot be split
   kTransaction = 2,    // a transaction of several slots, while CLUSTER SET MULTI is REFUSE
   kWatch = 3,          // a transaction of several slots that depends on watched keys
-  kNested = 4,         // it needs other shards, and is part of a transaction or script
+  kNested = 4,         // a command in a transaction or script that needs other shards
   kScriptKeys = 5,     // a script uses keys of several slots
   kScriptAsksAll = 6,  // a script calls a command that asks all shards
   kPattern = 7,        // a pattern of SORT leaves the slot of the key
   kAllDatabases = 8,   // SWAPDB
   kLargeValue = 9,     // the value is too large to be sent to another slot
-  kClusterClient = 10  // it has keys of several slots, and came through cluster-client-port
+  kClusterClient = 10  // a cross-slot command at cluster-client-port
 };
 
 /// Where a command must run, based on its keys.
 struct KeyPlace {
   enum class Kind : uint8_t {
     kSlot,     // all keys are in `slot`
-    kLocal,    // it has no key, and any shard can answer it
-    kSplit,    // its keys are in several slots, and it can be split
-    kSends,    // it sends a value from `slot` to another: see Routing::Scope::kFirstKey
+    kLocal,    // a keyless command, which any shard can answer
+    kSplit,    // a cross-slot command that can be split
+    kSends,    // a command that sends a value to another slot: see Routing::Scope::kFirstKey
     kAll,      // all shards answer it together
-    kCrossed,  // its keys are in several slots, and it cannot be split
+    kCrossed,  // a cross-slot command that cannot be split
   };
   Kind kind = Kind::kLocal;
   uint32_t slot = 0;

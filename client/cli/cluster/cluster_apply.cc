@@ -18,27 +18,30 @@ namespace cloakroom {
 namespace {
 
 constexpr int kScanEachMs = 500;
-constexpr int kFailedScansMax = 12;  // in a row; a failover or a quick restart is over by then
+// This many consecutive scans outlast a failover or a quick restart.
+constexpr int kFailedScansMax = 12;
 
-/// What the wanted nodes tell at one moment.
+/// The state that the requested nodes report at one moment.
 struct ClusterScan {
-  Endpoint member;               // the one with the newest topology
-  ClusterReport report;          // of `member`; without a cluster if there is no member
-  std::vector<std::string> ids;  // of those that answer
+  Endpoint member;               // the node with the newest topology
+  ClusterReport report;          // the member's report; empty if no node is in a cluster
+  std::vector<std::string> ids;  // the ids of the nodes that answered
   std::vector<Endpoint> removed;
   size_t clusterless = 0;
-  std::string trouble;  // why one of them is no member; empty: all are
+  std::string trouble;  // why some node is not a member; empty if all are members
 
-  std::vector<ClusterReport::Node> replaced;  // listed under the address of a wanted node
-  std::vector<ClusterReport::Node> further;   // listed under other addresses
+  // Old members whose address now belongs to a requested node.
+  std::vector<ClusterReport::Node> replaced;
+  std::vector<ClusterReport::Node> further;  // members at addresses that were not requested
 
-  /// Whether it is known that no cluster has further nodes. `count` nodes were asked.
+  /// Whether the scan proves that the cluster has no nodes besides the `count` that were asked.
   [[nodiscard]] bool IsWithin(size_t count) const {
     return report.cluster.empty() ? clusterless == count : further.empty();
   }
 };
 
-/// A part of the work. It returns what it waits for, or an empty text when it is done.
+/// One stage of a resize. A stage returns what it is waiting for, or an empty string when it is
+/// done.
 using Stage = std::function<Result<std::string>(const ClusterScan&)>;
 
 std::string AddressOf(const Endpoint& node) { return fmt::format("{}:{}", node.host, node.port); }
@@ -135,8 +138,8 @@ Result<ClusterScan> ScanCluster(const std::vector<Endpoint>& nodes) {
   return scan;
 }
 
-/// Runs each stage until it is done. No stage runs again after that: a command that still waits
-/// when its orchestrator wants another size must not undo what the next command does.
+/// Runs each stage until it is done, and never returns to an earlier stage. Otherwise a command
+/// that is still waiting could undo a later resize by the orchestrator.
 Result<void> RunStages(const std::vector<Endpoint>& nodes, std::initializer_list<Stage> stages) {
   Progress progress("the cluster");
   for (const Stage& stage : stages) {
@@ -177,14 +180,14 @@ Result<void> SetNumber(const Endpoint& member, const char* noun, size_t number) 
   return {};
 }
 
-/// `what`, with the progress of moves and the first warning of the cluster.
+/// Appends the migration progress and the cluster's first warning to `what`.
 std::string WithState(std::string what, const ClusterReport& report) {
   if (report.slots_to_move > 0) what += ": " + MovesText(report);
   return report.warnings.empty() ? what : what + ". " + report.warnings.front();
 }
 
-/// Founds the cluster if there is none. Limits its shards, because nodes that are meant as replicas
-/// would make further ones.
+/// Creates the cluster if there is none. Also limits the number of shards, because nodes that are
+/// meant as replicas would otherwise form more shards.
 Result<std::string> FoundAndLimit(const ClusterScan& scan, const std::vector<Endpoint>& nodes,
                                   size_t shards) {
   const bool founds = scan.clusterless == nodes.size();
@@ -195,13 +198,13 @@ Result<std::string> FoundAndLimit(const ClusterScan& scan, const std::vector<End
   return std::string();
 }
 
-/// Waits for all nodes. With fewer, more replicas would cost a shard.
+/// Waits until all nodes have joined. Raising the replica count earlier would dissolve a shard.
 Result<std::string> Gather(const ClusterScan& scan, const WantedCluster& wanted) {
   if (scan.ids.size() == wanted.nodes.size()) {
     for (const Endpoint& node : scan.removed) {
       fmt::print(stderr, "{} was removed, and is shut down: it joins when it starts again\n",
                  AddressOf(node));
-      static_cast<void>(CallWithProgress(node, {"SHUTDOWN"}));  // which has no reply
+      static_cast<void>(CallWithProgress(node, {"SHUTDOWN"}));  // SHUTDOWN has no reply
     }
   }
   if (scan.trouble.empty() && scan.further.empty())
@@ -209,8 +212,8 @@ Result<std::string> Gather(const ClusterScan& scan, const WantedCluster& wanted)
   return scan.trouble;
 }
 
-/// Forgets the nodes that were replaced, and sets the rules. Old versions refuse those, so this
-/// may have to wait for the end of a rollout.
+/// Forgets the replaced nodes and applies the cluster settings. Old versions reject the settings,
+/// so this stage may have to wait for a rolling upgrade to finish.
 std::string ForgetAndSetRules(const ClusterScan& scan, const ClusterRules& rules) {
   if (!scan.trouble.empty()) return scan.trouble;
   for (const ClusterReport::Node& node : scan.replaced) {
@@ -224,7 +227,7 @@ std::string ForgetAndSetRules(const ClusterScan& scan, const ClusterRules& rules
   return set ? std::string() : set.error().message;
 }
 
-/// What the shards lack. Empty: nothing.
+/// Describes why the shards are not ready, or returns an empty string if they are.
 std::string WhyNotSettled(const ClusterScan& scan, const WantedCluster& wanted) {
   if (!scan.trouble.empty()) return scan.trouble;
   const ClusterReport& report = scan.report;
@@ -260,8 +263,10 @@ Result<std::string> ApplyCluster(const Endpoint& known, const WantedCluster& wan
                           NameOf(scan.further.front()));
       return std::string();
     }
-    TRY_VOID(SetNumber(scan.member, "SHARDS", 0));  // nodes that are added make shards again
-    // Without replicas, a single node is how a shard is added. Older versions lack the setting.
+    // Lift the limit, so that new nodes can form shards.
+    TRY_VOID(SetNumber(scan.member, "SHARDS", 0));
+    // Without replicas, one more node is a new shard rather than a replacement. Errors are ignored,
+    // because older versions lack the NODES setting.
     if (wanted.replicas > 0) static_cast<void>(SetNumber(scan.member, "NODES", nodes.size()));
     return std::string();
   };

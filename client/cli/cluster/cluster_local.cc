@@ -39,7 +39,7 @@ namespace fs = std::filesystem;
 
 constexpr const char* kLocalHost = "127.0.0.1";
 constexpr const char* kLogName = "cloakroom.log";
-constexpr int kAwareClientsDistance = 1000;  // from port to cluster-client-port
+constexpr int kAwareClientsDistance = 1000;  // the offset of cluster-client-port from port
 constexpr int kFormsMs = 15'000;             // report the delay if forming the cluster takes longer
 constexpr int kCalmLooks = 4;
 
@@ -51,15 +51,16 @@ sigset_t AwaitedSignals() {
   return signals;
 }
 
-/// Where the servers tell that they are ready, as they tell systemd.
+/// The socket on which the servers report readiness, using systemd's notification protocol.
 class ReadySocket {
  public:
   ReadySocket() : file_(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0)) {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
-    socklen_t size = sizeof(sa_family_t);  // the kernel chooses a name that no file has
+    socklen_t size = sizeof(sa_family_t);  // let the kernel choose an abstract socket name
     auto* const any = reinterpret_cast<sockaddr*>(&address);
-    static_cast<void>(bind(file_, any, size));  // without it the socket has no name, and is useless
+    // If bind fails, the socket has no name and cannot be used.
+    static_cast<void>(bind(file_, any, size));
     size = sizeof address;
     getsockname(file_, any, &size);
     const size_t start = offsetof(sockaddr_un, sun_path) + 1;
@@ -72,7 +73,7 @@ class ReadySocket {
   [[nodiscard]] int file() const { return file_; }
   [[nodiscard]] const std::string& name() const { return name_; }
 
-  /// Takes a message. Returns whether a server is ready.
+  /// Reads one notification, and returns whether it says that a server is ready.
   [[nodiscard]] bool Take() const {
     std::array<char, 4096> text{};
     const ssize_t size = recv(file_, text.data(), text.size(), 0);
@@ -85,7 +86,7 @@ class ReadySocket {
   std::string name_;
 };
 
-/// The program beside this one, or that of the search path.
+/// Finds the server executable next to this program, or else on the search path.
 std::string ServerProgram() {
   std::error_code none;
   const fs::path beside =
@@ -93,7 +94,7 @@ std::string ServerProgram() {
   return access(beside.c_str(), X_OK) == 0 ? beside.string() : "cloakroom-server";
 }
 
-/// Why a server has ended with this status of waitpid: a signal, or the last line of its log.
+/// Explains a server's exit status by naming the signal or quoting the last line of its log.
 std::string WhyEnded(int status, const std::string& log) {
   if (WIFSIGNALED(status))
     return fmt::format("signal {} ({})", WTERMSIG(status), strsignal(WTERMSIG(status)));
@@ -113,7 +114,7 @@ Result<ClusterReport> ReportAt(int port) {
   return AskReport(link);
 }
 
-/// Waits until there are as many shards as there are nodes for, and each has its slots.
+/// Waits until all expected shards have formed and received their slots.
 Result<void> AwaitShards(const LocalClusterOptions& options) {
   const auto wanted = static_cast<size_t>(options.nodes / (1 + options.replicas));
   for (size_t shards = 0; shards < wanted;) {
@@ -131,8 +132,9 @@ bool IsWhole(const ClusterReport& report) {
   });
 }
 
-/// Waits until what the nodes tell has stopped changing, so that the first `cluster status` warns
-/// of nothing that passes by itself. The directory of a larger cluster never gets whole.
+/// Waits until the nodes' reports stop changing, so that the first `cluster status` shows no
+/// transient warnings. The wait is limited, because a directory from a larger cluster always has
+/// missing nodes.
 Result<void> AwaitCalm(const LocalClusterOptions& options) {
   std::string before;
   for (int calm = 0, looks = 0; calm < kCalmLooks && looks < kFormsMs / Progress::kLookEachMs;
@@ -151,7 +153,7 @@ Result<void> AwaitCalm(const LocalClusterOptions& options) {
   return {};
 }
 
-/// Makes the nodes a cluster, unless they are one.
+/// Creates a cluster from the nodes, unless they already form one.
 Result<void> Found(const LocalClusterOptions& options) {
   std::vector<std::string> meet;
   for (int i = 0; i < options.nodes; ++i) {
@@ -171,7 +173,7 @@ Result<void> Found(const LocalClusterOptions& options) {
   return AwaitCalm(options);
 }
 
-/// The children of this process: the servers, and for a moment the one that makes them a cluster.
+/// The child processes: the servers, and a short-lived process that creates the cluster.
 class Children {
  public:
   explicit Children(const LocalClusterOptions& options)
@@ -187,21 +189,21 @@ class Children {
   Children(const Children&) = delete;
   Children& operator=(const Children&) = delete;
 
-  /// Starts all servers, and returns when they serve. False: one has ended, or the user wants to
-  /// end.
+  /// Starts all servers and waits until they are ready. Returns false if a server exits or the user
+  /// interrupts.
   [[nodiscard]] bool StartServers();
-  /// Makes the servers a cluster. False: it failed, or the user wants to end.
+  /// Creates the cluster. Returns false if that fails or the user interrupts.
   [[nodiscard]] bool MakeCluster();
-  /// Returns when the user wants to end, or all servers have ended.
+  /// Blocks until the user interrupts or all servers have exited.
   void Watch();
 
  private:
   struct Child {
     pid_t id;
-    int port;  // 0: it is no server
+    int port;  // the server's port, or 0 for another child
   };
 
-  /// Runs `run` in a child, which ends with this process.
+  /// Calls `run` in a child process that exits together with its parent.
   template <typename Run>
   void Start(int port, Run run) {
     std::fflush(stdout);
@@ -211,7 +213,7 @@ class Children {
       if (id > 0) children_.push_back({id, port});
       return;
     }
-    setpgid(0, 0);  // Ctrl-C is for the parent, which tells the children
+    setpgid(0, 0);  // only the parent receives Ctrl-C, and then stops its children
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     sigprocmask(SIG_SETMASK, &before_, nullptr);
     if (getppid() == parent) run();
@@ -219,15 +221,16 @@ class Children {
     _exit(1);
   }
 
-  /// Starts the servers that do not run. They report to `ready_socket`, unless it is empty.
+  /// Starts the servers that are not running. They report readiness to `ready_socket`, unless it is
+  /// empty.
   void StartMissing(const std::string& ready_socket);
-  /// Waits for a signal. Returns whether the user wants to end.
+  /// Waits for a signal, and returns whether it is a request to stop.
   [[nodiscard]] bool TakeSignal();
   /// Where the server at `port` keeps its data.
   [[nodiscard]] std::string DirectoryOf(int port) const {
     return options_.directory + "/" + std::to_string(port);
   }
-  /// Forgets children that have ended.
+  /// Reaps the child processes that have exited.
   void Reap();
   void Stop();
 
@@ -272,7 +275,7 @@ bool Children::StartServers() {
 }
 
 bool Children::MakeCluster() {
-  // A child does it, so that the user can end it although it waits for replies.
+  // Create the cluster in a child process, so that the user can interrupt the wait for replies.
   Start(0, [this] {
     const Result<void> found = Found(options_);
     if (found) _exit(0);

@@ -15,12 +15,13 @@
 namespace cloakroom {
 namespace {
 
-constexpr int kLevelLooks = 8;              // the nodes decide about further moves within that time
-constexpr int kFormingLooks = 100;          // a limit, because a delayed replica is never in sync
-constexpr int64_t kDownPrimaryMs = 10'000;  // of silence
+constexpr int kLevelLooks = 8;  // the nodes plan any further migration within this many polls
+// The wait for a new shard is limited, because a delayed replica is never in sync.
+constexpr int kFormingLooks = 100;
+constexpr int64_t kDownPrimaryMs = 10'000;  // a primary that is silent this long counts as down
 
-/// The name of a backup, with the time of the node in place of %F and the like. So the files of all
-/// shards have the same name.
+/// Expands %F and similar placeholders in a backup's name with one node's time, so that all shards
+/// use the same name.
 Result<std::string> NameWithDate(Link& link, const std::string& name) {
   if (name.find('%') == name.npos) return name;
   const size_t file = name.rfind('/') + 1;  // 0 if `name` has no slash
@@ -66,7 +67,8 @@ Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
   return {};
 }
 
-/// Sends CLUSTER `command` SHARD `value`, waits for the slots, and tells which the shard has then.
+/// Sends a CLUSTER command that changes a shard's share, waits for the migration, and reports the
+/// shard's slots.
 Result<std::string> ChangeShare(const Endpoint& endpoint, const char* command,
                                 const std::string& name, const std::string& value) {
   TRY(Link link, Link::Open(endpoint));
@@ -110,7 +112,7 @@ Result<std::string> Rebalance(const Endpoint& endpoint, bool stops) {
   return std::string("each shard has its share of the slots\n");
 }
 
-/// Has no slot move from now on.
+/// Stops slot migration.
 Result<void> StopMoves(const Endpoint& endpoint, Link& link) {
   TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "SET", "MOVES", "NO"}));
   for (Progress progress("running slot migrations");;) {
@@ -138,8 +140,8 @@ Result<std::string> BackUpOneByOne(const Endpoint& endpoint, Link& link, const s
     const ClusterReport::Node* const primary = report.Find(shard.primary);
     return primary == nullptr || primary->since_contact_ms > kDownPrimaryMs;
   };
-  // A slot that moves between two backups would be in both, or in none. But the move of a shard
-  // that is down never ends, and the backup is incomplete anyway.
+  // A slot that migrates between two shards' backups would be in both or in neither. If a shard is
+  // down, however, its migration never ends and the backup is incomplete anyway.
   const bool stops_moves = report.shards.size() > 1 && std::ranges::none_of(report.shards, is_down);
   if (stops_moves) TRY_VOID(StopMoves(endpoint, link));
   std::string text;

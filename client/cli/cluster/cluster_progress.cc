@@ -15,9 +15,9 @@ namespace {
 
 constexpr int kLooksPerLine = 50;
 constexpr int kBarChars = 30;
-constexpr size_t kWarningChars = 24;  // that tell warnings apart
+constexpr size_t kWarningChars = 24;  // warnings are identified by a prefix of this length
 
-/// The share of `most` that is not left.
+/// Returns the completed fraction of the work, given the remaining and the total amount.
 double Done(uint64_t left, uint64_t most) {
   return most == 0 ? 1 : 1 - static_cast<double>(left) / static_cast<double>(most);
 }
@@ -28,9 +28,10 @@ std::string Bar(double done, const std::string& text) {
   return fmt::format("[{}] {:3.0f} %  {}", bar, done * 100, text);
 }
 
-/// `most_slots` and `most_bytes` are the most that were left so far.
+/// Draws the progress bar. `most_slots` and `most_bytes` are the largest remaining amounts seen so
+/// far.
 std::string Bar(const ClusterReport& report, uint64_t most_slots, uint64_t most_bytes) {
-  // Many slots change their owner at once, so bytes tell it better.
+  // Bytes measure progress better than slots, because many slots change owner at once.
   const double done = report.move_bytes_left > 0 ? Done(report.move_bytes_left, most_bytes)
                                                  : Done(report.slots_to_move, most_slots);
   return Bar(done, MovesText(report));
@@ -76,7 +77,8 @@ void Progress::Show(const ClusterReport& report) {
   if (IsLineDue() && !(has_bar_ && report.slots_to_move > 0))
     Say(fmt::format("waiting for {}{}", awaited_,
                     report.slots_to_move > 0 ? ": " + MovesText(report) : ""));
-  // The command may wait for ever for what a warning names. Its figures change, so it is told once.
+  // A warning may explain why the command is stuck. Each warning is printed once, even if its
+  // numbers change.
   std::map<std::string, int> warned;
   for (const std::string& warning : report.warnings) {
     const std::string key = warning.substr(0, kWarningChars);
@@ -90,7 +92,8 @@ void Progress::Show(const ClusterReport& report) {
 Result<std::string> CallWithProgress(const Endpoint& endpoint, const std::vector<std::string>& args,
                                      int quiet_ms) {
   TRY(Link link, Link::Open(endpoint));
-  // What TLS sends after its handshake must not be taken for the beginning of the reply.
+  // Drain TLS's post-handshake messages first, so that they are not mistaken for the start of the
+  // reply.
   if (endpoint.tls) TRY_VOID(link.Call(std::vector<std::string>{"PING"}));
   TRY_VOID(link.Send(args));
   Progress progress(

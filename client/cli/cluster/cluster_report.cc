@@ -16,7 +16,7 @@ namespace {
 using Json = nlohmann::json;
 
 constexpr uint64_t kDefaultFailoverTimeoutMs = 500;
-constexpr size_t kShownIdDigits = 16;  // the others are 0
+constexpr size_t kShownIdDigits = 16;  // the remaining digits of a node id are zeros
 
 /// Values are copied recursively, so a reply that is nested too deeply counts as null.
 Json ParseReply(std::string_view text) {

@@ -16,8 +16,8 @@ struct ClusterReport {
     std::string id;
     std::string host;
     uint16_t port = 0;
-    uint16_t client_port = 0;       // for cluster-aware clients
-    uint16_t link_port = 0;         // for other nodes
+    uint16_t client_port = 0;       // the port for cluster-aware clients
+    uint16_t link_port = 0;         // the port for other nodes
     std::string role;               // primary, replica, witness or spare
     std::optional<uint64_t> shard;  // the shard whose data the node stores
     bool votes = false;

@@ -21,7 +21,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kBackupAgeHoursMax = 26;  // as in docker/alerts.yml
+constexpr int64_t kBackupAgeHoursMax = 26;  // matches the backup alert in docker/alerts.yml
 constexpr int64_t kSaveIntervalSecondsMin = 3600;
 
 std::string MegabytesText(int64_t bytes) {
@@ -54,7 +54,7 @@ Result<std::vector<std::string>> AskStrings(Link& link, const std::vector<std::s
   return strings;
 }
 
-/// Those of `commands` that `user` may run on at least some keys or namespaces, by name.
+/// Lists the names of the `commands` that `user` may run on at least some keys or namespaces.
 Result<std::string> AllowedCommands(Link& link, const std::string& user,
                                     std::initializer_list<const char*> commands) {
   std::string names;
@@ -62,7 +62,7 @@ Result<std::string> AllowedCommands(Link& link, const std::string& user,
     std::vector<std::string> args = absl::StrSplit(command, ' ');
     args.insert(args.begin(), {"ACL", "DRYRUN", user});
     Result<std::string> verdict = AskNode(link, args);
-    // rename-command has removed it.
+    // Skip a command that rename-command has removed.
     if (!verdict && verdict.error().message.starts_with("ERR Command '")) continue;
     if (!verdict) return verdict;
     if (verdict->find("permissions to run") == std::string::npos)
@@ -83,7 +83,7 @@ class NodeExam {
     diagnosis_.nodes.push_back(name_);
   }
 
-  /// Runs all checks, and returns the node's view of its cluster, if it has told one.
+  /// Runs all checks, and returns the node's cluster report if it provided one.
   std::optional<ClusterReport> Run(const Endpoint& endpoint) {
     Result<Link> link = Link::Open(endpoint);
     const Result<void> informed = link ? ReadInfo(*link) : tl::unexpected(link.error());
@@ -109,7 +109,7 @@ class NodeExam {
       CheckCluster(*report);
       return *std::move(report);
     }
-    // A server for other machines needs no certificate for its loopback address.
+    // A server that serves other machines needs no certificate for its loopback address.
     if (!IsLoopbackOnly(endpoint.host) || IsLoopbackOnly(fields_["bind"]))
       CheckName(endpoint, endpoint.host);
     if (report.error().message.ends_with(kClusterDisabled))
@@ -156,7 +156,7 @@ class NodeExam {
       same->nodes.push_back(name_);
   }
 
-  /// Turns the failure to check `subject` into a finding. Returns whether there was none.
+  /// Records a finding if `subject` could not be checked. Returns whether the check succeeded.
   bool Checked(std::string_view subject, const Result<void>& result) {
     if (result) return true;
     Add("unchecked", fmt::format("Cannot check {}: {}", subject, result.error().message),
@@ -184,7 +184,7 @@ class NodeExam {
     return {};
   }
 
-  /// 0 if the node has not reported it.
+  /// Returns a numeric field, or 0 if the node has not reported the field.
   int64_t Number(const std::string& name) {
     int64_t number = 0;
     return ParseInteger(fields_[name], number) ? number : 0;
@@ -198,7 +198,7 @@ class NodeExam {
       Remark("tls", "OpenSSL 3.0 has slow handshakes, which delays clients that reconnect at once",
              "With thousands of connections, use OpenSSL 3.5 or later, as in Debian 13 and the "
              "container image");
-    // A node without warnings, as of version 0.3.0, reports only its own certificates.
+    // Version 0.3.0 has no warnings of its own, so check the expiry times of its certificates here.
     for (const char* const role : {"server", "client"}) {
       const std::string field = fmt::format("tls_{}_cert_expires_in_seconds", role);
       if (!fields_.contains("warning_count") && fields_.contains(field) &&
@@ -208,7 +208,7 @@ class NodeExam {
     }
   }
 
-  /// Connects as a client that verifies the name, which the tool does not by default.
+  /// Connects with hostname verification, which cloakroom-cli skips by default.
   void CheckName(Endpoint endpoint, const std::string& host) {
     if (!endpoint.tls || !endpoint.socket.empty() ||
         endpoint.tls->check != TlsOptions::Check::kAuthority || has_address_warning_)
@@ -223,7 +223,7 @@ class NodeExam {
           "--sni");
   }
 
-  /// Adds what the node has found by itself.
+  /// Adds the node's own warnings to the findings.
   void CheckWarnings() {
     if (!fields_.contains("warning_count"))
       return Add("unchecked", "Cannot check certificates, secrets, copy-out and refusals",
@@ -303,7 +303,7 @@ class NodeExam {
     if (fields_["appendfsync"] == "no")
       Add("persistence", "The log is not synced to disk", "Set appendfsync everysec");
     const std::vector<std::string> rules =
-        absl::StrSplit(fields_["save"], ' ');  // seconds, changes
+        absl::StrSplit(fields_["save"], ' ');  // pairs of seconds and changes
     int64_t interval_s = kSaveIntervalSecondsMin;
     for (size_t i = 0; i < rules.size(); i += 2)
       if (int64_t seconds = 0; ParseInteger(rules[i], seconds))
@@ -353,7 +353,8 @@ class NodeExam {
     bool has_application = false;
     bool finds_users = false;
     for (const std::string& line : lines) {
-      const std::vector<std::string> args = absl::StrSplit(line, ' ');  // user NAME on RULES
+      // Each line has the form "user NAME on RULES".
+      const std::vector<std::string> args = absl::StrSplit(line, ' ');
       if (args.size() < 3 || args[2] != "on") continue;
       const std::string& user = args[1];
       if (std::find(args.begin() + 2, args.end(), "nopass") != args.end())
@@ -410,8 +411,9 @@ class NodeExam {
   }
 
   void CheckSingleServer(Link& link) {
+    // The data is unreadable during an unfinished restore, for example.
     if (const Result<std::string> size = AskNode(link, {"DBSIZE"}); !size)
-      Checked("the data", tl::unexpected(size.error()));  // as during an unfinished restore
+      Checked("the data", tl::unexpected(size.error()));
     if (fields_["role"] == "master" && Number("connected_slaves") == 0)
       Add("cluster", "This server has no replica, so nothing can take over",
           "Run a cluster of three nodes");
@@ -450,7 +452,7 @@ class NodeExam {
 
   Diagnosis& diagnosis_;
   const std::string name_;
-  std::map<std::string, std::string> fields_;  // fields of INFO, and options
+  std::map<std::string, std::string> fields_;  // INFO fields and configuration options
   bool has_address_warning_ = false;
 };
 

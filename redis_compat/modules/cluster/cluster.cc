@@ -1,4 +1,5 @@
-// The rows of CLUSTER, READONLY and READWRITE, and what CLUSTER tells of keys.
+// The command table for CLUSTER, READONLY and READWRITE, and the CLUSTER subcommands that inspect
+// keys.
 
 #include "redis_compat/modules/cluster/cluster.h"
 
@@ -30,7 +31,7 @@ Result<void> CountKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
   if (slot < 0 || slot >= int64_t{kSlotCount}) return Fail(Code::kOutOfRange, "Invalid slot");
   const auto number = static_cast<uint32_t>(slot);
   if (!IsTenant(ctx.client)) return reply.Integer(ctx.keys.SlotSize(ctx.db(), number));
-  // The count of a slot would tell whether a key of another account exists.
+  // A slot's total key count would reveal whether another account's key exists.
   int64_t count = 0;
   uint64_t cursor = 0;
   do {
@@ -43,8 +44,8 @@ Result<void> CountKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
 
 constexpr std::string_view kListAll[][2] = {{"keys", "*"}, {"scan", "0"}};
 
-/// The commands that list keys and that the client may run. Empty: it may do everything.
-///   errors  kVerbatim  NOPERM, if there is none
+/// Returns the key-listing commands that the client may run, or an empty list for an unrestricted
+/// client. Fails with NOPERM if the client may run none.
 Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx) {
   std::vector<const Command*> allowed;
   const ClientState& client = ctx.client;
@@ -63,7 +64,7 @@ Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx)
               "'scan' or 'keys' command");
 }
 
-/// CLUSTER GETKEYSINSLOT slot count -> up to `count` of these keys.
+/// CLUSTER GETKEYSINSLOT slot count -> up to `count` keys of the slot.
 Result<void> GetKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t slot, args.Integer(2));
   TRY(const int64_t count, args.Integer(3));

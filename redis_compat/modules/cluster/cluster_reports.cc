@@ -1,5 +1,5 @@
-// CLUSTER SLOTS, SHARDS, NODES, REPLICAS, INFO, MYID and LINKS, in the forms of Redis 7.0. The
-// ports in them are those for cluster-aware clients.
+// CLUSTER SLOTS, SHARDS, NODES, REPLICAS, INFO, MYID, MYSHARDID and LINKS, in Redis's formats. The
+// replies list the ports for cluster-aware clients.
 
 #include <algorithm>
 #include <span>
@@ -79,7 +79,7 @@ void WriteShard(const ClusterView& view, const TopologyShard& shard, Reply& repl
                        reply);
 }
 
-/// The line of a node in CLUSTER NODES, without its end.
+/// Formats a node's line in CLUSTER NODES, without the newline.
 std::string NodeLine(const ClusterView& view, const TopologyNode& node, TimeMs wall) {
   const TopologyShard* const shard = view.ShardOf(node.id);
   const NodeId primary = shard != nullptr ? ListedPrimary(view, *shard) : node.id;
@@ -125,7 +125,7 @@ Result<void> ClusterSlots(CommandContext& ctx, Args /*args*/, Reply& reply) {
       reply.Bulk(node.host);
       reply.Integer(view.ClientPortOf(node));
       reply.Bulk(NodeIdText(id));
-      reply.Map(0);  // further addresses of the node
+      reply.Map(0);  // the node has no additional addresses
     }
   }
   reply.SettleArray(place, ranges);
@@ -135,7 +135,8 @@ Result<void> ClusterSlots(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> ClusterShards(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const ClusterView view(ctx);
   const Topology& topology = view.topology();
-  std::vector<const TopologyNode*> others;  // Redis shows each as a shard without slots
+  // Redis lists each node without data as a shard without slots.
+  std::vector<const TopologyNode*> others;
   for (const TopologyNode& node : topology.nodes)
     if (view.ShardOf(node.id) == nullptr) others.push_back(&node);
   reply.Array(topology.shards.size() + others.size());
@@ -152,8 +153,8 @@ Result<void> ClusterShards(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 Result<void> ClusterNodes(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  // StackExchange.Redis asks every server, and takes any answer for a Redis Cluster. It would leave
-  // `port` for the nodes that are listed here.
+  // StackExchange.Redis sends CLUSTER NODES to every server, and treats any answer as a Redis
+  // Cluster. It would then switch from `port` to the listed addresses.
   if (ctx.client.options.lib_name.starts_with("SE.Redis") && PosesAsMaster(ctx))
     return Fail(
         Code::kUnavailable,
@@ -208,7 +209,7 @@ Result<void> ClusterInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
   line("cluster_size", topology.shards.size());
   line("cluster_current_epoch", newest_epoch);
   line("cluster_my_epoch", own != nullptr ? EpochNumber(own->epoch) : 0);
-  // Clients compare these lines with those of Redis.
+  // A single shard omits the migration fields, because clients compare the reply with Redis's.
   if (topology.shards.size() > 1) {
     const ClusterControl::Moves moves = view.control().moves();
     line("cluster_slots_to_move", moves.slots);
@@ -236,7 +237,7 @@ Result<void> ClusterMyShardId(CommandContext& ctx, Args /*args*/, Reply& reply) 
                                 shard == nullptr ? kNoShard : shard->id));
 }
 
-/// A new shard does not change the answer, because it has lost nothing.
+/// Adding a shard does not change the reply to CLUSTER EPOCHS, because no write can have been lost.
 Result<void> ClusterEpochs(CommandContext& ctx, Args /*args*/, Reply& reply) {
   std::string epochs;
   const ClusterView view(ctx);

@@ -13,7 +13,7 @@
 namespace cloakroom {
 namespace {
 
-/// The node that CLUSTER MEET names, by its address for other nodes.
+/// Parses the cluster-port address of the node that CLUSTER MEET names.
 Result<PeerAddress> ReadMember(Args args) {
   int64_t port = 0;
   if (!ParseInteger(args[3], port))

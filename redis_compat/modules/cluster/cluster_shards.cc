@@ -1,5 +1,5 @@
-// CLUSTER ABANDON, REWEIGH, DEDICATE and SET: how the slots are shared between shards, and the
-// rules for clients.
+// CLUSTER ABANDON, REWEIGH, DEDICATE and SET, which change the slot distribution and the
+// cluster-wide settings.
 
 #include <absl/strings/match.h>
 
@@ -23,8 +23,8 @@ namespace {
 
 struct ClusterSetting {
   std::string_view keyword;
-  std::string_view name;  // in the topology
-  int64_t max;            // of a number; 0: yes or no
+  std::string_view name;  // the setting's name in the topology
+  int64_t max;            // the maximum value, or 0 for a yes/no setting
 };
 
 constexpr ClusterSetting kClusterSettings[] = {
@@ -85,7 +85,7 @@ Result<JobId> SetPlacement(ClusterControl& cluster, Args args) {
       kPlacementSetting, (args.Is(3, "RING") ? kPlaceByRing : kPlaceByRanges).setting);
 }
 
-/// Ends the request for a `table check` of a table such as "users web".
+/// Marks the pending `table check` of a table such as "users web" as done.
 Result<JobId> SetChecked(ClusterControl& cluster, std::string_view table) {
   const std::string name = NamespaceSetting(kTableCheckSetting, table);
   if (cluster.topology() == nullptr || !cluster.topology()->settings.contains(name))

@@ -36,16 +36,16 @@ constexpr size_t kNamedUsersMax = 50;
 using Json = nlohmann::ordered_json;
 using Utf8 = boost::locale::utf::utf_traits<char>;
 
-/// A string of any bytes. The library aborts on text that is no UTF-8, so it gets each byte as the
-/// character with that number. JsonBytes undoes that.
+/// Wraps arbitrary bytes in a JSON string. The JSON library aborts on invalid UTF-8, so each byte
+/// becomes one code point, which JsonBytes reverses.
 Json JsonText(std::string_view text) {
   std::string characters;
   for (const unsigned char byte : text) Utf8::encode(byte, std::back_inserter(characters));
   return characters;
 }
 
-/// The text of `json`, whose strings are ASCII or come from JsonText. All control characters are
-/// escaped by their number.
+/// Serializes JSON whose strings are ASCII or come from JsonText. Control characters get numeric
+/// escapes.
 std::string JsonBytes(const Json& json) {
   const std::string characters = absl::StrReplaceAll(json.dump(), {{R"(\\)", R"(\\)"},
                                                                    {R"(\b)", R"(\u0008)"},
@@ -107,7 +107,8 @@ Json NodeJson(const ClusterView& view, const ClusterHealth& health, const Topolo
 
 Json ShardJson(const Topology& topology, const TopologyShard& shard) {
   const SlotSet slots = SlotsOwnedBy(topology, shard.id);
-  const bool is_whole = shard.weight % kWeightOne == 0;  // it is shown as 1, not as 1.0
+  // Print a whole weight as 1 rather than 1.0.
+  const bool is_whole = shard.weight % kWeightOne == 0;
   return {{"id", shard.id},
           {"epoch", EpochNumber(shard.epoch)},
           {"primary", JsonId(shard.primary)},
@@ -120,7 +121,7 @@ Json ShardJson(const Topology& topology, const TopologyShard& shard) {
           {"moves", shard.transfer.to != kNoShard}};
 }
 
-/// A node in a text for people.
+/// Formats a node's name for human-readable messages.
 std::string NodeName(const TopologyNode& node) {
   std::string name;
   AppendFormat(name, "{}:{}", node.host, node.port);
@@ -164,7 +165,7 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
       text += " has been unreachable since this node started";
     else
       AppendFormat(text, " has been unreachable for {} s", since_contact_ms / 1000);
-    // The nodes of a shard that is dead have the only replicas of its data.
+    // The nodes of a dead shard hold the only copies of its data.
     const TopologyShard* const shard = view.ShardOf(node.id);
     const bool may_go = can_change && (shard == nullptr || view.IsServed(*shard));
     text += may_go ? ". Start it again, or remove it with `cluster forget`" : ". Start it again";
@@ -232,7 +233,7 @@ void WarnOfUserFile(ServerControl& server, std::vector<std::string>& warnings) {
   const Result<AclUsers> changes = server.users.ReadFile();
   if (changes && changes->empty()) return;
   std::string& text = warnings.emplace_back("This node's ACL file " + path);
-  if (!changes) {  // the error may quote the file, which is not for everybody who may ask this
+  if (!changes) {  // hide the error's text, which may quote a file that this client must not read
     text += " cannot be loaded, so the node would not start again. Run `ACL LOAD` to see the error";
     return;
   }
@@ -256,13 +257,14 @@ std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& 
   WarnOfNodes(view, warnings);
   WarnOfDisks(view, health, warnings);
   WarnOfShards(view, health, warnings);
-  if (IsTenant(ctx.client)) return warnings;  // the others name namespaces and accounts
+  // The remaining warnings would reveal namespaces and accounts.
+  if (IsTenant(ctx.client)) return warnings;
   WarnOfLostData(view.topology(), warnings);
   WarnOfUserFile(ctx.server, warnings);
   return warnings;
 }
 
-/// A string, since a JSON number cannot hold 64 bits.
+/// Formats a ring position as a string, because a JSON number cannot hold 64 bits.
 Json PointJson(uint64_t point) { return fmt::format("0x{:016x}", point); }
 
 Json VirtualNodeJson(const HashRing::VirtualNode& node) {
@@ -308,7 +310,7 @@ void AddPlannedMoves(Json& plan, const SlotMap& before, const SlotMap& after, bo
   }
 }
 
-/// What would keep the cluster from growing into `after`.
+/// Lists the problems that would prevent the cluster from growing to the planned topology.
 Json GrowthWarnings(const Topology& now, const Topology& after) {
   Json warnings = Json::array();
   const size_t limit = ShardRules::Of(now).shards_max;

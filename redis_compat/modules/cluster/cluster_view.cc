@@ -9,16 +9,16 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kQuotedIdMax = 128;  // how much of a wrong id an error quotes
+constexpr size_t kQuotedIdMax = 128;  // an error quotes at most this much of an invalid id
 
-/// The value of an option that is a port. 0: it is not set.
+/// Returns the value of a port option, or 0 if the option is not set.
 uint16_t PortOption(const ServerControl& server, std::string_view name) {
   int64_t port = 0;
   const bool is_port = ParseInteger(server.options.Get(name).value_or("0"), port) && port > 0;
   return is_port && port <= UINT16_MAX ? static_cast<uint16_t>(port) : 0;
 }
 
-/// This node before it belongs to a cluster, which knows its address.
+/// Describes this node while it has no topology from which to read its address.
 TopologyNode LoneNode(const ServerControl& server, NodeId id) {
   TopologyNode node;
   node.id = id;

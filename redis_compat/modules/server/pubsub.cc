@@ -1,5 +1,5 @@
-// The commands that subscribe and unsubscribe, PUBLISH, SPUBLISH and PUBSUB. Confirmations are
-// messages, not replies. So each name gets one, and CLIENT REPLY does not suppress them.
+// The pub/sub commands. Subscription confirmations are messages rather than replies, so each
+// channel gets one and CLIENT REPLY does not suppress them.
 
 #include "redis_compat/command/pubsub.h"
 
@@ -34,36 +34,35 @@ Result<void> UnsubscribeFrom(CommandContext& ctx, Args args, Topic topic) {
   return {};
 }
 
-/// SUBSCRIBE channel [channel ...] -> a confirmation for each.
+/// SUBSCRIBE channel [channel ...] -> one confirmation per channel.
 Result<void> Subscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
   return SubscribeTo(ctx, args, Topic::kChannel);
 }
 
-/// PSUBSCRIBE pattern [pattern ...] -> a confirmation for each.
+/// PSUBSCRIBE pattern [pattern ...] -> one confirmation per pattern.
 Result<void> PSubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
   for (const std::string_view pattern : args.From(1)) TRY_VOID(Glob::Parse(pattern));
   return SubscribeTo(ctx, args, Topic::kPattern);
 }
 
-/// SSUBSCRIBE shardchannel [shardchannel ...] -> a confirmation for each.
+/// SSUBSCRIBE shardchannel [shardchannel ...] -> one confirmation per channel.
 Result<void> SSubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
   if (ctx.client.multi.in_exec)
     return Fail(Code::kInvalid, "SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
   return SubscribeTo(ctx, args, Topic::kShard);
 }
 
-/// UNSUBSCRIBE [channel [channel ...]] -> a confirmation for each; without names, for all.
+/// UNSUBSCRIBE [channel ...] -> one confirmation per channel. The default is all channels.
 Result<void> Unsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
   return UnsubscribeFrom(ctx, args, Topic::kChannel);
 }
 
-/// PUNSUBSCRIBE [pattern [pattern ...]] -> a confirmation for each; without names, for all.
+/// PUNSUBSCRIBE [pattern ...] -> one confirmation per pattern. The default is all patterns.
 Result<void> PUnsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
   return UnsubscribeFrom(ctx, args, Topic::kPattern);
 }
 
-/// SUNSUBSCRIBE [shardchannel [shardchannel ...]] -> a confirmation for each; without names, for
-/// all.
+/// SUNSUBSCRIBE [shardchannel ...] -> one confirmation per channel. The default is all channels.
 Result<void> SUnsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
   return UnsubscribeFrom(ctx, args, Topic::kShard);
 }
@@ -116,7 +115,7 @@ Result<void> SPublish(CommandContext& ctx, Args args, Reply& reply) {
   return PublishMessage(ctx, args, /*sharded=*/true, reply);
 }
 
-/// Visits each channel or pattern that has subscribers at any node and `matches`, once.
+/// Visits each matching channel or pattern once, if it has subscribers at any node.
 Result<void> ForEachSubscribed(CommandContext& ctx, Topic topic,
                                FunctionRef<bool(std::string_view name)> matches,
                                FunctionRef<void(std::string_view name)> visit) {

@@ -3,10 +3,11 @@
 namespace cloakroom {
 namespace {
 
-// What the channels have written and the stream has not taken. With more waiting, they wait.
+// Channels must wait while this many bytes are buffered for the underlying stream.
 constexpr size_t kGatheredBytesMax = size_t{1} << 20;
-constexpr size_t kGatheredBytesKept = size_t{256} << 10;  // capacity kept for later iterations
-constexpr size_t kBatchBytes = 1400;  // about one packet: a larger batch saves little more
+// The buffer capacity kept between iterations.
+constexpr size_t kGatheredBytesKept = size_t{256} << 10;
+constexpr size_t kBatchBytes = 1400;  // batches larger than one packet save little
 
 }  // namespace
 
@@ -35,7 +36,7 @@ void ChannelCarrier::Put(ChannelFrameKind kind, uint32_t number, std::string_vie
 
 void ChannelCarrier::Flush() {
   if (broken() || out_.empty()) return;
-  const bool all = stream_->Send(out_);  // if not, the event Written follows
+  const bool all = stream_->Send(out_);  // after a partial write, the stream calls Written
   if (all && out_.capacity() > kGatheredBytesKept) std::string().swap(out_);
   if (later_.empty()) timer_->Stop();
 }

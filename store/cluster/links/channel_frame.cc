@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr unsigned kKindShift = 24;  // the number and the kind share 32 bits
+constexpr unsigned kKindShift = 24;  // the channel number and the frame kind share 32 bits
 constexpr size_t kFrameSizeAt = 4;
 
 }  // namespace

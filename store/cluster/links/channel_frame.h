@@ -25,7 +25,7 @@ enum class ChannelFrameKind : uint8_t {
 struct ChannelFrame {
   uint32_t number = 0;  // the channel, in the sender's numbering
   ChannelFrameKind kind{};
-  uint16_t size_bytes = 0;  // of the payload
+  uint16_t size_bytes = 0;  // the size of the payload
 };
 
 inline constexpr size_t kChannelFrameHeadBytes = 6;

@@ -9,13 +9,14 @@
 namespace cloakroom {
 namespace {
 
-// So long after its start, a node may not have reached those that are where the topology says.
+// For this long after its start, a node may not yet have reached its peers at their listed
+// addresses.
 constexpr int64_t kStartUs = 1'000'000;
-// What a process has sent before its end has arrived after this time.
+// The last messages of a process that has exited arrive within this time.
 constexpr int64_t kFarewellUs = 200'000;
-constexpr int64_t kSecondUs = 3'000'000;  // outlasts the probes, which run every second
-constexpr int64_t kNamesakeRememberedUs =
-    4'000'000;  // a process that is refused tries again each second
+// The duplicate status must outlast the probes, which run every second.
+constexpr int64_t kSecondUs = 3'000'000;
+constexpr int64_t kNamesakeRememberedUs = 4'000'000;  // a rejected process retries every second
 
 std::string TwoProcessesOf(NodeId node) {
   return fmt::format(
@@ -49,7 +50,7 @@ Result<std::shared_ptr<NodeProcess>> DuplicateNodeGuard::Admit(NodeId node, uint
   std::shared_ptr<NodeProcess> process = admitted_[node].lock();
   if (process != nullptr && process->run == run) {
     if (own_address == address)
-      process->address = address;  // it may have been called by another name
+      process->address = address;  // the peer may first have been reached under another name
     return process;
   }
   if (process != nullptr && !admits_all) {

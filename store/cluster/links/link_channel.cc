@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-/// While it exists, the channel may tell events. If one of them has closed the channel, it is
-/// deleted at the end.
+/// A scope in which the channel may invoke callbacks. If a callback closes the channel, the channel
+/// is deleted when the scope ends.
 class LinkChannel::FromLoop {
  public:
   explicit FromLoop(LinkChannel& channel) : channel_(channel) {
@@ -33,7 +33,7 @@ void LinkChannel::Step() {
   if (!waiting_.empty()) waiting_.erase(0, HandOut(waiting_));
   if (waiting_.empty()) waiting_.shrink_to_fit();
   if (closed_) return;
-  // There was no space for all. The next poll asks for it again.
+  // If the reader had too little buffer space, deliver the rest at the next poll.
   if (reading_ && !waiting_.empty()) Later();
   TellEnd();
   if (!closed_ && !broken_ && writing_) WriteOn();
@@ -53,7 +53,7 @@ void LinkChannel::OnCapacity() {
   Step();
 }
 
-// Reading.
+// Reading from the channel
 
 void LinkChannel::StartReading() {
   reading_ = true;
@@ -72,13 +72,13 @@ void LinkChannel::Take(std::string_view bytes) {
   if (waiting_.empty()) bytes.remove_prefix(HandOut(bytes));
   if (closed_ || bytes.empty()) return;
   if (waiting_.size() + bytes.size() > kWindowBytes / 4)
-    waiting_.reserve(kWindowBytes);  // doubling could overshoot the window
+    waiting_.reserve(kWindowBytes);  // doubling the buffer could exceed the window size
   waiting_.append(bytes);
   DCHECK(waiting_.size() <= kWindowBytes);
   if (reading_) Later();
 }
 
-/// Gives the user as much of `bytes` as it wants. Returns how much that is.
+/// Delivers as many bytes as the reader accepts, and returns their number.
 size_t LinkChannel::HandOut(std::string_view bytes) {
   size_t taken = 0;
   while (taken < bytes.size() && reading_ && !closed_) {
@@ -92,7 +92,8 @@ size_t LinkChannel::HandOut(std::string_view bytes) {
   return taken;
 }
 
-/// The peer may send more, because `size_bytes` were read. It learns that once for many bytes.
+/// Returns flow-control credit for bytes that have been read. The credit is sent to the peer in
+/// batches.
 void LinkChannel::ReturnCredit(size_t size_bytes) {
   unreturned_bytes_ += size_bytes;
   if (unreturned_bytes_ < kWindowBytes / 2 || peer_ != Peer::kOpen) return;
@@ -100,10 +101,10 @@ void LinkChannel::ReturnCredit(size_t size_bytes) {
   StoreInt(credit.data(), static_cast<uint32_t>(unreturned_bytes_));
   carrier_.Put(ChannelFrameKind::kCredit, number_, {credit.data(), credit.size()});
   expected_bytes_ += std::exchange(unreturned_bytes_, 0);
-  DCHECK(expected_bytes_ <= kWindowBytes);  // only what was read gives new credit
+  DCHECK(expected_bytes_ <= kWindowBytes);  // credit is returned only for bytes that were read
 }
 
-// Writing.
+// Writing to the channel
 
 /// Sends as much of `bytes` as the carrier's buffer and the credit allow. Returns that size.
 size_t LinkChannel::Put(std::string_view bytes) {
@@ -133,11 +134,11 @@ void LinkChannel::Write(std::string bytes, size_t from) {
 
 size_t LinkChannel::Unwritten() const { return writing_ ? write_.size() - written_bytes_ : 0; }
 
-/// Goes on with the present Write, or tells its end.
+/// Continues the current write, or reports its completion.
 void LinkChannel::WriteOn() {
   written_bytes_ += Put(std::string_view(write_).substr(written_bytes_));
   if (written_bytes_ < write_.size()) {
-    // Without credit it waits for the peer.
+    // A channel without credit waits for the peer rather than for buffer space.
     if (credit_bytes_ > 0 && !std::exchange(awaits_capacity_, true))
       carrier_.AwaitCapacity(number_);
     return;
@@ -153,14 +154,14 @@ void LinkChannel::AddCredit(size_t size_bytes) {
   if (writing_) Step();
 }
 
-// The end.
+// Closing the channel
 
 void LinkChannel::PeerClosed(Peer how) {
   peer_ = how;
   Step();
 }
 
-/// Tells that the peer has closed the channel, or that the channel is broken.
+/// Notifies the channel's owner that the peer has closed it or that it is broken.
 void LinkChannel::TellEnd() {
   if (events_ == nullptr) return;
   const bool all_read = reading_ && waiting_.empty();
@@ -170,7 +171,7 @@ void LinkChannel::TellEnd() {
   const bool no_contact = peer_ != Peer::kOpen && writing_;
   if (!cut && !no_contact && !carrier_.broken()) return;
   broken_ = true;
-  events_->Broken();  // it asks Unwritten() what has not left
+  events_->Broken();  // the callback may call Unwritten() to learn what was not sent
 }
 
 void LinkChannel::Close() {

@@ -89,7 +89,7 @@ class LinkChannel final : public Stream {
   size_t unreturned_bytes_ = 0;           // read, but not yet returned as credit
   size_t credit_bytes_ = kWindowBytes;    // how much may still be sent
   std::string write_;                     // the data of the current Write
-  size_t written_bytes_ = 0;              // of write_
+  size_t written_bytes_ = 0;              // how much of write_ has been sent
 
   Peer peer_ = Peer::kOpen;
   bool reading_ = false;

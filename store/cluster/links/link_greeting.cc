@@ -30,7 +30,8 @@ std::string FinishGreeting(std::string out) {
   return out;
 }
 
-/// A reader of what follows the head. It has failed if `bytes` are no whole greeting.
+/// Returns a reader for a greeting's body. The reader is in the failed state if the greeting is
+/// incomplete.
 ByteReader BodyOf(std::string_view bytes) {
   const bool has_head = bytes.size() >= kLinkGreetingHeadBytes;
   const Result<size_t> size =
@@ -70,7 +71,7 @@ Result<size_t> LinkGreetingBytes(std::string_view head) {
   return size;
 }
 
-// A newer build may send more after the parts that this one knows.
+// Trailing bytes are allowed, because a newer build may append fields.
 
 Result<LinkHello> DecodeLinkHello(std::string_view bytes) {
   ByteReader in = BodyOf(bytes);
@@ -99,7 +100,7 @@ Result<LinkAnswer> DecodeLinkAnswer(std::string_view bytes) {
   answer.run = in.Int<uint64_t>();
   answer.refusal = in.Sized();
   if (!in.ok() || answer.refusal.size() > kRefusalBytesMax) return Fail(Code::kDamaged, kMalformed);
-  for (char& each : answer.refusal)  // it will be a part of a log line
+  for (char& each : answer.refusal)  // sanitize the refusal, because it will be logged
     if (static_cast<unsigned char>(each) < ' ' || each == 0x7F) each = '?';
   return answer;
 }

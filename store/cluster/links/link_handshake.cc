@@ -8,7 +8,7 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kRefusalMs = 1000;      // how long a refused peer may take to end the connection
-constexpr int kNoticesKeepAliveS = 120;  // firewalls forget idle connections
+constexpr int kNoticesKeepAliveS = 120;  // firewalls drop idle connections
 constexpr size_t kIgnoredBytes = 256;
 
 constexpr std::string_view kNeedsSecret =
@@ -52,7 +52,7 @@ void LinkHandshake::Begin(StreamPtr plain) {
   const Stream::Info info = plain->info();
   stream_ = std::move(plain);
   if (side_ == TlsSide::kServer) target_.address = ParsePeer(info.peer);
-  if (!self_.tls && !info.loopback) {  // a name can lead anywhere
+  if (!self_.tls && !info.loopback) {  // a hostname may resolve to another machine
     failure_ = Error{Code::kWrongPass, std::string(kNeedsSecret)};
     stream_.reset();
     return timer_->Start(0);
@@ -70,7 +70,7 @@ void LinkHandshake::Begin(StreamPtr plain) {
   if (!self_.tls) SendHello();
 }
 
-/// The side that has connected speaks first.
+/// The connecting side sends its greeting first.
 void LinkHandshake::SendHello() {
   if (side_ == TlsSide::kServer) return;
   out_ = EncodeLinkHello({.use = target_.use,
@@ -82,11 +82,11 @@ void LinkHandshake::SendHello() {
   stream_->Send(out_);
 }
 
-/// Bytes behind the greeting belong to whoever gets the connection. So only the greeting is read.
+/// Reads no further than the greeting, because later bytes belong to the connection's next owner.
 std::span<char> LinkHandshake::ReadSpace() { return std::span<char>(in_).subspan(filled_bytes_); }
 
 void LinkHandshake::Received(size_t size_bytes) {
-  if (failure_) return;  // the peer reads the refusal
+  if (failure_) return;  // ignore input while the peer reads the refusal
   filled_bytes_ += size_bytes;
   if (filled_bytes_ < in_.size()) return;
   if (in_.size() > kLinkGreetingHeadBytes) return Receive();
@@ -100,7 +100,7 @@ void LinkHandshake::Received(size_t size_bytes) {
          Code::kWrongPass);
 }
 
-/// The peer has introduced itself.
+/// Handles the peer's complete greeting.
 void LinkHandshake::Receive() {
   stream_->StopReading();
   if (side_ == TlsSide::kServer) return Answer(DecodeLinkHello(in_));
@@ -129,7 +129,8 @@ Result<void> LinkHandshake::CheckHello(const LinkHello& hello) {
   if (is_for_here && hello.expected != kNoNode && hello.expected != self_.node)
     return Fail(Code::kUnavailable, "node {:016x} was expected at this address, not node {:016x}",
                 hello.expected, self_.node);
-  // Each message names its cluster, and may be for a node that has none yet.
+  // Message links skip the cluster check, because each message names its cluster and may be for a
+  // node that has not joined yet.
   const bool strange = hello.cluster != 0 && self_.cluster != 0 && hello.cluster != self_.cluster;
   if (hello.use != LinkUse::kMessages && strange)
     return Fail(Code::kUnavailable, "it belongs to cluster {:016x}, not to {:016x}", self_.cluster,
@@ -182,7 +183,7 @@ void LinkHandshake::Succeed(NodeId peer) {
   Written();
 }
 
-/// The new owner of the connection gets it without a Write under way.
+/// The connection is handed to its next owner only when no write is in progress.
 void LinkHandshake::Written() {
   if (peer_ == kNoNode || stream_->Unwritten() > 0) return;
   NodeConnection made{.use = target_.use,
@@ -192,7 +193,8 @@ void LinkHandshake::Written() {
                       .stream = std::move(stream_),
                       .process = std::move(process_)};
   if (made.use == LinkUse::kNotices) {
-    // It may be idle for days, so it must not keep a restarted peer out as a second process.
+    // A notice link may be idle for days, so it must not make a restarted peer look like a
+    // duplicate process.
     made.process = std::make_shared<NodeProcess>();
     made.stream->SetKeepAlive(kNoticesKeepAliveS);
   }

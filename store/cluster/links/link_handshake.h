@@ -58,7 +58,7 @@ class LinkHandshake final : private StreamEvents {
   ///           other codes   any other failure, with a message for the log
   using Done = std::function<void(Result<NodeConnection> made)>;
 
-  static constexpr TimeMs kLimitMs = 5000;  // for the whole handshake
+  static constexpr TimeMs kLimitMs = 5000;  // the timeout for the whole handshake
 
   LinkHandshake(const Env& env, const LinkIdentity& self, Target target, Done done);
   LinkHandshake(const Env& env, const LinkIdentity& self, StreamPtr accepted, Done done);
@@ -100,7 +100,7 @@ class LinkHandshake final : private StreamEvents {
   StreamPtr stream_;
   std::string out_;
   std::string in_;                        // sized to the bytes expected next
-  size_t filled_bytes_ = 0;               // of in_
+  size_t filled_bytes_ = 0;               // how much of in_ has been received
   NodeId peer_ = kNoNode;                 // set when the greetings have succeeded
   std::shared_ptr<NodeProcess> process_;  // the peer's
   /// Why the handshake failed. Completion is delayed so that the peer can read the reason.

@@ -14,7 +14,7 @@ namespace cloakroom {
 struct LinkLabel {
   uint64_t run = 0;  // the sender's process
   uint64_t shard = 0;
-  uint64_t epoch = 0;     // of the shard, as the sender knows it
+  uint64_t epoch = 0;     // the shard's epoch, as the sender knows it
   uint64_t number = 0;    // the connection's sequence number, from 1
   uint64_t draining = 0;  // an earlier connection on which replies are still awaited; 0: none
 

@@ -12,10 +12,11 @@ constexpr size_t kHeadBytes = 5;
 constexpr size_t kMessageKindAt = 4;
 constexpr size_t kRestBytesKept = size_t{64} << 10;
 
-constexpr int64_t kStuckUs = 1'000'000;        // no byte has left, though some wait
+// A link is stuck if pending output makes no progress for this long.
+constexpr int64_t kStuckUs = 1'000'000;
 constexpr int64_t kAskUs = 1'000'000;          // without input for this long, send a ping
 constexpr int64_t kUnreachableUs = 3'000'000;  // without input for this long, the peer is dead
-constexpr int64_t kUnusedUs = 60'000'000;      // no message: the connection is closed
+constexpr int64_t kUnusedUs = 60'000'000;      // a link without messages for this long is closed
 
 }  // namespace
 
@@ -36,7 +37,7 @@ MessageLink::MessageLink(Clock& clock, NodeConnection connection, bool outgoing,
   stream_->StartReading();
 }
 
-// Sending.
+// Sending messages
 
 void MessageLink::Append(Kind kind, std::string_view payload) {
   AppendInt(out_, static_cast<uint32_t>(payload.size()));
@@ -64,7 +65,7 @@ void MessageLink::Written() {
   if (ready()) events_.Ready(*this);
 }
 
-// Receiving.
+// Receiving messages
 
 void MessageLink::Received(size_t size_bytes) {
   if (process_->is_displaced) return events_.Lost(*this, "another process has the id of its node");
@@ -91,7 +92,7 @@ void MessageLink::Received(size_t size_bytes) {
   if (rest_.empty() && rest_.capacity() > kRestBytesKept) std::string().swap(rest_);
 }
 
-/// Passes over kinds that only a newer build knows.
+/// Handles one frame, and ignores frame kinds from newer builds.
 void MessageLink::Take(Kind kind, std::string_view payload) {
   if (kind == Kind::kMessage) {
     used_us_ = clock_.MonotonicUs();
@@ -102,7 +103,7 @@ void MessageLink::Take(Kind kind, std::string_view payload) {
   }
 }
 
-// Upkeep.
+// Timeouts and pings
 
 std::string_view MessageLink::FindFault() {
   const int64_t now_us = clock_.MonotonicUs();

@@ -57,7 +57,8 @@ class MessageLink final : private StreamEvents {
 
   [[nodiscard]] NodeId peer() const { return peer_; }
   [[nodiscard]] bool outgoing() const { return outgoing_; }  // opened by this node
-  [[nodiscard]] TimeMs made_ms() const { return made_ms_; }  // by the wall clock
+  // The wall-clock time when the link was made.
+  [[nodiscard]] TimeMs made_ms() const { return made_ms_; }
   [[nodiscard]] int64_t age_us() const { return clock_.MonotonicUs() - made_us_; }
   [[nodiscard]] size_t queued_bytes() const { return out_.size() + stream_->Unwritten(); }
 
@@ -91,7 +92,7 @@ class MessageLink final : private StreamEvents {
   int64_t used_us_;             // when the last message was sent or received
   int64_t unanswered_us_ = 0;   // the first send since the last contact; 0: none
   int64_t progress_us_;         // when a write last made progress
-  size_t unwritten_bytes_ = 0;  // at progress_us_
+  size_t unwritten_bytes_ = 0;  // the unsent bytes at progress_us_
   bool asked_ = false;          // a ping was sent since the last contact
 };
 

@@ -9,14 +9,14 @@
 namespace cloakroom {
 namespace {
 
-// The time from one attempt to connect to the next one.
+// The initial and the maximum interval between connection attempts.
 constexpr TimeMs kRetryFirstMs = 50;
 constexpr TimeMs kRetryMs = 1000;
-constexpr TimeMs kRetryPauseMs = 20;  // after an attempt that has taken longer than that
+constexpr TimeMs kRetryPauseMs = 20;  // the minimum pause after a failed attempt
 constexpr int kDoublingsMax = 5;
 
-constexpr int64_t kLastingUs = 1'000'000;  // a connection of this age has succeeded
-constexpr size_t kPeerUnsentMax = 10'000;  // messages
+constexpr int64_t kLastingUs = 1'000'000;  // a connection that lasts this long resets the backoff
+constexpr size_t kPeerUnsentMax = 10'000;  // the maximum number of queued messages
 
 }  // namespace
 
@@ -46,13 +46,13 @@ void MessagePeer::DropOld() {
   DCHECK(waiting_bytes_ <= (waiting_.empty() ? 0 : kWaitingBytesMax));
 }
 
-/// Sends what waits, or does what is needed for that.
+/// Sends the queued messages, or connects if there is no link.
 void MessagePeer::Work() {
   DropOld();
   if (waiting_.empty()) return;
   if (links_.empty()) return Connect();
   MessageLink& link = *links_.back();
-  if (!link.ready()) return;  // the event Ready follows
+  if (!link.ready()) return;  // the link calls Ready when it can take more
   for (const Waiting& each : waiting_) link.Add(each.message);
   waiting_.clear();
   waiting_bytes_ = 0;
@@ -71,13 +71,14 @@ void MessagePeer::Connect() {
 void MessagePeer::Connected(Result<NodeConnection> made) {
   handshake_.reset();
   if (made) return Adopt(*std::move(made), true);
-  // A list of all nodes is given to each of them, so it is no trouble if one finds itself there.
+  // Connecting to oneself is not reported, because every node may be given the same list of
+  // addresses.
   if (made.error().code != Code::kInvalid)
     shared_.troubles.Report(name_, made.error().message, made.error().code);
   Failed();
 }
 
-/// The next attempt is made after a pause, if there is something to send by then.
+/// Schedules the next connection attempt, which is made only if messages are queued by then.
 void MessagePeer::Failed() {
   const TimeMs each_ms = std::min(kRetryFirstMs << std::min(failures_++, kDoublingsMax), kRetryMs);
   const TimeMs lasted_ms = (shared_.clock.MonotonicUs() - began_us_) / 1000;
@@ -110,7 +111,7 @@ void MessagePeer::Lost(MessageLink& link, std::string_view reason) {
 void MessagePeer::Maintain() {
   DropOld();
   std::erase_if(links_, [](const auto& each) { return each->unused(); });
-  // Backwards, because a connection that is lost leaves the list.
+  // Iterate backwards, because a lost connection is removed from the list.
   for (size_t i = links_.size(); i-- > 0;)
     if (const std::string_view fault = links_[i]->FindFault(); !fault.empty())
       Lost(*links_[i], fault);

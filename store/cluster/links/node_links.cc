@@ -12,10 +12,10 @@ namespace {
 
 constexpr TimeMs kMaintainMs = 200;
 constexpr int64_t kSelfCallUs = 1'000'000;
-// With more peers that have not introduced themselves, the one that has waited longest must go.
+// Above this many unfinished handshakes, the oldest one is dropped.
 constexpr size_t kHandshakesMax = 256;
 
-/// What NodeLinks::Open returns.
+/// A connection attempt started by NodeLinks::Open.
 class LinkConnecting final : public Connecting {
  public:
   LinkConnecting(const LinkHandshake::Env& env, const LinkIdentity& self,
@@ -101,7 +101,7 @@ Result<void> NodeLinks::Start() {
       listeners_.push_back(*std::move(listener));
       continue;
     }
-    // This machine may lack an address that is marked so.
+    // An optional bind address need not exist on this machine.
     if (address.optional && listener.error().code == Code::kUnavailable) continue;
     return Fail(listener.error().code, "cannot listen for other nodes (cluster-port) at {}:{}: {}",
                 address.host, address.port, listener.error().message);
@@ -112,7 +112,7 @@ Result<void> NodeLinks::Start() {
 
 uint16_t NodeLinks::port() const { return listeners_.empty() ? 0 : listeners_.front()->port(); }
 
-// Peers that connect.
+// Incoming connections
 
 void NodeLinks::Accept(StreamPtr stream) {
   if (handshakes_.size() >= kHandshakesMax) handshakes_.pop_front();
@@ -147,7 +147,7 @@ void NodeLinks::Accepted(const std::string& host, Result<NodeConnection> made) {
   in_event_ = false;
 }
 
-// Messages.
+// Sending messages
 
 MessagePeer& NodeLinks::PeerAt(const PeerAddress& address) {
   std::unique_ptr<MessagePeer>& peer = peers_[address];
@@ -173,8 +173,8 @@ void NodeLinks::Maintain() {
   }
 }
 
-/// Looks whether another process with this node's id is where the topology has the node. Once is
-/// enough if that is this process's own address.
+/// Probes this node's address in the topology for another process with the same node id. One probe
+/// suffices if that address is this process's own.
 void NodeLinks::CallOwnAddress(int64_t now_us) {
   const std::optional<PeerAddress> own_address = namesakes().own_address();
   const bool is_settled = own_address == shared_.self.address && !namesakes().is_second();
@@ -216,7 +216,7 @@ std::vector<NodeLinks::Link> NodeLinks::links() const {
   return all;
 }
 
-// Connections for others.
+// Connections for replication and forwarding
 
 ConnectingPtr NodeLinks::Open(const PeerAddress& to, NodeId expected, LinkUse use,
                               std::function<void(Result<StreamPtr>)> done) {

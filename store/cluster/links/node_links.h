@@ -61,8 +61,8 @@ class NodeLinks {
     NodeId peer = kNoNode;
     PeerAddress address;
     bool outgoing = false;    // opened by this node
-    TimeMs made_ms = 0;       // by the wall clock
-    size_t queued_bytes = 0;  // not sent yet
+    TimeMs made_ms = 0;       // the wall-clock time when the link was made
+    size_t queued_bytes = 0;  // bytes waiting to be sent
   };
 
   static constexpr size_t kMessageBytesMax = MessageLink::kMessageBytesMax;

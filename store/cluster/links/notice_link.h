@@ -38,7 +38,7 @@ class NoticeLink final : private MessageLinkEvents {
   Clock& clock_;
   const LinkUse use_;
   LinkHandshake handshake_;
-  std::array<char, 64> space_{};  // for pongs
+  std::array<char, 64> space_{};  // the read buffer for pongs
   std::unique_ptr<MessageLink> link_;
   std::string waiting_;
   bool is_lost_ = false;

@@ -15,8 +15,8 @@ constexpr uint32_t kNobody = kChannelsMax;  // no channel has this number
 
 }  // namespace
 
-/// While it exists, the multiplexer may tell events. If it is closed by then, and no channel needs
-/// it any more, it is deleted at the end.
+/// A scope in which the multiplexer may invoke callbacks. If the multiplexer is closed and has no
+/// channels when the scope ends, it is deleted.
 class StreamMultiplexer::FromLoop {
  public:
   explicit FromLoop(StreamMultiplexer& multiplexer) : multiplexer_(multiplexer) {
@@ -57,7 +57,7 @@ void StreamMultiplexer::SetLabel(const LinkLabel& label) {
     carrier_.Put(ChannelFrameKind::kLabel, 0, label.Encode());
 }
 
-// Channels.
+// Opening and closing channels
 
 LinkChannelPtr StreamMultiplexer::Open(std::string_view greeting) {
   CHECK(greeting.size() <= kGreetingBytesMax);
@@ -99,12 +99,13 @@ void StreamMultiplexer::Forget(uint32_t number) {
   DeleteIfUnused();
 }
 
-/// Lets the number of a channel that both sides have closed be used again, if this side gives it.
+/// Frees a channel number for reuse once both sides have closed the channel, if this side allocated
+/// the number.
 void StreamMultiplexer::FreeIfUnused(uint32_t number) {
   if (number % 2 == 0 && Find(number)->is_free()) free_.push_back(number);
 }
 
-// Calls from the loop.
+// Event-loop callbacks
 
 void StreamMultiplexer::Written() {
   const FromLoop from_loop(*this);
@@ -116,20 +117,21 @@ void StreamMultiplexer::Written() {
 void StreamMultiplexer::Resume() {
   const FromLoop from_loop(*this);
   carrier_.TakeLater(resuming_);
-  if (!resuming_.empty()) scheduler_.RequestIteration();  // it processes what the channels hand out
+  // The next iteration processes the data that the channels deliver.
+  if (!resuming_.empty()) scheduler_.RequestIteration();
   StepAll(&LinkChannel::Resume);
   Flush();
 }
 
-/// Calls `step` of the channels in resuming_. A number may have got another channel meanwhile,
-/// which a call too many does not disturb.
+/// Calls `step` on each channel in resuming_. A channel number may have been reused meanwhile, but
+/// an extra call is harmless.
 void StreamMultiplexer::StepAll(void (LinkChannel::*step)()) {
   for (const uint32_t number : resuming_)
     if (LinkChannel* const channel = FindChannel(number)) (channel->*step)();
   resuming_.clear();
 }
 
-// Reading.
+// Reading frames
 
 std::span<char> StreamMultiplexer::ReadSpace() { return std::span(space_).subspan(kept_bytes_); }
 
@@ -154,8 +156,8 @@ void StreamMultiplexer::Received(size_t size_bytes) {
   std::memmove(space_.data(), bytes.data(), bytes.size());
 }
 
-/// Processes the first frame of `bytes`, or what has arrived of its data. False: more must arrive
-/// first.
+/// Processes the first frame in `bytes`, or the part of its data that has arrived. Returns false if
+/// more bytes are needed.
 bool StreamMultiplexer::TakeFrame(std::string_view& bytes) {
   if (data_left_ > 0) {
     const std::string_view part = bytes.substr(0, data_left_);
@@ -187,7 +189,7 @@ bool StreamMultiplexer::TakeFrame(std::string_view& bytes) {
   return true;
 }
 
-/// Starts a payload that is delivered as it arrives. That of an unknown frame kind is discarded.
+/// Starts streaming a frame's payload. The payload of an unknown frame kind is discarded.
 void StreamMultiplexer::BeginData(const ChannelFrame& frame) {
   data_number_ = kNobody;
   data_left_ = frame.size_bytes;
@@ -212,7 +214,7 @@ void StreamMultiplexer::Take(const ChannelFrame& frame, std::string_view payload
   Place* const place = Find(frame.number);
   if (place == nullptr || place->closed_there) return Break("a frame for an unknown channel");
   LinkChannel* const channel = place->channel;
-  ByteReader in(payload);  // a newer build may send more than this one knows
+  ByteReader in(payload);  // a newer build may append fields
   if (frame.kind == ChannelFrameKind::kCredit) {
     const auto credit = in.Int<uint32_t>();
     if (!in.ok() || credit > kCreditBytesMax) return Break("a malformed credit");
@@ -236,7 +238,7 @@ void StreamMultiplexer::Accept(uint32_t number, std::string_view greeting) {
   if (events_.accepted) events_.accepted(std::move(channel), greeting);
 }
 
-// The end.
+// Closing the connection
 
 void StreamMultiplexer::Ended() {
   const FromLoop from_loop(*this);
@@ -252,7 +254,7 @@ void StreamMultiplexer::Break(const std::string& reason) {
   if (carrier_.broken()) return;
   carrier_.Break();
   for (const std::vector<Place>& places : places_)
-    for (size_t i = 0; i < places.size(); ++i)  // none is added any more
+    for (size_t i = 0; i < places.size(); ++i)  // a broken connection gains no new channels
       if (places[i].channel != nullptr) places[i].channel->Step();
   if (!closed_ && events_.broken) events_.broken(reason);
 }

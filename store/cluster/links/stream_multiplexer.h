@@ -111,7 +111,7 @@ class StreamMultiplexer final : private StreamEvents {
 
   Scheduler& scheduler_;
   ChannelCarrier carrier_;
-  Stream::Info info_;  // of the carrier, for its channels
+  Stream::Info info_;  // the underlying stream's details, shared by its channels
   Events events_;
   LinkLabel label_;               // the last one that was sent
   std::unique_ptr<Timer> watch_;  // fires every kAskMs

@@ -10,11 +10,11 @@
 namespace cloakroom {
 namespace {
 
-// By then each attempt to connect has succeeded or failed.
+// Every connection attempt succeeds or fails within this time.
 constexpr TimeMs kAnswerMs = LinkHandshake::kLimitMs + 1000;
 constexpr std::string_view kSameSecret = "All nodes need the same cluster-secret-file";
 
-/// Whether a connection has failed in the way that it does between nodes with different secrets.
+/// Whether a connection error suggests that the two nodes have different secrets.
 bool IsAboutSecret(const Error& trouble) { return trouble.code == Code::kWrongPass; }
 
 }  // namespace
@@ -47,7 +47,8 @@ std::string Admission::WhyOutside(const Topology* known, NodeId self) const {
          "`cluster add`";
 }
 
-/// An unreachable seed may belong to a cluster, so the text then does not suggest creating one.
+/// An unreachable seed node may belong to a cluster, so in that case the message does not suggest
+/// creating one.
 std::string Admission::WhyNotTakenIn() const {
   std::string text = "This node is waiting to join a cluster";
   bool any_fails = false;

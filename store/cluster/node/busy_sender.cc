@@ -12,7 +12,8 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kRepeatNoticeMs = 100;
-constexpr TimeMs kOnDemandMs = 300;  // a shorter stall is not worth a handshake with every node
+// Only a stall of this length justifies a handshake with every node.
+constexpr TimeMs kOnDemandMs = 300;
 // A stall without a known request may be overload, which many handshakes would prolong.
 constexpr TimeMs kBystanderPerNodeMs = 25;
 constexpr TimeMs kBystanderMaxMs = 1400;
@@ -32,7 +33,8 @@ BusySender::BusySender(Clock& clock, SideLoop& loop, std::shared_ptr<LoopPulse> 
 
 void BusySender::SetPlan(Plan plan) {
   DCHECK(plan.led.size() <= 1 && !plan.targets.contains(plan.self.node));
-  DCHECK(plan.self.namesakes == nullptr);  // the threads share nothing but the pulse
+  // The watchdog thread must not share the main loop's duplicate guard.
+  DCHECK(plan.self.namesakes == nullptr);
   std::erase_if(links_, [&](const auto& each) {
     const auto target = plan.targets.find(each.first);
     const Target& old = plan_.targets.at(each.first);
@@ -107,9 +109,10 @@ std::string BusySender::NoticeFor(NodeId node, Mode mode, TimeMs busy_ms) {
   ShardMessage message{
       .kind = NodeMessageKind::kBusy, .run = plan_.run, .round = request, .shards = plan_.led};
   if (mode == Mode::kLongGrant) {
-    DCHECK(!plan_.led.empty());  // only a primary asks for a grant
+    DCHECK(!plan_.led.empty());  // only a primary requests a lease
     message.kind = NodeMessageKind::kLease;
-    message.round = UINT64_MAX;  // no round of the Lease, so the answer extends nothing
+    // This round matches no lease request, so the answer does not extend the lease.
+    message.round = UINT64_MAX;
     message.version = plan_.list;
     message.shards.front().span_ms = Liveness::kBusyMaxMs - busy_ms + LeaseVoter::kGrantMs;
   }

@@ -66,7 +66,7 @@ class BusySender {
   Plan plan_;
   std::deque<NodeId> queued_;  // targets that wait for a connection
   std::map<NodeId, NoticeLink> links_;
-  int64_t beat_us_ = 0;       // as of the last Check
+  int64_t beat_us_ = 0;       // the main loop's heartbeat at the last Check
   int64_t stalled_us_ = 0;    // when the main loop was last seen to stall
   int64_t reconnect_us_ = 0;  // when lost connections are replaced even without a stall
 };

@@ -12,14 +12,16 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kFasterDiskFactor = 4;
-constexpr TimeMs kUnreportedStallMs = 2000;  // assumed of all disks while nodes cannot report
+// The disk stall to assume while older nodes prevent reports.
+constexpr TimeMs kUnreportedStallMs = 2000;
 // A vote and the start of an epoch each take two syncs, and time out after 5 s.
 constexpr TimeMs kElectionStallMaxMs = 2400;
 // Pauses between handover attempts, each of which delays the reads that a full disk still allows.
 constexpr TimeMs kHungRetryMs = 2000;
 constexpr TimeMs kFullRetryMs = 10'000;
 
-static_assert(DiskReports::kExpiryMs > 2 * DiskReports::kRepeatMs);  // a report may be lost
+// The expiry must tolerate a lost report.
+static_assert(DiskReports::kExpiryMs > 2 * DiskReports::kRepeatMs);
 
 }  // namespace
 

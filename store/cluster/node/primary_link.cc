@@ -36,13 +36,13 @@ void PrimaryLink::SetEpoch(ShardId shard, uint64_t epoch) {
   SendLabel();
 }
 
-/// A request is repeated only on a new channel. Those of the former connection are given up all at
-/// once, so it is fenced before the first of their requests is repeated.
+/// A request is retried only on a new channel. All channels of the previous connection are
+/// abandoned together, so that connection is fenced before any of its requests is retried.
 void PrimaryLink::SendLabel() {
   if (!label_ || channels_ == nullptr) return;
   label_->number = made_;
   label_->draining = former_ != nullptr && former_->channels() > 0 ? former_number_ : 0;
-  DCHECK(label_->draining < label_->number);  // the primary fences the lower numbers
+  DCHECK(label_->draining < label_->number);  // the primary fences links with lower numbers
   channels_->SetLabel(*label_);
 }
 
@@ -52,7 +52,7 @@ void PrimaryLink::KeepConnected() {
 
 bool PrimaryLink::TakeUsed() { return channels_ ? channels_->TakeUsed() : is_needed_; }
 
-/// Opens no more channels on the present way.
+/// Stops opening channels on the current connection.
 void PrimaryLink::Retire() {
   detour_.reset();
   retry_->Stop();
@@ -65,7 +65,8 @@ void PrimaryLink::Retire() {
 }
 
 void PrimaryLink::SetDetour(const PeerAddress& via) {
-  if (!is_needed_ && node_ != kNoNode) detour_ = via;  // for the first client
+  // Remember the detour until a client needs the link.
+  if (!is_needed_ && node_ != kNoNode) detour_ = via;
   if (detour_ || node_ == kNoNode) return;
   Log(LogLevel::kWarning,
       "The primary {}:{} cannot be reached from here. Clients are forwarded through {}:{}",
@@ -91,7 +92,8 @@ void PrimaryLink::TryDirect() {
 }
 
 void PrimaryLink::Connect() {
-  DCHECK(node_ != kNoNode && channels_ == nullptr);  // new clients have one way to the primary
+  // New clients use only one connection to the primary.
+  DCHECK(node_ != kNoNode && channels_ == nullptr);
   auto done = [this](Result<StreamPtr> stream) { Connected(std::move(stream)); };
   connecting_ = detour_
                     ? links_.Open(*detour_, InjectBug(Bug::kDetourHasNoTarget) ? kNoNode : node_,
@@ -115,7 +117,8 @@ StreamMultiplexerPtr PrimaryLink::Over(StreamPtr stream) {
       {.accepted = [](const LinkChannelPtr& /*channel*/, std::string_view /*greeting*/) {},
        .broken =
            [this, number = ++made_](const std::string& reason) {
-             if (number == made_) Lost(reason);  // otherwise it was that to a former primary
+             // Ignore the loss of a connection to a former primary.
+             if (number == made_) Lost(reason);
            }});
 }
 

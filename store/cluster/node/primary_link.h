@@ -65,13 +65,13 @@ class PrimaryLink {
   PeerAddress address_;
   std::optional<PeerAddress> detour_;
   ConnectingPtr connecting_;
-  ConnectingPtr returning_;  // to the primary itself, during a detour
+  ConnectingPtr returning_;  // an attempt to reach the primary directly during a detour
   StreamMultiplexerPtr channels_;
   uint64_t made_ = 0;               // numbers the connections in `channels_`
-  StreamMultiplexerPtr former_;     // to the previous primary
+  StreamMultiplexerPtr former_;     // the connection to the previous primary
   uint64_t former_number_ = 0;      // the number of `former_`
   std::optional<LinkLabel> label_;  // no value: some node does not know labels
-  std::string last_error_;          // so that it is logged once
+  std::string last_error_;          // remembered so that each error is logged once
 };
 
 }  // namespace cloakroom

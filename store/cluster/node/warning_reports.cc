@@ -10,7 +10,8 @@
 namespace cloakroom {
 namespace {
 
-static_assert(WarningReports::kExpiryMs > 2 * WarningReports::kRepeatMs);  // a report may be lost
+// The expiry must tolerate a lost report.
+static_assert(WarningReports::kExpiryMs > 2 * WarningReports::kRepeatMs);
 
 std::string NamesOfSecrets(std::span<const std::string> secrets) {
   std::string names;
@@ -22,7 +23,8 @@ std::string NamesOfSecrets(std::span<const std::string> secrets) {
 
 void WarningReports::SetSecrets(std::span<const std::string> secrets) {
   secret_names_ = NamesOfSecrets(secrets);
-  DCHECK(secret_names_.size() == 32 * secrets.size());  // they are sent without separators
+  // The secrets' names are sent without separators.
+  DCHECK(secret_names_.size() == 32 * secrets.size());
 }
 
 bool WarningReports::AreLoaded(std::span<const std::string> secrets) const {

@@ -13,7 +13,8 @@
 namespace cloakroom {
 namespace {
 
-// From the failover timeout until requests are sent again, even if the voters are busy.
+// The longest time from the failover timeout until requests are resent, even if the voters are
+// busy.
 constexpr TimeMs kElectionMs = Liveness::kBusyMaxMs + 2000;
 
 }  // namespace
@@ -52,7 +53,7 @@ void Watchdog::Configure(const Topology& topology, LinkIdentity self, uint64_t r
   std::set<NodeId> waiting;  // the primaries that need this node's grants or acknowledgements
   for (const TopologyShard& each : topology.shards)
     if (is_voter || &each == shard) waiting.insert(each.primary);
-  self.namesakes = nullptr;  // belongs to the main loop
+  self.namesakes = nullptr;  // only the main loop may use the duplicate guard
   BusySender::Plan plan{.self = std::move(self), .run = run, .list = topology.list};
   if (leads) plan.led.push_back({.id = shard->id, .epoch = shard->epoch});
   for (const TopologyNode& node : topology.nodes) {

@@ -12,7 +12,7 @@ namespace {
 constexpr size_t kWindowMaxMs = 20;
 constexpr size_t kNodesPerWindowMs = 8;
 
-/// Whether `change` gives the slots of the transfer of `before` to their receiver.
+/// Whether `change` completes a shard's slot transfer by assigning the slots to the receiver.
 bool CommitsTransfer(const TopologyShard& before, const Topology& change) {
   if (before.transfer.to == kNoShard) return false;
   const TopologyShard* const owner = change.OwnerOf(before.transfer.slots.front().first);
@@ -82,12 +82,14 @@ void ChangeBatch::Add(const Topology& base, NodeId from, const Topology& change)
   if (is_proposed_ || !IsMergeable(base, change)) return;
   if (!merged_) {
     merged_ = base;
-    // No client waits for a join, and the size of the cluster does not tell how many will come.
+    // Joins can be batched for longer, because no client waits for them and their number does not
+    // depend on the cluster's size.
     const size_t window_ms =
         base.Find(from) ? 1 + base.nodes.size() / kNodesPerWindowMs : kWindowMaxMs;
     window_->Start(static_cast<TimeMs>(std::min(window_ms, kWindowMaxMs)));
   }
-  DCHECK(merged_->version == base.version);  // a change is void once its base is replaced
+  // A change is valid only for the version that it is based on.
+  DCHECK(merged_->version == base.version);
   if (!ChangesOverlap(base, change, *merged_)) ApplyMergeable(base, change, *merged_);
   DCHECK(IsMergeable(base, *merged_));  // no epoch, voter, placement or setting has changed
 }

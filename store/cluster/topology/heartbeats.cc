@@ -13,9 +13,10 @@ namespace {
 constexpr int64_t kReportUnitUs = 10'000;
 constexpr int64_t kReportLateUs = (Heartbeats::kRoundMs + 150) * 1000;
 constexpr int64_t kNoRecentContact = UINT8_MAX;
-constexpr int64_t kConnectedUs = 50'000'000;  // a connection outlasts its last message by that
+// A connection stays open at least this long after its last message.
+constexpr int64_t kConnectedUs = 50'000'000;
 
-/// Identifies the list of nodes, whose ids are random.
+/// Returns a fingerprint of the node list. A sum suffices, because node ids are random.
 uint64_t SumOfNodeIds(const Topology& topology) {
   uint64_t sum = 0;
   for (const TopologyNode& node : topology.nodes) sum += node.id;
@@ -46,7 +47,8 @@ Heartbeats::Round Heartbeats::NextRound(const Topology& topology) {
     if (node.id == self_) continue;
     Peer& peer = peers_[node.id];
     if (!peer.listed_us) peer.listed_us = now_us;
-    // A new voter lets the others connect. If both sides did, it would have twice the handshakes.
+    // A new voter waits for the other nodes to connect. Connecting from both sides would double the
+    // handshakes.
     if (!peer.last_contact_us && peer.reported_us >= overdue_us &&
         !HasNode(topology.voters, node.id) && HasNode(topology.voters, self_))
       continue;

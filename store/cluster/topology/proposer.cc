@@ -88,7 +88,8 @@ void Proposer::Decide() {
   const Topology& found = found_->topology;
   if (newest_ &&
       (found.version <= newest_->topology.version || InjectBug(Bug::kIgnoresUnfinished))) {
-    // A quorum of its voters has accepted the newest document. So any quorum tells of it.
+    // A quorum has accepted the newest topology, so every quorum of its voters includes a node that
+    // reports it.
     Ask(newest_->topology, newest_->topology.voters);
     if (!found_->Is(*newest_) && !InjectBug(Bug::kIgnoresUnfinished)) return;
     if (!IsQuorum(answered_, newest_->topology.voters)) return;
@@ -101,17 +102,19 @@ void Proposer::Decide() {
   const bool has_quorums =
       IsQuorum(answered_, found.voters) && IsQuorum(answered_, found.voters_before);
   if (!has_quorums && !InjectBug(Bug::kSkipsFoundQuorums)) return;
-  // This document may be chosen already. Proposing another one in its place would undo it.
+  // The topology found may already be chosen, so proposing a different one could undo it.
   Propose(found_);
 }
 
 void Proposer::Propose(TopologyDocumentPtr document) {
-  // A ballot has one document: the one that was found, or the successor of a chosen one.
+  // Each ballot proposes one topology: either the one found at the voters, or the successor of a
+  // chosen one.
   DCHECK(phase_ == Phase::kAsks);
   DCHECK(document == found_ ||
          (found_->Is(*newest_) && document->topology.voters_before == found_->topology.voters));
   DCHECK(!newest_ || document->topology.version > newest_->topology.version);
-  DCHECK(IsQuorum(answered_, document->topology.voters_before));  // they have promised
+  // A quorum of the previous voters has promised.
+  DCHECK(IsQuorum(answered_, document->topology.voters_before));
   phase_ = Phase::kProposes;
   proposed_ = std::move(document);
   answered_.clear();
@@ -161,15 +164,16 @@ void Proposer::Rest() {
 void Proposer::Refused(NodeId from, const RegisterMessage& message) {
   if (message.ballot != ballot_) return;
   AddTo(refused_, from);
-  // A refused Prepare means that the whole attempt came too late. A proposed document may still get
-  // its quorums from the others.
+  // A rejected Prepare means that the ballot is outdated. After a rejected Accept, the other voters
+  // may still form the quorums.
   if (phase_ == Phase::kAsks || (phase_ == Phase::kProposes && !CanBeChosen())) Pause();
 }
 
 void Proposer::OnTopologyChanged(TopologyDocumentPtr newest) {
   DCHECK(!newest_ || newest->topology.version > newest_->topology.version);
   newest_ = std::move(newest);
-  // A pause leaves time to another proposer, which has succeeded now.
+  // A paused attempt is obsolete too, because the competing proposer that it waited for has
+  // succeeded.
   const bool overtaken =
       phase_ == Phase::kAsks || phase_ == Phase::kPauses ||
       (phase_ == Phase::kProposes && proposed_->topology.version <= newest_->topology.version);
@@ -191,7 +195,7 @@ void Proposer::TimedOut() {
 
 void Proposer::Pause() {
   phase_ = Phase::kPauses;
-  // After a shorter pause, the next attempt would refuse the other proposer before it is done.
+  // With a shorter pause, the next attempt would preempt the competing proposer before it finishes.
   const TimeMs least_ms = pause_ms_ / 3;
   timer_->Start(least_ms + static_cast<TimeMs>(
                                random_.Below(static_cast<uint64_t>(pause_ms_ - least_ms) + 1)));

@@ -89,8 +89,8 @@ class Proposer {
   TopologyDocumentPtr next_;
   TopologyDocumentPtr known_;  // `newest_` when the attempt began; promises omit it
   std::vector<NodeId> asked_;
-  std::vector<NodeId> answered_;  // in this phase
-  std::vector<NodeId> refused_;   // in this phase
+  std::vector<NodeId> answered_;  // the voters that have answered in this phase
+  std::vector<NodeId> refused_;   // the voters that have refused in this phase
   Ballot found_ballot_;           // the highest accepted ballot in any promise
   TopologyDocumentPtr found_;     // its document
   TopologyDocumentPtr proposed_;

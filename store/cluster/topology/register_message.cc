@@ -6,7 +6,8 @@
 namespace cloakroom {
 namespace {
 
-// Each attempt adds one to the counter, so a higher one is corrupt, and could make it overflow.
+// Each attempt adds one to the ballot counter, so a value above this limit is corrupt and could
+// overflow.
 constexpr uint64_t kCounterMax = uint64_t{1} << 62;
 
 void AppendBallot(std::string& out, const Ballot& ballot) {
@@ -33,7 +34,7 @@ std::string EncodeRegisterPayload(const RegisterMessage& message) {
   return out;
 }
 
-// A newer build may send more after the parts that this one knows.
+// Trailing bytes are allowed, because a newer build may append fields.
 Result<RegisterMessage> DecodeRegisterPayload(NodeMessageKind kind, std::string_view payload) {
   ByteReader in(payload);
   RegisterMessage message{.kind = kind};

@@ -119,7 +119,8 @@ Result<void> CheckSlots(const Topology& topology, std::span<const SlotRange> ran
 
 /// Adds the slots from `first` to `last`, and the friend slots that go with them.
 void AddSpan(const Topology& topology, uint32_t first, uint32_t last, SlotSet& slots) {
-  constexpr uint32_t kShiftedMin = 512;  // from here on, shifts cost less than single bits
+  // For spans of this length, shifting is faster than setting single bits.
+  constexpr uint32_t kShiftedMin = 512;
   const uint32_t count = last - first + 1;
   const uint32_t step = topology.friend_slots.empty() ? kSlotCount : kAllSlotCount;
   for (uint32_t begin = first; begin + count <= kAllSlotCount; begin += step) {
@@ -130,7 +131,7 @@ void AddSpan(const Topology& topology, uint32_t first, uint32_t last, SlotSet& s
   }
 }
 
-/// AssignSlots for the `ranges` that cover the kSlotCount slots from `first` on. `slots` ascend.
+/// Implements AssignSlots for the kSlotCount slots starting at `first`. `slots` must be sorted.
 void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first, std::span<const SlotSpan> slots,
                   ShardId shard) {
   const std::vector<SlotRange> before = std::exchange(ranges, {});
@@ -138,7 +139,8 @@ void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first, std::span<cons
   auto span = slots.begin();
   for (uint32_t slot = first, end = 0; slot < first + kSlotCount; slot = end) {
     end = first + kSlotCount;
-    // Advances `at` to `slot`, and lowers `end` to where the answer changes.
+    // Advances `at` and returns whether its range covers `slot`. Lowers `end` to the next range
+    // boundary.
     const auto covers = [&](auto& at, auto last) {
       while (at != last && at->last < slot) ++at;
       if (at == last) return false;
@@ -154,7 +156,8 @@ void AssignRanges(std::vector<SlotRange>& ranges, uint32_t first, std::span<cons
   }
 }
 
-/// Appends the friend slots of the key slots in `from` to `to`, which may be the same.
+/// Appends to `to` the friend slots that correspond to the key slots in `from`. Both may be the
+/// same vector.
 template <typename Span>
 void AppendFriendSpans(const std::vector<Span>& from, std::vector<Span>& to) {
   for (size_t i = 0, count = from.size(); i < count; ++i) {

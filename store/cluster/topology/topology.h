@@ -37,21 +37,21 @@ inline constexpr ClusterId kNoCluster = 0;
 struct TopologyNode {
   NodeId id = kNoNode;
   std::string host;
-  uint16_t port = 0;                 // for clients
-  uint16_t link_port = 0;            // for other nodes
-  uint16_t cluster_client_port = 0;  // for clients that are to be redirected; 0: there is none
-  bool witness = false;              // it votes, and has no replica of any shard
-  bool leaves = false;               // it is removed once its replica and vote have moved
-  bool delayed = false;              // its replicas stay behind, and none becomes the primary
+  uint16_t port = 0;                 // the port for ordinary clients
+  uint16_t link_port = 0;            // the port for other nodes
+  uint16_t cluster_client_port = 0;  // the port for cluster-aware clients, or 0
+  bool witness = false;              // the node votes, but stores no data
+  bool leaves = false;               // the node is removed once its replica and vote have moved
+  bool delayed = false;              // the node is a delayed replica
   uint32_t build = 0;                // see features.h
-  uint32_t memory_mib = 0;           // its memory for data; 0: unknown
+  uint32_t memory_mib = 0;           // the node's memory for data, or 0 if unknown
   ShardId shard = kNoShard;          // the shard that it is assigned to; kNoShard: any
   std::string zone{};                // machines that may fail together; empty: not known
   std::string link_host{};           // where other nodes reach it; empty: at `host`
-  bool no_failover = false;          // it becomes the primary only if no other replica can
+  bool no_failover = false;          // the node is promoted only if no other replica can be
   uint16_t clear_client_port = 0;    // overrides `cluster_client_port` without TLS
   uint16_t tls_client_port = 0;      // overrides it with TLS; 0 in either: no override
-  bool reads = false;                // as a replica, it asks for read leases
+  bool reads = false;                // the node asks for read leases while it is a replica
   std::string later{};
   friend bool operator==(const TopologyNode&, const TopologyNode&) = default;
 
@@ -103,8 +103,8 @@ struct TopologyShard {
   NodeId wanted = kNoNode;   // the requested successor of the primary, if any
   std::vector<ShardReplica> replicas{};
   Weight weight = kWeightOne;  // scales its memory-based share; 0: it gets no slots
-  bool leaves = false;         // it is removed once its slots have moved
-  bool dedicated = false;      // it gets only friend slots
+  bool leaves = false;         // the shard is removed once its slots have moved
+  bool dedicated = false;      // the shard gets only friend slots
   SlotTransfer transfer{};
   std::string later{};
   friend bool operator==(const TopologyShard&, const TopologyShard&) = default;

@@ -13,7 +13,8 @@ namespace {
 constexpr uint64_t kWitness = 1;
 constexpr uint64_t kLeaves = 2;
 constexpr uint64_t kDelayed = 4;
-// Further flags of a node. They stand apart, because older builds keep only those that they know.
+// Newer node flags have a separate field, because older builds drop unknown flags from the first
+// field.
 constexpr uint64_t kNoFailover = 1;
 constexpr uint64_t kReads = 2;
 
@@ -27,7 +28,7 @@ uint32_t DocumentFormatFor(const Topology& topology) {
   return topology.shards.size() > 1 ? 2 : 1;
 }
 
-// Writing
+// Encoding a topology
 
 void AppendIds(std::string& out, const std::vector<NodeId>& ids) {
   AppendVarint(out, ids.size());
@@ -47,7 +48,7 @@ void AppendParts(std::string& out, const Parts& parts, Append append) {
   }
 }
 
-/// Appends 0 for no shard, or else the id and one more.
+/// Appends the shard id plus one, or 0 for no shard.
 void AppendShardOrNone(std::string& out, ShardId shard) {
   AppendVarint(out, shard == kNoShard ? 0 : uint64_t{shard} + 1);
 }
@@ -84,7 +85,7 @@ void AppendReplica(std::string& out, const ShardReplica& replica) {
   AppendVarint(out, replica.out_sequence);
 }
 
-/// Appends spans or ranges of slots, each with what `append` says.
+/// Encodes a list of slot ranges, and calls `append` for each range's extra fields.
 template <typename Spans, typename Append>
 void AppendSpans(std::string& out, const Spans& spans, Append append) {
   AppendVarint(out, spans.size());
@@ -114,7 +115,7 @@ void AppendShard(std::string& out, const TopologyShard& shard) {
   AppendSpans(out, shard.transfer.slots, [](const SlotSpan& /*span*/) {});
 }
 
-// Reading
+// Decoding a topology
 
 template <typename T>
 T SmallVarint(ByteReader& in) {
@@ -141,7 +142,7 @@ std::vector<Part> ReadParts(ByteReader& in, Read read) {
   return parts;
 }
 
-/// Reads spans of slots, each with what `read` adds to it.
+/// Decodes a list of slot ranges, and calls `read` for each range's extra fields.
 template <typename Span, typename Read>
 std::vector<Span> ReadSpans(ByteReader& in, Read read) {
   std::vector<Span> spans;
@@ -250,7 +251,8 @@ Result<TopologyDocumentPtr> EncodeTopology(Topology topology) {
   if (out.size() > kTopologyBytesMax)
     return Fail(Code::kOutOfRange, "the topology has {} bytes, at most {} are allowed", out.size(),
                 kTopologyBytesMax);
-  DCHECK(DecodesTo(out, topology));  // other nodes act on the bytes, this one on the struct
+  // Other nodes must decode exactly the topology that this node uses.
+  DCHECK(DecodesTo(out, topology));
   return std::make_shared<const TopologyDocument>(
       TopologyDocument{std::move(topology), std::move(out)});
 }

@@ -12,23 +12,26 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kLeaderUs = 1'000'000;  // for so long, the last proposer is taken to be alive
-constexpr TimeMs kLeaderTimeoutMs = 100;  // up to as much, and 4 ms a node, are added at random
+constexpr int64_t kLeaderUs = 1'000'000;  // how long the last proposer is assumed to be alive
+// The wait for the leader gets random jitter of up to the same length, plus 4 ms per node.
+constexpr TimeMs kLeaderTimeoutMs = 100;
 constexpr int64_t kAskPrimariesUs = 10'000;
 // How long a node that has just started waits for others to tell it the newest document, before it
 // asks the voters itself. Up to kListenMs are added at random.
 constexpr TimeMs kListenMs = 300;
-constexpr TimeMs kListenOthersMs = 3000;  // if it is no voter
-// For a sole voter whose files may be an older copy: the cluster may have grown since.
+constexpr TimeMs kListenOthersMs = 3000;  // a node without a vote waits longer
+// A sole voter with possibly stale files waits this long, because the cluster may have grown since.
 constexpr TimeMs kListenGrownMs = 4000;
-// How long voters leave it to the author of a change of voters to confirm it.
+// How long voters wait for the proposer of a voter change to confirm that change itself.
 constexpr TimeMs kSettleMs = 50;
 constexpr TimeMs kSettleSpreadMs = 200;
 // How long a voter waits to learn that a document it has accepted is chosen, before it finishes
 // that document itself. Up to kListenMs are added at random.
 constexpr TimeMs kFinishMs = 500;
-constexpr uint64_t kAboveAllVersions = UINT64_MAX;  // so each node answers with its own
-constexpr uint64_t kPleaseRelay = 1;                // as the version of a Chosen
+// Claiming this version makes each node answer with its own version.
+constexpr uint64_t kAboveAllVersions = UINT64_MAX;
+// A Chosen message with this version asks the receiver to relay it.
+constexpr uint64_t kPleaseRelay = 1;
 
 static_assert(kTopologyBytesMax < kNodeMessageBytesMax);  // a document fits into one message
 
@@ -112,7 +115,7 @@ TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& r
 
 TopologyRegister::~TopologyRegister() = default;
 
-// Messages
+// Sending and receiving messages
 
 void TopologyRegister::Send(NodeId to, const PeerAddress& address, const RegisterMessage& message) {
   if (to == node()) {
@@ -124,7 +127,7 @@ void TopologyRegister::Send(NodeId to, const PeerAddress& address, const Registe
 
 void TopologyRegister::Post(NodeId to, const PeerAddress& address, NodeMessageKind kind,
                             std::string_view payload) {
-  // A node may have moved since the document was written.
+  // A node's address may have changed since the topology was written.
   const auto known_address = addresses_.find(to);
   events_.send(known_address == addresses_.end() ? address : known_address->second,
                EncodeNodeMessage({.kind = kind,
@@ -148,8 +151,8 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
     return Fail(Code::kRefused,
                 "node {:016x} belongs to no cluster, and may only request the topology",
                 frame.from);
-  // A node without a cluster may ask for the document. It joins the cluster that first calls it by
-  // its id. That can be one which has made it a voter already, and which needs its vote to go on.
+  // A node without a cluster may request the topology. It joins the first cluster that addresses it
+  // by id, which may already depend on its vote.
   const bool asks = frame.cluster == kNoCluster && frame.kind == NodeMessageKind::kNews;
   const bool joins = cluster == kNoCluster && frame.to == node();
   if (frame.cluster != cluster && !asks && !joins)
@@ -163,7 +166,7 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
   if (events_.received && !asks && !joins) events_.received(from, frame);
   if (frame.kind == NodeMessageKind::kAddresses) return OnAddresses(frame.payload);
   if (frame.kind > NodeMessageKind::kNews && frame.kind != NodeMessageKind::kSubmit)
-    return {};  // not the register's own
+    return {};  // the message is for another component
   TRY(const RegisterMessage read, DecodeRegisterPayload(frame.kind, frame.payload));
   if (read.document && read.document->topology.cluster != frame.cluster)
     return Fail(Code::kDamaged, "cluster {:016x} has sent a document of cluster {:016x}",
@@ -204,7 +207,8 @@ void TopologyRegister::Handle(NodeId from, const PeerAddress& address,
 void TopologyRegister::OnPrepare(NodeId from, const PeerAddress& address,
                                  const RegisterMessage& message) {
   const auto refused = voter_.Prepare(message.ballot, [=, this](const Vote& vote) {
-    DCHECK(vote.promised == message.ballot);  // the answer reports the vote as of the promise
+    // The answer must report the vote at the time of the promise.
+    DCHECK(vote.promised == message.ballot);
     const TopologyDocumentPtr& document = vote.document;
     const bool has_it = document && document->topology.version == message.version &&
                         document->topology.author == message.author;
@@ -252,7 +256,7 @@ void TopologyRegister::OnNews(NodeId from, const PeerAddress& address,
 void TopologyRegister::OnSubmit(NodeId from, const PeerAddress& address, const Topology& change) {
   if (newest_ == nullptr) return;
   if (change.version == newest()->version + 1) return batch_.Add(*newest(), from, change);
-  // Members were told when the version was chosen.
+  // Members were already notified when this topology version was chosen.
   if (newest()->Find(from) == nullptr) SendNewest(from, address);
 }
 
@@ -283,8 +287,8 @@ RegisterMessage TopologyRegister::News() const {
   return {.kind = NodeMessageKind::kNews, .version = newest_ ? newest_->topology.version : 0};
 }
 
-/// Tells a node that has moved where the others are that have moved, too. Without a quorum of
-/// the voters it cannot enter its new address in the document.
+/// Sends a node with a new address the new addresses of other nodes. It must reach a quorum before
+/// it can record its own address in the topology.
 void TopologyRegister::TellAddresses(NodeId to, const PeerAddress& address) {
   const Topology* const known = newest_received();
   const auto has_moved = [known](NodeId id, const PeerAddress& known_address) {
@@ -311,8 +315,8 @@ void TopologyRegister::SetSeeds(std::vector<PeerAddress> seeds) {
   news_->Start(0);
 }
 
-/// Asks all nodes at the start. Later, in a full mesh, asks half of them in each round, so that
-/// any two nodes make contact about once a second.
+/// Asks all nodes for their topology version at startup. In a full mesh, each later round asks half
+/// of them, so that any two nodes make contact about once a second.
 void TopologyRegister::AskForNews() {
   news_->StartRound(Heartbeats::kRoundMs);
   if (asked_all_ && newest_ && !IsFullMesh(*newest())) return SendHeartbeats(*newest());
@@ -322,7 +326,7 @@ void TopologyRegister::AskForNews() {
   };
   std::vector<Other> others;
   others.reserve(options_.seeds.size());
-  // Also later, because all known nodes may have moved.
+  // Always ask the seed nodes too, because all known addresses may have changed.
   for (const PeerAddress& seed : options_.seeds) others.push_back({kNoNode, seed});
   if (const auto& document = newest_ ? newest_ : voter_.vote().document)
     for (const TopologyNode& each : document->topology.nodes)
@@ -347,7 +351,7 @@ void TopologyRegister::SendHeartbeats(const Topology& topology) {
          {.kind = NodeMessageKind::kNews, .version = kAboveAllVersions});
 }
 
-// The newest document
+// Learning the newest topology
 
 const Topology* TopologyRegister::newest_received() const {
   return HasNewerVote() ? &voter_.vote().document->topology : newest();
@@ -369,8 +373,9 @@ void TopologyRegister::Learn(NodeId from, Ballot ballot, const TopologyDocumentP
   learned_us_ = clock_.MonotonicUs();
   leader_timeout_->Stop();
   rival_us_.reset();
+  // No other node sends the topology to a joining node.
   for (const NodeId id : batch_.Reset())
-    if (newest()->Find(id) == nullptr) SendNewest(id, {});  // no other node informs a joining one
+    if (newest()->Find(id) == nullptr) SendNewest(id, {});
   for (Change& change : changes_)
     if (change.document && change.document->Is(*document)) change.chosen = true;
   if (!HasNewerVote()) {
@@ -430,14 +435,14 @@ Result<void> TopologyRegister::Write(Topology first, uint64_t version) {
   TRY(const TopologyDocumentPtr document, EncodeTopology(std::move(first)));
   const Ballot ballot{.counter = voter_.vote().promised.counter + 1, .run = run_};
   proposer_.Saw(ballot);
-  // The only voter accepts the document. So it is chosen once that is on disk.
+  // With a single voter, the topology is chosen as soon as its vote is on disk.
   const auto refused = voter_.Accept(ballot, document,
                                      [this, ballot, document] { Learn(node(), ballot, document); });
   CHECK(!refused);
   return {};
 }
 
-// Changes
+// Changing the topology
 
 Result<void> TopologyRegister::Replace(uint64_t version, Topology next, Done done) {
   if (newest_ == nullptr)
@@ -452,8 +457,8 @@ Result<void> TopologyRegister::Replace(uint64_t version, Topology next, Done don
   return {};
 }
 
-/// While the topology changes often, proposers would refuse each other. So they send their changes
-/// to the last successful one. Returns false if this node must propose `document` itself.
+/// Sends a change to the last successful proposer, because frequent concurrent proposals would
+/// preempt each other. Returns false if this node must propose the change itself.
 bool TopologyRegister::Submit(const TopologyDocumentPtr& document) {
   const Topology& next = document->topology;
   const TopologyNode* const leader = next.Find(leader_);
@@ -485,7 +490,7 @@ void TopologyRegister::Loop() {
   Advance();
 }
 
-/// Answers the changes whose outcome is known, and those that have waited too long.
+/// Completes the pending changes that have a known outcome or have timed out.
 void TopologyRegister::EndChanges() {
   if (changes_.empty()) return;
   const Topology& newest = newest_->topology;
@@ -500,7 +505,7 @@ void TopologyRegister::EndChanges() {
     const Topology& wanted = change.document->topology;
     if (change.chosen) {
       DCHECK(newest.version >= wanted.version);  // after kOk, newest() includes the change
-      // The former voters may be needed until the same voters have chosen a document alone.
+      // The former voters may be needed until the new voters have chosen a topology on their own.
       const bool settled = !ChangesVoters(wanted) ||
                            (newest.version > wanted.version && newest.IsSettled()) ||
                            InjectBug(Bug::kConfirmsVotersAtOnce);
@@ -536,13 +541,13 @@ void TopologyRegister::Advance() {
   proposer_.Begin(std::move(next), voter_.vote().document);
 }
 
-/// How much longer another proposer is left alone. A higher ballot would void its syncs.
+/// How much longer to wait for a competing proposer. A higher ballot would waste its disk syncs.
 TimeMs TopologyRegister::RivalLeftMs() const {
   return rival_us_ ? DiskDelayMs() - (clock_.MonotonicUs() - *rival_us_) / 1000 : 0;
 }
 
-/// How long an attempt waits for the voters' disks, judged by this node's. It needs two syncs, and
-/// may queue behind a third.
+/// Estimates from the local disk how long an attempt must wait for the voters' disks. An attempt
+/// needs two syncs, and may queue behind a third.
 TimeMs TopologyRegister::DiskDelayMs() const {
   constexpr TimeMs kSyncMaxMs = 1000;
   return 3 * std::min(std::max(voter_.SaveMs(), events_.disk_hung_ms()), kSyncMaxMs);

@@ -139,7 +139,7 @@ class TopologyRegister {
     Done done;
     bool proposed = false;  // if so, it may be chosen without this node's knowledge
     bool chosen = false;
-    bool submitted = false;  // to the leader, whose batch may have it
+    bool submitted = false;  // the change was sent to the leader, whose batch may include it
   };
 
   TopologyRegister(Clock& clock, Scheduler& scheduler, Random& random, Options options,
@@ -195,7 +195,7 @@ class TopologyRegister {
   bool upkeep_due_ = false;              // see Advance
   bool refreshes_ = false;               // Refresh was called during the current attempt
   NodeAddresses addresses_;              // the sender address of each node's last message
-  std::map<NodeId, uint64_t> versions_;  // of each node's last News
+  std::map<NodeId, uint64_t> versions_;  // the version in each node's last News message
   int64_t asks_primaries_us_ = 0;        // the earliest time to ask the primaries again
   std::vector<RegisterMessage> to_itself_;
 

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view kVoteMagic = "CLOAKTOP";
 constexpr size_t kVoteSizeAt = 12;
-constexpr size_t kVoteHeadBytes = 76;  // all before the replicas
+constexpr size_t kVoteHeadBytes = 76;  // the size of the fields before the replica list
 constexpr size_t kReplicaMarkBytes = 28;
 constexpr size_t kReplicaMarksMax = 1024;
 constexpr size_t kVoteBytesMax =
@@ -37,7 +37,7 @@ Result<std::string> ReadAll(DiskFile& file) {
   return bytes;
 }
 
-/// Makes a file that exists as a whole or not at all.
+/// Creates a file atomically.
 Result<DiskFilePtr> Make(Disk& disk, const std::string& directory, const std::string& path,
                          std::string_view bytes) {
   const std::string unfinished = path + ".tmp";
@@ -97,7 +97,7 @@ Result<StoredVote> DecodeVote(std::string_view bytes) {
   const size_t sum_at = size - sizeof(uint32_t);
   if (Crc32c(bytes.substr(0, sum_at)) != LoadInt<uint32_t>(bytes.data() + sum_at)) return damaged();
   ByteReader in(bytes.substr(kVoteMagic.size(), sum_at - kVoteMagic.size()));
-  // The format is checked after the checksum, because a flipped bit is not a newer build.
+  // Check the format after the checksum, so that corruption is not reported as a newer format.
   const auto format = in.Int<uint32_t>();
   if (format > kVoteFormat)
     return Fail(Code::kUnavailable,
@@ -158,8 +158,8 @@ Result<std::unique_ptr<VoteFile>> VoteFile::Open(Disk& disk, const std::string& 
     if (!file && file.error().code != Code::kNotFound) return tl::unexpected(file.error());
     if (file) self->files_[i] = *std::move(file);
   }
-  // The first start makes the second file, which stays empty until a Save, and then the first one.
-  // So a node that has an id has both.
+  // The first start creates the empty second vote file before the first one, so a node that has an
+  // id must have both files.
   if (self->files_[0] && !self->files_[1]) return Lost(directory, paths[1] + " is missing");
   if (!self->files_[0]) {
     if (self->files_[1]) {
@@ -183,9 +183,9 @@ Result<std::unique_ptr<VoteFile>> VoteFile::Open(Disk& disk, const std::string& 
   if (!newest) return Lost(directory, "topology.0 and topology.1 are both damaged");
   self->serial_ = newest->serial;
   self->found_ = std::move(newest->vote);
-  // The process before may have ended before its last sync. The same bytes are written once more to
-  // the same place: a sync alone would prove nothing if an earlier one has failed, and a write to
-  // the other file could be cut off after this one was lost.
+  // The previous process may have exited before its last sync, so rewrite the same bytes in place.
+  // A sync alone proves nothing after a failed sync, and writing the other file could leave both
+  // files damaged.
   DiskFile& file = *self->files_[self->serial_ % 2];
   TRY_VOID(file.WriteNow(0, bytes[self->serial_ % 2]));
   TRY_VOID(file.SyncNow());
@@ -193,7 +193,7 @@ Result<std::unique_ptr<VoteFile>> VoteFile::Open(Disk& disk, const std::string& 
 }
 
 void VoteFile::Save(const Vote& vote, std::function<void(Result<void> result)> done) {
-  // A node id never outlives the promises that were made under it.
+  // A node must keep all its promises for as long as it keeps its id.
   DCHECK(vote.node == found_.node && vote.promised >= found_.promised);
   const uint64_t serial = serial_ + 1;
   files_[serial % 2]->Write(

@@ -67,7 +67,8 @@ class VoteFile {
   VoteFile() = default;
 
   std::array<DiskFilePtr, 2> files_;
-  uint64_t serial_ = 0;  // of the newest vote on disk; its file is files_[serial_ % 2]
+  // The serial number of the newest vote on disk, which is in files_[serial_ % 2].
+  uint64_t serial_ = 0;
   Vote found_;
 };
 

@@ -12,8 +12,8 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kWriteAgainMs = 200;
-// If more promises wait for the disk, the oldest is dropped. Each keeps a document in memory, and
-// its proposer has stopped waiting.
+// Above this many promises waiting for the disk, the oldest is dropped. Each holds a topology in
+// memory, and the oldest one's proposer has already given up.
 constexpr int kWaitingPromisesMax = 64;
 
 }  // namespace
@@ -28,7 +28,7 @@ Voter::Voter(Clock& clock, Scheduler& scheduler, std::unique_ptr<VoteFile> file,
 
 std::optional<Ballot> Voter::Prepare(Ballot ballot,
                                      std::function<void(const Vote& vote)> promised) {
-  if (ballot == vote_.promised) return std::nullopt;  // the message came twice
+  if (ballot == vote_.promised) return std::nullopt;  // the request is a duplicate
   if (ballot < vote_.promised) return vote_.promised;
   vote_.promised = ballot;
   if (InjectBug(Bug::kForgetsPromise)) {
@@ -43,7 +43,8 @@ std::optional<Ballot> Voter::Accept(Ballot ballot, TopologyDocumentPtr document,
                                     std::function<void()> accepted) {
   if (ballot < vote_.promised) return vote_.promised;
   DCHECK(document != nullptr && ballot >= vote_.accepted);
-  // Why the promise rises too: a late Accept of a ballot in between would put an old document back.
+  // Accepting also raises the promise. Otherwise a late Accept with a lower ballot could restore an
+  // old topology.
   if (!InjectBug(Bug::kAcceptRaisesNoPromise)) vote_.promised = ballot;
   vote_.accepted = ballot;
   vote_.cluster = document->topology.cluster;
@@ -58,7 +59,8 @@ void Voter::KeepReplica(const ReplicaMark& replica, std::function<void()> kept) 
                    [&](const ReplicaMark& each) { return each.shard == replica.shard; });
   DCHECK(known == vote_.replicas.end() || replica.fenced_epoch >= known->fenced_epoch);
   if (known != vote_.replicas.end() && *known == replica) {
-    // Fences are repeated until they are answered. A write for each would delay the next vote.
+    // Fence requests are repeated until answered, and a disk write for each one would delay the
+    // next vote.
     if (!saving_) return kept();
     return answers_.push_back({revision_, std::move(kept), false});
   }

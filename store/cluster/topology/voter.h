@@ -62,7 +62,7 @@ class Voter {
   Clock& clock_;
   std::unique_ptr<VoteFile> file_;
   const std::function<void(const Error& error)> failed_;
-  std::unique_ptr<Timer> again_;  // after a failed write
+  std::unique_ptr<Timer> again_;  // retries a failed write
   Vote vote_;
   int64_t save_began_us_ = 0;
   int64_t last_save_us_ = 0;     // a duration

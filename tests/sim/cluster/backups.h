@@ -8,10 +8,11 @@
 
 namespace cloakroom {
 
-/// The images of one backup, by shard.
+/// The snapshots of one backup, by shard.
 using BackupSnapshots = std::map<ShardId, std::string>;
 
-/// Fetches a backup as `cloakroom-cli backup create` does. It may fail unless the weather is calm.
+/// Fetches a backup as `cloakroom-cli backup create` does. The backup may fail in a run with faults
+/// or restarts.
 [[nodiscard]] std::optional<BackupSnapshots> FetchBackup(World& world, RespClient& client);
 
 [[nodiscard]] bool IsPausedForBackup(Host& host);

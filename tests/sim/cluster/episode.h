@@ -13,11 +13,11 @@
 
 namespace cloakroom {
 
-/// An AUTHAT before the clocks of all machines, by more than they can drift.
+/// An AUTHAT time that is in the past on all machines, even with clock drift.
 inline const std::string kLongAgo = "1699999000000";
 
-/// A short story about one fresh user, told by up to four clients at once. It is verified when it
-/// ends, and again when the cluster has healed.
+/// A short scenario in which up to four concurrent clients act on one new user. The result is
+/// verified at the end, and again when the cluster has recovered.
 class Episode {
  public:
   using Clients = std::array<RespClient, 4>;
@@ -43,7 +43,7 @@ class Episode {
   /// moves around the shards of `names` vary the order in which their steps happen.
   void Race(const Words& names, const std::vector<Lane>& lanes);
 
-  /// The handles of those of `ids` with which a user is logged in, sorted.
+  /// Returns the sorted handles of the logged-in sessions among `ids`.
   [[nodiscard]] Words LiveHandles(const Words& ids);
   /// Checks that SESSION.LIST shows exactly these sorted handles.
   void ExpectListed(const Words& handles);
@@ -56,7 +56,8 @@ class Episode {
   [[nodiscard]] bool MayHaveLostWrites() const {
     return world.weather == World::Weather::kFaults && failovers() > 0;
   }
-  /// Whether a revocation must count all that it ends. One that a fault has repeated counts less.
+  /// Whether a revocation must report an exact count. A revocation that is retried after a fault
+  /// reports fewer sessions.
   [[nodiscard]] bool HasExactCounts() const {
     return world.weather == World::Weather::kCalm && !is_in_doubt;
   }
@@ -69,14 +70,15 @@ class Episode {
   RespClient& client;
   const std::string user;
   std::string ns = "scattered";
-  bool is_in_doubt = false;  // a write may still take effect, so `verify` waits for the healing
+  // A write may still take effect, so `verify` waits until the cluster has recovered.
+  bool is_in_doubt = false;
   std::function<void()> verify = [] {};
 
  private:
   void Hinder(const std::string& name, uint64_t span_ms);
 
   Clients& clients_;
-  const uint64_t primary_changes_;  // before the episode
+  const uint64_t primary_changes_;  // the number of primary changes before the episode
   size_t ids_ = 0;
 };
 
@@ -84,7 +86,7 @@ class Episode {
 [[nodiscard]] Words HandlesOf(const RespValue& sessions);
 
 using Story = void (*)(Episode&);
-/// Spawns `players` actors, which play random ones of `stories` while the world storms.
+/// Spawns `players` actors, which run random scenarios from `stories` during the fault phase.
 void PlayEpisodes(World& world, size_t players, const std::vector<Story>& stories);
 
 // logout_episodes.cc
@@ -147,8 +149,8 @@ void RefreshDevice(Episode& episode);
 
 // login_episodes.cc
 
-/// Concurrent logins and rotations keep a cap. Only a failover may exceed it, by one and until the
-/// next login.
+/// Concurrent logins and rotations respect the session limit. Only a failover may exceed it, by one
+/// session and until the next login.
 void RaceForCap(Episode& episode);
 /// A login names the session that it evicts, also while slots move.
 void NameEvicted(Episode& episode);
@@ -167,8 +169,8 @@ void WriteDurably(Episode& episode);
 
 // read_episodes.cc
 
-/// A read at any node shows each change and each kind of ending that was confirmed before it began,
-/// also at a replica that misses the change, a handover or a slot move.
+/// A read at any node reflects every change and logout that was confirmed before the read began,
+/// even at a replica that has missed the change, a handover or a migration.
 void ReadEverywhere(Episode& episode);
 /// A read at a replica extends the session.
 void ExtendAtReplica(Episode& episode);
@@ -177,7 +179,8 @@ void ExtendAtReplica(Episode& episode);
 
 /// Random session commands, alone and in pipelines, are answered as by a single server.
 void SendPipelines(Episode& episode);
-/// In MULTI and in scripts they are, too, unless they are refused without any effect.
+/// Session commands in transactions and scripts behave as on a single server, or are rejected
+/// without any effect.
 void SendAtomically(Episode& episode);
 
 // connection_episodes.cc: the state of a connection holds at whichever node executes its commands.
@@ -186,7 +189,7 @@ void SendAtomically(Episode& episode);
 void RaceWithWatch(Episode& episode);
 /// The replies to a long pipeline for several shards and databases come in order.
 void SendDeepPipeline(Episode& episode);
-/// A subscriber at any node hears a message and a key event once.
+/// A subscriber at any node receives a message and a key event exactly once.
 void Subscribe(Episode& episode);
 /// The session channel reports a login, a password check and an end once each, and no renewal or
 /// move.

@@ -6,17 +6,17 @@
 
 namespace cloakroom {
 
-// Scripts that delay or refuse work without breaking anything.
+// Disturbances that delay or reject work without breaking anything.
 
 /// Sends CLIENT PAUSE, and checks that a primary logs no change until the pause ends.
 void PauseClients(World& world, Host& host, int64_t span_ms);
-/// Delays some links to and from `host`, by too little for a failover.
+/// Delays some links to and from `host`, but not enough to cause a failover.
 void SlowLinks(World& world, Host& host, int64_t span_ms);
 /// Makes the shard of `host` hand some slots to other shards, often slowly.
 void MoveSlotsAway(World& world, Host& host);
-/// Calls MoveSlotsAway again and again while the world storms.
+/// Calls MoveSlotsAway repeatedly during the fault phase.
 void KeepSlotsMoving(World& world);
-/// Puts some or all nodes above their maxmemory, on and off while the world storms.
+/// Repeatedly pushes some or all nodes above maxmemory during the fault phase.
 void FillMemory(World& world);
 
 }  // namespace cloakroom

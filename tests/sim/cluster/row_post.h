@@ -4,9 +4,8 @@
 
 namespace cloakroom {
 
-/// While the world storms, requests between shards are doubled, overtaken and late. If
-/// the weather has faults, some are lost. Connections alone would keep them in order nearly always.
-/// Returns when all that were held back have arrived.
+/// Duplicates, reorders and delays requests between shards, which connections alone would rarely
+/// do. Runs with faults also drop some requests. Returns when all delayed requests have arrived.
 void DisturbRowMessages(World& world);
 
 }  // namespace cloakroom

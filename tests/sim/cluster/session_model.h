@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-/// What docs/sessions.md says that a single server answers, for one user and some visitors. It
-/// knows the options that command_episodes.cc sends.
+/// A model of a single server's replies according to docs/sessions.md, for one user and some
+/// anonymous sessions. It supports the options that command_episodes.cc sends.
 class SessionModel {
  public:
   explicit SessionModel(const Episode& episode) : episode_(episode) {}
@@ -31,9 +31,9 @@ class SessionModel {
     std::string id{};
     std::string user{};
     std::string handle{};
-    int64_t counter = 0;         // the field "n"
-    bool is_logged_out = false;  // by SET ... LOGOUT
-    Words earlier_ids{};         // those whose DESTROY ends it
+    int64_t counter = 0;         // the value of the session field "n"
+    bool is_logged_out = false;  // whether SET ... LOGOUT has logged the user out
+    Words earlier_ids{};         // earlier ids with which DESTROY still ends the session
   };
 
   [[nodiscard]] Session* Find(const std::string& id);
@@ -47,8 +47,8 @@ class SessionModel {
   const Episode& episode_;
   std::vector<Session> sessions_;
   Words used_ids_;
-  std::map<std::string, std::string> reasons_;  // the history, by the last ids of its sessions
-  std::string idle_ = "1800";                   // of the policy
+  std::map<std::string, std::string> reasons_;  // why each session ended, keyed by its last id
+  std::string idle_ = "1800";                   // the policy's idle timeout
 };
 
 }  // namespace cloakroom

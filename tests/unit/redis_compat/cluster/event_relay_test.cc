@@ -8,7 +8,7 @@ namespace cloakroom {
 namespace {
 
 // A subscriber that hears of a logout must not find the session at a replica afterwards.
-TEST(EventRelayTest, AnEventWaitsUntilReadersHaveItsOwnChange) {
+TEST(EventRelayTest, KeyEventWaitsUntilReadReplicasHaveTheChange) {
   ManualClock clock;
   const Topology topology;
   int posted = 0;

@@ -105,7 +105,7 @@ class ScriptExchangeTest : public testing::Test {
   uint64_t runs = 0;
 };
 
-TEST_F(ScriptExchangeTest, AScriptIsSentAtItsFirstRunAndNoMore) {
+TEST_F(ScriptExchangeTest, ScriptIsSharedOnlyOnItsFirstRun) {
   posted = 0;
   for (int i = 0; i < 100; ++i) Eval(1, "return 1");
   EXPECT_EQ(posted, 2U);
@@ -116,7 +116,7 @@ TEST_F(ScriptExchangeTest, AScriptIsSentAtItsFirstRunAndNoMore) {
   EXPECT_EQ(posted, 2U);
 }
 
-TEST_F(ScriptExchangeTest, ScriptsOfAnySizeOutlastARestartOfEachNode) {
+TEST_F(ScriptExchangeTest, ScriptsOfAnySizeSurviveARollingRestart) {
   const std::string large(size_t{3} << 20, 'x');
   const std::string a_page(ScriptLibrary::kPageBytes, 'y');
   for (const std::string& text : {std::string(), large, a_page, a_page + "z"}) Eval(1, text);
@@ -129,7 +129,7 @@ TEST_F(ScriptExchangeTest, ScriptsOfAnySizeOutlastARestartOfEachNode) {
     EXPECT_TRUE(Has(id, "") && Has(id, large) && Has(id, a_page) && Has(id, a_page + "z")) << id;
 }
 
-TEST_F(ScriptExchangeTest, ALostScriptComesWithoutASearch) {
+TEST_F(ScriptExchangeTest, ScriptFromALostMessageIsFetchedInTheBackground) {
   away = {3};
   Eval(1, "return 1");
   away = {};
@@ -137,8 +137,8 @@ TEST_F(ScriptExchangeTest, ALostScriptComesWithoutASearch) {
   EXPECT_TRUE(Has(3, "return 1"));
 }
 
-// The node that has run the script is dead, so the other one must give what it has only received.
-TEST_F(ScriptExchangeTest, ASearchEndsWithTheFirstNodeThatHasTheScript) {
+// The node that ran the script is dead, so another node must serve the copy that it received.
+TEST_F(ScriptExchangeTest, ScriptSearchEndsAtTheFirstNodeThatHasIt) {
   away = {3};
   Eval(1, "return 1");
   Pass(1);
@@ -147,13 +147,13 @@ TEST_F(ScriptExchangeTest, ASearchEndsWithTheFirstNodeThatHasTheScript) {
   EXPECT_TRUE(Has(3, "return 1"));
 }
 
-TEST_F(ScriptExchangeTest, ADeadNodeDelaysOnlyTheFirstSearchInVain) {
+TEST_F(ScriptExchangeTest, ScriptSearchWaitsForADeadNodeOnlyOnce) {
   away = {3};
   EXPECT_LT(Await(nodes[1]->Search({NameOfScript("a")})), 1100);
   EXPECT_LT(Await(nodes[1]->Search({NameOfScript("b")})), 10);
 }
 
-TEST_F(ScriptExchangeTest, FlushedScriptsDoNotReturnWithANodeThatWasAway) {
+TEST_F(ScriptExchangeTest, ScriptFlushAlsoAppliesToANodeThatWasOffline) {
   nodes[3]->Share("old", true);
   Pass(1);
   away = {3};
@@ -166,7 +166,7 @@ TEST_F(ScriptExchangeTest, FlushedScriptsDoNotReturnWithANodeThatWasAway) {
   for (NodeId id = 1; id <= 3; ++id) EXPECT_TRUE(!Has(id, "old") && Has(id, "new")) << id;
 }
 
-TEST_F(ScriptExchangeTest, NewTextsForEachCallNeitherFloodNorDisplaceWhatIsInUse) {
+TEST_F(ScriptExchangeTest, OneOffScriptsAreRateLimitedAndDoNotEvictScriptsInUse) {
   constexpr int kSeconds = 20;
   nodes[1]->Share("loaded", true);
   Eval(1, "idle");
@@ -179,7 +179,8 @@ TEST_F(ScriptExchangeTest, NewTextsForEachCallNeitherFloodNorDisplaceWhatIsInUse
   EXPECT_LT(posted, 2U * (ScriptExchange::kBurst + kSeconds * 60));
   EXPECT_TRUE(Has(2, "loaded") && Has(2, "in use"));
   EXPECT_FALSE(Has(2, "idle"));
-  // What is above the rate is found by a search, and follows when the flood has ended.
+  // A search finds scripts that exceeded the rate limit, and they are also sent when the flood
+  // ends.
   for (const char* const text : {"first", "second", "third"}) Eval(1, text);
   Await(nodes[2]->Search({NameOfScript("second")}));
   EXPECT_TRUE(Has(2, "second"));
@@ -187,7 +188,7 @@ TEST_F(ScriptExchangeTest, NewTextsForEachCallNeitherFloodNorDisplaceWhatIsInUse
   EXPECT_TRUE(Has(3, "first") && Has(3, "third"));
 }
 
-TEST_F(ScriptExchangeTest, LoadedScriptsStayWhenTheMemoryIsFull) {
+TEST_F(ScriptExchangeTest, LoadedScriptsAreKeptWhenMemoryIsFull) {
   nodes[2]->set_bytes_max(size_t{1} << 20);
   const auto text = [](char c) { return std::string(size_t{400} << 10, c); };
   nodes[1]->Share(text('a'), true);
@@ -199,7 +200,7 @@ TEST_F(ScriptExchangeTest, LoadedScriptsStayWhenTheMemoryIsFull) {
   EXPECT_TRUE(Has(2, text('a')) && !Has(2, text('b')) && Has(2, text('c')) && Has(2, "last"));
 }
 
-TEST_F(ScriptExchangeTest, NothingIsSentUntilTheLastOldNodeIsUpgraded) {
+TEST_F(ScriptExchangeTest, ScriptsAreNotSharedUntilAllNodesAreUpgraded) {
   topology.nodes[2].build = static_cast<uint32_t>(Feature::kSharedScripts) - 1;
   for (const auto& [id, node] : nodes) node->Learn(topology, id);
   posted = 0;

@@ -29,7 +29,7 @@ class ShardForecastTest : public testing::Test {
       lines.push_back(fmt::format("{} {} {}", row.command, row.reason, row.calls));
     return lines;
   }
-  /// What these commands alone are counted as.
+  /// Resets the counts, runs the commands, and returns the new counts.
   std::vector<std::string> Counted(const Commands& commands) {
     h.dispatcher.executor().ResetStats();
     for (const std::vector<std::string>& args : commands) static_cast<void>(h.Run(args));
@@ -52,7 +52,7 @@ class ShardForecastTest : public testing::Test {
   const Commands transaction = {{"MULTI"}, {"SET", "a", "1"}, {"DEL", "b", "c"}, {"EXEC"}};
 };
 
-TEST_F(ShardForecastTest, WhatSeveralShardsTakeIsNotCounted) {
+TEST_F(ShardForecastTest, CommandsThatWorkAcrossShardsAreNotCounted) {
   EXPECT_THAT(Counted({{"MSET", "a", "1", "b", "2"},
                        {"RENAME", "a", "c"},
                        {"SUNION", "{s}1", "{s}2"},
@@ -67,7 +67,7 @@ TEST_F(ShardForecastTest, WhatSeveralShardsTakeIsNotCounted) {
               IsEmpty());
 }
 
-TEST_F(ShardForecastTest, EachObstacleIsCountedOnceACall) {
+TEST_F(ShardForecastTest, CrossShardViolationsAreCountedOncePerCall) {
   EXPECT_THAT(Counted({{"SUNION", "a", "b"}, {"SUNION", "a", "b"}, {"ZUNION", "2", "a", "b"}}),
               ElementsAre("sunion keys 2", "zunion keys 1"));
   EXPECT_THAT(Counted(transaction), ElementsAre("exec multi 1"));
@@ -115,7 +115,7 @@ TEST_F(ShardForecastTest, RedissonProbeIsNotCounted) {
               ElementsAre("eval keys 2"));
 }
 
-TEST_F(ShardForecastTest, TransactionsCountOnlyWhileTheyWouldNotBeSplit) {
+TEST_F(ShardForecastTest, CrossSlotTransactionsAreCountedOnlyWithoutMultiSplit) {
   Topology& topology = JoinCluster();
   EXPECT_THAT(Counted(transaction), ElementsAre("exec multi 1"));
   topology.settings[std::string(kMultiSplit.name)] = kMultiSplit.on;
@@ -125,7 +125,7 @@ TEST_F(ShardForecastTest, TransactionsCountOnlyWhileTheyWouldNotBeSplit) {
   EXPECT_THAT(Counted({{"SUNION", "a", "b"}}), IsEmpty());
 }
 
-TEST_F(ShardForecastTest, NodesShareCountsAndResets) {
+TEST_F(ShardForecastTest, ViolationCountsAndResetsReachOtherNodes) {
   --JoinCluster().nodes[2].build;
   ShardForecast other(h.server.control);
   const auto tell = [&](TimeMs now) {

@@ -61,7 +61,7 @@ class SplitTransactionTest : public testing::Test {
         .Decide(watching, false);
   }
 
-  /// The parts of the next round, each as its shard and its words between MULTI and EXEC.
+  /// Formats each part of the next round as its shard and the commands between MULTI and EXEC.
   std::vector<std::string> Round(ShardId dead = kNoShard) {
     std::vector<std::string> texts;
     for (const auto& part : split->NextRound([dead](ShardId shard) { return shard == dead; })) {
@@ -93,7 +93,7 @@ class SplitTransactionTest : public testing::Test {
   std::unique_ptr<SplitTransaction> split;
 };
 
-TEST_F(SplitTransactionTest, RepliesHaveTheOrderOfTheQueue) {
+TEST_F(SplitTransactionTest, ExecRepliesKeepTheOrderOfTheQueuedCommands) {
   Begin({{"INCR", "a"}, {"PING"}, {"DEL", "a", "b"}, {"MGET", "c", "b"}});
   EXPECT_THAT(Round(), ElementsAre("1; INCR a; DEL a", "0; PING; DEL b; MGET c b"));
   Answer({"*2\r\n:7\r\n:1\r\n", "*3\r\n+PONG\r\n:1\r\n*2\r\n_\r\n_\r\n"});
@@ -101,8 +101,8 @@ TEST_F(SplitTransactionTest, RepliesHaveTheOrderOfTheQueue) {
   EXPECT_EQ(split->Reply(), "*4\r\n:7\r\n+PONG\r\n:2\r\n*2\r\n_\r\n_\r\n");
 }
 
-// A channel may be opened anew between two parts, so none of them changes its database for good.
-TEST_F(SplitTransactionTest, SelectHoldsForLaterCommandsInEachShard) {
+// A channel may be reopened between two parts, so each part must restore the selected database.
+TEST_F(SplitTransactionTest, SelectAppliesToLaterCommandsInEveryShard) {
   Begin({{"GET", "a"}, {"SELECT", "2"}, {"GET", "a"}, {"GET", "b"}});
   EXPECT_THAT(Round(),
               ElementsAre("1; GET a; SELECT 2; GET a; SELECT 0", "0; SELECT 2; GET b; SELECT 0"));
@@ -111,7 +111,7 @@ TEST_F(SplitTransactionTest, SelectHoldsForLaterCommandsInEachShard) {
   EXPECT_EQ(split->db(), 2U);
 }
 
-TEST_F(SplitTransactionTest, OnlyThePartWhoseSlotHasMovedIsDividedAnew) {
+TEST_F(SplitTransactionTest, SlotMigrationResplitsOnlyTheAffectedPart) {
   Begin({{"INCR", "b"}, {"DEL", "a", "d"}, {"PING"}});
   EXPECT_THAT(Round(), ElementsAre("0; INCR b", "1; DEL a d; PING"));
   Give({{0, 8191, 0}, {8192, 12000, 2}, {12001, 16383, 1}});
@@ -123,14 +123,14 @@ TEST_F(SplitTransactionTest, OnlyThePartWhoseSlotHasMovedIsDividedAnew) {
   EXPECT_EQ(split->Reply(), "*3\r\n:5\r\n:2\r\n+PONG\r\n");
 }
 
-TEST_F(SplitTransactionTest, AMessageComesAfterTheWritesOfOtherShards) {
+TEST_F(SplitTransactionTest, PublishRunsAfterTheWritesOfOtherShards) {
   Begin({{"INCR", "a"}, {"INCR", "b"}, {"PUBLISH", "news", "x"}});
   EXPECT_THAT(Round(), ElementsAre("1; INCR a"));
   Answer({"*1\r\n:1\r\n"});
   EXPECT_THAT(Round(), ElementsAre("0; INCR b; PUBLISH news x"));
 }
 
-TEST_F(SplitTransactionTest, NothingIsExecutedWhileAShardIsKnownToBeDead) {
+TEST_F(SplitTransactionTest, ExecRunsNothingWhileAShardIsKnownToBeDead) {
   Begin({{"INCR", "a"}, {"INCR", "b"}});
   EXPECT_THAT(Round(0), ElementsAre("0; INCR b"));
   Answer({"-CLUSTERDOWN no primary\r\n"});
@@ -138,7 +138,7 @@ TEST_F(SplitTransactionTest, NothingIsExecutedWhileAShardIsKnownToBeDead) {
   EXPECT_EQ(split->Reply(), "-CLUSTERDOWN no primary\r\n");
 }
 
-TEST_F(SplitTransactionTest, PartsFollowTheOrderOfTheirSessionCommands) {
+TEST_F(SplitTransactionTest, SessionCommandsKeepTheirOrderAcrossShards) {
   Begin({{"INCR", "b"},
          {"SESSION.DESTROY", "a"},
          {"SESSION.GET", "b"},
@@ -151,7 +151,7 @@ TEST_F(SplitTransactionTest, PartsFollowTheOrderOfTheirSessionCommands) {
   EXPECT_THAT(Round(), ElementsAre("0; INCR b; SESSION.GET b; PUBLISH news x"));
 }
 
-TEST_F(SplitTransactionTest, PartsThatWaitForEachOtherStayAtomicAndTheLogoutGoesFirst) {
+TEST_F(SplitTransactionTest, MutuallyDependentPartsStayAtomicAndTheLogoutRunsFirst) {
   Begin({{"SESSION.GET", "b"}, {"SESSION.PUT", "web", "a", "ana"}, {"SESSION.GET", "b"}});
   EXPECT_EQ(Round().size(), 2U);
   Begin({{"SESSION.DESTROY", "a", "b"}});
@@ -162,7 +162,7 @@ TEST_F(SplitTransactionTest, PartsThatWaitForEachOtherStayAtomicAndTheLogoutGoes
   EXPECT_THAT(Round(), ElementsAre("0; SESSION.GET b; SESSION.GET b"));
 }
 
-TEST_F(SplitTransactionTest, AnErrorNeverHidesThatAPartMayHaveBeenExecuted) {
+TEST_F(SplitTransactionTest, ExecErrorReportsThatAPartMayHaveRun) {
   Begin({{"INCR", "a"}, {"SELECT", "1"}, {"INCR", "b"}});
   ASSERT_EQ(Round().size(), 2U);
   Answer(
@@ -177,8 +177,8 @@ TEST_F(SplitTransactionTest, AnErrorNeverHidesThatAPartMayHaveBeenExecuted) {
   EXPECT_THAT(split->Reply(), StartsWith("-UNCERTAIN"));
 }
 
-// The node has sent the transaction whole, because it knew of one shard.
-TEST_F(SplitTransactionTest, ALateSecondShardSplitsNothingWithoutTheSetting) {
+// The node has sent the transaction unsplit, because it knew of only one shard.
+TEST_F(SplitTransactionTest, ExecIsNotSplitForANewShardWithoutMultiSplit) {
   const std::vector<TopologyShard> shards = topology.shards;
   topology.shards.resize(1);
   topology.settings.clear();
@@ -194,7 +194,7 @@ TEST_F(SplitTransactionTest, ALateSecondShardSplitsNothingWithoutTheSetting) {
 }
 
 // A primary of an earlier build would refuse its part.
-TEST_F(SplitTransactionTest, NothingIsSplitWithWatchOrWhileANodeIsOld) {
+TEST_F(SplitTransactionTest, ExecIsNotSplitAfterWatchOrWithAnOlderNode) {
   Queue({{"INCR", "a"}, {"INCR", "b"}});
   EXPECT_EQ(Decide().way, Way::kSplit);
   EXPECT_THAT(Decide(0).error, HasSubstr("WATCH"));

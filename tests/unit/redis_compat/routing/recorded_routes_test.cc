@@ -67,7 +67,8 @@ std::string AnswerAsShard(ShardId shard, const RoutedRequest& request, bool diff
   if (name == "MSET" || name.starts_with("FLUSH")) return "+OK\r\n";
   if (name == "SCRIPT" && request[1] == "KILL") return shard == 2 ? "+OK\r\n" : "-NOTBUSY\r\n";
   if (name == "WAITAOF" || name == "SCRIPT") return fmt::format("*2\r\n:1\r\n:{}\r\n", 2 - shard);
-  if (name == "GET" && request[1].ends_with("hll"))  // one register is set, another in each shard
+  // Each shard sets a different HyperLogLog register.
+  if (name == "GET" && request[1].ends_with("hll"))
     return BulkOf(std::string("HYLL\1\0\0\0\0\0\0\0\0\0\0\x80", 16) + static_cast<char>(shard) +
                   "\x80\x7f" + static_cast<char>(0xfd - shard));
   if (name == "GET") return request[1] == "{c}text" ? own : "$-1\r\n";
@@ -83,7 +84,8 @@ class RecordedRoutesTest : public testing::Test {
     std::vector<RoutedRequest> requests;
     for (const auto request : absl::StrSplit(pipeline, "; "))
       requests.push_back(absl::StrSplit(request, ' '));
-    std::vector<std::pair<std::string, std::string>> outcomes;  // each with its setups
+    // Each outcome with the setups that produce it.
+    std::vector<std::pair<std::string, std::string>> outcomes;
     for (const auto& setup : RoutedRequest(absl::StrSplit(setups, ", "))) {
       const std::string outcome =
           ScriptedCluster(registry, absl::StrSplit(setup, ' '), AnswerAsShard).Run(requests);
@@ -111,7 +113,7 @@ class RecordedRoutesTest : public testing::Test {
 };
 
 // The keys b, c and a belong to the shards 0, 1 and 2.
-TEST_F(RecordedRoutesTest, EachCommandThatNeedsAPrimary) {
+TEST_F(RecordedRoutesTest, ForwardedCommandsMatchTheirRecordedRoutes) {
   const auto record = [this](const Command& command) {
     const CommandSpec& spec = *command.spec;
     if (!NeedsPrimary(spec)) return;
@@ -129,7 +131,7 @@ TEST_F(RecordedRoutesTest, EachCommandThatNeedsAPrimary) {
   ExpectAsIn("commands.txt");
 }
 
-TEST_F(RecordedRoutesTest, CommandsAcrossShards) {
+TEST_F(RecordedRoutesTest, CrossShardCommandsMatchTheirRecordedRoutes) {
   const std::string keys = "one, three, aware, reader, primary, primary aware, primary forwarded";
   const std::string faults = ", error, errors, down, broken";
   for (const std::string request :

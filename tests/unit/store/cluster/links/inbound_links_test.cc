@@ -1,4 +1,4 @@
-// Nothing of an abandoned connection is delivered once its successor is known.
+// An abandoned connection delivers no more data once its replacement is known.
 
 #include "store/cluster/links/inbound_links.h"
 
@@ -40,7 +40,7 @@ class InboundLinksTest : public testing::Test {
   SimPeerPtr newer;
 };
 
-TEST_F(InboundLinksTest, ANewerLinkBreaksTheChannelsOfAnOlderOne) {
+TEST_F(InboundLinksTest, NewerLinkClosesTheChannelsOfAnOlderLink) {
   Open(older, {.number = 1});
   Open(newer, {.number = 2});
   ASSERT_EQ(channels.size(), 2U);
@@ -49,7 +49,7 @@ TEST_F(InboundLinksTest, ANewerLinkBreaksTheChannelsOfAnOlderOne) {
   EXPECT_FALSE(newer->closed);
 }
 
-TEST_F(InboundLinksTest, ALateLinkIsRefusedEvenAfterItsSuccessorHasEnded) {
+TEST_F(InboundLinksTest, OutdatedLinkIsRejectedEvenAfterItsReplacementCloses) {
   Open(newer, {.number = 2});
   newer->End();
   network.Poll();
@@ -58,7 +58,7 @@ TEST_F(InboundLinksTest, ALateLinkIsRefusedEvenAfterItsSuccessorHasEnded) {
   EXPECT_TRUE(older->closed);
 }
 
-TEST_F(InboundLinksTest, ADrainingLinkLastsUntilItsSenderGivesItUp) {
+TEST_F(InboundLinksTest, DrainingLinkStaysOpenUntilItsSenderAbandonsIt) {
   Open(older, {.number = 1});
   Open(newer, {.number = 2, .draining = 1});
   EXPECT_FALSE(older->closed);
@@ -66,7 +66,7 @@ TEST_F(InboundLinksTest, ADrainingLinkLastsUntilItsSenderGivesItUp) {
   EXPECT_TRUE(older->closed);
 }
 
-TEST_F(InboundLinksTest, OtherProcessesAndShardsAreNotFenced) {
+TEST_F(InboundLinksTest, FencingDoesNotAffectOtherProcessesOrShards) {
   Open(older, {.number = 1});
   Open(newer, {.run = 1, .number = 2});
   Open(newer, {.shard = 1, .number = 2}, 2);

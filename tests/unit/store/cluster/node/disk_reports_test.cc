@@ -32,7 +32,7 @@ class DiskReportsTest : public testing::Test {
                       }};
 };
 
-TEST_F(DiskReportsTest, OnlyFaultsAreReportedAndReportsExpire) {
+TEST_F(DiskReportsTest, DiskReportsAreSentOnlyForFaultsAndExpire) {
   replica.Update(topology, {}, 0);
   EXPECT_EQ(sent, 0U);
   replica.Update(topology, {DiskState::kFull}, 0);
@@ -42,20 +42,20 @@ TEST_F(DiskReportsTest, OnlyFaultsAreReportedAndReportsExpire) {
   EXPECT_TRUE(primary.MayTakeOver(topology, 2));
 }
 
-TEST_F(DiskReportsTest, ASlowDiskTakesOverOnlyFromAFarSlowerOne) {
+TEST_F(DiskReportsTest, HandoverToASlowDiskRequiresAMuchSlowerPrimary) {
   replica.Update(topology, {DiskState::kOk, 1500}, 0);
   EXPECT_FALSE(MayTakeOverAfter(5900));
   EXPECT_TRUE(MayTakeOverAfter(6000));
 }
 
-TEST_F(DiskReportsTest, NoHandoverBeginsThatWouldTimeOut) {
+TEST_F(DiskReportsTest, HandoverDoesNotStartIfItWouldTimeOut) {
   replica.Update(topology, {DiskState::kOk, 3000}, 0);
   EXPECT_FALSE(MayTakeOverAfter(60'000));
   primary.Update(topology, {DiskState::kFull}, 0);
   EXPECT_FALSE(primary.MayTakeOver(topology, 2));
 }
 
-TEST_F(DiskReportsTest, WithAnOlderNodeNothingIsSentAndTheWaitIsLonger) {
+TEST_F(DiskReportsTest, OlderNodeDisablesDiskReportsAndDelaysHandover) {
   topology.nodes.back().build = 7;
   replica.Update(topology, {DiskState::kOk, 1500}, 0);
   EXPECT_EQ(sent, 0U);

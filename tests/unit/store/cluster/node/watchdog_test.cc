@@ -63,7 +63,7 @@ class WatchdogTest : public testing::Test {
                   }}};
 };
 
-TEST_F(WatchdogTest, SendsNothingWhileTheLoopRuns) {
+TEST_F(WatchdogTest, WatchdogSendsNothingWhileTheEventLoopRuns) {
   Start(kNodeBuild);
   const uint64_t traffic = network.hash();
   Pass(5000);
@@ -71,7 +71,7 @@ TEST_F(WatchdogTest, SendsNothingWhileTheLoopRuns) {
 }
 
 // The node's own clients may reach it through a channel, too.
-TEST_F(WatchdogTest, TheRequestOfAStallIsASuspectForAWhile) {
+TEST_F(WatchdogTest, WatchdogTemporarilyRemembersTheRequestThatCausedAStall) {
   Start(kNodeBuild);
   watchdog.SetRunningRequest("KEYS *\r\n");
   Stall(1000);
@@ -83,7 +83,7 @@ TEST_F(WatchdogTest, TheRequestOfAStallIsASuspectForAWhile) {
   EXPECT_FALSE(watchdog.IsSuspect("KEYS *\r\n"));
 }
 
-TEST_F(WatchdogTest, AnOlderNodeIsAskedForOneLongGrantInEachStall) {
+TEST_F(WatchdogTest, WatchdogAsksAnOlderNodeForOneLongLeasePerStall) {
   Start(7);
   for (size_t stalls = 1; stalls <= 2; ++stalls) {
     Stall(2000);

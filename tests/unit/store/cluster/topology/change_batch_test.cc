@@ -50,7 +50,7 @@ class ChangeBatchTest : public testing::Test {
                     [this](Topology merged) { proposed.push_back(std::move(merged)); }};
 };
 
-TEST_F(ChangeBatchTest, EqualsItsChangesInSequence) {
+TEST_F(ChangeBatchTest, BatchEqualsApplyingItsChangesInOrder) {
   for (const Edit& edit : {Join(9), Commit(1), Join(8), Commit(0), Join(9)})
     batch.Add(base, 1, With({edit}));
   Wait();
@@ -59,8 +59,9 @@ TEST_F(ChangeBatchTest, EqualsItsChangesInSequence) {
             (std::vector<SlotRange>{{0, 49, 0}, {50, 149, 2}, {150, kSlotCount - 1, 1}}));
 }
 
-// For example, a failover of the receiver must void a transfer, and not share its version.
-TEST_F(ChangeBatchTest, TakesNothingThatOtherChangesRelyOn) {
+// For example, a failover of the receiving shard must cancel a transfer rather than be batched with
+// it.
+TEST_F(ChangeBatchTest, BatchRejectsChangesThatOtherChangesDependOn) {
   for (const Edit& edit :
        std::vector<Edit>{[](Topology& next) { ++next.shards[2].epoch; },
                          [](Topology& next) { next.shards[2].weight = 0; },
@@ -76,7 +77,7 @@ TEST_F(ChangeBatchTest, TakesNothingThatOtherChangesRelyOn) {
   EXPECT_TRUE(proposed.empty());
 }
 
-TEST_F(ChangeBatchTest, DropsAnOverlappingOrLateChangeAsAWhole) {
+TEST_F(ChangeBatchTest, BatchDropsOverlappingOrOutdatedChangesEntirely) {
   const Edit withdraw = [](Topology& next) { next.shards[0].transfer = {}; };
   batch.Add(base, 1, With({withdraw}));
   batch.Add(base, 1, With({Commit(0), Join(8)}));
@@ -87,7 +88,7 @@ TEST_F(ChangeBatchTest, DropsAnOverlappingOrLateChangeAsAWhole) {
   EXPECT_EQ(batch.Reset(), (std::set<NodeId>{1, 9}));
 }
 
-TEST_F(ChangeBatchTest, EndsWithItsBase) {
+TEST_F(ChangeBatchTest, BatchIsDiscardedWhenItsBaseTopologyIsReplaced) {
   batch.Add(base, 1, With({Commit(0)}));
   EXPECT_EQ(batch.Reset(), std::set<NodeId>{1});
   Wait();

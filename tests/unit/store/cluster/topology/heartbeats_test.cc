@@ -24,14 +24,14 @@ class HeartbeatsTest : public testing::Test {
   Heartbeats node{clock, 4};
 };
 
-TEST_F(HeartbeatsTest, OneOlderNodeKeepsTheFullMesh) {
+TEST_F(HeartbeatsTest, HeartbeatsUseAFullMeshWhileAnyNodeIsOlder) {
   for (TopologyNode& each : topology.nodes) each.build = kNodeBuild;
   EXPECT_FALSE(IsFullMesh(topology));
   topology.nodes.back().build = 7;
   EXPECT_TRUE(IsFullMesh(topology));
 }
 
-TEST_F(HeartbeatsTest, ReportsDoNotAgeDuringAStallOfTheirReceiver) {
+TEST_F(HeartbeatsTest, HeartbeatReportsDoNotAgeWhileTheReceiverIsStalled) {
   voter.RecordContact(6);
   node.TakeReport(topology, voter.Report(topology));
   clock.Advance(4100);
@@ -39,7 +39,7 @@ TEST_F(HeartbeatsTest, ReportsDoNotAgeDuringAStallOfTheirReceiver) {
   EXPECT_EQ(node.ReportedSinceContactMs(6), 100);
 }
 
-TEST_F(HeartbeatsTest, ProbesOnlyNodesThatNoReportCovers) {
+TEST_F(HeartbeatsTest, HeartbeatsProbeOnlyNodesThatNoReportCovers) {
   EXPECT_EQ(voter.NextRound(topology).neighbours.size(), 8U);
   EXPECT_EQ(node.NextRound(topology).neighbours, (Ids{1, 2, 3, 5}));
   clock.Advance(Heartbeats::kOverdueMs);
@@ -60,7 +60,7 @@ TEST_F(HeartbeatsTest, ProbesOnlyNodesThatNoReportCovers) {
   }
 }
 
-TEST_F(HeartbeatsTest, ANewVoterBrieflyWaitsForTheOthersToConnect) {
+TEST_F(HeartbeatsTest, NewVoterBrieflyWaitsForOtherNodesToConnect) {
   for (const NodeId id : Ids{6, 7, 8, 9}) voter.RecordContact(id);
   node.TakeReport(topology, voter.Report(topology));
   topology.voters = {1, 2, 3, 4, 6};
@@ -70,7 +70,7 @@ TEST_F(HeartbeatsTest, ANewVoterBrieflyWaitsForTheOthersToConnect) {
   EXPECT_EQ(node.NextRound(topology).neighbours.size(), 8U);
 }
 
-TEST_F(HeartbeatsTest, IgnoresAReportThatIsTruncatedOrAboutOtherNodes) {
+TEST_F(HeartbeatsTest, HeartbeatReportIsIgnoredIfTruncatedOrForAnotherNodeList) {
   voter.RecordContact(6);
   const std::string report = voter.Report(topology);
   for (size_t size = 0; size < report.size(); ++size)
