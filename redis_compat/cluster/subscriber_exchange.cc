@@ -118,7 +118,7 @@ void SubscriberExchange::OnPage(NodeId node, Peer& peer, ByteReader& in) {
   const auto outcome =
       peer.table.ReadPage(in, memory_bytes_max_ - std::min(others_bytes, memory_bytes_max_));
   memory_bytes_ = others_bytes + peer.table.memory_bytes();
-  peer.silent_ticks = 0;
+  peer.ticks_since_contact = 0;
   TickSoon();
   if (outcome != kCurrent) {
     if (outcome == kAdvanced || parts_.clock.MonotonicUs() >= peer.retry_us) Ask(node, peer);
@@ -169,7 +169,7 @@ void SubscriberExchange::TickSoon() {
 
 void SubscriberExchange::Tick() {
   // Expiry counts ticks instead of time, so that a stall of this node expires no peer.
-  constexpr int kSilentTicksMax = 3;
+  constexpr int kExpiryTicks = 3;
   is_tick_due_ = false;
   if (log_.size() > 0) {
     // After many subscriptions have ended, a rewrite frees memory and spares peers the history.
@@ -177,7 +177,7 @@ void SubscriberExchange::Tick() {
     BroadcastSoon();
   }
   for (auto& [node, peer] : peers_) {
-    if (!parts_.is_busy(node) && ++peer.silent_ticks == kSilentTicksMax) {
+    if (!parts_.is_busy(node) && ++peer.ticks_since_contact == kExpiryTicks) {
       memory_bytes_ -= peer.table.memory_bytes();
       peer.table = SubscriptionTable(hash_);
     }

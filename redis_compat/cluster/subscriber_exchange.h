@@ -56,7 +56,7 @@ class SubscriberExchange final : public RemoteSubscribers {
     bool is_served_here = false;  // the peer gets published messages from this node's shard
     bool is_awaited = false;      // the running refresh needs the peer's answer
     bool is_overdue = false;      // the peer has missed a refresh, and has not answered since
-    int silent_ticks = 0;
+    int ticks_since_contact = 0;
     int64_t retry_us = 0;  // when an unanswered request may be repeated
   };
 
