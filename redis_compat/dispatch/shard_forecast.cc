@@ -17,7 +17,7 @@ namespace {
 constexpr TimeMs kTellChangeMs = 100;  // the minimum interval between reports, unless a row is new
 // Reports are repeated for nodes that have restarted or missed one.
 constexpr TimeMs kTellAgainMs = 1000;
-constexpr TimeMs kSplitHoldMs = 25 * 3'600'000;  // the hold outlasts the interval of a nightly job
+constexpr TimeMs kSplitHoldMs = 25 * 3'600'000;  // long enough to see a nightly job run again
 // The hold is extended in steps of this size, to limit topology changes.
 constexpr TimeMs kSplitHoldStepMs = 1'800'000;
 // After a reset, clients get this long to show that they still need a single shard.

@@ -251,7 +251,7 @@ bool PrimaryChannel::Reroute() {
   AnswerLost();
   if (!idle()) return true;
   waits_since_us_ = 0;
-  Report();  // the last part may have been dropped
+  Report();  // dropping a part may have completed a multi-shard request
   return !idle();
 }
 

@@ -425,7 +425,7 @@ class NodeExam {
   void CheckCluster(const ClusterReport& report) {
     // The first sentence of a warning is the problem. Further ones give the cause or the remedy.
     for (const std::string& warning : report.warnings) {
-      if (warning.starts_with(kNodeWarningPrefix)) continue;  // CheckWarnings asks that node
+      if (warning.starts_with(kNodeWarningPrefix)) continue;  // each node reports its own warnings
       const size_t end = warning.find(". ");
       Add("cluster", warning.substr(0, end),
           end != warning.npos ? warning.substr(end + 2)

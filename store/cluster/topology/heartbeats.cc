@@ -60,7 +60,7 @@ Heartbeats::Round Heartbeats::NextRound(const Topology& topology) {
     if (HasNode(topology.voters, node.id) && peer.last_contact_us >= overdue_us)
       round.reaches_voter = true;
   }
-  // Reports are also late under overload, which TLS handshakes between all nodes would prolong.
+  // Late reports may mean overload, and TLS handshakes between all nodes would make that worse.
   const uint64_t rotation = static_cast<uint64_t>(now_us / 1000 / kRoundMs) + self_;
   if (!round.reaches_voter && !unconnected.empty())
     round.overdue.push_back(unconnected[rotation % unconnected.size()]);

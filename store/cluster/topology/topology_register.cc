@@ -364,7 +364,7 @@ std::optional<ReplicaMark> TopologyRegister::ReplicaOf(ShardId shard) const {
 }
 
 void TopologyRegister::Learn(NodeId from, Ballot ballot, const TopologyDocumentPtr& document) {
-  // Chosen counts as a late Accept, because this node may have missed the proposal.
+  // Treat a Chosen message as a late Accept, in case this node has missed the proposal.
   if (ballot > voter_.vote().accepted) static_cast<void>(voter_.Accept(ballot, document, [] {}));
   if (newest_ && newest_->topology.version >= document->topology.version) return;
   newest_ = document;
