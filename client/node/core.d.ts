@@ -31,7 +31,7 @@ export interface Login {
   meta: Record<string, string>;
   created: Date;
   seen: Date;
-  /** Whether the browser has bound the session to its key. */
+  /** Whether the session is bound to a private key held by the browser. */
   bound: boolean;
   /** The session's recent client addresses, newest first. Needs `recordAddresses`. */
   addresses: { address: string; seen: Date }[];
@@ -98,7 +98,10 @@ export interface SessionsOptions extends WatchOptions, Pick<DeviceOptions, 'reco
   maxAge?: number | null;
   /** Extracts the user from the session data, so that a data change can log in or out. */
   user?: (data: SessionData) => Id | null | undefined;
-  /** How long a user's old id works after `renew`, for requests under way. Default: 10000. */
+  /**
+   * How many milliseconds the old id stays valid after `renew`, for requests in flight. Applies
+   * only to logged-in sessions. Default: 10000.
+   */
   graceMs?: number;
   /** Receives warnings. Default: `console.warn`. */
   warn?: (message: string) => void;
@@ -119,7 +122,7 @@ export interface OpenOptions {
   deviceCookie?: string | null;
   /** Whether a cookie can still be set. If not, calls that need one fail with `NOCOOKIE`. */
   canSetCookie?: () => boolean;
-  /** Receives each new cookie at once, even from a call that fails. */
+  /** Called as soon as there is a new cookie to set, even if the operation then fails. */
   onCookie?: (cookie: Cookie) => void;
 }
 
@@ -166,9 +169,9 @@ export interface Session extends SessionData {
   get user(): string | null;
   set user(user: Id | null | undefined);
   data: SessionData;
-  /** Whether the cookie's session is bound, and the request came without a valid device cookie. */
+  /** Whether the session is bound to a device, but the request has no valid device cookie. */
   readonly wrongDevice: boolean;
-  /** Whether `commit` has anything to store, wait for or return. */
+  /** Whether `commit` is needed, because of unsaved changes, pending calls or a new cookie. */
   readonly needsCommit: boolean;
   /**
    * Stores the changed keys, or fails with `NOSESSION` if the session has ended.
@@ -180,7 +183,10 @@ export interface Session extends SessionData {
   login(user: Id, options?: { maxAge?: number | null; meta?: Meta }): Promise<void>;
   /** Like `login` for the present user, but fails with `NOSESSION` if the session has ended. */
   reauth(): Promise<void>;
-  /** Replaces the id. A user's old id works for `graceMs`, without this request's changes. */
+  /**
+   * Replaces the session id. If logged in, the old id stays valid for `graceMs`, but does not
+   * expose this request's changes.
+   */
   renew(): Promise<void>;
   /** Ends the session. With `keepData`, it continues anonymously. */
   logout(options?: { keepData?: boolean }): Promise<void>;
@@ -198,7 +204,7 @@ export interface Session extends SessionData {
    * Sets and removes keys in `data` and all of the user's sessions. Resolves to the session count.
    */
   updateAllDevices(set: Partial<SessionData>, remove?: readonly string[]): Promise<number>;
-  /** Why the session of the request's cookie ended. Needs the policy `history`. */
+  /** Returns the reason why the cookie's session ended. Requires the `history` policy. */
   whyEnded(): Promise<EndedLogin | null>;
   /** The user's ended logins, newest first. Needs the policy `history`. */
   endedDevices(): Promise<EndedLogin[]>;

@@ -11,7 +11,7 @@ export type { CloseReason, Watch };
 declare global {
   namespace Express {
     interface Request {
-      /** Set if the cookie's session is bound, and the request came without a valid device cookie. */
+      /** Set if the session is bound to a device, but the request has no valid device cookie. */
       wrongDevice?: true;
     }
   }
@@ -38,7 +38,10 @@ export interface StoreOptions extends WatchOptions, DeviceOptions {
   user?: (session: Partial<SessionData>) => Id | null | undefined;
   /** Returns metadata for the device list. Default: `agent` and `ip`. */
   meta?(req: Request): Record<string, string | undefined>;
-  /** How long a user's old id works after `regenerate`, for requests under way. Default: 10000. */
+  /**
+   * How many milliseconds the old id stays valid after `regenerate`, for requests in flight.
+   * Applies only to logged-in sessions. Default: 10000.
+   */
   graceMs?: number;
   /** Receives warnings. Default: `console.warn`. */
   warn?: (message: string) => void;
@@ -78,11 +81,11 @@ export class CloakroomStore extends Store {
   /** Sets and removes keys in all of the user's sessions. Resolves to the session count. */
   updateAllDevices(who: Who, set: Record<string, unknown>,
     remove?: readonly string[]): Promise<number>;
-  /** Why the session of the request's cookie ended. Needs the policy `history`. */
+  /** Returns the reason why the cookie's session ended. Requires the `history` policy. */
   whyEnded(req: IncomingMessage): Promise<EndedLogin | null>;
   /** The user's ended logins, newest first. Needs the policy `history`. */
   endedDevices(who: Who): Promise<EndedLogin[]>;
-  /** Calls `onEnd` once when the request's stream must close. Only logins are watched. */
+  /** Calls `onEnd` once when the request's stream must close. Ignores anonymous sessions. */
   watch(req: IncomingMessage, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
   /** Closes a socket when its login ends. A socket of `ws` needs its upgrade request. */
   closeWith(socket: Closable, req?: IncomingMessage): Promise<Watch>;
@@ -131,7 +134,7 @@ export class DropInStore extends Store {
   constructor(options: DropInOptions);
   get(sid: string, callback?: (error: any, session?: any) => void): Promise<any>;
   set(sid: string, session: any, callback?: (error?: any) => void): Promise<null>;
-  /** Saves for @fastify/session. Fails with `ENOENT` unless the session has this generation. */
+  /** The conditional save of @fastify/session. Fails with `ENOENT` if `generation` is outdated. */
   compareAndSet(sid: string, generation: string, session: any,
     callback?: (error?: any) => void): Promise<null>;
   touch(sid: string, session: any, callback?: (error?: any) => void): Promise<null>;

@@ -31,7 +31,9 @@ declare namespace cloakroom {
     getSession(): Promise<Snapshot>;
     /** Runs `action`, then stores its changes and sets the cookie, also after `redirect()`. */
     withSession<Result>(action: (session: Session) => Result | Promise<Result>): Promise<Result>;
-    /** For `proxy.ts`: extends the cookie, answers a device's proofs, and runs your handler. */
+    /**
+     * For `proxy.ts`: extends the cookie, handles device binding requests, and runs your handler.
+     */
     createProxy(
       handler?: ProxyHandler,
     ): (request: NextRequest, event: NextFetchEvent) => Promise<Response>;

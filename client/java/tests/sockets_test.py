@@ -42,7 +42,7 @@ class Sockets(ShopCase):
         return [kind.removeprefix("Session").removesuffix("Event") for kind, _ in found]
 
     def await_watch(self, app: App) -> None:
-        """The watcher works in order, so it has caught up when it has closed a later socket."""
+        """Waits for the watcher to catch up, by logging out a new socket and awaiting its close."""
         browser, socket, _ = self.connect(app)
         browser.get("/logout")
         socket.await_close()

@@ -28,7 +28,7 @@ const isErrorReply = (error) => /^[A-Z]{3,}( |$)/.test(error?.message) && !error
 /** @param {any} client */
 const isIoredis = (client) => typeof client.call === 'function';
 
-/** The part of a client that returns promises. @param {any} client */
+/** Returns the client's promise-based API, even in legacy mode. @param {any} client */
 const promising = (client) => (client.options?.legacyMode ? client.v4 : client);
 
 /**
@@ -194,8 +194,9 @@ function driverOf(client) {
 const created = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session clients')]
   ??= new Map();
 
-/** Calls a function that creates the client at the first use, and once for each process and
- * namespace, however often a bundler loads this package.
+/**
+ * Calls a client factory lazily, and only once per process and namespace, even if a bundler loads
+ * this package several times.
  * @param {any} client @param {string} namespace */
 function lazyClient(client, namespace) {
   if (typeof client !== 'function') return client;

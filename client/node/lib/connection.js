@@ -17,8 +17,9 @@ const { clearTimeout, setTimeout } = require('./clock');
 /**
  * @typedef {object} Call
  * @property {(error: unknown) => void} reject
- * @property {() => void} [deliver] passes the reply on
- * @property {boolean} [needsEcho] the reply looks like that of another command
+ * @property {() => void} [deliver] delivers the reply to the caller
+ * @property {boolean} [needsEcho] whether the reply is suspicious, so that an ECHO must verify the
+ *   reply order
  */
 
 // How long an unconfirmed reply waits for later replies before an ECHO checks the order.

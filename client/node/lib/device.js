@@ -14,8 +14,8 @@ const { CloakroomError, hasCode, option, record } = require('./link');
  * @typedef {object} Http
  * @property {string} method
  * @property {string} url
- * @property {() => string} [mount] the path below which the store sees requests, or its pattern
- * @property {(name: string) => string | undefined} header of the request
+ * @property {() => string} [mount] returns the path or route pattern at which the store is mounted
+ * @property {(name: string) => string | undefined} header looks up a request header
  */
 /** @typedef {{status: number, headers: Record<string, string>, body?: string}} Answer */
 /** @typedef {ReturnType<Binding['begin']>} Device */
@@ -81,7 +81,7 @@ function refuseDeviceOptions(subject, options, names = ['bindToDevice', 'recordA
     + 'adapter for Fastify, Hono, Next.js or Fetch');
 }
 
-/** Returns the guest cookie's name. @param {string} name of the session cookie */
+/** Returns the guest cookie's name. @param {string} name the session cookie's name */
 const guestNameOf = (name) => `${name}.guest`;
 
 /**
@@ -118,7 +118,8 @@ class Binding {
 
   /**
    * Sets up device binding for one session cookie.
-   * @param {import('./core/sessions').Options & api.DeviceOptions} options with `bindToDevice`
+   * @param {import('./core/sessions').Options & api.DeviceOptions} options the store's options,
+   *   which must include `bindToDevice`
    * @param {api.CookieOptions} [sessionCookie]
    */
   constructor(options, { name = 'sid', path, domain, sameSite, partitioned } = {}) {
@@ -228,7 +229,7 @@ class Binding {
       isGuest: false,
       /**
        * Chooses between the session cookie's session and a guest session.
-       * @param {import('./core/session').Session} found for its session cookie
+       * @param {import('./core/session').Session} found the session loaded from the session cookie
        * @param {string | undefined} guestId @param {import('./core/sessions').Purpose} [purpose]
        */
       async choose(found, guestId, purpose) {
@@ -244,7 +245,10 @@ class Binding {
         device.isGuest = false;
         if (guestCookie !== undefined) setCookie(this.#guestFormat);
       },
-      /** Asks the browser to register its key. Never rejects. @param {string} token of the login */
+      /**
+       * Asks the browser to register its key. Never rejects.
+       * @param {string} token the new session token
+       */
       offer: async (token) => {
         try {
           const { id, challenge } = record(await this.#sessions.onToken('BIND', token));

@@ -4,7 +4,7 @@ const { CloakroomError, record } = require('./link');
 
 /**
  * @typedef {object} HeaderMap The part of Fetch's Headers that Node's responses can offer too.
- * @property {() => Iterable<string>} keys in lower case
+ * @property {() => Iterable<string>} keys returns the header names in lower case
  * @property {(name: string) => unknown} get
  * @property {(name: string, value: string) => void} set
  * @property {(name: string) => void} delete
@@ -23,15 +23,15 @@ const directivesOf = (cacheControl) => (String(cacheControl ?? '').match(CACHE_D
 
 /**
  * Whether a cache header forbids shared caching.
- * @param {unknown} value of Cache-Control or of an override
+ * @param {unknown} value the value of Cache-Control, or of a header that overrides it
  */
 const forbidsSharing = (value) => directivesOf(value).some((each) => FORBIDDING.test(each));
 
-/** Whether `isShared` may depend on this header. @param {string} name in lower case */
+/** Whether `isShared` may depend on this header. @param {string} name the lowercase header name */
 const isCacheHeader = (name) => name.endsWith('-control') || name.endsWith('expires');
 
 /** Whether the application lets shared caches keep a response.
- * @param {Record<string, unknown>} headers by their names in lower case */
+ * @param {Record<string, unknown>} headers the response headers, keyed by lowercase name */
 function isShared(headers) {
   const isOverridden = Object.entries(headers).some(([name, value]) => (
     CACHE_OVERRIDE.test(name) && !forbidsSharing(value)));
@@ -40,7 +40,10 @@ function isShared(headers) {
     || Date.parse(String(headers.expires)) > Date.now();
 }
 
-/** Keeps shared caches from giving a response's cookie to everybody. @param {HeaderMap} headers */
+/**
+ * Keeps shared caches from serving a response's cookie to other users.
+ * @param {HeaderMap} headers
+ */
 function makePrivate(headers) {
   for (const name of [...headers.keys()]) {
     if (CACHE_OVERRIDE.test(name) && !forbidsSharing(headers.get(name))) headers.delete(name);
@@ -83,14 +86,14 @@ function addAtWriteHead(res, headers) {
 const isEventStream = (method, accept) => method === 'GET' && accept === 'text/event-stream';
 
 /**
- * Whether a response's headers mark it as a stream, which its body cannot show.
+ * Whether a response is a stream, judging by its headers, since the body does not reveal that.
  * @param {Headers} headers
  */
 const isStreamed = (headers) => headers.has('transfer-encoding')
   || /event-stream|ndjson|jsonl/.test(headers.get('content-type') ?? '');
 
 /** Whether an error page must not inherit this header from the response that it replaces.
- * @param {string} name in lower case */
+ * @param {string} name the lowercase header name */
 const isPageHeader = (name) => (
   /^(content-(?!security)|(etag|last-modified|location|cache-control|expires|set-cookie)$)/
     .test(name));

@@ -22,7 +22,8 @@ const crc16 = (text) => Buffer.from(text).reduce(step, 0);
 const slotOf = (name) => crc16(/^[^{]*\{([^}]+)\}/.exec(name)?.[1] ?? name) & SLOT_MASK;
 
 /**
- * Generates an id of 192 random bits. Three more characters put it in the slot of `home`.
+ * Generates an id of 192 random bits. A three-character suffix makes it hash to the same cluster
+ * slot as `home`.
  * @param {string} [home]
  */
 function newId(home) {

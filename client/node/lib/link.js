@@ -39,7 +39,7 @@ const isUnknownCommand = (error) => /^ERR unknown command/i.test(error?.message)
 
 /**
  * Explains an unknown command. Unlike Redis, an older Cloakroom still knows SESSION.GET.
- * @param {Connection} connection @param {string} name of the command that the server lacks
+ * @param {Connection} connection @param {string} name the name of the unknown command
  */
 async function explainUnknown(connection, name) {
   const isOther = name === 'SESSION.GET'

@@ -7,9 +7,10 @@ const { setImmediate, sleep } = require('./clock');
 /**
  * @typedef {object} Library
  * @property {(client: any, words: string[]) => Promise<any>} send
- * @property {(client: any) => boolean} isOpen false once it neither has nor seeks a connection
- * @property {() => any} duplicate a client that neither reconnects nor keeps the process alive
- * @property {() => unknown} reconnect the application's client
+ * @property {(client: any) => boolean} isOpen whether the client is connected or connecting
+ * @property {() => any} duplicate creates a client that neither reconnects nor keeps the process
+ *   alive
+ * @property {() => unknown} reconnect reconnects the application's client
  * @property {boolean} isConnecting
  * @property {boolean} hasOfflineQueue
  * @property {number} [timeoutMs]

@@ -76,7 +76,7 @@ class Table {
   }
 
   /**
-   * Sends a command that logs a user out everywhere, and records it as the caller's own.
+   * Sends a command that revokes a user's sessions, and records that in the request context.
    * @param {string} name @param {Word} user
    */
   revoking(name, user) {

@@ -52,7 +52,7 @@ const FRAMEWORKS = {
   ...(parseInt(process.versions.node) >= 20 && { 'Fastify 5': fastify('fastify') }),
 };
 
-/** Returns a browser, which sends one request to the route that it is given. */
+/** Starts an app, and returns a function that requests a given route handler like a browser. */
 async function start(t, listen, options) {
   let current;
   let cookie = '';

@@ -59,7 +59,7 @@ const ADAPTER_PAGES = {
     }],
 };
 
-// Each framework serves `run(n, request or session)` below `mount`, and rejects other POSTs.
+// One test server per framework. Each runs test pages under `mount`, and rejects other POSTs.
 const express = (name) => async ({ middleware, cookie, ...options }, run, mount) => {
   const store = new CloakroomStore(options);
   const passport = new Passport();
@@ -212,14 +212,14 @@ export async function start(t, name, { mount = '', kind, ...options } = {}) {
     port: made.server.address().port,
     pathOf: (page) => `${mount}/pages/${routes.push(page) - 1}`,
     browser: () => new Browser(site),
-    /** A browser with a bound login and a cart. */
+    /** Returns a logged-in browser whose session is device-bound and has a cart. */
     async owner() {
       const browser = site.browser();
       await browser.open(pages.login('ana'));
       await browser.open(pages.put({ cart: 'tea' }));
       return browser.bind();
     },
-    /** The commands that the store sends during `step`. */
+    /** Returns the commands that the store sends during `step`. */
     async commandsOf(step) {
       proxy.commands.length = 0;
       await step();

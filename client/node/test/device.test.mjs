@@ -291,8 +291,8 @@ for (const name of Object.keys(FRAMEWORKS)) {
   });
 }
 
-// Each socket library returns a function that connects with a cookie, and resolves to the socket's
-// request.
+// One setup per socket library. Each returns a function that connects with a cookie, and resolves
+// to the socket's request.
 const socketIo = (transport) => (t, { server, stack, store, port }, cookies) => {
   const sockets = new Server(server);
   for (const middleware of stack) sockets.engine.use(middleware);

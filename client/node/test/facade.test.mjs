@@ -7,7 +7,7 @@ import { connect } from './server.js';
 const options = { skip: parseInt(process.versions.node) < 20 && 'Fastify 5 needs Node 20' };
 const load = async (name) => (await import(name)).default;
 
-/** Returns a function that makes a browser, which runs the route that it is given. */
+/** Starts a Fastify app, and returns a factory for test browsers that run given route handlers. */
 async function start(t, isUsual) {
   const app = (await load('fastify'))();
   await app.register(await load('@fastify/cookie'));

@@ -29,7 +29,7 @@ async function listen(t, server) {
   return async () => (await fetch(`http://127.0.0.1:${server.address().port}`)).text();
 }
 
-// Each site returns a request that waits for `check()`, and then logs ana in.
+// The test apps. Each returns a function whose request awaits `check()` and then logs Ana in.
 const SITES = {
   'a middleware before the sessions': (options, check, t) => listen(t, createServer(express()
     .set('env', 'test').use((req, res, next) => check().then(() => next()))

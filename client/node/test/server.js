@@ -1,4 +1,4 @@
-// A server for the tests, and each kind of client.
+// Test helpers that start a server and create each kind of Redis client.
 'use strict';
 const { spawn } = require('node:child_process');
 const { once } = require('node:events');

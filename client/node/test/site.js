@@ -59,7 +59,7 @@ async function site(t, {
       return (await this.open(page)).json();
     },
   });
-  /** A new browser that has visited these pages. */
+  /** Returns a new test browser after visiting the given pages. */
   const after = async (...visited) => {
     const made = browser();
     for (const page of visited) await made.run(page);

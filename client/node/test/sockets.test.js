@@ -40,8 +40,8 @@ const handshake = (t, { stack }) => async ({ cookie }) => {
   return req;
 };
 
-// Each library returns a function that connects a browser, and resolves to the request of its
-// socket.
+// One setup per socket library. Each returns a function that connects a browser, and resolves to
+// the socket's request.
 const LIBRARIES = {
   ws, 'Socket.IO': socketIo('websocket'), 'Socket.IO with polling': socketIo('polling'),
   'a handshake': handshake,

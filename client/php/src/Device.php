@@ -8,9 +8,9 @@ namespace Cloakroom;
 final class Device
 {
     /**
-     * @param array<string, string> $meta `agent` and `ip`
+     * @param array<string, string> $meta the device metadata, such as `agent` and `ip`
      * @param bool $bound whether the session is bound to a key in the device
-     * @param list<RecentAddress> $addresses the newest first
+     * @param list<RecentAddress> $addresses the recent client addresses, newest first
      */
     public function __construct(
         public readonly string $handle,

@@ -59,7 +59,7 @@ trait Devices
         return $count;
     }
 
-    /** Why the session of the request's cookie has ended, if the policy `history` remembers it. */
+    /** Returns why the cookie's session ended, if the `history` policy has recorded it. */
     public function whyEnded(): ?Ended
     {
         $session = $this->current();

@@ -46,8 +46,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
      * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
      * @param string|(\Closure(array<mixed>): (string|int|null))|null $user the key of the user's id in `$_SESSION`, or
      *     a function that finds it
-     * @param Takeover|null $takeOver moves the running sessions of phpredis
-     * @param (\Closure(): array<string, string>)|null $meta adds to or replaces `agent` and `ip`
+     * @param Takeover|null $takeOver the options for migrating existing phpredis sessions
+     * @param (\Closure(): array<string, string>)|null $meta returns device metadata, which extends or overrides `agent`
+     *     and `ip`
      */
     public function __construct(
         \Redis|\Predis\Client|\Closure $redis,
@@ -180,7 +181,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /**
      * Lists a user's sessions. In all device methods, `$user` defaults to the user of `$_SESSION`.
      *
-     * @return list<Device> most recently used first
+     * @return list<Device> the user's sessions, most recently used first
      */
     public function devices(string|int|null $user = null): array
     {
@@ -284,8 +285,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /**
      * Whether PHP itself has called write() or updateTimestamp(), so that `$data` is the text of `$_SESSION`.
      *
-     * At the end of a script, PHP closes a handler like this one before the destructors run, but phpredis after them.
-     * So what they change is written too.
+     * Saves changes made by destructors. At the end of a script, PHP closes a userland handler before destructors run,
+     * whereas it closes phpredis after them.
      */
     private function isCalledByPhp(string $id, string $data): bool
     {
@@ -300,7 +301,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         return $caller === null || str_starts_with($caller['function'], 'session_');
     }
 
-    /** @param string $written what PHP has saved before the destructors */
+    /** @param string $written the serialized session that PHP saved before the destructors ran */
     private function writeLast(#[\SensitiveParameter] string $id, string $written): void
     {
         $this->awaitsLastWrite = false;

@@ -9,10 +9,10 @@ final class Ended
 {
     /**
      * @param string $reason `logout`, `revoked`, `blocked`, `cap`, `reuse`, `idle` or `absolute`
-     * @param string $by the account of the store that has revoked the session or blocked its user, or empty
-     * @param array<string, string> $meta `agent` and `ip`
+     * @param string $by the ACL account that revoked the session or blocked its user, or an empty string
+     * @param array<string, string> $meta the device metadata, such as `agent` and `ip`
      * @param bool $bound whether the session was bound to a key in the device
-     * @param list<RecentAddress> $addresses the newest first
+     * @param list<RecentAddress> $addresses the recent client addresses, newest first
      */
     public function __construct(
         public readonly string $user,

@@ -47,8 +47,8 @@ require_once __DIR__ . '/Symfony/HandlerBase.php';
 /**
  * Keeps `$_SESSION` in Cloakroom: `session_set_save_handler(new SessionHandler($redis, 'shop'))`.
  *
- * The handler works on `$_SESSION` itself, whatever `session.serialize_handler` makes of it. The arguments that PHP
- * passes are `mixed` because Symfony 5.4 declares no types in the base class.
+ * The handler accesses `$_SESSION` directly, regardless of `session.serialize_handler`. The arguments that PHP passes
+ * are `mixed` because Symfony 5.4 declares no types in the base class.
  *
  * The application may call read(), write(), destroy() and validateId() itself, with the id of any session.
  */
@@ -76,14 +76,17 @@ final class SessionHandler extends HandlerBase implements
      * @param \Redis|\Predis\Client|\Closure $redis the client, or a function that connects it at the first use
      * @param string|\Closure(array<mixed>): mixed $user the key of the user in `$_SESSION`, or a function that finds it
      * @param Takeover|null $takeover the name of `$takeOver` in version 0.3.0
-     * @param (\Closure(): array<string, string>)|null $meta adds to or replaces `agent` and `ip`
-     * @param int $grace the seconds for which the old id of a user works after session_regenerate_id()
-     * @param bool $chooseIds false where a framework sets the cookie from session_id()
+     * @param (\Closure(): array<string, string>)|null $meta returns device metadata, which extends or overrides `agent`
+     *     and `ip`
+     * @param int $grace how many seconds a logged-in session's old id stays valid after session_regenerate_id()
+     * @param bool $chooseIds whether the handler picks session ids; pass false if a framework sets the cookie from
+     *     session_id()
      * @param int $buffer how many bytes of output are held back while the session is open
      * @param string|null $firewall the Symfony firewall or context whose user owns the session
-     * @param bool $splitBags false while Symfony workers with version 0.2.0 serve the same sessions
-     * @param bool $recordAddresses sessions keep the recent values of `ip`; `$meta` then runs before each read
-     * @param Takeover|null $takeOver moves the running sessions of phpredis
+     * @param bool $splitBags whether to store Symfony's attributes as separate fields; pass false while workers of
+     *     version 0.2.0 share the sessions
+     * @param bool $recordAddresses whether to record recent client addresses; `$meta` then runs before each read
+     * @param Takeover|null $takeOver the options for migrating existing phpredis sessions
      */
     public function __construct(
         \Redis|\Predis\Client|\Closure $redis,

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
-/** The store has refused a command, or has not answered. */
+/** Thrown when the server rejects a command or does not reply. */
 final class StoreException extends \RuntimeException
 {
     /**

@@ -8,10 +8,10 @@ namespace Cloakroom;
 final class Takeover
 {
     /**
-     * @param int $since when the switch began, in unix milliseconds; the same in all workers
-     * @param bool $keep leave the old keys for workers that still have the old store
-     * @param string $prefix all that stands before the id in an old key
-     * @param \Redis|\Predis\Client|\Closure|null $redis the connection to the old keys, if it is another one
+     * @param int $since when the migration began, in Unix milliseconds; must be the same in all workers
+     * @param bool $keep whether to keep the old keys for workers that still use the old store
+     * @param string $prefix the full key prefix that precedes the session id in the old keys
+     * @param \Redis|\Predis\Client|\Closure|null $redis the client for the old keys, if they need a separate one
      */
     public function __construct(
         public readonly int $since,

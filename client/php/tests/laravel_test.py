@@ -99,7 +99,7 @@ class Laravel(Pages):
         self.assertEqual(self.page("return Auth::id();"), "ana")
 
     def remembered(self, browser: Browser) -> str | None:
-        """Who is logged in once the browser has lost its session cookie."""
+        """Returns the user who is logged in after the browser loses its session cookie."""
         browser = browser.copy()
         browser.cookie = ""
         return self.page("return Auth::id();", browser)

@@ -1,4 +1,4 @@
-"""Tests PHP's handler: who the user of a session is, and when that changes."""
+"""Tests how PHP's handler determines a session's user, and detects a change of user."""
 
 import os
 import subprocess

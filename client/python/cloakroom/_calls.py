@@ -1,4 +1,4 @@
-"""The commands of one namespace as typed calls."""
+"""Typed Python methods for the commands of one namespace."""
 
 from collections.abc import Collection, Mapping
 from datetime import datetime
@@ -150,7 +150,7 @@ class _Users(Sender):
     @call
     def find_user(self, field: str, value: Word, *,
                   fields: Collection[str] | None = None) -> Plan[User | None]:
-        """Finds the user who holds a value of a unique field."""
+        """Finds a user by the value of a unique field."""
         reply = yield ["USER.FIND", self.namespace, field, value, *_only(fields)]
         return None if reply is None else read.user(reply)
 

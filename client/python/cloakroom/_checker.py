@@ -1,5 +1,5 @@
-"""Detects when watched sessions end. A Pub/Sub message only triggers a check, and the server's
-reply to that check decides."""
+"""Detects when watched sessions end. A Pub/Sub message only triggers a check, whose result
+determines whether the session has ended."""
 
 import asyncio
 import contextlib

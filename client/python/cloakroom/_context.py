@@ -1,5 +1,5 @@
-"""When the current request began, and whom it has logged out everywhere. The server refuses the
-login of a request that began before such a revocation, unless the revocation was its own."""
+"""Tracks the current request's start time, and the users whose sessions it revoked. The server
+rejects a login from a request that began before a revocation, unless that request made it."""
 
 import contextlib
 import contextvars

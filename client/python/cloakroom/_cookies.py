@@ -1,4 +1,4 @@
-"""What browsers demand of a cookie (RFC 6265bis), and how it is kept from shared caches."""
+"""Validates cookie attributes (RFC 6265bis), and keeps cookies out of shared caches."""
 
 import email.utils
 import re
@@ -59,7 +59,7 @@ def is_shared(headers: Headers) -> bool:
 
 
 def made_private(headers: Headers) -> list[tuple[str, str]]:
-    """Marks a response as private, so that no shared cache gives its cookie to everybody."""
+    """Marks a response as private, so that no shared cache serves its cookie to other users."""
     headers = list(headers)
     kept = [each for each in _directives(headers)
             if not re.match(r"(?i)(public|private|s-maxage)\b", each)]

@@ -33,19 +33,19 @@ class RequestSession(Record):
     """Opens the session of a cookie, and replaces or ends its token. At the end, the framework
     sends `new_cookie`, if there is one, with any status."""
 
-    auth_at: int | None = None  # When the password for the next login was read.
+    auth_at: int | None = None  # When the credentials for the next login were fetched.
     is_skipped = False  # Whether the option `skip` excludes this request.
     has_two_ids = False  # Whether the cookie holds two ids, because an earlier reply was lost.
     # The token and the fields that `read_before_end` last read.
     _final: tuple[str, Fields] | None = None
 
-    # What a DeviceCheck has found in the request.
+    # Device-binding details of the request, filled in by DeviceCheck.
     read_options: Sequence[Word] = ()  # The DEVICE and FROM options of SESSION.GET.
     has_device_cookie = False
     guest_cookie: str | None = None  # The guest cookie's value, until a login or logout.
     # The headers to send while the browser's refresh of its device cookie is pending.
     wait_headers: list[tuple[str, str]] | None = None
-    # What a DeviceCheck needs to build the response.
+    # The state from which DeviceCheck builds the response headers.
     refused: str | None = None  # The cookie's token, if it is bound to another device.
     is_guest = _was_guest = False  # Whether the token belongs in the guest cookie.
     has_logged_in = voids_device_cookie = False
@@ -58,7 +58,7 @@ class RequestSession(Record):
         self._cookie: str | None = None
 
     def fork(self) -> None:
-        """Detaches, so that the next commit copies the data into a new session."""
+        """Detaches from the stored session, so that the next commit saves a copy as a new one."""
         origin = self.token, self.user, self._saved.fields
         self.detach()
         self._origin = origin
@@ -93,7 +93,7 @@ class RequestSession(Record):
             self.hold = Hold(self.store, self.token)
 
     def next_token(self, user: str) -> str:
-        """The token that the next login, renewal or first commit for `user` will store."""
+        """Returns the token to issue to `user` at the next login, renewal or first commit."""
         if user not in self._reserved:
             self._reserved[user] = new_token(user or self.token or secrets.token_hex(4))
         return self._reserved[user]
@@ -144,8 +144,8 @@ class RequestSession(Record):
         return (yield from self.open(self.guest_cookie, touch=touch)) if self.guest_cookie else {}
 
     def settle_cookie(self) -> Plan[None]:
-        """Just before the response: lets `new_cookie` replace two ids by the valid one, unless
-        another request has given the browser a newer one."""
+        """Resolves a cookie with two candidate ids to the valid one, just before the response. Does
+        nothing if another request has already sent the browser a newer id."""
         if self.token and self.token == self._cookie and self.can_send_cookie:
             fields = yield from self._peek(self.token)
             if fields is not None and digest(self.token) not in fields.get(REPLACED, b"").split():
@@ -193,7 +193,8 @@ class RequestSession(Record):
             presented.admitted[self.token] = user
 
     def undo_login(self, keep: Data | None) -> Plan[None]:
-        """Undoes a login. Unlike `logout`, it keeps the guest status and any refused session."""
+        """Undoes a login. Unlike `logout`, it keeps using the guest cookie, and does not end a
+        session that is bound to another device."""
         was_guest, self.refused = self.is_guest or self._was_guest, None
         yield from self.logout(keep)
         self.is_guest = was_guest
@@ -202,7 +203,7 @@ class RequestSession(Record):
         if self.token is not None and self.user in ("", user):
             terms = self._terms(user, new.lifetime)
             if self.user and self._saved.lifetime and new.lifetime is None:
-                # A second login would keep the idle time that the first one has set.
+                # Reset the idle timeout, or a second login would inherit the first one's.
                 policy = yield from send("SESSION.POLICY", self.store.namespace)
                 terms += limits(named(policy)["idle"])
             # A login replaces an ended session, since the password was right. But it may come
@@ -264,7 +265,7 @@ class RequestSession(Record):
         """Ends the session. With `keep`, it continues anonymously with those data, and NoSession
         means that the whole session has ended."""
         self.require_store()
-        # Replaced and refused tokens grant no access, but they can log out.
+        # A token that was replaced or failed the device check can still be used to log out.
         for token in filter(None, (self._stale, self.refused)):
             yield from self.destroy(token)
         self.refused = None
@@ -297,7 +298,7 @@ class RequestSession(Record):
                     yield from self._fit()
 
     def destroy(self, cookie: str) -> Plan[None]:
-        """Ends the session of any cookie."""
+        """Ends the session that the given cookie value refers to."""
         for token in cookie.split(EITHER)[:2]:
             self._forget_old(token)
             if self.hold and token in (self.token, self._stale):

@@ -68,7 +68,7 @@ class DeviceCalls:
         return None
 
     def _users_data(self) -> Data | None:
-        """The request's data, unless they have a login or logout that is not stored yet."""
+        """Returns the session data, or None if they contain an unsaved login or logout."""
         raise NotImplementedError
 
     def _drop(self) -> None:
@@ -146,7 +146,7 @@ class DeviceCalls:
 
     @call
     def why_ended(self) -> Plan[Ended | None]:
-        """Why the login of the request's cookie has ended."""
+        """Returns the reason why the cookie's session ended."""
         self._opened()
         return (yield from self._plans.why_ended(self._cookie)) if self._cookie else None
 

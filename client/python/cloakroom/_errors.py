@@ -81,7 +81,7 @@ class RefreshPending(Error):
 
 
 class SessionLimit(Error):
-    """The user has as many sessions as the policy allows."""
+    """The login would exceed the user's session limit."""
 
     @property
     def limit(self) -> int:
@@ -121,11 +121,11 @@ class UserMismatch(Error):
 
 
 class Exists(Error):
-    """The id is in use."""
+    """The user id or session id is already in use."""
 
 
 class NoUser(Error):
-    """No user has the id."""
+    """No user with this id exists."""
 
 
 class TooBig(Error):
@@ -137,7 +137,7 @@ class Quota(Error):
 
 
 class Partial(Error):
-    """A shard has not answered, so the command may have had a part of its effect."""
+    """A shard has not answered, so the command may have been partially applied."""
 
 
 class CookieNotSendable(RuntimeError):

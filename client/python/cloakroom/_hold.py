@@ -20,12 +20,12 @@ class Hold:
         self.user = self.handle = ""  # The user and handle let a logout work after any renewal.
         # Whether the data hold a login that the server does not know about.
         self.is_unnamed_login = False
-        self.is_replaced = False  # Whether the session had another token at the last read.
+        self.is_replaced = False  # Whether the last read found the token replaced.
         self.awaits_cookie = False  # Whether the handshake was sent before a new cookie arrived.
 
     @property
     def is_out_of_reach(self) -> bool:
-        """Whether the session lives on, and neither the token nor a handle can log it out."""
+        """Whether the session is still live, but this socket has no way to log it out."""
         return self.is_replaced and not self.user
 
     def follows(self, token: str) -> bool:

@@ -1,4 +1,4 @@
-"""The option `take_over`: moves a session of the application's previous store here."""
+"""Implements `take_over`, which migrates sessions from the application's previous store."""
 
 import contextlib
 import pickle
@@ -24,7 +24,7 @@ _TOKEN_LENGTHS, _USER_BYTES_MAX = range(22, 1025), 1024
 
 
 class OldSessions(Protocol):
-    """The sessions of the application's previous store, by their cookies. These calls block."""
+    """A blocking interface to the application's previous session store, keyed by cookie."""
 
     def read(self, cookie: str) -> Data | None: ...
 
@@ -34,7 +34,7 @@ class OldSessions(Protocol):
         """Records that a session has migrated, although the previous store keeps it."""
 
     def may_roll_back(self, cookie: str) -> bool:
-        """Whether a transaction could undo `delete`."""
+        """Whether a database rollback could restore the old session after it is deleted."""
 
     def delete(self, cookie: str) -> None:
         """Deletes the old session, but keeps its marker: an old worker may write it again."""

@@ -1,5 +1,5 @@
-"""Device binding for a session that the application opens by its token. A token that the current
-request presents is checked. One from the application's own records is not."""
+"""Enforces device binding when the application opens a session by token. A token that appears in
+the current request is checked, while one from the application's own records is trusted."""
 
 import base64
 import contextlib
@@ -80,7 +80,7 @@ class PresentedTokens:
         self._contents = None
 
     def checks(self, token: str) -> Plan[list[Word]]:
-        """The options with which to read the token's session."""
+        """Returns the SESSION.GET options that enforce device binding for this token, if any."""
         if token in self.admitted or not self._contents:
             return []
         is_presented = self._contents().has(token)

@@ -1,4 +1,4 @@
-"""A stored session as one request has last seen it, and the saves that keep its token."""
+"""A request's view of its stored session, and the writes that do not change the token."""
 
 import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -15,7 +15,7 @@ from ._state import ANONYMOUS, LOGGED_IN, NEW, REPLACED, SUPERSEDED, Snapshot, S
 from ._store import Store, send
 from ._wire import Plan, Word, listed, paired
 
-_NOTHING = Snapshot({}, {}, "", 0)  # The read-only snapshot of all requests without a token.
+_NOTHING = Snapshot({}, {}, "", 0)  # A read-only empty snapshot, shared by all new sessions.
 
 
 class Record:
@@ -30,7 +30,7 @@ class Record:
         self.store = store
         self.meta: Mapping[str, str] = {}
         self.can_send_cookie = True
-        # Set for sockets and watched streams, and after the headers are sent.
+        # Session access for sockets and watched streams, also used after the headers are sent.
         self.hold: Hold | None = None
         self._lifetime_of, self._reads_prolong = lifetime, reads_prolong
         self.detach()
@@ -65,7 +65,7 @@ class Record:
         return fields.get(key) != saved.fields.get(key)
 
     def adopt(self, data: Data, fields: Fields, removed: Iterable[str]) -> None:
-        """Applies a change that the server already has. The framework sees no modification."""
+        """Applies an already stored change locally, without marking the session as modified."""
         for key in (*fields, *removed):
             dict.pop(data, key, None)
             self._saved.fields.pop(key, None)
@@ -131,9 +131,10 @@ class Record:
         return data
 
     def _was_saved_since(self, token: str, note: bytes, lifetime: Lifetime) -> Plan[bool]:
-        """Whether a worker that does not write VALID_UNTIL has saved the session after `note`: one
-        of version 0.2.0, or one whose reads prolong. Its save removes the second that `_idle` adds.
-        If the absolute end or a preset hides that second, the answer is no."""
+        """Whether the VALID_UNTIL value `note` is outdated, because the session was later saved by
+        a worker that does not maintain it (version 0.2.0, or one whose reads extend sessions). Such
+        a save removes the extra second that `_idle` adds to the idle timeout. Returns False if the
+        absolute timeout or a preset masks that second."""
         try:
             reply = yield from (self.hold or self.store).on(
                 "GET", token, "NOTOUCH", "FIELDS", 1, VALID_UNTIL)
@@ -150,8 +151,8 @@ class Record:
         return text(policy["preset"]) == "none" or timeout(lifetime) < int(policy["idle"])
 
     def _idle(self, user: str, lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
-        """Builds the timeout options. If VALID_UNTIL governs a login, adds one second, by which
-        `_was_saved_since` detects other workers' saves."""
+        """Builds the timeout options. If a login expires by its VALID_UNTIL field, adds one second
+        to the idle timeout, so that `_was_saved_since` can detect other workers' saves."""
         if user and not self._reads_prolong and isinstance(lifetime, int):
             lifetime += 1
         return limits(lifetime, absolute)
@@ -175,7 +176,7 @@ class Record:
             yield from self._fit()
 
     def _merge(self, new: Snapshot, keys: Sequence[str], *words: Word) -> Plan[Any]:
-        """Writes the changes, except to those of `keys` that another request has changed."""
+        """Writes the changes, but skips any key in `keys` that another request has changed."""
         version, saved = self._version, self._saved.fields
         while True:
             with contextlib.suppress(VersionConflict):
@@ -188,8 +189,9 @@ class Record:
             saved.update({key: new.fields[key] for key in keys if now.get(key) != saved.get(key)})
 
     def _correct_copy(self, origin: str, loaded: Fields) -> Plan[None]:
-        """Corrects the fields that were copied from the session `origin`, and have changed there
-        since they were loaded. It adds none: a replaced token must not gain a second factor."""
+        """Refreshes copied fields that have since changed in the source session `origin`. New
+        fields are not copied, so that a replaced token cannot gain privileges such as a second
+        factor."""
         assert self.token is not None
         new = self._saved
         while (reply := (yield from Hold(self.store).read(origin))) and text(reply[0]) == self.user:

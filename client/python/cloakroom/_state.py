@@ -1,4 +1,4 @@
-"""What a request knows of its session: its state, its stored data, and the hidden fields."""
+"""A request's view of its session: the state, the stored data, and the hidden fields."""
 
 import enum
 import hashlib
@@ -17,7 +17,7 @@ EITHER = "~"  # Separates the old and the new token in the cookie after a lost r
 
 
 class State(enum.Enum):
-    """The states of docs/stores.md, as far as the request has learned of them."""
+    """The session's state as known to the request. docs/stores.md defines the states."""
 
     NEW = "new"  # The session is not stored yet.
     ANONYMOUS = "anonymous"

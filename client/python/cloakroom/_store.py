@@ -1,5 +1,5 @@
-"""What all requests of an application share: whom its sessions belong to, and how their commands
-are sent."""
+"""The logic shared by all requests of an application: finding a session's user, and sending session
+commands."""
 
 import binascii
 import itertools
@@ -36,7 +36,7 @@ def new_token(beside: str) -> str:
 
 
 def id_in(profile: Mapping[str, object]) -> object:
-    """The user of a profile, such as the claims of an ID token. None if it is empty."""
+    """Returns the user id from a profile, such as ID token claims, or None if it is empty."""
     for key in ("id", "sub", "username", "email"):
         if profile.get(key) is not None:
             return profile[key]

@@ -44,7 +44,7 @@ def note_session(session: Opened) -> None:
 
 
 def request_sessions(user: str) -> list[Opened]:
-    """The user's sessions that the current request has read, for calls that get no request."""
+    """Returns the user's sessions that the current request has loaded, found via its context."""
     return [session for ref in _sessions.get()
             if (session := ref()) is not None and session._core.user == user]
 
@@ -55,12 +55,12 @@ class Rules:
 
     store: Store | None = None
     reserved: Collection[str] = ()  # The framework's keys for the login and the lifetime.
-    login_key: str | None = None  # A key that only the application treats as its user.
+    login_key: str | None = None  # The application's user key, if the store ignores it.
     reads_prolong: Callable[[], bool] = lambda: True
 
 
 class Update:
-    """One call of `update_all_devices`."""
+    """Validates and applies the changes of one `update_all_devices` call."""
 
     def __init__(self, room: Sender, devices: Callable[[str | int], Plan[list[Device]]],
                  rules: Rules, user: str | int, values: Mapping[str, Any],

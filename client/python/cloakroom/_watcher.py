@@ -54,7 +54,7 @@ class _Watch(Sender):
 
 
 class Watch(_Watch, Blocking):
-    """The watch of one socket or stream. It does nothing for an anonymous session."""
+    """Watches the session of one socket or stream. Does nothing for an anonymous session."""
 
 
 class AsyncWatch(_Watch, Awaiting):
@@ -108,7 +108,7 @@ class _Watcher:
 
 
 class AsyncWatcher(_Watcher):
-    """Watches sessions of this package through their own client. Make one for each process."""
+    """Watches sessions using each session's own Redis client. Create one per process."""
 
     async def watch(self, session: DeviceCalls, on_end: OnEnd) -> AsyncWatch:
         """Calls `on_end` once with the reason to close, possibly before this method returns."""

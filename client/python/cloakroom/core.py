@@ -51,7 +51,7 @@ class _Store(Store):
 
 
 class _Naming(Store):
-    """Finds the user under the option `user`, which must be an id or a profile."""
+    """Extracts the user id with the `user` option, which must yield an id or a profile."""
 
     def user_of(self, data: Mapping[str, Any]) -> str:
         try:
@@ -282,7 +282,7 @@ class Session(_Session, Devices):
 
 
 class AsyncSession(_Session, Awaits):
-    """The calls of `Session` as coroutines. Concurrent ones run in turn."""
+    """The async version of `Session`. Concurrent calls run one at a time."""
 
     _room: AsyncCloakroom
 

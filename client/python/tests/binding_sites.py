@@ -152,7 +152,7 @@ class AsgiSite:
                      b"".join(each.get("body", b"") for each in rest))
 
     def socket(self, browser, meanwhile):
-        """What a socket sees after `meanwhile` has run."""
+        """Opens a WebSocket, runs `meanwhile`, and returns the socket's view of the session."""
         self.meanwhile = meanwhile
         sent = self.messages(self.socket_app, "/socket", browser.cookie_header | browser.headers,
                              browser.address, type="websocket")

@@ -1,4 +1,4 @@
-"""The kinds of clients that the installed redis-py has, and a server behind a proxy."""
+"""Test helpers: each client type of the installed redis-py, and a server behind a proxy."""
 
 import contextlib
 import inspect

@@ -32,7 +32,7 @@ class Passwords(DjangoCase):
         return len(cloakroom().devices(self.user.pk))
 
     async def reasons_after(self, action, check_every=3600):
-        """Why the sockets of the browser and of the other device close."""
+        """Runs `action`, and returns the close reason for each of the two devices' sockets."""
         watcher, reasons = AsyncWatcher(check_every=check_every), [asyncio.Queue(), asyncio.Queue()]
         for browser, queue in zip((self.browser, self.other), reasons):
             session = SessionStore(browser.cookies["sessionid"].value)

@@ -7,7 +7,7 @@ require_relative "read_cases"
 module AddressCases
   include ReadCases
 
-  # Later requests come from +address+, through a proxy.
+  # Makes later requests appear to come from +address+, through a proxy.
   def move_to(address, more = {}) = @env = { "REMOTE_ADDR" => "127.0.0.1", "HTTP_X_FORWARDED_FOR" => address, **more }
 
   def addresses = @client.devices(7).first.addresses.map(&:address)

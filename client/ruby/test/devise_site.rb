@@ -8,7 +8,7 @@ require_relative "../../../tests/stores/sites/devise/deprecations"
 require "devise"
 require "devise/orm/active_record"
 
-# Rails with two scopes of Devise.
+# A Rails test application with two Devise scopes.
 class Site < Rails::Application
   config.load_defaults Rails::VERSION::STRING.to_f
   config.root = Server::FOLDER
@@ -41,7 +41,7 @@ Site.initialize!
   end
 end
 
-# Runs a block of the test as its action.
+# A controller whose action runs a block supplied by the test.
 class ApplicationController < ActionController::Base
   def run = render(plain: instance_exec(request.env["cloakroom"], &request.env["test.block"]).to_json)
 end

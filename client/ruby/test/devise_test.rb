@@ -9,7 +9,7 @@ module DeviseSteps
     @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
   end
 
-  # A browser with the cookie that Devise sets under another store.
+  # Returns a browser with a "remember me" cookie that Devise issued under a different session store.
   def remembered_elsewhere
     cookie = [*User.serialize_into_cookie(@user).first(2), (Time.now.to_f - 10).to_s]
     @user.update!(remember_created_at: Time.now - 20)

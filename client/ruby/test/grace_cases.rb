@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Tests what an old id sees and may do after a renewal.
+# Tests what requests with the old session id can read and write after a renewal.
 module GraceCases
   include Browsing
 

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Tests that the id that the application sees is the one in the cookie, and an old cookie gains nothing.
+# Tests that the application sees the same session id as the cookie, and that an old cookie gains no privileges.
 module IdCases
   include Browsing
 

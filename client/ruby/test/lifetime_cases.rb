@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Tests how long a lifetime that a request has set stays in effect.
+# Tests how long a custom session lifetime stays in effect.
 module LifetimeCases
   include Browsing
 

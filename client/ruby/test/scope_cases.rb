@@ -4,7 +4,7 @@
 module ScopeCases
   include Browsing
 
-  # A new browser, whose session belongs to user 7. Returns its cookie.
+  # Logs in a new browser as user 7, and returns its cookie.
   def log_in_both
     @cookie = nil
     log_in

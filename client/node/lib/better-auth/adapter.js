@@ -1,4 +1,4 @@
-// Answers the queries of a database adapter that concern the model `session`.
+// Handles the database adapter's queries for the `session` model.
 'use strict';
 const { CloakroomError, hasCode } = require('../link');
 const { USER_SINCE, checkChanges, hasExpired, parseReference } = require('./rows');
@@ -124,8 +124,8 @@ class SessionModel {
       },
       findMany: async (query) => {
         const { sortBy, offset = 0, limit = Infinity, join } = query;
-        // Accept references only without a join: Better Auth joins when it authenticates, but not
-        // when it reads a row to delete it.
+        // Accept a public session id as a token only if the query has no join: Better Auth joins
+        // when it authenticates, but not when it reads a row to delete it.
         const found = await find(query, !join);
         const sign = sortBy?.direction === 'desc' ? -1 : 1;
         const isAfter = (/** @type {Row} */ a, /** @type {Row} */ b) => (
@@ -180,7 +180,8 @@ class SessionModel {
 
   /**
    * Finds the sessions that match a query.
-   * @param {Query} query @param {boolean} takesReferences accepts references as tokens
+   * @param {Query} query
+   * @param {boolean} takesReferences whether a public session id is accepted in place of a token
    */
   async #find(query, takesReferences = false) {
     const where = await this.#tokensAsIds(query.where ?? []);

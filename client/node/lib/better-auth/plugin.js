@@ -1,5 +1,6 @@
 // The Better Auth plugin. It takes over the `session` model from the database adapter, and lets the
-// revocation routes accept the references that session lists contain in place of tokens.
+// revocation routes accept the public ids ("references") that session lists contain in place of
+// tokens.
 'use strict';
 const { unescape } = require('node:querystring');
 const { lazyClient } = require('../clients');
@@ -14,10 +15,10 @@ const { Rows, SCOPE, UNLIMITED, parseReference } = require('./rows');
 const REVOKING_PATHS = ['/revoke-session', '/revoke-other-sessions', '/admin/revoke-user-session'];
 
 /**
- * For one request, lets `findSession` take a reference, but only after the caller's own session has
- * been found. The revocation routes recognize that session by its token, so it gets its reference
- * too.
- * @param {any} context Better Auth's, for this request
+ * Lets `findSession` accept a public session id in place of a token during this request, once the
+ * caller is authenticated. The caller's own token is replaced with its public id too, because the
+ * revocation routes compare tokens to recognize the current session.
+ * @param {any} context Better Auth's context for the current request
  */
 function acceptReferences(context) {
   const { internalAdapter: internal } = context;
@@ -43,7 +44,7 @@ function acceptReferences(context) {
 }
 
 /**
- * Keeps sign-out from accepting a session reference, which is public and proves no login.
+ * Keeps sign-out from accepting a public session id, which does not authenticate the caller.
  * @param {any} context
  */
 function ignoreReferences(context) {
@@ -91,7 +92,7 @@ function exemptFromLimit(context, { path, headers }) {
 }
 
 /**
- * Runs a request's logins and revocations in its scope, even without node:http.
+ * Sets up the request context for logins and revocations, even in runtimes without node:http.
  * @param {any} context
  */
 function enterRequest(context) {

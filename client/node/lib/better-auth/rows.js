@@ -2,8 +2,8 @@
 // because listings return nothing else. Columns that Better Auth never returns are stored as
 // fields.
 //
-// The server keeps no tokens. So a row's id is a reference, which names its user and handle, and a
-// row in a list has that reference as its token.
+// The server does not store tokens. A row's id is therefore a public reference made of the user and
+// the session handle, and listed rows carry that reference in place of a token.
 'use strict';
 const { realNow } = require('../clock');
 const { newId } = require('../ids');
@@ -26,7 +26,7 @@ const TOKEN = /^[\w-]{35,38}$/;
 const USER_SINCE = Symbol('user since');
 /** The property that exempts a new row from the session limit. */
 const UNLIMITED = Symbol('unlimited');
-/** The property of a new row that holds the scope of the login request. */
+/** The property of a new row that holds the context of the login request. */
 const SCOPE = Symbol('scope');
 
 /** @param {string} user @param {string} handle */
@@ -40,7 +40,7 @@ function parseReference(value) {
 
 /**
  * Converts an expiry time to a timeout in seconds.
- * @param {Date} expiresAt @param {number} since unix milliseconds
+ * @param {Date} expiresAt @param {number} since the start time in Unix milliseconds
  */
 const secondsUntil = (expiresAt, since) => (
   Math.min(Math.max(Math.ceil((Number(new Date(expiresAt)) - since) / 1000), 1), SECONDS_MAX));
@@ -51,7 +51,11 @@ const valueOf = (given) => (typeof given === 'function' ? given() : given);
 /** @param {Row} changes */
 const hasExpired = ({ expiresAt }) => expiresAt && new Date(expiresAt) <= new Date();
 
-/** Refuses changes that could not take effect. @param {Row} row @param {Row} changes */
+/**
+ * Throws if the store cannot apply the changes to the row.
+ * @param {Row} row
+ * @param {Row} changes
+ */
 function checkChanges(row, changes) {
   const fixed = DERIVED.find((name) => String(changes[name] ?? row[name]) !== row[name]);
   if (fixed) throw new Error(`cloakroom-session cannot change the ${fixed} of a session`);
@@ -195,7 +199,10 @@ class Rows {
     return this.#sessions.endAll(text(user));
   }
 
-  /** Finds a session by its token. @param {unknown} token a reference finds nothing */
+  /**
+   * Finds a session by its token.
+   * @param {unknown} token the secret token; a public session id does not match
+   */
   async withToken(token) {
     const found = await this.#read(token);
     return found && this.#decode(found, String(token));

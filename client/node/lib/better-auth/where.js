@@ -1,4 +1,4 @@
-// The conditions of a query, with the meaning that they have in Better Auth's SQL adapters.
+// Evaluates a query's `where` clauses with the same semantics as Better Auth's SQL adapters.
 'use strict';
 
 /** @import { Row } from './rows' */
@@ -37,7 +37,8 @@ const unsupported = (what) => new Error(`cloakroom-session cannot ${what} for se
 function testOf({ field, value, operator = 'eq', mode }) {
   const holds = OPERATORS[operator];
   if (!holds) throw unsupported(`use ${operator}`);
-  // No comparison with NULL holds, but `eq null` and `ne null` mean IS NULL and IS NOT NULL.
+  // As in SQL, comparisons with NULL are false. `eq null` and `ne null` mean IS NULL and IS NOT
+  // NULL.
   if (value === null) return (row) => operator === (row[field] === null ? 'eq' : 'ne');
   if (operator === 'not_in' && value.length === 0) return () => true;
   return (row) => row[field] !== null && holds(plain(row[field], mode), plain(value, mode));
@@ -53,7 +54,11 @@ function matcher(where) {
   return (row) => all.every((test) => test(row)) && (!any.length || any.some((test) => test(row)));
 }
 
-/** The values to which the query limits a column. @param {Clause[]} where @param {string} name */
+/**
+ * Returns the values that the query allows for a column.
+ * @param {Clause[]} where
+ * @param {string} name
+ */
 function valuesOf(where, name) {
   const clause = where.find(({ field, operator = 'eq', connector }) => (
     field === name && ['eq', 'in'].includes(operator) && connector !== 'OR'));

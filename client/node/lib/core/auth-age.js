@@ -1,5 +1,5 @@
-// Sends a login with the age of its request. The server refuses it with REVOKED if somebody else
-// has logged the user out everywhere since. The web server's time of day plays no part.
+// Sends a login command with the age of its request. The server rejects it with REVOKED if another
+// caller has revoked all of the user's sessions since. The web server's wall clock is not used.
 'use strict';
 const { isReady } = require('../clients');
 const { monotonicNow, realNow } = require('../clock');
@@ -48,7 +48,7 @@ class AuthAge {
     // order the two.
     if (start > scope.start) return send([]);
     const age = monotonicNow() - start;
-    // Without TIME, only the drop-in store relies on this machine's clock.
+    // If TIME is not allowed, the drop-in store uses the local clock, and others omit AUTHAT.
     const now = await this.#serverTime(key) ?? (words[0] === 'SESSION.SAVE' ? realNow() : null);
     return send(option('AUTHAT', now && Math.floor(now - age) + ROUNDING_MS));
   }

@@ -6,13 +6,16 @@ const { counted } = require('../link');
 const { State, liveState } = require('./state');
 
 /** @typedef {Map<string, string>} Fields */
-/** @typedef {Map<string, string | undefined>} Changes undefined deletes a field */
+/**
+ * @typedef {Map<string, string | undefined>} Changes New values by field name, where undefined
+ *   deletes the field.
+ */
 /** @typedef {Record<string, any>} Data */
 /**
  * @typedef {object} Undo
  * @property {string} tag identifies the id that the renewal created
  * @property {number} until when the grace period is over, in Unix milliseconds
- * @property {[string, string | null][]} fields names and earlier values
+ * @property {[string, string | null][]} fields the field names and their values before the renewal
  */
 
 // The field with four characters of the session's newest id. Any other id that opens the session is
@@ -50,7 +53,7 @@ function decode(fields) {
   return data;
 }
 
-/** Whether a reply to `GET ... BRIEF` has the tag of this id; undefined if it cannot tell.
+/** Checks a `GET ... BRIEF` reply against the session id. Returns undefined if inconclusive.
  * @param {any} reply @param {string} id */
 function hasTag(reply, id) {
   const at = Array.isArray(reply) ? reply.indexOf(NEWEST, 2) : -1;
@@ -121,7 +124,8 @@ function withChanges(fields, changes) {
 }
 
 /**
- * Returns an UNDO value that shows the changes to old ids, or undefined if none is needed.
+ * Applies changes to the UNDO field, so that requests with a replaced session id see them too.
+ * Returns the field's new value, or undefined if it is unaffected.
  * @param {string | undefined} undo @param {Changes} changes
  */
 function undoWith(undo, changes) {
@@ -133,8 +137,10 @@ function undoWith(undo, changes) {
 }
 
 /**
- * Builds the UNDO value that hides a write from ids older than `tag`.
- * @param {{undo?: string, fields: Fields}} before @param {string[]} names that the write changes
+ * Builds an UNDO field that preserves the values a write overwrites, for requests whose session id
+ * is older than the one identified by `tag`.
+ * @param {{undo?: string, fields: Fields}} before
+ * @param {string[]} names the fields that the write changes
  * @param {string} tag @param {number} until
  */
 function nextUndo({ undo, fields: from }, names, tag, until) {
@@ -149,7 +155,7 @@ function nextUndo({ undo, fields: from }, names, tag, until) {
 
 /**
  * Builds the options `DEL` and `FIELDS`.
- * @param {(string | undefined)[][]} changes names and values
+ * @param {(string | undefined)[][]} changes pairs of field name and value
  */
 function changeOptions(changes) {
   const deleted = changes.filter(([, json]) => json === undefined).map(([name]) => String(name));

@@ -1,5 +1,6 @@
-// What others have changed in a session since a request read it. If the request copies its data
-// to a new session, or removes a key and restores it, these changes replace its outdated values.
+// Tracks concurrent changes made to a session after a request read it. If the request copies its
+// data to a new session, or removes a key and restores it, these changes replace its outdated
+// values.
 'use strict';
 const { WHOLE, changedNames, withChanges } = require('./fields');
 
@@ -7,12 +8,12 @@ const { WHOLE, changedNames, withChanges } = require('./fields');
 
 class MissedChanges {
   #user = '';
-  /** The missed changes, by field name. @type {Map<string, {known?: string, current?: string}>} */
+  /** Concurrent changes, by field name. @type {Map<string, {known?: string, current?: string}>} */
   #changes = new Map();
 
   /**
    * Records how the server's session differs from the request's copy.
-   * @param {{user: string, fields: Fields}} known to the request
+   * @param {{user: string, fields: Fields}} known the request's copy of the session
    * @param {{user: string, fields: Fields}} [current] the same session on the server
    */
   note(known, current) {
@@ -26,17 +27,17 @@ class MissedChanges {
   }
 
   /**
-   * Drops missed changes.
-   * @param {Iterable<string>} names of fields whose current values the request has learned
+   * Discards the recorded concurrent changes to the given fields.
+   * @param {Iterable<string>} names the fields for which the request now has current values
    */
   forget(names = this.#changes.keys()) {
     for (const name of names) this.#changes.delete(name);
   }
 
   /**
-   * Returns the request's fields, with stale values replaced by the changes that it missed.
+   * Returns the request's fields, with stale values replaced by those of concurrent writes.
    * @param {string} user @param {Fields} fields
-   * @param {Fields} [stored] what the request has stored for this login, unless that is new
+   * @param {Fields} [stored] the fields that the request has already saved; omitted for a new login
    */
   applyTo(user, fields, stored) {
     if (user !== this.#user) return fields;

@@ -1,5 +1,6 @@
-// When a request began, and whom it has logged out everywhere. Calls such as `endAllDevices(user)`
-// name no request, so they find its scope in the asynchronous context.
+// The per-request context ("scope"), which records the request's start time and the users whose
+// sessions it revoked. Methods such as `endAllDevices(user)` take no request argument, so they look
+// it up in async local storage.
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
 const { channel } = require('node:diagnostics_channel');
@@ -8,9 +9,10 @@ const { monotonicNow } = require('../clock');
 /**
  * @typedef {object} Scope A request's context. Times come from `monotonicNow`.
  * @property {number} start
- * @property {Map<string, number>} [revoked] when it last revoked each namespace or user
- * @property {Scope} [outer] whose revocations count as its own
- * @property {import('./session').Session} [session] of a managed store
+ * @property {Map<string, number>} [revoked] the time of the request's latest revocation, by
+ *   namespace and user
+ * @property {Scope} [outer] the enclosing context, whose revocations this one inherits
+ * @property {import('./session').Session} [session] the request's session, in a managed store
  * @property {any} [req] Node's request
  * @property {import('node:http').ServerResponse} [res]
  */
@@ -39,7 +41,7 @@ function runningScope() {
   return scope?.res && !scope.res.headersSent ? scope : undefined;
 }
 
-/** Returns the scope for a call without a request. All code outside of requests is one caller. */
+/** Returns the caller's request context. Code outside of requests shares one parent context. */
 const callerScope = () => runningScope() ?? newScope(currentScope() ?? outside);
 
 /** @template T @param {Scope} scope @param {() => T} work */
@@ -77,7 +79,7 @@ function asOwnRevocation(revoking, namespace, user, scope = currentScope() ?? ou
   });
 }
 
-/** When the scope last logged this user out everywhere, or 0.
+/** Returns when the request last revoked all of the user's sessions, or 0 if it never did.
  * @param {Scope | undefined} scope @param {string} namespace @param {string} user
  * @returns {number} */
 const revokedAt = (scope, namespace, user) => (!scope ? 0 : Math.max(

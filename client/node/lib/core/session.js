@@ -1,5 +1,6 @@
-// One request's session, without a framework. Each call has had its effect when it resolves, and
-// calls must not overlap. Afterwards, also after an error, the browser needs `cookie`.
+// The framework-independent session of one request. Each method has taken effect when it resolves,
+// and calls must not overlap. The caller must then send `cookie` to the browser, even after an
+// error.
 'use strict';
 const { realNow } = require('../clock');
 const { eitherId, newId } = require('../ids');
@@ -25,7 +26,7 @@ class Session {
   meta = () => ({});
   /** Whether the next commit must write the device metadata. */
   lacksMeta = false;
-  /** The latest end of the grace period after this request's renewal, or 0 without a renewal. */
+  /** An upper bound for the end of the old id's grace period, or 0 if the id was not renewed. */
   graceUntil = 0;
   /** Whether a socket or stream holds the session, and may keep it past an id renewal. */
   isHeld = false;
@@ -39,9 +40,9 @@ class Session {
    * @type {import('../device').Device | undefined}
    */
   device;
-  /** The request's scope, which a login needs. @type {import('./scope').Scope | undefined} */
+  /** The request context, required for logins. @type {import('./scope').Scope | undefined} */
   scope;
-  /** The id of the request's cookie, if that is bound to another device. */
+  /** The session id from the cookie, if that session is bound to another device. */
   refusedId = '';
   missed = new MissedChanges();
 
@@ -67,7 +68,7 @@ class Session {
     return this.stored.id;
   }
 
-  /** The id, or both possible ids if the outcome of a login or renewal is unknown. */
+  /** The cookie value: the session id, or two ids if a login or renewal has an unknown outcome. */
   get cookie() {
     const { id, unconfirmedId } = this.stored;
     return id && unconfirmedId ? eitherId(unconfirmedId, id) : id;
@@ -92,9 +93,11 @@ class Session {
   }
 
   /**
-   * Marks the session as held by a socket, and fetches its login. Fails with REPLACED if the id no
-   * longer opens the session.
-   * @param {...string} options @returns {Promise<Record<string, any>>} empty if it has ended
+   * Marks the session as held by a socket, and fetches its user and handle. Fails with REPLACED if
+   * the id no longer opens the session.
+   * @param {...string} options
+   * @returns {Promise<Record<string, any>>} the session's metadata, which is empty if the session
+   *   has ended
    */
   async hold(id = this.id, ...options) {
     this.isHeld = true;
@@ -156,14 +159,14 @@ class Session {
     return decode(this.stored.fields);
   }
 
-  /** Treats a key as if it were not stored. @param {string} key */
+  /** Hides a key from this request, but keeps it on the server. @param {string} key */
   ignore(key) {
     this.stored.fields.delete(key);
     delete this.data[key];
   }
 
   /** Stores the changes. Fails with NOSESSION if the session has ended.
-   * @param {string} [id] for a session that has none */
+   * @param {string} [id] the id to use if the session is new */
   async commit(id) {
     // A request from the wrong device stores nothing unless it can set the guest cookie.
     if (this.isRefused && !this.id && (!this.device || (this.isHeld && !id))) {
@@ -225,7 +228,7 @@ class Session {
     return update(this, this.user, id, ['USER', this.user]);
   }
 
-  /** Ends the login. Id and data stay, unless the session has ended already. */
+  /** Logs the user out. The session keeps its id and data, unless it has already ended. */
   async logout() {
     if (this.isRefused) return void await this.destroy();
     await this.logOutDevice();
@@ -241,7 +244,8 @@ class Session {
   }
 
   /**
-   * Replaces the id, unless another request has just done so. A user's old id gets a grace period.
+   * Replaces the session id, unless another request just did. If logged in, the old id stays valid
+   * for a grace period.
    */
   async renew(id = newId(this.user || this.id)) {
     if (!this.id) return this.commit(id);
@@ -286,7 +290,7 @@ class Session {
     await this.onToken('TOUCH', id, ...option('IDLE', secondsOf(this) || undefined));
   }
 
-  /** The user's sessions, with this one as `current`. */
+  /** Lists the user's sessions, and marks the request's own session as `current`. */
   async devices() {
     if (!this.isHeld) return this.sessions.devices(this.user, this.id);
     const own = await this.holdHandle();
@@ -335,8 +339,8 @@ class Session {
   }
 
   /**
-   * Reads the stored session, if its id still opens it.
-   * @param {import('./sessions').Purpose} purpose unless a socket holds the session
+   * Reads the stored session, or returns undefined if its id is no longer valid.
+   * @param {import('./sessions').Purpose} purpose the kind of read; ignored for sockets
    */
   async read(purpose = 'page') {
     return this.sessions.read(this.id, this.isHeld ? 'reload' : purpose).catch((error) => (
@@ -348,7 +352,7 @@ class Session {
     const { id, user, isHeld } = this;
     if (await this.sessions.destroy(id, isHeld)) return true;
     if (!isHeld) return false;
-    // Fetching the handle fails if the session continues under an id that cannot be followed.
+    // Fetching the handle throws if the session has a new id that this socket cannot access.
     if (!this.stored.handle) await this.hold(id);
     const { handle } = this.stored;
     return handle && user ? this.sessions.logOutHandle(user, handle) : false;
@@ -367,7 +371,7 @@ class Session {
   async #create(user, id) {
     const leftMs = await put(this, user, id, metaOption(this));
     await outlastCookie(this, leftMs);
-    await this.commit(); // The commit sends nothing, unless the id already had other data.
+    await this.commit(); // Only writes if the id already existed with different data.
   }
 }
 

@@ -21,16 +21,19 @@ const { Session } = require('./session');
  * @property {string} namespace
  * @property {number} [graceMs]
  * @property {(message: string) => void} [warn]
- * @property {(data: Data) => number | undefined} [lifetime] the seconds of a session's cookie
- * @property {(id: string) => Promise<void> | void} [retire] runs before an id or its login ends
+ * @property {(data: Data) => number | undefined} [lifetime] returns the cookie lifetime in seconds
+ * @property {(id: string) => Promise<void> | void} [retire] called before a session id is
+ *   invalidated or logged out
  */
 
 /**
  * @typedef {'page' | 'unknown' | 'cookieless' | 'socket' | 'reload'} Purpose Why a session is read.
- * An `unknown` or `cookieless` request may be a page or a socket. A `reload` is that of a socket.
+ *   An `unknown` or `cookieless` request may be a page or a socket. `reload` means that a socket
+ *   rereads its session.
  */
 
-// Without BRIEF the reply has the handle, by which a socket can always log out.
+// Reads for sockets omit BRIEF to get the session handle, which lets them log out after any
+// renewal.
 const READ_OPTIONS = {
   page: ['BRIEF'],
   unknown: ['BRIEF', 'NOREUSE'],
@@ -215,12 +218,14 @@ class Sessions {
 
   /**
    * Logs the user out everywhere.
-   * @param {string} user @param {string} [exceptId] @param {Scope} [scope] of the caller
+   * @param {string} user
+   * @param {string} [exceptId]
+   * @param {Scope} [scope] the caller's request context
    */
   async endAll(user, exceptId, scope) {
     if (!user) return 0;
-    // If the call names the request's own user, a later login copies the request's data, so record
-    // concurrent changes first.
+    // When a request revokes its own user, record concurrent changes first, because a later login
+    // would copy the request's stale data.
     const own = scope ? undefined : currentScope()?.session;
     if (own?.user === user) await own.noteMissed();
     const except = option('EXCEPT', exceptId && tokenOf(exceptId));
@@ -228,7 +233,7 @@ class Sessions {
     return Number(await asOwnRevocation(revoking, this.#namespace, user, scope));
   }
 
-  /** Ends all sessions of the namespace. @param {Scope} [scope] of the caller */
+  /** Ends all sessions of the namespace. @param {Scope} [scope] the caller's request context */
   async clear(scope) {
     await asOwnRevocation(this.inNamespace('REVOKEALL'), this.#namespace, '', scope);
   }
@@ -315,7 +320,7 @@ class Sessions {
 
   /**
    * Runs `call`, or `fallback` if the server is too old for it.
-   * @template T @param {() => Promise<T>} call with an option for sockets
+   * @template T @param {() => Promise<T>} call a command that uses NOREUSE or FOLLOW
    * @param {() => Promise<T>} fallback
    */
   #orOnOlderServer(call, fallback) {

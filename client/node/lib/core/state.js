@@ -1,4 +1,4 @@
-// What a request knows of its session on the server. docs/stores.md has the rules for each state.
+// A request's view of its stored session. docs/stores.md defines the rules for each state.
 'use strict';
 
 const State = Object.freeze({
@@ -8,7 +8,7 @@ const State = Object.freeze({
   LOGGED_IN: 'logged_in',
   /** Another request has renewed the id, which is in its grace period. */
   SUPERSEDED: 'superseded',
-  /** The id or its login has ended since it was read. */
+  /** The session id was invalidated or logged out after it was read. */
   ENDED: 'ended',
   /** The reply to a login or renewal was lost. */
   UNKNOWN: 'unknown',
@@ -17,15 +17,16 @@ const State = Object.freeze({
 /**
  * @typedef {object} Stored
  * @property {typeof State[keyof State]} state
- * @property {string} id empty if there is none
- * @property {string} user empty if anonymous
+ * @property {string} id the session id, or empty if the session is not stored
+ * @property {string} user the user id, or empty for an anonymous session
  * @property {number} version
  * @property {import('./fields').Fields} fields
- * @property {string} [handle] known only to a socket
- * @property {string} [newest] the field NEWEST
- * @property {string} [undo] the field UNDO
- * @property {string} [unconfirmedId] may have replaced `id`; the server could not be asked
- * @property {boolean} [isBehind] `fields` and `undo` may lack what others wrote before `version`
+ * @property {string} [handle] the session handle, which is only fetched for sockets
+ * @property {string} [newest] the NEWEST field, which identifies the latest session id
+ * @property {string} [undo] the UNDO field, which holds values from before recent id renewals
+ * @property {string} [unconfirmedId] a new id that may have replaced `id`, if the reply was lost
+ * @property {boolean} [isBehind] whether `fields` and `undo` may be missing concurrent writes made
+ *   before `version`
  */
 
 /** @returns {Stored} */

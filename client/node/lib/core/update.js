@@ -1,4 +1,4 @@
-// `updateAllDevices` of all stores: sets and removes keys in each of a user's sessions.
+// Implements `updateAllDevices`, which sets and removes keys in each of a user's sessions.
 'use strict';
 const { CloakroomError, hasCode, pages, record } = require('../link');
 const {
@@ -10,8 +10,8 @@ const { keyChangingUser } = require('./users');
 /** @import { Sessions } from './sessions' */
 
 /**
- * @typedef {object} Format How a store keeps its sessions.
- * @property {string[]} reserved the keys of the framework
+ * @typedef {object} Format Describes how a store encodes its sessions.
+ * @property {string[]} reserved the session keys that the framework reserves
  * @property {(data: Data) => unknown} [userOf]
  * @property {{encode(data: Data): Fields, decode(fields: Fields): Data | Promise<Data>}} [codec]
  */
@@ -46,8 +46,12 @@ function parseArguments(set, remove, reserved) {
   return values;
 }
 
-/** Reads each of the user's sessions. Pages can miss one that is used meanwhile, so a list of
- * several pages is repeated. @param {Sessions} sessions @param {string} user */
+/**
+ * Reads each of the user's sessions. Pagination can skip a session that is in use, so a multi-page
+ * listing is repeated.
+ * @param {Sessions} sessions
+ * @param {string} user
+ */
 async function* sessionsOf(sessions, user) {
   const seen = new Set();
   for (let listing = 0; listing < LISTINGS_MAX; listing++) {
@@ -95,7 +99,7 @@ async function changesFor({ userOf, codec = { encode, decode } }, user, values, 
 }
 
 /**
- * Applies the changes to the earlier values that superseded ids see in their grace period.
+ * Makes an update visible to requests that still use a replaced session id in its grace period.
  * @param {Sessions} sessions @param {Record<string, any> | undefined} found
  * @param {Changes} changes
  */
@@ -138,7 +142,7 @@ async function updateAll(sessions, format, user, set = {}, remove = []) {
 
 /**
  * Applies the changes to the calling request's own data.
- * @param {Data} data @param {Changes} changes @param {Data} updated has the decoded values
+ * @param {Data} data @param {Changes} changes @param {Data} updated the decoded new values
  */
 function showChanges(data, changes, updated) {
   for (const [key, json] of changes) {

@@ -53,7 +53,7 @@ function keysOfOtherUser(data, userOf, user) {
   return naming.length ? naming : keys;
 }
 
-/** Hides keys that name a user whom the server has not logged in.
+/** Hides session keys that identify a user who is not logged in on the server.
  * @param {Session} session @param {UserOf} userOf */
 function hideFalseUser(session, userOf) {
   for (const key of keysOfOtherUser(session.data, userOf, session.user)) session.ignore(key);
@@ -71,7 +71,8 @@ function userOrNobody(find, data) {
 /**
  * Returns the first of `keys` whose change would switch the user of the store or Passport.
  * @param {((data: Data) => unknown) | undefined} userOf @param {string} user @param {string[]} keys
- * @param {Data | undefined} before without it, a key that `userOf` reads must name `user`
+ * @param {Data | undefined} before the data before the update. If it is unknown, any changed key
+ *   that `userOf` reads must still identify `user`.
  * @param {Data} after
  */
 function keyChangingUser(userOf = () => '', user, keys, before, after) {

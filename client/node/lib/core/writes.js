@@ -24,7 +24,7 @@ const loginOf = ({ scope }, user) => (user && scope ? { user, scope } : undefine
 /**
  * Creates the session on the server.
  * @param {Session} session @param {string} user @param {string} id @param {Word[]} options
- * @returns {Promise<number>} the milliseconds that the session has left, or 0 if unknown
+ * @returns {Promise<number>} the session's remaining lifetime in milliseconds, or 0 if unknown
  */
 async function put(session, user, id, options) {
   const fields = encode(session.data);
@@ -192,7 +192,8 @@ function lifetimeOptions(session, user, withIdle) {
 /**
  * Extends a login's absolute timeout if it would expire before the cookie.
  * @param {Session} session
- * @param {number} leftMs by our clock, if known. In doubt the server's clock decides.
+ * @param {number} leftMs the remaining lifetime by the local clock, if known. If it seems too
+ *   short, the server is asked.
  */
 async function outlastCookie(session, leftMs = 0) {
   const seconds = secondsOf(session);

@@ -14,7 +14,7 @@ const REQUEST_MS_MAX = 3600000;
  * Extends the session periodically until the response is sent.
  * @param {import('./records').Records} records @param {import('./records').Read} read
  * @param {import('node:http').ServerResponse | undefined} res
- * @param {boolean} touches whether a page that only reads extends the session
+ * @param {boolean} touches whether read-only requests extend the session
  */
 function keepAlive({ sessions, followsCookie }, read, res, touches) {
   const { id, handle, idle, expires, quietUntil = 0 } = read;

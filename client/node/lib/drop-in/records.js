@@ -14,19 +14,20 @@ const { counted, option } = require('../link');
 /** @import { Word } from '../link' */
 
 /**
- * @typedef {object} Read What a caller knows of the session of an id, since it read or wrote it.
+ * @typedef {object} Read A snapshot of a session as the caller last read or wrote it.
  * @property {string} id
- * @property {string} [handle] missing if the id had no session
- * @property {string} user the label on the server
+ * @property {string} [handle] the session handle, or undefined if no session was found
+ * @property {string} user the user id recorded on the server
  * @property {Fields} fields
- * @property {number} time of `monotonicNow`
- * @property {number} serial is higher for a later read or write
+ * @property {number} time when the snapshot was taken, on the monotonic clock
+ * @property {number} serial a sequence number that increases with each read or write
  * @property {number} [idle] the idle timeout in seconds
- * @property {number} [quietUntil] when a touch would extend the session again
- * @property {number} [expires] of the stored cookie, in unix milliseconds
- * @property {boolean} [isManaged] the managed store has made it, and stores no `cookie.expires`
- * @property {boolean} [isNew] the caller has created it, so no browser has had its id before
- * @property {boolean} [isRevoked] by the caller
+ * @property {number} [quietUntil] the time until which a touch would have no effect
+ * @property {number} [expires] the stored cookie's expiry time, in Unix milliseconds
+ * @property {boolean} [isManaged] whether the session comes from the managed store, which omits
+ *   `cookie.expires`
+ * @property {boolean} [isNew] whether the caller created the session, so no browser has its id yet
+ * @property {boolean} [isRevoked] whether the caller has revoked the session
  */
 
 const SECONDS_MAX = 315360000;
@@ -62,7 +63,7 @@ const nothing = (id) => (
   { id, user: '', fields: new Map(), time: monotonicNow(), serial: ++serial });
 
 /**
- * Builds the options that write `fields` to the session that was read, never to a successor.
+ * Builds the options for writing `fields`, on condition that the session's handle is unchanged.
  * @param {Read} read @param {Fields} fields @param {boolean} [replaces] @returns {Word[]}
  */
 function changesTo({ handle, fields: old }, fields, replaces) {
@@ -106,7 +107,7 @@ class Records {
 
   /**
    * Decodes a session's fields.
-   * @param {Fields} fields @returns {any} a promise, if the serializer returns one
+   * @param {Fields} fields @returns {any} the session, or a promise if the serializer is async
    */
   decode(fields) {
     return this.#serializer.parse(textOf(fields));
@@ -114,7 +115,8 @@ class Records {
 
   /**
    * Returns the session's TTL in seconds, by the same rules as connect-redis.
-   * @param {any} session @param {number} [storedExpires] of the session from which it stems
+   * @param {any} session
+   * @param {number} [storedExpires] the cookie's expiry time when the session was loaded
    */
   lifetime(session, storedExpires) {
     const { ttl, disableTTL, disableTouch } = this.#options;
@@ -138,7 +140,7 @@ class Records {
     throw new TypeError(`\`user\` must give a string, an integer or null, not this ${typeof user}`);
   }
 
-  /** Reads a session, after moving it from its plain key if it is still there.
+  /** Reads a session, first migrating it from its connect-redis key if necessary.
    * @param {string} id */
   load(id) {
     const [finding, { oldKeys }] = [this.find(id), this];
@@ -177,7 +179,8 @@ class Records {
    * Sends SESSION.SAVE.
    * @param {string} id @param {number} idle @param {Word[]} options
    * @param {import('../core/auth-age').Login} [login]
-   * @returns {Promise<string | undefined>} the handle, unless a condition does not hold
+   * @returns {Promise<string | undefined>} the session handle, or undefined if a precondition
+   *   failed
    */
   async save(id, idle, options, login) {
     return (await this.sessions.onId('SAVE', keyOf(id), ['IDLE', idle, ...options], login))?.[1];

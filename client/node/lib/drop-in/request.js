@@ -1,4 +1,4 @@
-// The writes of one request. Each goes only to the session that the request has read.
+// Performs a request's session writes. They never affect a later session that reuses the id.
 'use strict';
 const { MissedChanges } = require('../core/missed');
 const { hasCode } = require('../link');
@@ -12,17 +12,18 @@ const { changesTo, labelOf, nothing } = require('./records');
  * @typedef {object} Write
  * @property {Fields} fields
  * @property {number} idle
- * @property {() => Word[]} meta the option that describes the device
- * @property {boolean} [isCopy] of what was read; it replaces an anonymous session
- * @property {boolean} [restarts] the session that was read ends, and nothing of it stays
- * @property {boolean} [isOwn] it is the request's session, and not another record
+ * @property {() => Word[]} meta builds the META option with the device metadata
+ * @property {boolean} [isCopy] whether the data are a copy of the loaded session object. A copy
+ *   overwrites an anonymous session instead of merging into it.
+ * @property {boolean} [restarts] whether to end the loaded session and start a new one
+ * @property {boolean} [isOwn] whether the write targets the request's own session
  */
 
 class Request {
   #records;
   /** @type {Map<string, Read>} the request's own sessions, by id */
   reads = new Map();
-  /** @type {Read[]} sessions that somebody else had ended before this request destroyed them */
+  /** @type {Read[]} sessions that were already ended elsewhere when this request destroyed them */
   #lost = [];
   /** @type {Set<string | undefined>} the handles of the sessions that this request has destroyed */
   #destroyed = new Set();
@@ -38,7 +39,7 @@ class Request {
   /**
    * Creates the state of one request.
    * @param {Records} records @param {import('../core/scope').Scope} [scope]
-   * @param {any} [req] of express-session
+   * @param {any} [req] the Express request, if express-session is used
    */
   constructor(records, scope, req) {
     this.#records = records;
@@ -47,7 +48,7 @@ class Request {
   }
 
   /**
-   * Records a read, but keeps an earlier read of the same id if that session has ended.
+   * Remembers a loaded session. If the session has ended, keeps the earlier snapshot of its id.
    * @param {Read} read
    */
   remember(read) {
@@ -59,9 +60,9 @@ class Request {
   }
 
   /**
-   * Returns the earlier read on which a write to the id is based.
+   * Returns the session snapshot against which a write to this id is compared.
    * @param {string} id
-   * @param {Read} [source] the read that produced the written object
+   * @param {Read} [source] the snapshot from which the saved object was loaded
    */
   baseOf(id, source) {
     const own = this.reads.get(id);
@@ -78,7 +79,7 @@ class Request {
   /**
    * Writes the changes since `read`, or replaces the whole session if there was no read.
    * @param {string} id @param {Read | undefined} read @param {Write} write
-   * @returns {Promise<Read | undefined>} nothing if the write is dropped
+   * @returns {Promise<Read | undefined>} the new snapshot, or undefined if the write was dropped
    */
   async write(id, read, write) {
     const records = this.#records;
@@ -91,7 +92,7 @@ class Request {
       || (user !== base.user && user !== await records.userOf(base.fields)));
     const endsLogin = relabels && base.user !== '';
     const replaces = !read || restarts || (write.isCopy && !base.user) || endsLogin;
-    // The check also records concurrent changes.
+    // Call #hasEnded for its side effect of recording concurrent changes.
     if (restarts && base.user) await this.#hasEnded(base);
     const sent = this.missed.applyTo(user, fields, relabels ? undefined : base.fields);
     /**
@@ -119,7 +120,7 @@ class Request {
     });
   }
 
-  /** Ends sessions, and forgets their reads. @param {string[]} ids
+  /** Ends sessions, and discards their snapshots. @param {string[]} ids
    * @param {() => Promise<unknown>} end */
   async destroy(ids, end) {
     const found = await Promise.all((this.req ? ids : []).map((id) => this.#records.find(id)));
@@ -139,7 +140,7 @@ class Request {
   /**
    * Runs a revocation, and records which of the request's own sessions it ended.
    * @template T
-   * @param {string} user @param {() => Promise<T>} revoke ends sessions
+   * @param {string} user @param {() => Promise<T>} revoke performs the revocation
    */
   async revoke(user, revoke) {
     const own = [];

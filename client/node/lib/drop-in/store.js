@@ -1,5 +1,5 @@
-// The drop-in store, as express-session, @fastify/session and applications call it. index.d.ts
-// describes the calls.
+// The drop-in store's public API for express-session, @fastify/session and applications. index.d.ts
+// documents the methods.
 'use strict';
 const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
@@ -274,7 +274,7 @@ class DropInStore extends Store {
   }
 
   /**
-   * Stores the session as it is at this moment.
+   * Saves a snapshot of the session's current data.
    * @param {string} id @param {any} session
    * @param {(request: Request, read: Read | undefined, write: Write) => Promise<Read | undefined>}
    *   send

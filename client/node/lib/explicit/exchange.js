@@ -1,4 +1,4 @@
-// The session of one HTTP request and its response: the part that all adapters share.
+// The session handling for one HTTP request and response, shared by all framework adapters.
 'use strict';
 const { CookieFormat } = require('../cookie');
 const { newScope, runIn, runningScope, scopeOf } = require('../core/scope');
@@ -14,10 +14,11 @@ const { Sessions } = require('./sessions');
  * @property {() => boolean} isHttps
  * @property {() => string | undefined} ip
  * @property {import('node:http').ServerResponse} [raw] Node's response, if the runtime has one
- * @property {import('../core/scope').Scope} [scope] of a request that began earlier
+ * @property {import('../core/scope').Scope} [scope] the request context, if it already exists
  * @property {() => boolean} [canSetCookie]
- * @property {(added: () => import('../headers').Header[]) => void} [onAdded] gets `added` before
- *   the session is read, because that can fail
+ * @property {(added: () => import('../headers').Header[]) => void} [onAdded] receives a getter for
+ *   the response headers to add. It is called before the session is read, because the read can
+ *   fail.
  */
 /** @typedef {import('../device').Http & Connection} Http */
 
@@ -98,7 +99,7 @@ function exchangesFor(options) {
       added,
       setsCookie: () => setCookie !== '',
       /** Commits once, before the headers are sent. Returns nothing if there is no need to wait.
-       * @param {() => Record<string, unknown>} headers of the response */
+       * @param {() => Record<string, unknown>} headers returns the response headers */
       finish(headers) {
         const saving = !isFinished && session.needsCommit
           ? session.commit({ extendCookie: !isShared(headers()) }) : undefined;

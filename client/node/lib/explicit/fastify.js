@@ -80,7 +80,7 @@ async function cloakroom(app, options) {
   }
 
   app.addHook('onSend', (request, reply, payload, done) => {
-    // The exchange is missing if an earlier hook replied or the session failed to open.
+    // The request has no session state if an earlier hook replied or the session failed to open.
     const exchange = exchanges.get(request);
     const saving = exchange?.finish(() => reply.getHeaders());
     const release = saving && hold(reply, saving);

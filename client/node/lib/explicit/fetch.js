@@ -18,8 +18,11 @@ function withHeaders(response, headers) {
   return copy;
 }
 
-/** The response that a thrown value stands for: `redirect()`, `notFound()` and the like of Next.js,
- * or `redirect()` of SvelteKit. @param {any} thrown */
+/**
+ * Converts a value thrown by Next.js (such as `redirect()` or `notFound()`) or by SvelteKit's
+ * `redirect()` to a response.
+ * @param {any} thrown
+ */
 function responseFor(thrown) {
   const digest = /^NEXT_(?:REDIRECT;\w+;(?<location>.*)|HTTP_ERROR_FALLBACK);(?<status>\d{3});?$/
     .exec(thrown?.digest)?.groups;
@@ -78,7 +81,7 @@ function cloakroom(options) {
     const { id } = session;
     try {
       return await run(async () => handler(session)).then(respond, async (thrown) => {
-        // Some frameworks throw their redirects. Bun and Deno would make an error page of that.
+        // Some frameworks throw their redirects. Bun and Deno would turn them into error pages.
         if (thrown instanceof Response) return respond(thrown);
         const meant = responseFor(thrown);
         const response = meant && await respond(meant);

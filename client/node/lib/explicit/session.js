@@ -28,7 +28,7 @@ class Session {
   #sessions;
   #core;
   #options;
-  /** The cookie value that the browser has or has been promised. Empty without a session. */
+  /** The cookie value that the browser has or is about to receive. Empty without a session. */
   #value;
   /** The cookie that the next `commit` returns. @type {api.Cookie | undefined} */
   #newCookie;
@@ -178,7 +178,10 @@ class Session {
     });
   }
 
-  /** Replaces the session id, and drops all data except `keys`. @param {string[]} keys to keep */
+  /**
+   * Replaces the session id, and drops all data except `keys`.
+   * @param {string[]} keys the session keys to keep
+   */
   regenerate(keys = []) {
     return this.#write(async (canSetCookie) => {
       const { user } = this.#core;
@@ -193,7 +196,8 @@ class Session {
         return;
       }
       const isLive = canSetCookie && await this.#core.noteMissed();
-      // A login may follow, which must keep the device binding and not end a refused session.
+      // Defer the logout if a login may follow. That login must keep the device binding, and must
+      // not end a session that is bound to another device.
       const { isRefused } = this.#core;
       if (isRefused ? canSetCookie || keys.length : isLive && this.#options.device) {
         this.#revert();
@@ -321,7 +325,7 @@ class Session {
       this.#core.isHeld ||= !canSetCookie;
       try {
         const result = await call(canSetCookie);
-        // Replace a two-id cookie with the valid id, unless that id has been renewed since.
+        // If the cookie holds two candidate ids, keep the valid one, unless it was renewed since.
         const isSettling = canSetCookie && this.#isCookieOutdated()
           && this.id && idsOf(this.#value).includes(this.#core.cookie);
         if (isSettling) await this.#core.confirmId();
@@ -384,7 +388,7 @@ class Session {
   /** @param {string} user @param {number | null} [maxAge] @param {api.Meta} [meta]
    * @param {string} [id] */
   async #login(user, maxAge, meta, id) {
-    // Pass the policy's idle timeout, or a repeated login would keep that of the first.
+    // Reset the idle timeout to the policy's, or a second login would inherit the first one's.
     const idle = !maxAge && this.#core.user === user && this.#lifetime?.maxAge
       ? record(await this.#sessions.inNamespace('POLICY')).idle : undefined;
     const staged = this.#stageFor(user, meta);
@@ -398,7 +402,7 @@ class Session {
   }
 
   /**
-   * Prepares the core's session for a login or logout.
+   * Prepares the underlying session for a login or logout.
    * @param {string} user @param {api.Meta} [meta]
    */
   #stageFor(user, meta) {
@@ -409,7 +413,7 @@ class Session {
     return this.#stage(meta);
   }
 
-  /** Prepares the core's session for a write. @param {api.Meta} [extraMeta] */
+  /** Prepares the underlying session for a write. @param {api.Meta} [extraMeta] */
   #stage(extraMeta) {
     const { meta, maxAge } = this.#options;
     this.#core.data = { ...this.data, [LIFETIME]: this.id ? this.#lifetime : startingNow(maxAge) };
@@ -455,8 +459,10 @@ class Session {
     return id !== '' && !isStale && !this.#options.socket && isAging(this.#lifetime);
   }
 
-  /** Sends the cookie again, so that it lasts while the session is in use. The write shows whether
-   * the id is still the newest. If it fails, the next request tries again. */
+  /**
+   * Resends the cookie to extend its lifetime. A write first confirms that the session id is still
+   * current. If that write fails, the next request tries again.
+   */
   async #extendCookie() {
     const core = this.#core;
     core.data = { ...core.storedData(), [LIFETIME]: startingNow(this.#lifetime?.maxAge) };

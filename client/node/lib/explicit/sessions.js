@@ -33,7 +33,8 @@ class Sessions {
   cookieName;
 
   /** @param {api.SessionsOptions & api.DeviceOptions} options
-   * @param {boolean} [hasAdapter] only an adapter answers the browser's proofs */
+   * @param {boolean} [hasAdapter] whether a framework adapter is used, as device binding requires
+   */
   constructor({ maxAge, user, ...options }, hasAdapter) {
     if (!hasAdapter) refuseDeviceOptions('the core', options, ['bindToDevice']);
     this.#check = deviceCheck(options);

@@ -1,5 +1,5 @@
-// The middleware of express-session, for a store that needs the request before it reads the
-// session: for the device cookie, the client's address and the browser's proofs.
+// Wraps the express-session middleware so that the store sees the request before reading the
+// session. It needs the device cookie, the client's address and any device proof.
 'use strict';
 const expressSession = /** @type {any} */ (require('express-session'));
 const { Binding, deviceCheck, guestNameOf } = require('../device');
@@ -12,12 +12,12 @@ const { isPoll } = require('./sockets');
 /** @import { Site } from './visit' */
 
 /**
- * @typedef {object} Opening What the read of a session needs from its request.
+ * @typedef {object} Opening The request details that are needed to read a session.
  * @property {any} [req]
  * @property {() => import('../link').Word[]} [check]
  * @property {import('../device').Device} [device]
  * @property {string} [guestId]
- * @property {boolean} [isOnlyGuest] the request has no session cookie
+ * @property {boolean} [isOnlyGuest] whether the request has a guest cookie but no session cookie
  */
 
 /**
@@ -28,7 +28,9 @@ const SAME_SITE = { true: 'strict', auto: 'none' };
 
 /**
  * Returns a function that finds the device binding for a request.
- * @param {api.StoreOptions} options @param {string} name @param {any} cookie its options
+ * @param {api.StoreOptions} options
+ * @param {string} name
+ * @param {any} cookie the session cookie's options
  * @returns {(req: any) => Binding | undefined}
  */
 function bindingFinder(options, name, cookie = {}) {

@@ -56,9 +56,11 @@ class OldKeys {
   }
 
   /**
-   * Migrates the session of the key, unless that was done before or is impossible.
+   * Migrates a connect-redis session, unless it was already migrated or cannot be.
    * @template T
-   * @param {string} id @param {(data: any) => T | Promise<T>} convert sends no command
+   * @param {string} id
+   * @param {(data: any) => T | Promise<T>} convert converts the old data without contacting the
+   *   server
    * @param {(converted: T) => Promise<void>} put
    * @returns {Promise<boolean>} whether there was a key that could be decoded
    */
@@ -121,7 +123,7 @@ class OldKeys {
 
   /**
    * Marks an old key as migrated.
-   * @param {string} key @param {number} maxAge of the cookie, in milliseconds
+   * @param {string} key @param {number} maxAge the cookie's lifetime in milliseconds
    */
   async #mark(key, maxAge) {
     const left = Number(await this.#call('ttl', key));

@@ -1,5 +1,5 @@
-// Device binding for the store's calls that take an id. An id that the request presents is checked
-// like its cookie. One from the application's own records is not.
+// Enforces device binding in store methods that take a session id. An id that appears in the
+// request is checked like a cookie, while one from the application's own records is trusted.
 'use strict';
 const { channel } = require('node:diagnostics_channel');
 const { unescape } = require('node:querystring');
@@ -58,7 +58,7 @@ function isSubsequence(id, text) {
   return [...id].every((letter) => (at = text.indexOf(letter, at) + 1));
 }
 
-/** Whether the request holds one of the ids. Undefined if the store cannot tell.
+/** Whether the request contains any of the session ids, or undefined if that is unknown.
  * @param {any} req @param {string[]} ids */
 function presents(req, ids) {
   const body = bodyOf(req);

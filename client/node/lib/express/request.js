@@ -1,5 +1,5 @@
-// What the application finds on a request: `req.session`, `req.sessionID` and Passport's login.
-// They pass their calls on to the request's Visit.
+// Implements `req.session`, `req.sessionID` and the hook for Passport's login. They delegate to the
+// Visit object, which holds the per-request state.
 'use strict';
 const { Session } = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
@@ -39,7 +39,7 @@ class RequestSession extends Session {
   reload(callback) {
     const { req } = this;
     const { core } = visitOf(req);
-    // A refused request has no stored session to reload.
+    // A request that failed the device check has no stored session to reload.
     if (core.isRefused && !core.id) nextTick(callback);
     else visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
     return this;

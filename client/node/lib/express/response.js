@@ -1,6 +1,6 @@
 // express-session sends status and cookie first, saves afterwards, and has no hook in between. A
-// failed save would look like a success, and a refused login would cost the cookie. So a response
-// with unsaved changes waits here, sealed as if it had been sent.
+// failed save would look like a success, and a refused login would overwrite the valid cookie. So
+// this module delays a response until its changes are saved, while making it appear sent.
 'use strict';
 const { setTimeout } = require('../clock');
 const { guestNameOf } = require('../device');
@@ -29,7 +29,9 @@ const SEALED = {
 
 /**
  * Overrides properties of an object.
- * @param {any} object @param {object} values @returns {() => void} restores them
+ * @param {any} object
+ * @param {object} values
+ * @returns {() => void} a function that restores the original properties
  */
 function override(object, values) {
   const names = Object.keys(values);
@@ -59,7 +61,7 @@ function postponeClose(res) {
 
 /**
  * Makes a response behave as if it had been sent.
- * @param {any} res @returns {() => void} unseals it
+ * @param {any} res @returns {() => void} a function that restores the normal behavior
  */
 function seal(res) {
   const { statusCode, statusMessage } = res;
@@ -98,8 +100,9 @@ function responseOf(req) {
  */
 const canSetCookie = (req, res = req.stream) => Boolean(res) && !res.headersSent;
 
-/** express-session sets its signed cookie within `writeHead`: always under the same name, and also
- * on a response that shared caches would give to everybody.
+/**
+ * Adjusts the cookie that express-session sets in `writeHead`. By itself, express-session always
+ * uses the same cookie name, and sets it even on publicly cacheable responses.
  * @param {any} res @param {Visit} visit @param {() => unknown} writeHead */
 function adjustCookie(res, { device }, writeHead) {
   const { setHeader } = res;

@@ -1,4 +1,4 @@
-// The store as express-session and applications call it. index.d.ts describes the calls.
+// The store's public API for express-session and applications. index.d.ts documents the methods.
 'use strict';
 const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
@@ -149,7 +149,7 @@ class CloakroomStore extends expressSession.Store {
     });
     return answer(reading, callback && ((error, data) => {
       const req = error && (opening?.req ?? currentScope()?.req);
-      // With `unset: 'destroy'`, express-session would take a failed read for a logout.
+      // With `unset: 'destroy'`, express-session would mistake a failed read for a logout.
       if (req && !req.session && req.sessionID === sid) req.sessionID = undefined;
       this.#missed = missed;
       try {

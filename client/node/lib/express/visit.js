@@ -19,17 +19,18 @@ const { write } = require('./write');
 /** @import { Write } from './write' */
 
 /**
- * @typedef {object} Site What the visits of a store share.
+ * @typedef {object} Site The state shared by all requests of one store.
  * @property {import('../core/users').UserOf} userOf
  * @property {(message: string) => void} warn
  * @property {(req: any) => Record<string, string | undefined>} meta
- * @property {(req: any) => void} generate express-session's way to begin a session
+ * @property {(req: any) => void} generate express-session's function that creates a session
  * @property {{req: any, isSaved: boolean}} [ending] set only during the synchronous `res.end` of
  *   express-session, to tell its calls of the store from the application's
- * @property {import('../core/sessions').Purpose} [purpose] of the `get` that is about to be called
- * @property {import('./middleware').Opening} [opening] of that `get`, if it is for a request
- * @property {import('./presented').PresentedTokens} [presented] with `bindToDevice`
- * @property {WeakMap<object, import('../device').Device>} devices by request
+ * @property {import('../core/sessions').Purpose} [purpose] the reason for the upcoming `get` call
+ * @property {import('./middleware').Opening} [opening] the request details for the upcoming `get`
+ * @property {import('./presented').PresentedTokens} [presented] checks session ids found in
+ *   requests, if `bindToDevice` is on
+ * @property {WeakMap<object, import('../device').Device>} devices each request's device binding
  */
 
 class Visit {
@@ -40,7 +41,7 @@ class Visit {
   #hasTwoIds;
   /** The last queued step, until it completes. @type {Promise<unknown> | undefined} */
   #pending;
-  /** @type {Set<Data>} the data of the writes that wait for their turn */
+  /** @type {Set<Data>} the session data of queued writes */
   #queued = new Set();
   /** @type {unknown} an error that no callback has received */
   #unreported;
@@ -65,7 +66,7 @@ class Visit {
   /** @type {Write['event']} */
   #event;
   #isRegenerated = false;
-  /** The last user that the session has had in this request. */
+  /** The most recent logged-in user of this request's session. */
   lastUser = '';
   /** Whether the request has called Passport's logout, perhaps without a login. */
   #hasLoggedOut = false;
@@ -118,7 +119,7 @@ class Visit {
     this.#settleKind();
   }
 
-  /** Applies the rules for sockets or pages, as the request's kind was unknown during the read. */
+  /** Treats the request as a socket or a page, once it is known which of the two it is. */
   #settleKind() {
     const { core } = this;
     const keepsCookie = core.replaced || this.device?.isGuest;
@@ -147,8 +148,11 @@ class Visit {
     return value;
   }
 
-  /** The id that the cookie has or will have. A new one is chosen as late as possible, because it
-   * should be in the slot of the user. @returns {string} */
+  /**
+   * The id that the cookie has or will have. A new one is chosen as late as possible, because it
+   * should hash to the user's cluster slot.
+   * @returns {string}
+   */
   get id() {
     const first = this.#firstId;
     this.#firstId = undefined;
@@ -159,7 +163,7 @@ class Visit {
     return this.#chooseId(this.#isRegenerated && !this.core.isStale) ?? this.core.id;
   }
 
-  /** The new id, if the session needs one. @param {boolean} [isWanted] */
+  /** Returns a new session id if one is needed. @param {boolean} [isWanted] */
   #chooseId(isWanted) {
     const { core } = this;
     if (this.#nextId || (core.id && !this.#canSetCookie())) return this.#nextId;
@@ -194,7 +198,7 @@ class Visit {
 
   /**
    * Reloads the session after all pending steps.
-   * @param {any} session @param {(id: string) => void} load express-session's way to reload
+   * @param {any} session @param {(id: string) => void} load express-session's own reload function
    */
   async reload(session, load) {
     await this.#pending;
@@ -226,7 +230,7 @@ class Visit {
     else if (!hasCode(error, 'NOSESSION')) this.#unreported ??= error;
   };
 
-  /** Stores the session as it is at this moment. @param {boolean} [isImplicit] */
+  /** Saves a snapshot of the session's current data. @param {boolean} [isImplicit] */
   async save(isImplicit) {
     const { session } = this.#req;
     try {
@@ -260,8 +264,8 @@ class Visit {
       if (needsTouch && core.id) await core.touch();
     } catch (error) {
       if (core.id && id && id === this.#sentId && id !== core.id) {
-        // Headers that Node still buffers are dropped. If the browser has the new id already, the
-        // session moves there without the changes.
+        // The save failed, so drop the response if its headers are still buffered. If the new id
+        // was already sent, move the session to that id without the changes.
         if (this.#res?._headerSent === false) this.#res.destroy();
         else await this.#renewAsStored(id);
       }
@@ -299,8 +303,8 @@ class Visit {
   /** Replaces the id at once. The stored data stay until the next save, which may keep the user. */
   async regenerate() {
     const isInTime = this.#canSetCookie();
-    // Without a new cookie, `regenerate` can only be a logout: on a socket, or as part of
-    // Passport's.
+    // If no cookie can be set, `regenerate` is only allowed as a logout: on a socket, or inside
+    // Passport's logout.
     const isStream = this.#res && !this.#res.writableEnded;
     const mayLogOut = this.core.user ? !isStream : this.#hasLoggedOut || this.lastUser !== '';
     if (!isInTime && this.core.id && !mayLogOut) throw noCookie('a new session');
@@ -320,7 +324,8 @@ class Visit {
 
   /**
    * Runs and saves a Passport login.
-   * @param {(done: Callback) => void} logIn Passport's part, which saves only from version 0.6
+   * @param {(done: Callback) => void} logIn Passport's own login, which saves the session only in
+   *   version 0.6 and later
    */
   async login(logIn) {
     if (!this.#canSetCookie()) throw noCookie('a login');
@@ -334,7 +339,7 @@ class Visit {
     if (this.#event) await this.save();
   }
 
-  /** Records Passport's logout, which a refused request's data cannot show: they have no user. */
+  /** Records a Passport logout. After a failed device check, the data have no user to remove. */
   announceLogout() {
     this.#hasLoggedOut = true;
     if (this.core.isRefused) this.#enqueue(() => this.core.logOutDevice()).catch(this.failResponse);
@@ -423,7 +428,7 @@ class Visit {
     // Only an empty session for `saveUninitialized` can still need saving.
     this.site.ending = { req: this.#req, isSaved: hasSaved || !this.#draftId };
     const { session } = this.#req;
-    // Changes after the application's `res.end` must not choose another id.
+    // Pin the session id, so that changes made after `res.end` cannot replace it.
     if (session && !this.#draftId) this.assigned ??= { id: this.core.id || this.id };
     try {
       return end();
@@ -434,7 +439,7 @@ class Visit {
 
   /**
    * Sends the headers with the right session id.
-   * @param {() => unknown} writeHead express-session's, which sets the cookie
+   * @param {() => unknown} writeHead express-session's `writeHead`, which sets the cookie
    */
   sendHeaders(writeHead) {
     const { core, assigned } = this;
@@ -454,7 +459,7 @@ class Visit {
       this.assigned = undefined;
     }
     try {
-      // A login that is still being stored gets the session cookie too.
+      // Switch from the guest cookie to the session cookie even if the login is still being saved.
       if (this.device?.isGuest && !isSaved && this.#currentUser()) this.device.endGuest();
       return writeHead();
     } finally {

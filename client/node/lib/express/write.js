@@ -1,5 +1,5 @@
-// express-session has one call, `save`, for logins, logouts and other changes. This chooses the
-// core's call for it.
+// express-session uses `save` for logins, logouts and ordinary changes alike. This module works out
+// which one is meant, and calls the matching session method.
 'use strict';
 const { noCookie } = require('../headers');
 const { CloakroomError } = require('../link');
@@ -11,12 +11,13 @@ const { isEmpty, isExpired } = require('./data');
 /**
  * @typedef {object} Write
  * @property {Data} data
- * @property {string} user whom the data name
- * @property {string} [id] a new id that the browser gets. Without one, no session or login begins.
- * @property {'login' | 'reauth'} [event] what Passport or the application has announced
- * @property {boolean} [isRegenerated] it is the first write after `regenerate`
- * @property {boolean} [isImplicit] the response ends, and the application has not called `save`
- * @property {boolean} [isDiscarded] a logout has left nothing that needs a session
+ * @property {string} user the user id found in the session data
+ * @property {string} [id] the new session id for the browser, required to create a session or log
+ *   in
+ * @property {'login' | 'reauth'} [event] the event reported by Passport or the application
+ * @property {boolean} [isRegenerated] whether this is the first write after `regenerate`
+ * @property {boolean} [isImplicit] whether this is the automatic save at the end of the response
+ * @property {boolean} [isDiscarded] whether the session can be deleted after a logout
  */
 
 /** @param {Session} session @param {Write} wanted */
@@ -32,7 +33,7 @@ async function write(session, wanted) {
   }
   if (user !== session.user) await session.logout();
   if (isRegenerated && session.hasEnded) {
-    // A renewal looks the same as an unannounced login, and must not undo a logout.
+    // What looks like a login here may be only an id renewal, which must not undo a logout.
     if (user) throw new CloakroomError('NOSESSION the session has ended');
     await (session.isRefused ? session.discard() : session.destroy());
   }

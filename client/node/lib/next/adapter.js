@@ -111,8 +111,8 @@ function cloakroom({ client, ...options }) {
       const { visit, res, open } = await currentRequest();
       visit.isInProxy = true;
       try {
-        // A static page or shell is sent without a read, but must extend the cookie too.
-        // An error reaches only the code that asks for the session.
+        // Open the session here, so that static pages also extend the cookie. A read error is only
+        // reported to code that uses the session.
         if (request.method === 'GET' && !res?.req.headers['next-router-prefetch']) {
           await open().catch(() => {});
         }

@@ -33,7 +33,7 @@ function trackResponses() {
 }
 
 /** Runs `task` when the headers are about to be sent, and holds the output until it is done.
- * @param {any} res @param {() => Promise<unknown>} task must not reject */
+ * @param {any} res @param {() => Promise<unknown>} task an async function that must not reject */
 function beforeHeaders(res, task) {
   /** @type {(() => void)[] | undefined} */
   let held = [];

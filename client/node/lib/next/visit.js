@@ -37,11 +37,11 @@ class Visit {
   /** @type {ReturnType<Exchanges['open']> | undefined} */
   #opening;
   /**
-   * The functions that return each exchange's response headers.
+   * Getters for the response headers to add, one for each time the session was opened.
    * @type {((isFinal: boolean) => Header[])[]}
    */
   #sources = [];
-  /** Whether an action may run after the read, so that the render must read again. */
+  /** Whether a Server Action may still change the session, so that rendering must reread it. */
   #precedesAction = false;
   /** How many calls of `change` are running in Server Components. */
   #renderCalls = 0;
@@ -137,7 +137,7 @@ class Visit {
       this.#exchanges.warn(`cloakroom-session: the cookie was not extended: ${error}`)));
   }
 
-  /** The latest value of each cookie and other header. @param {boolean} isFinal */
+  /** Returns the headers to add, keeping the last value of each. @param {boolean} isFinal */
   #headers(isFinal) {
     const all = this.#sources.flatMap((added) => added(isFinal));
     return [...new Map(all.map((header) => [header.join().split('=')[0], header])).values()];

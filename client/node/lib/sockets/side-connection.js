@@ -1,5 +1,5 @@
-// A connection beside the application's, for commands that would hold up its requests. It runs one
-// command at a time, and is replaced after any failure but an error reply.
+// A separate connection for commands that would otherwise delay the application's requests. It runs
+// one command at a time, and is replaced after any failure but an error reply.
 'use strict';
 const { duplicate, isErrorReply, isOpen } = require('../clients');
 const { clearTimeout, setTimeout } = require('../clock');

@@ -1,4 +1,5 @@
-// What Socket.IO adds to a WebSocket: namespaces, long polling and connection state recovery.
+// Supports the features specific to Socket.IO: namespaces, long polling and connection state
+// recovery.
 'use strict';
 const { nextTick } = require('../clock');
 const { stopOnClose } = require('./watcher');
@@ -18,7 +19,7 @@ function close(conn, sockets, reason) {
 }
 
 /** Delays the events to a client. @param {any} client
- * @returns {(isConfirmed: boolean) => void} sends or drops them */
+ * @returns {(isConfirmed: boolean) => void} a function that sends or drops the delayed events */
 function holdEvents(client) {
   const { writeToEngine } = client;
   /** @type {unknown[][]} */

@@ -7,7 +7,8 @@ const { monotonicNow } = require('../clock');
 /**
  * @typedef {object} Listener
  * @property {(message: string) => void} onMessage
- * @property {() => void} onGap a time without messages has begun or ended
+ * @property {() => void} onGap called when the subscription is lost or restored, as messages may
+ *   have been missed
  * @property {(error: unknown) => void} onError
  */
 

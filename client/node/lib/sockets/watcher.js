@@ -1,8 +1,8 @@
-// Tells sockets when their sessions end. A message of the server only prompts a check, and the
-// answer decides. Periodic checks make up for lost messages.
+// Tells sockets when their sessions end. A Pub/Sub message only triggers a check with the server,
+// whose result determines whether a socket closes. Periodic checks make up for lost messages.
 //
-// A prompted check uses the application's connection. Periodic checks and retries can wait for a
-// shard that is down, so they have their own.
+// Checks triggered by a message use the application's connection. Periodic checks and retries use a
+// separate one, because they can block while a shard is down.
 'use strict';
 const { sendToNode } = require('../clients');
 const { clearInterval, monotonicNow, setImmediate, setInterval, setTimeout, sleep } =
@@ -17,8 +17,8 @@ const { Subscription } = require('./subscription');
 /**
  * @typedef {object} Login Identifies a login without its token, which a renewal replaces.
  * @property {string} user
- * @property {string} handle empty until the server has returned it
- * @property {number} mark changes with each password check
+ * @property {string} handle the session handle, or empty until the server has returned it
+ * @property {number} mark a number that changes whenever the user reauthenticates
  */
 /**
  * @typedef {Login & {onEnd?: (reason: CloseReason) => void}} Entry A watched login. `onEnd` is
@@ -88,9 +88,9 @@ class Watcher {
   }
 
   /**
-   * Calls `onEnd` at most once, and only after the promise has resolved. It never rejects.
-   * An anonymous session is not watched, because a login would make the handle a user's.
-   * @param {Session | undefined} session undefined if it could not be loaded
+   * Calls `onEnd` at most once, and only after the promise has resolved. It never rejects. An
+   * anonymous session is not watched, because its handle could later belong to a logged-in user.
+   * @param {Session | undefined} session the session, or undefined if it failed to load
    * @param {(reason: CloseReason) => unknown} onEnd
    * @param {(login: Login) => void} [onOpen] @returns {Promise<Watch>}
    */
@@ -126,7 +126,7 @@ class Watcher {
   }
 
   /**
-   * Whether a login is live and has had no new password check. Errors yield false.
+   * Whether a session is still logged in and has not reauthenticated. Returns false on errors.
    * @param {Login} login
    */
   async confirms({ user, handle, mark }) {

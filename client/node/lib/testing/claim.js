@@ -47,7 +47,8 @@ async function tryClaim(control) {
 /**
  * Claims one of the servers for this worker.
  * @param {string[]} urls
- * @param {number} [worker] from 1. Without a number, as in node:test, any free server will do.
+ * @param {number} [worker] the worker number, starting at 1. If it is omitted, as in node:test, any
+ *   free server is used.
  */
 async function claim(urls, worker = 0) {
   const advice = 'Workers cannot share a server: give CLOAKROOM_TEST_URLS one URL for each';

@@ -8,7 +8,10 @@ const { promisify } = require('node:util');
 const { text } = require('../link');
 
 /** @import * as api from '../../testing' */
-/** @typedef {api.LoginOptions & {id?: string}} Login without an id, the data name the user */
+/**
+ * @typedef {api.LoginOptions & {id?: string}} Login The login options. If `id` is omitted, the
+ *   session data identify the user.
+ */
 
 /** @param {any} session of express-session or @fastify/session @param {Login} login */
 function save(session, { id, data }) {

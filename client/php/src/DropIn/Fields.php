@@ -9,11 +9,11 @@ use Cloakroom\Native\Format;
 use Cloakroom\Symfony\Bags;
 
 /**
- * @internal Turns the text of a session into the fields of the managed handler, one for each key, and back.
- * The value of a field is that of serialize().
+ * @internal Converts between a serialized session and the managed handler's format, which has one field per key. Each
+ * field holds the output of serialize().
  *
- * Some texts cannot be restored from their keys: two keys may share an object, or the text may be no session at all.
- * Such a text is also stored whole. That copy is used until another request changes a key.
+ * Some sessions cannot be rebuilt from separate keys: two keys may share an object, or the string may not be in a
+ * session format. The whole string is then stored too, and is used until another request changes a key.
  */
 final class Fields
 {
@@ -29,8 +29,8 @@ final class Fields
     /**
      * Extracts the session's fields from a reply.
      *
-     * @param array<mixed> $reply of SESSION.LOAD
-     * @return array<string> without fields in other formats, and those that only the managed handler uses
+     * @param array<mixed> $reply the reply to SESSION.LOAD
+     * @return array<string> the fields, except those in unknown formats or private to the managed handler
      */
     public static function ofReply(array $reply): array
     {
@@ -47,7 +47,7 @@ final class Fields
     }
 
     /**
-     * Whether the session is a text without keys, such as an encrypted one.
+     * Whether the session is an opaque string that cannot be split into keys, such as encrypted data.
      *
      * @param array<string> $fields
      */
@@ -104,7 +104,7 @@ final class Fields
      * Decodes fields into session data.
      *
      * @param array<string> $fields
-     * @return array<mixed> in the form of `$_SESSION`
+     * @return array<mixed> the session data, structured like `$_SESSION`
      */
     public static function data(array $fields): array
     {

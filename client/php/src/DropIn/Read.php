@@ -24,11 +24,11 @@ final class Read
     public bool $isRevoked = false;
 
     /**
-     * @param string|null $handle null if the id had no session
-     * @param string $user the label on the server
+     * @param string|null $handle the session handle, or null if no session was found
+     * @param string $user the user id recorded on the server
      * @param array<string> $fields
      * @param int $idle the idle timeout in seconds
-     * @param int $quietMs for how long a touch would not extend the session
+     * @param int $quietMs the number of milliseconds during which a touch would have no effect
      */
     public function __construct(
         public readonly string $id,
@@ -45,7 +45,7 @@ final class Read
      * Merges concurrent changes into the request's fields.
      *
      * @param array<string> $fields the request's version of this session
-     * @return array<string> with the changes that others are known to have made
+     * @return array<string> the request's fields, merged with all known concurrent changes
      */
     public function merged(array $fields): array
     {

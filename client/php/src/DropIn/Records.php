@@ -35,7 +35,7 @@ final class Records
         return $seconds > 0 ? min($seconds, self::MAX_SECONDS) : 1440;
     }
 
-    /** Reads a session, after moving it from its plain key if it is still there. */
+    /** Reads a session, first migrating it from its phpredis key if necessary. */
     public function load(#[\SensitiveParameter] string $id): Read
     {
         $read = $this->find($id);
@@ -64,7 +64,7 @@ final class Records
     }
 
     /**
-     * Saves a session with `$user` as its label. The arguments and the result are those of save().
+     * Saves a session and assigns it to `$user`. The arguments and the result are those of save().
      *
      * @param list<string|int> $options
      */
@@ -97,7 +97,7 @@ final class Records
      *
      * @param array<string> $fields
      * @param array<mixed>|null $data the decoded fields, if available
-     * @return string empty for an anonymous session
+     * @return string the user id, or an empty string for an anonymous session
      */
     public function userOf(array $fields, ?array $data = null): string
     {
@@ -110,7 +110,7 @@ final class Records
         return (string) $user;
     }
 
-    /** Resolves an interim id, which the managed handler may have left in a cookie, to the session's stored id. */
+    /** Resolves a temporary id, which the managed handler may have left in a cookie, to the session's stored id. */
     public function storedId(string $id): string
     {
         $successor = \strlen($id) === 47 ? Ids::successor($id) : null;
@@ -122,7 +122,7 @@ final class Records
         return new Users($this->connection, $this->namespace);
     }
 
-    /** @return list<string|int> the options of SESSION.SAVE that label a session with `$user` */
+    /** @return list<string|int> the options of SESSION.SAVE that assign a session to `$user` */
     private function label(string $user): array
     {
         return $user === '' ? ['LOGOUT'] : ['USER', $user, ...Users::meta($this->meta)];
@@ -162,7 +162,7 @@ final class Records
 
     /**
      * @param list<string|int> $options
-     * @return list<string>|null the elements of the reply, of which the id is the first
+     * @return list<string>|null the reply's elements, starting with the session id
      */
     private function call(
         string $command,

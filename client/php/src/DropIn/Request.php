@@ -11,7 +11,7 @@ use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
 
-/** @internal The reads and writes of one request. A write goes only to the session that the request has read. */
+/** @internal Tracks a request's session reads and writes. A write never affects a later session that reuses the id. */
 final class Request
 {
     /** How many reads are remembered. A process that never starts a session counts as one endless request. */
@@ -48,8 +48,8 @@ final class Request
     }
 
     /**
-     * Stores the session that session_regenerate_id() has destroyed under its new id. PHP does so only when it closes
-     * the session, and until then an update of the user's sessions would find nothing to change.
+     * Saves the session under its new id right after session_regenerate_id() deletes the old one. PHP would only save
+     * it on close, so an update of all the user's sessions could miss it.
      */
     public function copyLogin(#[\SensitiveParameter] string $id): void
     {
@@ -76,7 +76,7 @@ final class Request
         $this->copy && $this->destroy($this->copy->id);
     }
 
-    /** Whether PHP's own comparison with the text that it has read could miss a change. */
+    /** Whether the session must be written even if PHP considers its data unchanged. */
     public function needsWrite(string $id): bool
     {
         return isset($this->reads[$id]) && $this->reads[$id]->text === null;

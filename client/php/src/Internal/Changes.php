@@ -8,7 +8,7 @@ namespace Cloakroom\Internal;
 final class Changes
 {
     /**
-     * What others have changed since a request read a session, except in the fields that it has changed itself.
+     * Returns the concurrent changes made since a request read its session, except to fields that it changed too.
      *
      * @param array<string> $read
      * @param array<string> $own
@@ -23,7 +23,7 @@ final class Changes
     /**
      * Applies changes to a session's fields or data.
      *
-     * @param array<mixed> $values fields, or with `$codec` their decoded values
+     * @param array<mixed> $values the encoded fields, or the decoded session data if `$codec` is given
      * @param array<?string> $changes
      * @return array<mixed>
      */

@@ -10,7 +10,7 @@ final class Codec
     /**
      * @param (\Closure(string): string)|null $encrypt
      * @param (\Closure(string): ?string)|null $decrypt
-     * @param list<class-string>|null $classes if given, other values are reduced to what JSON keeps of them
+     * @param list<class-string>|null $classes the allowed classes; if set, other values are reduced to their JSON form
      */
     public function __construct(
         public readonly ?\Closure $encrypt = null,

@@ -41,8 +41,9 @@ final class Connection
      * reply, an ECHO checks that replies and commands are in step.
      *
      * @param list<string|int> $words
-     * @param (\Closure(mixed): ?bool)|null $expected null accepts the reply unless the connection is suspect
-     * @param (\Closure(): int)|null $age gives the option AUTHAGE, just before each attempt
+     * @param (\Closure(mixed): ?bool)|null $expected validates the reply. If it returns null, the reply is accepted
+     *     unless the connection may be out of sync.
+     * @param (\Closure(): int)|null $age computes the AUTHAGE value just before each attempt
      */
     public function call(array $words, ?\Closure $expected = null, ?\Closure $age = null): mixed
     {

@@ -5,13 +5,13 @@ declare(strict_types=1);
 namespace Cloakroom\Internal;
 
 /**
- * @internal The data that a session's old ids see during their grace period.
+ * @internal Preserves the session data from before an id renewal, for requests that use the old id in its grace period.
  *
- * A request that renews the id and changes data may be passing a second factor, which no framework reports. The old
- * ids must not gain from that, so they keep seeing the previous values.
+ * A request that renews the id and changes data may be completing two-factor authentication, which no framework
+ * reports. Old ids must not gain those privileges, so requests that use them still read the previous values.
  *
- * Each fact has its own field, so that concurrent requests cannot erase each other's. Version 0.2.0 skips values that
- * start with `#`.
+ * Each preserved value has its own field, so that concurrent requests do not overwrite one another. Version 0.2.0 skips
+ * values that start with `#`.
  *
  *     _cloakroom_old<digest of the id>          #<unix time after which the fields of this id can be deleted>
  *     _cloakroom_old<digest of the id>:<key>    #<the previous value, if there was one>
@@ -25,7 +25,7 @@ final class Grace
     /** @var array<string, string> */
     public readonly array $fields;
 
-    /** @param array<string> $fields may include other fields of the session */
+    /** @param array<string> $fields the session's fields, of which only the grace-period fields are kept */
     public function __construct(array $fields = [])
     {
         $this->fields = self::startingWith(Record::GRACE, $fields);
@@ -43,8 +43,8 @@ final class Grace
     }
 
     /**
-     * Accounts for a write through `$id`, and drops expired ids. The write of a renewing request is hidden from all old
-     * ids. Later writes are hidden from the same ids, because they may build on it.
+     * Updates the grace-period data after a write made with `$id`, and drops expired ids. Changes made during a renewal
+     * are hidden from requests with older ids. So are later changes, which may depend on them.
      *
      * @param array<string> $before
      * @param array<string> $after
@@ -67,7 +67,7 @@ final class Grace
 
     /**
      * @param array<string> $fields
-     * @return array<string> the fields as `$id` sees them
+     * @return array<string> the fields that are visible to a request with the session id `$id`
      */
     public function view(string $id, array $fields): array
     {
@@ -78,8 +78,8 @@ final class Grace
     }
 
     /**
-     * @param array<?string> $changes of the session's fields
-     * @return array<string, string> the extra changes that make them visible to old ids
+     * @param array<?string> $changes the changes to the session's fields
+     * @return array<string, string> the extra field changes that make an update visible to requests with old ids
      */
     public function changesToShow(array $changes): array
     {

@@ -9,7 +9,7 @@ final class Ids
 {
     private const POLYNOMIAL = 0x1021;
 
-    /** A random id in the slot of `$owner`, or in any slot if that is empty. */
+    /** Generates a random id that hashes to the cluster slot of `$owner`, or to any slot if `$owner` is empty. */
     public static function make(string $owner = ''): string
     {
         return $owner === '' ? self::random(40) : self::inSlotOf($owner, '', 38);

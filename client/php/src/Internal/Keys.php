@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-/** @internal What an Update must know about a framework's session keys. */
+/** @internal Describes a framework's session keys for updateAllDevices(). */
 interface Keys
 {
     public const HOLDS_USER = 'it holds the user of the session';
@@ -19,6 +19,6 @@ interface Keys
      */
     public function field(string|int $key, array $data): string|int;
 
-    /** @return array<mixed> the data that would name `$user`, if that is known without a session */
+    /** @return array<mixed> sample session data in which `$user` is logged in, if their structure is known */
     public function login(string $user): array;
 }

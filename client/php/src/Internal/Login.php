@@ -6,7 +6,7 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
 
-/** @internal Stores the logins of a request's session, unless they would undo somebody else's logout. */
+/** @internal Saves a request's logins, unless that would undo a concurrent logout. */
 final class Login
 {
     /** Whether the caller ends another of the user's sessions afterwards, so that the session limit does not apply. */
@@ -27,7 +27,8 @@ final class Login
     }
 
     /**
-     * Logs in under `$id`, and ends all earlier ids. Only an anonymous id that this request has made may be kept.
+     * Logs in under `$id`, and invalidates all earlier ids. The current id may be reused only if this request generated
+     * it for an anonymous session.
      *
      * @param array<mixed> $data
      */
@@ -65,8 +66,8 @@ final class Login
     }
 
     /**
-     * Assigns an anonymous session to a user who logged in at `$authAt` without the store noticing. The id stays,
-     * except under the policy strict-login.
+     * Assigns an anonymous session to a user whose login at `$authAt` the store did not record. The session keeps its
+     * id, except under the strict-login policy.
      *
      * @param array<mixed> $data
      */
@@ -84,7 +85,7 @@ final class Login
         }
     }
 
-    /** Whether someone else has ended the request's login. If so, no new login is stored, since it may be a copy. */
+    /** Whether the session was logged out elsewhere. If so, no login is saved, since it may come from stale data. */
     public function hasEnded(): bool
     {
         $session = $this->session;
@@ -139,8 +140,8 @@ final class Login
     }
 
     /**
-     * Logs in with a new session. If the request had one of this user, the data may be a copy, so the new session also
-     * gets what others have changed in that one.
+     * Logs in with a new session. If the same user was already logged in, the data may have been copied from the old
+     * session, so concurrent changes to that session are carried over.
      *
      * @param array<mixed> $data
      */
@@ -160,7 +161,7 @@ final class Login
         }
     }
 
-    /** Returns whether the id still has this request's user. */
+    /** Returns whether the stored session still belongs to this request's user. */
     private function isLive(): bool
     {
         $session = $this->session;

@@ -6,7 +6,7 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
 
-/** @internal Moves the session of a plain key into a managed store. */
+/** @internal Migrates a session from a plain Redis key into a managed store. */
 final class Migration
 {
     /** Migrates an old key after open() found no session. Returns false if its login has been revoked. */

@@ -19,9 +19,9 @@ final class OldKeys
     private const STAGE_SECONDS = 30 * 86400;
 
     /**
-     * @param Connection $connection to the old keys
+     * @param Connection $connection the connection to the server with the old keys
      * @param \Closure(string): ?array<mixed> $decode
-     * @param Connection $store to the sessions
+     * @param Connection $store the connection to the Cloakroom server
      * @param \Closure(string): mixed $log
      */
     public function __construct(
@@ -70,7 +70,7 @@ final class OldKeys
             . $error->getMessage());
     }
 
-    /** The seconds that the old key has left, or a negative number. */
+    /** Returns the old key's TTL in seconds, or a negative number if it has none. */
     public function secondsLeft(string $id): int
     {
         return $this->connection->call(['TTL', $this->takeover->prefix . $id]);

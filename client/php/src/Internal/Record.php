@@ -22,7 +22,7 @@ final class Record
 
     /**
      * @param array<string> $fields
-     * @param int|null $lifetime the seconds that were chosen for this session
+     * @param int|null $lifetime the session's custom lifetime in seconds, if any
      */
     public function __construct(
         public array $fields = [],

@@ -9,7 +9,7 @@ use Cloakroom\StoreException;
 /** @internal Gives a request's session a new id. */
 final class Renewal
 {
-    /** The request has renewed a user's id, so the old ids must not see what it writes. */
+    /** Whether this request renewed a logged-in session's id, so that its writes must be hidden from the old id. */
     public bool $hidesWrites = false;
 
     public function __construct(private readonly Session $session)
@@ -17,7 +17,8 @@ final class Renewal
     }
 
     /**
-     * Replaces the id, unless another request just did. An anonymous id gets no grace period, as it may be planted.
+     * Replaces the session id, unless another request just did. To prevent session fixation, an anonymous id gets no
+     * grace period.
      *
      * @param array<mixed> $data
      */
@@ -45,7 +46,7 @@ final class Renewal
     }
 
     /**
-     * Reauthenticates within the session, as for a second factor. All earlier ids end.
+     * Reauthenticates the session's user, for example after a second factor, and invalidates all earlier ids.
      *
      * @param array<mixed> $data
      */
@@ -61,7 +62,7 @@ final class Renewal
         $this->rotate($id, $session->user, $record, $options) || throw Session::ended();
     }
 
-    /** Replaces the id, and stores nothing else. */
+    /** Replaces the session id without saving any other changes. */
     public function move(#[\SensitiveParameter] string $id): void
     {
         $session = $this->session;
@@ -96,7 +97,7 @@ final class Renewal
      * Moves the session to a new id. Returns false if it has ended or already has a newer id.
      *
      * @param list<string|int> $options
-     * @param RequestStart|int|null $since see Site::callAsLogin()
+     * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
      */
     public function rotate(
         #[\SensitiveParameter] string $id,

@@ -6,14 +6,14 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
 
-/** @internal When a request began. The server refuses its login if the user was logged out everywhere since. */
+/** @internal A request's start time. The server rejects a login if all of the user's sessions were revoked after it. */
 final class RequestStart
 {
     /** If a request seems older than this at the store's first use, the wall clock is assumed to have jumped. */
     private const MAX_LEAD_SECONDS = 30;
     private const MAX_REVOCATIONS = 1000;
 
-    /** @var array{mixed, self}|null the latest REQUEST_TIME_FLOAT, and the start that it stands for */
+    /** @var array{mixed, self}|null The last seen REQUEST_TIME_FLOAT, and the instance cached for it. */
     private static ?array $current = null;
     /** @var array<int|float> When this process logged each user out everywhere. The key '' means all users. */
     private static array $revocations = [];
@@ -24,8 +24,8 @@ final class RequestStart
     }
 
     /**
-     * A handler calls this when it is created, and passes the result to current(). On the command line,
-     * REQUEST_TIME_FLOAT is the start of the process, until a worker changes it.
+     * Returns the start time of a CLI process, or null under a web server. A new handler keeps it to pass to current(),
+     * because in the CLI, REQUEST_TIME_FLOAT is the process start until a worker changes it.
      */
     public static function ofProcess(): ?self
     {

@@ -7,29 +7,29 @@ namespace Cloakroom\Internal;
 use Cloakroom\StoreException;
 
 /**
- * @internal The session of one request, without a framework.
+ * @internal The framework-independent session of one request.
  *
  * Each call has had its effect on the server when it returns. The caller owns the data, and passes them in; only the
  * difference is sent. After an exception, `$id` and `$user` still describe the session.
  *
- * Login, Renewal and Migration build on its commands. A page that only reads and saves loads none of them.
+ * The Login, Renewal and Migration classes build on this one. Requests that only read and save do not load them.
  */
 final class Session
 {
     /** The session's current or future id. If the request brought an id, this is empty until open(). */
     public string $id;
     public State $state;
-    /** Who is logged in, according to the server. */
+    /** The logged-in user, as recorded on the server. */
     public string $user = '';
-    /** Who was logged in at the first read. */
+    /** The user who was logged in when the session was first read. */
     public ?string $userRead = null;
-    /** The user whose login had ended when this request read the session again. */
+    /** The previous user, if rereading the session showed that it had been logged out. */
     public ?string $endedUser = null;
     public Record $record;
     public int $version = 0;
-    /** How many writes of other requests this one has noticed. Any of them may have renewed the id. */
+    /** The number of concurrent writes detected so far. Any of them may have renewed the session id. */
     public int $concurrentWrites = 0;
-    /** A lifetime that the next write stores. */
+    /** The new session lifetime in seconds, which is saved with the next write. */
     public ?int $newLifetime = null;
     /** The request's start. A login is rejected if the user was logged out everywhere after it. */
     public readonly RequestStart $start;
@@ -41,7 +41,7 @@ final class Session
 
     /**
      * @param string|null $origin the id that came with the request
-     * @param self|null $first the session in which the request was logged in before it turned to this one
+     * @param self|null $first the logged-in session that the request used before it switched sessions
      */
     public function __construct(
         public readonly Site $site,
@@ -68,7 +68,7 @@ final class Session
     /**
      * Reads the session, and returns whether it exists. An unknown id is never adopted.
      *
-     * @param list<string> $options of SESSION.GET
+     * @param list<string> $options extra options for SESSION.GET
      */
     public function open(#[\SensitiveParameter] string $id, array $options = []): bool
     {
@@ -89,7 +89,7 @@ final class Session
         return true;
     }
 
-    /** Reads the session again. If it or its login has ended meanwhile, nothing that was read can be written back. */
+    /** Reloads the session. If it has ended or was logged out meanwhile, the stale data can no longer be saved. */
     public function reopen(): void
     {
         if ($this->state === State::New) {
@@ -134,7 +134,7 @@ final class Session
     }
 
     /**
-     * Stores the changes, or a new anonymous session.
+     * Saves the changes, creating an anonymous session if none is stored yet.
      *
      * @param array<mixed> $data
      */
@@ -148,7 +148,7 @@ final class Session
         $this->followLifetime();
     }
 
-    /** Tells the server of a lifetime that has changed since the last request. Returns whether the deadline is later. */
+    /** Updates the session's timeouts if the configured lifetime has changed. Returns whether it now expires later. */
     public function followLifetime(): bool
     {
         [$times, $this->times] = [$this->times, null];
@@ -174,7 +174,7 @@ final class Session
     }
 
     /**
-     * Ends the login. The data stay, in an anonymous session.
+     * Logs the user out, and keeps the data in an anonymous session.
      *
      * @param array<mixed> $data
      */
@@ -237,7 +237,7 @@ final class Session
         return $this->site->seconds($this->chosenLifetime());
     }
 
-    /** Whether `$id` is the one that the browser should have. */
+    /** Whether `$id` is the session's current id, and so belongs in the cookie. */
     public function isCurrent(): bool
     {
         return match ($this->state) {
@@ -366,7 +366,7 @@ final class Session
      * Sends a write. After a logout, the server accepts writes only from requests that have seen the logout.
      *
      * @param list<string|int> $options
-     * @param \Closure|null $send in place of Site::call()
+     * @param \Closure|null $send a function that sends the command instead of Site::call()
      */
     public function write(string $command, array $options, ?Record $record = null, ?\Closure $send = null): mixed
     {

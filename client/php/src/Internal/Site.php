@@ -6,7 +6,7 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\StoreException;
 
-/** @internal What all sessions of one application have in common. */
+/** @internal The settings and commands shared by all sessions of one application. */
 final class Site
 {
     public const MAX_SECONDS = 315360000;
@@ -17,10 +17,10 @@ final class Site
 
     /**
      * @param \Closure(array<mixed>): mixed $user finds the user in the data of a session
-     * @param \Closure(): int $lifetime the seconds for which a cookie lasts
-     * @param \Closure(): array<string, ?string> $meta describes the device of the request
+     * @param \Closure(): int $lifetime returns the cookie lifetime in seconds
+     * @param \Closure(): array<string, ?string> $meta returns the request's device metadata
      * @param \Closure(string): mixed $log
-     * @param int $grace the seconds for which the old id of a user works after a renewal
+     * @param int $grace how many seconds a logged-in session's old id stays valid after a renewal
      * @param list<string> $housekeeping keys that the framework changes by itself, and that grant no rights
      * @param (\Closure(): mixed)|null $address the client's address, if sessions record it
      */
@@ -63,7 +63,7 @@ final class Site
      * Sends PUT or ROTATE, which fails with REVOKED if `$user` was logged out everywhere after `$since`.
      *
      * @param list<string|int> $words
-     * @param RequestStart|int|null $since an integer is in Unix milliseconds
+     * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
      */
     public function callAsLogin(array $words, string $user, RequestStart|int|null $since): mixed
     {
@@ -173,7 +173,7 @@ final class Site
         return Connection::pairs('META', array_map($cut, ($this->meta)()));
     }
 
-    /** @return list<string> the option FROM, for the read of the request's own session */
+    /** @return list<string> the FROM option, which records the client's address when the session is read */
     public function from(): array
     {
         $address = (string) $this->address?->__invoke();

@@ -7,7 +7,7 @@ namespace Cloakroom\Internal;
 use Cloakroom\DropIn\Fields;
 use Cloakroom\StoreException;
 
-/** @internal One call of updateAllDevices(). */
+/** @internal Validates and applies the changes of one updateAllDevices() call. */
 final class Update
 {
     private const HIDDEN = '_cloakroom_';

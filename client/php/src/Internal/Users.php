@@ -19,7 +19,8 @@ final class Users
     }
 
     /**
-     * @param (\Closure(): array<string, ?string>)|null $more adds to or replaces `agent` and `ip`
+     * @param (\Closure(): array<string, ?string>)|null $more returns metadata that extends or overrides `agent` and
+     *     `ip`
      * @return list<string|int> the option META, which describes the device of the request
      */
     public static function meta(?\Closure $more): array
@@ -29,7 +30,7 @@ final class Users
         return Connection::pairs('META', array_map(static fn ($value) => substr((string) $value, 0, 512), $meta));
     }
 
-    /** @param list<mixed> $reply a record of the history */
+    /** @param list<mixed> $reply one entry from the history of ended sessions */
     public static function endedOf(array $reply): Ended
     {
         $row = Connection::map($reply);
@@ -88,7 +89,7 @@ final class Users
 
     /**
      * @param array<mixed> $row a listed or ended session
-     * @return array{array<string, string>, bool, list<RecentAddress>} its `meta`, `bound` and `addresses`
+     * @return array{array<string, string>, bool, list<RecentAddress>} the session's `meta`, `bound` and `addresses`
      */
     private static function deviceOf(array $row): array
     {

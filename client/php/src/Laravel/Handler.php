@@ -7,7 +7,7 @@ namespace Cloakroom\Laravel;
 use Cloakroom\Internal\Site;
 use Illuminate\Session\NullSessionHandler;
 
-/** @internal What `session()->getHandler()` returns. Applications use it to reach other sessions by id. */
+/** @internal The handler behind `session()->getHandler()`. Applications use it to reach other sessions by id. */
 final class Handler extends NullSessionHandler
 {
     public function __construct(private readonly Site $site, private readonly bool $json)

@@ -75,8 +75,8 @@ final class RememberMe
     }
 
     /**
-     * If a guard is logging a blocked user in by its cookie, leaves it without a user and invalidates the user's
-     * cookies. An exception would fail each page that asks for the user. Returns whether there was such a guard.
+     * Cancels a blocked user's "remember me" login and invalidates their cookies, because an exception would break
+     * every page that checks the user. Returns whether a login was cancelled.
      *
      * @param array<string, mixed> $logins the refused users, by the key of their guard
      */

@@ -16,7 +16,8 @@ use Illuminate\Support\Str;
 use Illuminate\Support\ViewErrorBag;
 
 /**
- * @internal Replaces Laravel's manager, whose `extend()` takes only a handler, which cannot choose ids or see renewals.
+ * @internal Replaces Laravel's session manager. Its `extend()` only accepts a handler, and a handler can neither choose
+ * session ids nor detect renewals.
  */
 final class SessionManager extends \Illuminate\Session\SessionManager
 {

@@ -31,10 +31,10 @@ final class Store extends \Illuminate\Session\Store
     public const HOUSEKEEPING = ['_token', '_flash', '_previous', Visit::COOKIE_SENT];
 
     private ?Visit $visit = null;
-    /** Outside the middleware: the request to which the attributes belong. */
+    /** The request that owns the attributes, when the session is used outside the middleware. */
     private ?\WeakReference $owner = null;
     private bool $serving = false;
-    /** Within the middleware: the id in the request's cookie. */
+    /** The session id from the request's cookie, set while the middleware runs. */
     private ?string $received = null;
     /** The last id that this store generated and never used, which needs no lookup on the server. */
     private ?string $madeId = null;
@@ -61,7 +61,7 @@ final class Store extends \Illuminate\Session\Store
         $this->changeId($this->unanswered(), reauth: true);
     }
 
-    /** The seconds that rememberFor() has set. */
+    /** Returns the lifetime in seconds that was set with rememberFor(), if any. */
     public function rememberedFor(): ?int
     {
         return $this->visit()?->session->chosenLifetime();
@@ -377,7 +377,7 @@ final class Store extends \Illuminate\Session\Store
         return $visit->session;
     }
 
-    /** Putting back a user whose login has ended is a late write, which is dropped. */
+    /** Ignore an attempt to restore a user whose session has already been logged out. */
     private function hasNewLogin(Visit $visit): bool
     {
         $user = $this->site->userOf($this->attributes);

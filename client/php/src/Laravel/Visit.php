@@ -7,7 +7,7 @@ namespace Cloakroom\Laravel;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
 
-/** @internal All that the store knows of one request, apart from the attributes. */
+/** @internal The store's per-request state, apart from the session attributes. */
 final class Visit
 {
     /** The field for the time at which the browser last got its cookie. */
@@ -21,7 +21,7 @@ final class Visit
     public bool $exposed = false;
     /** Whether a shared cache may store the response, in which case the cookie is not extended. */
     public bool $public = false;
-    /** The id that getId() has promised for a login that is not stored yet. */
+    /** The new session id that getId() has returned for a login that is not saved yet. */
     public ?string $nextId = null;
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];

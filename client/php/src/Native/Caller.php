@@ -8,10 +8,10 @@ use Symfony\Component\HttpFoundation\Session\Session;
 use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 
 /**
- * @internal Who has called a method of the handler.
+ * @internal Identifies the caller of a session handler method.
  *
- * Only the stack tells session_regenerate_id() from the end of one session and the start of another, and PHP's calls
- * from the application's.
+ * Only the call stack distinguishes session_regenerate_id() from closing one session and starting another, and calls by
+ * PHP from calls by the application.
  */
 enum Caller
 {

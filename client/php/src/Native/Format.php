@@ -12,7 +12,7 @@ final class Format
     /**
      * Decodes another handler's session. The format is detected only from the start, as users may control the rest.
      *
-     * @return array<mixed>|null null if the text is damaged
+     * @return array<mixed>|null the session data, or null if the input is corrupt
      */
     public static function decode(string $text): ?array
     {
@@ -26,7 +26,7 @@ final class Format
     }
 
     /**
-     * @param bool|list<string> $classes as the option `allowed_classes`; igbinary and msgpack have no such option
+     * @param bool|list<string> $classes the `allowed_classes` option of unserialize(); ignored by igbinary and msgpack
      * @return array<mixed>|null
      */
     public static function unserialize(string $text, string $format, bool|array $classes = true): ?array
@@ -59,9 +59,9 @@ final class Format
     /**
      * Cuts a session into its serialized values, without creating any object.
      *
-     * @param int $shift is added to the number of each reference
-     * @param array<string> $known values by name that need not be parsed if the text has them again
-     * @return array<string>|null null if the text has another format
+     * @param int $shift the offset to add to each reference index
+     * @param array<string> $known previously parsed values by name, used to skip parsing those that are unchanged
+     * @return array<string>|null the serialized values by name, or null if the input has another format
      */
     public static function split(string $text, string $format, int $shift = 0, array $known = []): ?array
     {

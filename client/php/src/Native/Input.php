@@ -5,7 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Native;
 
 /**
- * @internal Tells an id that the page has made from one that the client may have chosen.
+ * @internal Distinguishes session ids that the application generated from ids that the client may have supplied.
  *
  * PHP does not involve the handler in `session_id(session_create_id())`, so only the request can tell.
  */

@@ -7,7 +7,7 @@ namespace Cloakroom\Native;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
 
-/** @internal All that the handler knows of one request, and the buffer that holds back its response. */
+/** @internal The handler's per-request state, including the output buffer that delays the response. */
 final class Request
 {
     private const HANDLER = self::class . '::passOutput';
@@ -21,17 +21,17 @@ final class Request
     public ?Session $firstLogin = null;
     /** The last result of session_create_id(). */
     public ?string $createdId = null;
-    /** While a session starts: the id with which PHP began, which is empty if it had none. */
+    /** The id that PHP had when session_start() began, or an empty string if it had none. */
     public ?string $givenId = null;
-    /** @var list<string> while a session starts: the response's headers before PHP has added its cookie */
+    /** @var list<string> The response headers from before session_start() added its cookie. */
     public array $headers = [];
-    /** While a CLI worker starts a session: the user who was logged in under the same id at the previous start. */
+    /** In a CLI worker, the user who was logged in under the same id at the previous session_start(). */
     public string $previousUser = '';
     /** Whether Symfony started the session, in which case it asks the handler for the cookie's id. */
     public bool $bySymfony = false;
 
     private readonly mixed $time;
-    /** While output is held: the size of PHP's own buffer, or 0 if it had none. */
+    /** The size of PHP's output buffer before the handler enlarged it, or 0 if there was none. */
     private ?int $usualBuffer = null;
 
     /** @param RequestStart|null $start the request's start; if null, each session's start is used */

@@ -25,11 +25,11 @@ use Cloakroom\Symfony\Tokens;
 final class Visit
 {
     public Cookie $cookie;
-    /** What session_id() returns. */
+    /** The session id as PHP's session_id() reports it. */
     public string $phpId = '';
     /** Whether changes to `$_SESSION` still need to be saved. */
     public bool $open = false;
-    /** The state() that was saved when the script ended. */
+    /** A snapshot of the session data and lifetime that were saved at the end of the script. */
     public ?string $stateAtShutdown = null;
     /** Whether an old key is waiting to be migrated. PHP cannot decode it before start(). */
     public bool $hasOldKey = false;
@@ -49,7 +49,7 @@ final class Visit
     private bool $saving = false;
     /** @var array<mixed> the fields as they were last loaded or saved */
     private array $stored = [];
-    /** @var array<mixed>|null the fields from before a save that the page has not asked for */
+    /** @var array<mixed>|null The fields from before an automatic early save, kept so that it can be undone. */
     private ?array $undo = null;
     /** @var array<string, string> logins that this request has revoked, and that Symfony's firewall will write back */
     private array $revoked = [];
@@ -68,7 +68,7 @@ final class Visit
         return $this->nextId ?? $this->session->id;
     }
 
-    /** Whether PHP still knows the session by an id that a login has replaced, and that no browser ever had. */
+    /** Whether PHP still uses a session id that was replaced at login and never sent to a browser. */
     public function hasPrivateAlias(): bool
     {
         return $this->bySymfony && !in_array($this->phpId, [$this->id(), $this->session->origin, $this->shownId], true);
@@ -131,7 +131,7 @@ final class Visit
         unset($_SESSION[Bags::REMEMBERED]);
     }
 
-    /** The user whom `$_SESSION` names. */
+    /** Returns the user id found in `$_SESSION`. */
     public function user(): string
     {
         return $this->userOf($this->fields());
@@ -240,7 +240,7 @@ final class Visit
         $this->cookie->keepFromSharedCaches();
     }
 
-    /** Stores the id that the cookie is about to get. Returns false if only a login may create the session. */
+    /** Stores the session under the id for the outgoing cookie. Returns false if that has to wait for a login. */
     private function storeId(): bool
     {
         [$session, $user] = [$this->session, $this->user()];
@@ -353,7 +353,7 @@ final class Visit
     private function login(string $user, array $data): void
     {
         $session = $this->session;
-        // A page that has started the session again may write back all that it has read before the logout.
+        // After restarting the session, a page may write back stale data, which must not undo the logout.
         if ($user === $session->endedUser && $this->nextId === null) {
             $session->state === State::Ended || throw new StoreException('NOSESSION the session has ended');
             return;
@@ -379,7 +379,7 @@ final class Visit
                 $session->login()->store($user, $data, $session->id);
                 return;
             } catch (StoreException $e) {
-                // The server wants a new id under the policy strict-login, and after a logout.
+                // The server requires a new id under the policy strict-login, and after a logout.
                 $e->is('USERMISMATCH', 'VERCONFLICT') || throw $e;
             }
             if ($e->is('VERCONFLICT') && $this->cookie->isTooLate() && $session->login()->forgetLogout()) {
@@ -395,7 +395,7 @@ final class Visit
         $session->login()->store($user, $data, $id);
     }
 
-    /** Throws unless the browser will get this new id. */
+    /** Throws if the new session id cannot be sent to the browser. */
     private function requireDelivery(string $id): void
     {
         if ($this->cookie->isTooLate()) {

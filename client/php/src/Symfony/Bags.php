@@ -27,7 +27,7 @@ final class Bags
     private const LAST_USED_SECONDS = 60;
 
     /**
-     * @param array<mixed> $data in the form of `$_SESSION`
+     * @param array<mixed> $data the session data, structured like `$_SESSION`
      * @param array<mixed> $stored the fields that the server has
      * @return array<mixed>
      */
@@ -58,8 +58,8 @@ final class Bags
     }
 
     /**
-     * @param array<mixed> $fields may hold whole bags, as version 0.2.0 stores them
-     * @return array<mixed> in the form of `$_SESSION`
+     * @param array<mixed> $fields the stored fields, which may hold whole Symfony bags if version 0.2.0 wrote them
+     * @return array<mixed> the session data, structured like `$_SESSION`
      */
     public static function join(array $fields): array
     {
@@ -75,7 +75,7 @@ final class Bags
      * Splits the bags of a session that version 0.2.0 has stored, and tells the server the user of its token.
      *
      * @param array<mixed> $old
-     * @return array<mixed> the fields
+     * @return array<mixed> the session's fields after splitting
      */
     public static function upgrade(Session $session, array $old): array
     {
@@ -92,7 +92,7 @@ final class Bags
     }
 
     /**
-     * Whether the session's idle timeout has passed, so that it only represents a `remember_me` device.
+     * Whether the session's idle timeout has passed, so that it only exists to keep a `remember_me` cookie valid.
      *
      * @param array<mixed> $fields
      */
@@ -105,7 +105,7 @@ final class Bags
     /**
      * Applies changes to `$_SESSION`, and thus to the Symfony bags that reference it.
      *
-     * @param array<?string> $changes by field
+     * @param array<?string> $changes the new encoded values by field name
      */
     public static function update(array $changes): void
     {

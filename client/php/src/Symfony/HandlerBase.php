@@ -36,7 +36,7 @@ if (class_exists(SessionHandlerProxy::class)) {
                 return session_id();
             }
             $id = $visit->session->isStored() ? $visit->id() : $visit->phpId;
-            // The frames are this method, the storage, the session, and its caller.
+            // Skip three stack frames (this method, the storage and the session) to find the caller.
             $caller = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 4)[3]['class'] ?? '';
             if (!str_starts_with($caller, 'Symfony\\Component\\')) {
                 $visit->shownId = $id;

@@ -28,9 +28,9 @@ use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 /** Reports firewall logins to the handler, and invalidates a `remember_me` cookie when its device is logged out. */
 final class SecurityListener implements EventSubscriberInterface
 {
-    /** The request attribute that maps each received `remember_me` cookie to its Tie. */
+    /** The request attribute that maps each received `remember_me` cookie to its session link (a Tie). */
     private const RECEIVED = '_cloakroom_received';
-    /** The request attribute with the Tie of the `remember_me` cookie that was used or set. */
+    /** The request attribute with the session link (a Tie) of the `remember_me` cookie that was used or set. */
     private const TIE = '_cloakroom_tie';
 
     private readonly Cipher $cipher;
@@ -94,9 +94,9 @@ final class SecurityListener implements EventSubscriberInterface
     }
 
     /**
-     * A block ends the user's devices, and so the cookies that are tied to them. A login by any other cookie is stored
-     * before the firewall accepts it, so that the server can refuse it. During a migration, such a cookie counts as a
-     * login from before the migration.
+     * Blocking a user ends their sessions, which invalidates the `remember_me` cookies linked to them. A login with an
+     * unlinked cookie is saved before the firewall accepts it, so that the server can reject it. During a migration,
+     * such a login is dated before the migration.
      */
     public function refuseBlockedUser(AuthenticationSuccessEvent $event): void
     {
@@ -180,7 +180,7 @@ final class SecurityListener implements EventSubscriberInterface
         $this->storeTie($request);
     }
 
-    /** Returns the cookie that the request has used or set, if the session is to be tied to it. */
+    /** Returns the `remember_me` cookie that the request used or set, if it must be linked to the session. */
     private function prepareTie(Request $request): ?RememberMeDetails
     {
         [$visit, $tie] = [$this->store->visit(), $request->attributes->get(self::TIE)];

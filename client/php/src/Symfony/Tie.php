@@ -13,8 +13,8 @@ use Cloakroom\StoreException;
 /**
  * @internal Ties a `remember_me` cookie to a device.
  *
- * The cookie has the owner of the session and a random mark, whose digest is in the session's meta. It logs in only
- * while such a session exists, and that login replaces the session.
+ * The cookie holds the session's user and a random identifier, whose digest is in the session's metadata. The cookie is
+ * valid only while that session exists, and logging in with it replaces the session.
  */
 final class Tie
 {
@@ -44,7 +44,7 @@ final class Tie
         return array_column(array_filter($store->storedDevices($this->owner), $isTied), 'handle');
     }
 
-    /** Runs before the session is saved. Throws if the device has ended during the request. */
+    /** Finds the sessions to replace, before the save. Throws if the device was logged out during the request. */
     public function prepare(SessionHandler $store, Session $session, string $newOwner): void
     {
         $this->replaced = $this->handles($store);

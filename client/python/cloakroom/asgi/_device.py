@@ -1,4 +1,4 @@
-"""Device binding in ASGI messages, for Starlette and for Channels."""
+"""Implements device binding at the ASGI level, for Starlette and Channels."""
 
 from collections.abc import Callable
 from http.cookies import SimpleCookie

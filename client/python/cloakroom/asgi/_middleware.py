@@ -32,7 +32,7 @@ def _is_automatic(scope: Scope) -> bool:
 
 
 class SessionMiddleware:
-    """Replaces Starlette's middleware of this name, and has its options for the cookie.
+    """A replacement for Starlette's SessionMiddleware, with the same cookie options.
 
     https_only        whether the cookie is Secure; by default, if the request has come over HTTPS
     user              the key of the session that names the user, or a function of the session
@@ -86,7 +86,7 @@ class SessionMiddleware:
             return await respond(unavailable(error), send)
 
         async def store_logout() -> None:
-            """A socket or stream can last long, so its logout does not wait for the end."""
+            """Saves a logout immediately, since a socket or stream may stay open for long."""
             if not before_headers:
                 await session._store_user()
 

@@ -14,7 +14,7 @@ LOGIN_KEY = "user"
 
 
 class Session(AsyncSession, dict[str, Any]):
-    """The dict that Starlette expects, with the calls of AsyncSession."""
+    """The dict that Starlette expects, with the methods of AsyncSession."""
 
     def __init__(self, sessions: AsyncSessions) -> None:
         super().__init__(sessions)
@@ -35,7 +35,7 @@ class Session(AsyncSession, dict[str, Any]):
 
     @property
     def cloakroom(self) -> AsyncCloakroom:
-        """The typed calls, with the client, namespace and serializer of the middleware."""
+        """Returns a typed client with the middleware's connection, namespace and serializer."""
         return self._room
 
     def mark_accessed(self) -> None:
@@ -45,7 +45,8 @@ class Session(AsyncSession, dict[str, Any]):
     mark_modified = mark_accessed  # No flag is needed: changes are detected at any depth.
 
     def clear(self) -> None:
-        """Starlette's way to log out. The stored session ends with the next call or the commit."""
+        """Logs out by clearing the data, as in Starlette. The stored session ends at the next
+        session operation or commit."""
         self._show({})
         self._cleared = True
 

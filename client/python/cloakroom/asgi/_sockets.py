@@ -24,7 +24,7 @@ _CLEANUP_S = 5  # How long an application may ignore a disconnect before it is c
 
 
 class _Refused(Exception):
-    """The watch ended at the handshake, so the application must not start."""
+    """The session check failed during the handshake, so the application must not run."""
 
 
 async def watch_session(scope: Scope) -> None:

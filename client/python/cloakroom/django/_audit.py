@@ -26,8 +26,8 @@ def _is_refused(session: SessionBase, user: Any) -> bool:
 
 
 def _valid_hashes(sessions: list[SessionBase]) -> list[set[str] | None]:
-    """For each session, the hashes that Django accepts now; None if its user is unknown. It accepts
-    none of a deleted or inactive user."""
+    """Returns the auth hashes that Django currently accepts for each session, or None if its user
+    is unknown. The set is empty for a deleted or inactive user."""
     model = auth.get_user_model()
     ids = [model._meta.pk.to_python(session.get(auth.SESSION_KEY)) for session in sessions]
     close_old_connections()

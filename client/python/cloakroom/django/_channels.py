@@ -1,5 +1,5 @@
-"""Tells the session what Channels does not tell an engine: whether a cookie reaches the browser,
-and which device sent the request. Importing this module needs Channels."""
+"""Passes on request details that Channels hides from session engines: whether a cookie reaches the
+browser, and which device sent the request. Importing this module needs Channels."""
 
 import contextlib
 import functools

@@ -1,6 +1,6 @@
-"""Tells the session what Django does not tell an engine: which device sent the request, when a user
-logs in, and whether a cookie reaches the browser. Sessions of other engines pass through
-unchanged."""
+"""Passes on request details that Django hides from session engines: which device sent the request,
+when a user logs in, and whether a cookie reaches the browser. Sessions of other engines pass
+through unchanged."""
 
 import contextlib
 from typing import Any
@@ -70,7 +70,7 @@ def _move_to_guest_cookie(request: Any, response: Any) -> None:
 
 
 def _process_request(self: Any, request: Any) -> Any:
-    """Returns the response to a device's proof, which gets no session."""
+    """Returns the response if the request is a device proof. Such requests get no session."""
     _django_process_request(self, request)
     if not isinstance(session := request.session, SessionStore):
         return None

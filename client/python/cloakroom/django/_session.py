@@ -92,8 +92,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     @property
     def session_key(self) -> str | None:
-        """The session key, or the key that a pending login will get. A socket of the wrong device
-        gets a key that is never stored, because consumers expect one after a save."""
+        """The session key, or the key that a pending login will get. A socket that failed the
+        device check gets a key that is never stored, because consumers expect one after a save."""
         core, data = self._core, getattr(self, "_session_cache", {})
         if (data and core.names_new_user(data) if core.token
                 else core.refused and not core.can_send_cookie):

@@ -55,7 +55,7 @@ def _client() -> Any:
 
 
 def _check_namespace(**_: Any) -> list[Any]:
-    """Finds settings that keep two sites apart in Redis, and have no effect on sessions here."""
+    """Finds settings that separate sites in Redis, but do not separate Cloakroom sessions."""
     if "NAMESPACE" in getattr(settings, "CLOAKROOM", {}) or not is_engine():
         return []
     pool = getattr(_client(), "connection_pool", None)
@@ -113,7 +113,7 @@ def device_settings() -> DeviceOptions | None:
 
 
 def cloakroom() -> Cloakroom:
-    """The typed calls, with the client and the namespace of the settings."""
+    """Returns a typed client for the connection and namespace in Django's settings."""
     return configured()[0]
 
 

@@ -23,7 +23,7 @@ SOCKET_SESSION = "_cloakroom_session"
 
 
 def _needs_proof(data: Mapping[str, Any]) -> bool:
-    """Whether only "remember me" lets the session outlive the browser."""
+    """Whether the session survives a browser restart only because of "remember me"."""
     return REMEMBER in data and not data.get("_permanent")
 
 
@@ -54,7 +54,7 @@ class RememberMe:
         self._reopened = bool(
             _needs_proof(session) and session.get("_fresh")
             and not hmac.compare_digest(want_bytes(self._shown_proof), self._proof().encode()))
-        # Set while a remember cookie from before the migration can still become a session.
+        # The migration time, set while an older "remember me" cookie may still be used to log in.
         self._claim_at: datetime | None = None
         if self._old_cookie and "_user_id" in session:
             self._remember()
@@ -83,7 +83,7 @@ class RememberMe:
         return None if self._proof() == self._shown_proof else self._proof()
 
     def before_response(self, response: Any) -> Any:
-        """Runs before Flask-Login decides about its cookie."""
+        """Runs before Flask-Login sets or deletes its "remember me" cookie."""
         session = self._session
         self._take_wish()
         if REMEMBER in session and "_user_id" not in session:
@@ -157,7 +157,7 @@ class RememberMe:
         return flask_login.decode_cookie(cookie) if usable else None
 
     def _devices_key(self) -> str:
-        """The key of a set with the handles of the devices that had the old cookie."""
+        """Returns the key of the set of devices that had the pre-migration remember cookie."""
         name = f"{self._session._room.namespace} {self._old_cookie}"
         return _markers.MARK + hashlib.sha256(name.encode()).hexdigest()
 
@@ -170,7 +170,8 @@ class RememberMe:
                 self._noted_devices(own.handle)
 
     def _noted_devices(self, *new: str) -> set[str]:
-        """Returns the handles of devices that had the old cookie, and adds them to the marker."""
+        """Returns the handles of the devices that had the pre-migration "remember me" cookie, and
+        records them in its migration marker."""
         room, key = self._session._room, self._devices_key()
         handles = {*new, *(want_bytes(each).decode() for each in room.send("SMEMBERS", key))}
         marked = room._run(_markers.read(room.namespace, key))

@@ -29,7 +29,7 @@ def lifetime(app: Flask, data: Mapping[str, Any]) -> int:
 
 
 class LoginState(Protocol):
-    """What the session needs of the request's RememberMe."""
+    """The part of the RememberMe interface that the session uses."""
 
     def restrict(self) -> None: ...
 
@@ -39,8 +39,8 @@ class LoginState(Protocol):
 class CloakroomSession(Devices, SecureCookieSession):
     """The type of `flask.session` when CloakroomInterface is in use."""
 
-    # The `at` of the User whose password this request has checked. Its login then raises Revoked
-    # if the user has been deleted or logged out everywhere since.
+    # When the user's credentials were read (`User.at`). The login then raises Revoked if the user
+    # has been deleted or logged out everywhere since.
     auth_at: int | None = None
     _remember_me: LoginState | None = None  # Set if the application uses Flask-Login.
     _response: Response | None = None  # The response, once the view has returned it.
@@ -80,7 +80,7 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     @property
     def sid(self) -> str:
-        """The id in the response's cookie, unless a login, `renew` or `clear` follows."""
+        """The session id for the response's cookie. A login, `renew` or `clear` may change it."""
         core = self._opened()
         if core.token is None or self._logging_in or core.names_new_user(self):
             return core.next_token(core.store.user_of(self))
@@ -95,7 +95,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._write(self._core.renew, new_cookie=True, revert_on=(Exception,))
 
     def clear(self) -> None:
-        """Ends the session. Where no cookie can be sent, its id continues, empty and anonymous."""
+        """Ends the session. If no cookie can be sent, keeps the id as an empty anonymous one."""
         core = self._opened()
         if core.can_send_cookie or core.token is None or core.refused:
             self._room._run(core.logout())
@@ -104,7 +104,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._replace({})
             try:
                 self.save()
-            except NoSession:  # A logout can end a session that a write no longer reaches.
+            except NoSession:  # A logout may still work after a write is rejected.
                 self._room._run(core.logout())
                 self._drop()
 

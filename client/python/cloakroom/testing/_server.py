@@ -55,7 +55,7 @@ class Server:
 
     @property
     def client(self) -> Any:
-        """A `redis.Redis` for any command."""
+        """A `redis.Redis` client for sending arbitrary commands to the test server."""
         return self._client_like(None)
 
     def reset(self) -> None:
@@ -118,8 +118,8 @@ class Server:
         self._cleanup.close()
 
     def _hand_over(self, workers: int) -> None:
-        """In the main process, before its workers start: frees its own server, and checks that
-        each worker can have one."""
+        """Releases the main process's server before the test workers start, and checks that there
+        is a server for each worker."""
         self._disconnect()
         if not (urls := _claims.configured_urls(workers)):
             _process.find_program()

@@ -1,4 +1,4 @@
-"""Records the commands of set-ups that several tests share, and repeats them after a reset."""
+"""Records the commands sent by shared test fixtures, and replays them after a server reset."""
 
 import contextlib
 import time
@@ -63,7 +63,8 @@ class Setups:
 
     @contextlib.contextmanager
     def recording(self, at_end: Callable[[Callable[[], object]], object]) -> Iterator[None]:
-        """Records a setup's commands. `at_end` registers the cleanup for after its last test."""
+        """Records the commands that a shared test fixture sends, to replay them after each reset.
+        `at_end` registers a cleanup that runs after the fixture's last test."""
         outer, key = self._recording, object()
         self._recording = steps = list[_Step]()
         at_end(lambda: self._steps.pop(key, None))
@@ -80,7 +81,7 @@ class Setups:
         if command[0] in _CREATIONS:  # Replay as PUT, which stores the same token each time.
             command = ["SESSION.PUT", command[1], issued[0],
                        *([""] if command[0] == "SESSION.ANON" else []), *command[2:]]
-        # Map tokens from an outer setup back to their recorded values.
+        # Map tokens from an enclosing fixture back to their recorded values.
         recorded = {now: first for first, now in self._current.items()}
         self._recording.append(
             _Step(_renamed(command, recorded), _renamed(issued, recorded), _now_ms(send)))

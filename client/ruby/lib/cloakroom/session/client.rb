@@ -16,12 +16,12 @@ module Cloakroom
     # An entry in a user's list of active sessions.
     Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta, :bound, :addresses)
 
-    # A session that has ended, as the policy +history+ remembers it.
+    # An ended session, as recorded by the +history+ policy.
     Ending = Struct.new(:user, :handle, :reason, :by, :created, :seen, :ended, :meta, :bound, :addresses)
 
     # The sessions of one namespace. It needs no request, so jobs and admin pages can use it.
     class Client
-      # The metadata key that ties "remember me" cookies to a session. It holds a unique mark and their lifetime.
+      # The metadata key that ties "remember me" cookies to a session. It holds their identifier and lifetime.
       REMEMBER = "cloakroom.remember"
       # The metadata key that marks a trial session, created only to check for a revocation.
       PROBE = "cloakroom.probe"
@@ -31,8 +31,8 @@ module Cloakroom
 
       attr_reader :namespace, :connection, :reader, :users, :codec
 
-      # During the block, every client tells +request+ which sessions this fiber ends. A request needs to tell its own
-      # "log out everywhere" from somebody else's, because only the second refuses its login.
+      # Reports all revocations that this fiber makes during the block to +request+. A request's own "log out
+      # everywhere" must not block its login, whereas anyone else's must.
       def self.reporting_to(request)
         outer = Thread.current[:cloakroom_request]
         Thread.current[:cloakroom_request] = request

@@ -4,7 +4,7 @@ require_relative "pool"
 
 module Cloakroom
   module Session
-    # What all requests of one store share.
+    # The configuration shared by all requests of one store.
     class Config
       OPTIONS = %i[redis url namespace user grace serializer take_over check_every max_outage record_addresses].freeze
 
@@ -33,7 +33,7 @@ module Cloakroom
         nil
       end
 
-      # Deletes the plain key from which a session was taken over.
+      # Deletes the old Redis key from which a session was migrated.
       def forget(token) = token && @takeover&.forget(token)
 
       def policy_idle(user)

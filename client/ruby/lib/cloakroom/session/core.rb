@@ -22,10 +22,10 @@ module Cloakroom
       def initialize(message = "this change of the session needs a new cookie, which the response cannot set") = super
     end
 
-    # The session of one request, without a framework.
+    # The framework-independent session of one request.
     #
-    # #logout, #reset and #destroy need no cookie, and act at once. #login and #renew settle the next #id, and #commit
-    # replaces the stored one: a request that fails in between sends no cookie, so the browser's must stay valid.
+    # #logout, #reset and #destroy need no cookie, and take effect immediately. #login and #renew only choose the next
+    # #id, which #commit stores. A request that fails in between sends no cookie, so the old id must stay valid.
     class Core
       attr_reader :loaded_mark
 
@@ -39,7 +39,7 @@ module Cloakroom
         @loaded_mark = mark
       end
 
-      # Returns a copy of this session state, or nil if the session may end with it because its id is still unsent.
+      # Returns a copy of this object, or nil if the session's id is still unsent, since #close may then delete it.
       def copy(config, browser) = (Core.new(config, record.dup, browser) unless @storage.undelivered?)
 
       def inspect = "#<#{self.class}>"
@@ -60,7 +60,7 @@ module Cloakroom
       # Ends the session if its id was never sent to a browser.
       def close = @storage.close
 
-      # Who is logged in according to the server.
+      # The logged-in user, as recorded on the server.
       def user = record.user
 
       # Returns a copy of the stored data, without user keys unless the server has a logged-in user.
@@ -69,7 +69,7 @@ module Cloakroom
         user ? data : @config.users.strip(data)
       end
 
-      # The id that the browser has after #commit.
+      # The session id that the browser will have after #commit.
       def id
         return record.token if record.token && !parked? && (!new_id? || (record.superseded? && !@login))
 
@@ -101,7 +101,7 @@ module Cloakroom
 
       def changed?(data) = dump(data) != @storage.fields
 
-      # Deletes +keys+ and ends the login. The id and the other keys stay. With +partly+, only deletes the keys.
+      # Logs the user out and deletes +keys+, keeping the session id and other data. With +partly+, only deletes +keys+.
       def logout(keys, partly: false)
         return @storage.destroy if parked?
 
@@ -121,14 +121,14 @@ module Cloakroom
 
       def destroy = settle { @storage.destroy }
 
-      # The mark that ties "remember me" cookies to the session, or nil.
+      # The identifier that links "remember me" cookies to the session, or nil.
       def mark = (terms[Client::REMEMBER].split.first if user && !new_user?)
 
-      # Lets the session outlive its own cookie, so that "remember me" cookies with this mark can end with it.
+      # Keeps the session alive as long as its "remember me" cookies, so that ending it can invalidate them.
       def remember(mark, seconds) = @remember = "#{mark} #{seconds}"
 
-      # Saves whatever does not invalidate the browser's cookie. A new user logs in on a copy of the session, so that
-      # the login can be rejected here, and #close can undo it.
+      # Saves the changes that do not need a new cookie. A new user is logged in on a copy of the session, so that the
+      # server can reject the login right away, and #close can undo it.
       def save(data)
         fields = dump(data)
         return settle { @storage.log_in_copy(id, fields, @login) } if new_user?
@@ -203,7 +203,8 @@ module Cloakroom
 
       def create(fields) = settle { @storage.create(id, fields, @login) }
 
-      # Renews the id within its slot, unless the next id was already shown: moving shards allows no grace period.
+      # Renews the session id. Unless the application has already seen the next id, it stays in the same cluster slot,
+      # because a move to another shard allows no grace period.
       def rotate(fields, grace)
         settle { @storage.renew(@ids[user] || Ids.generate((user if grace.zero?) || record.token), fields, grace) }
       end

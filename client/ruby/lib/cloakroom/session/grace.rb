@@ -6,12 +6,12 @@ require_relative "state"
 
 module Cloakroom
   module Session
-    # A session's old ids, and what they see during their grace period. Instances are immutable.
+    # Tracks a session's replaced ids, and the data visible through them during their grace period. Immutable.
     #
-    # A request that renews the id may be passing a second factor, and later requests build on that. So each write
-    # keeps the values that it replaces, and an old id sees those.
+    # A request that renews the id may be completing two-factor authentication, and later writes may depend on that. So
+    # each write preserves the values that it overwrites, and requests with an old id read those instead.
     #
-    # Earlier versions would show a new field to the application, so this is part of the field of the Lifetime:
+    # The grace-period data share the lifetime field, because older versions would expose a new field to applications:
     #
     #   due[:digest ...][:~view;...] [chosen]
     #
@@ -19,7 +19,7 @@ module Cloakroom
     # When a view is deleted, its digest gets a "!", and that id opens no session. Versions 0.3.0 and 0.4.0 keep the
     # views but add none, and 0.2.0 reads only the numbers.
     class Grace
-      # +expiry+ is in Unix seconds. +earlier+ has the values that the old id sees instead of the stored ones.
+      # The snapshot for one replaced id: +expiry+ in Unix seconds, and the +earlier+ values that override stored ones.
       View = Struct.new(:expiry, :earlier) do
         def self.parse(expiry, *pairs)
           pairs = pairs.map { |pair| pair.split(".", -1).map { |part| part.unpack1("m") } }
@@ -53,7 +53,7 @@ module Cloakroom
 
       def none? = @digests.empty?
 
-      # Whether writes must keep the values that they replace.
+      # Whether a replaced session id still has a snapshot, so that writes must preserve the values they overwrite.
       def views? = !@views.empty?
 
       # Returns SUPERSEDED or ENDED if +token+ is one of the old ids, and nil otherwise.
@@ -64,10 +64,10 @@ module Cloakroom
         @digests.include?(own) ? State::SUPERSEDED : (State::ENDED if @digests.include?("!#{own}"))
       end
 
-      # The values that +token+ sees instead of the stored ones, with nil for an absent key.
+      # Returns the values preserved for requests that use the replaced id +token+, with nil for an absent key.
       def earlier(token) = (views? && @views[digest(token)]&.earlier) || {}
 
-      # Adds an id that stays valid for +seconds+.
+      # Starts a grace period of +seconds+ for a replaced session id.
       def add(token, seconds, earlier)
         return self if state_of(token) == State::ENDED
 
@@ -77,15 +77,15 @@ module Cloakroom
         Grace.new(digests, @views.merge(own => view).slice(*digests))
       end
 
-      # Keeps +values+, which a write is about to replace, for each old id that still sees them.
+      # Preserves +values+ before a write overwrites them, so that requests with a replaced id can still read them.
       def keep(values, except: nil) = edit(@views.except(digest(except))) { |earlier| values.merge(earlier) }
 
-      # Lets old ids see +changes+ instead of earlier values.
+      # Applies +changes+ to the preserved values, so that requests with a replaced session id see them too.
       def show(changes, only: nil)
         edit(only ? @views.slice(digest(only)) : @views) { |earlier| earlier.merge(changes.slice(*earlier.keys)) }
       end
 
-      # Deletes the earlier values of old ids whose grace period has ended by +time+.
+      # Discards the data snapshot of each replaced session id whose grace period ended before +time+.
       def expire(time = Lifetime.real_time)
         expired = @views.select { |_, view| view.expiry < time }.keys
         Grace.new(@digests.map { |each| expired.include?(each) ? "!#{each}" : each }, @views.except(*expired))

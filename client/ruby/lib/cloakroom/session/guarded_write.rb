@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # A write that also updates what old ids see. It is conditional, and is retried after a concurrent change.
+    # A conditional write that also updates the data preserved for replaced session ids. It retries on a conflict.
     class GuardedWrite
       ATTEMPTS = 50
       private_constant :ATTEMPTS
@@ -21,7 +21,7 @@ module Cloakroom
         end
       end
 
-      # +changes+ has nil for a field to delete. The block gets a Revision, and returns its Grace after the write.
+      # In +changes+, nil deletes a field. The block takes the stored session, and returns the new grace-period data.
       def initialize(record, base, changes, &grace)
         @record = record
         @base = base
@@ -42,7 +42,7 @@ module Cloakroom
 
       private
 
-      # If the session has no room for the earlier values, the old ids lose their grace period.
+      # If the preserved values make the session too large, the grace period of its replaced ids ends early.
       def attempt(grace)
         @sent = base.with_grace(@changes, grace)
         yield base.version, Record.changing(@sent)

@@ -21,7 +21,7 @@ module Cloakroom
       SUFFIXES = [*"0".."9", *"A".."Z", *"a".."z"].repeated_permutation(2).to_h { |two| [slot(two.join), two.join] }
       private_constant :CRC, :SUFFIXES
 
-      # An id with more than 192 random bits, in the slot of +home+ if that is given.
+      # Generates an id with more than 192 random bits, in the same cluster slot as +home+ if that is given.
       def self.generate(home = nil)
         wanted = home && slot(home)
         loop do

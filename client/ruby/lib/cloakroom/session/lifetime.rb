@@ -2,13 +2,14 @@
 
 module Cloakroom
   module Session
-    # How long the cookie lasts, and when it is sent again.
+    # Tracks the session cookie's lifetime, and decides when to resend the cookie.
     #
-    # Rack sends a cookie that expires with every response, so a slow one can bring back a token that has been replaced.
-    # Here a field says when the cookie is due, and only the request that moves this time sends it. The field also keeps
-    # a lifetime that a request has chosen, as for "remember me". The lifetime 0 is that of the browser's session.
+    # Rack resends a persistent cookie with every response, so a slow response can restore a replaced token. This store
+    # keeps the next resend time in a field, and only the request that advances it sends the cookie. The field also
+    # holds any custom lifetime, as for "remember me". A lifetime of 0 lasts until the browser closes.
     #
-    # The field is "due [chosen]". On the server, it also holds the Grace.
+    # The field's format is "due [chosen]": the resend time and any custom lifetime. Grace-period data are added to it
+    # on the server.
     class Lifetime
       FIELD = "cloakroom.cookie"
       LONGEST = 315_360_000

@@ -11,7 +11,7 @@ module Cloakroom
         blank.create(id, user, fields, *terms.options_for_new_id(user), began: began)
       end
 
-      # Logs a stored session in.
+      # Logs the user in on an existing session, which gets a new id.
       def promote(record, id, fields, terms)
         options = [*(%w[MAX 0 EVICT] unless capped), *terms.options_for_new_id(user)]
         record.rotate(id, user, fields, "USER", user, *options, began: began)

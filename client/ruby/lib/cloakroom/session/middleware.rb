@@ -15,11 +15,11 @@ require_relative "adapter/visit"
 
 module Cloakroom
   module Session
-    # The hooks of Rack's PersistedSecure, for the store of Rack and that of Rails. Each defines +session_class+ and
+    # Implements Rack's PersistedSecure hooks for both the Rack and the Rails store. Each defines +session_class+ and
     # +new_options+.
     #
-    # Applications also call the public methods themselves: with any id, and with requests that have not passed
-    # through the middleware, which have no Exchange.
+    # Applications also call the public methods themselves: with any id, and with requests that have not passed through
+    # the middleware, and so have no session state.
     module Middleware
       ENV_KEYS = [Rack::RACK_SESSION, Rack::RACK_SESSION_OPTIONS, Exchange::KEY, Visit::KEY].freeze
       private_constant :ENV_KEYS

@@ -35,7 +35,7 @@ module Cloakroom
         Revision.new(version, Client.pairs(fields).to_h { |name, bytes| [Client.text(name), bytes.b] })
       end
 
-      # Whether the server lacks JOINED, and so the options for sockets too.
+      # Whether the server is too old for JOINED, and therefore also for NOREUSE and FOLLOW.
       def older_server? = !@refused_at.nil? && now < @refused_at + PAUSE
 
       private

@@ -6,8 +6,8 @@ require_relative "state"
 
 module Cloakroom
   module Session
-    # One session in the server, as far as this request knows it. +token+ is nil until it is stored, and +user+ is nil
-    # if it is anonymous. +fields+ are those that the token sees.
+    # A request's view of one stored session. +token+ is nil until the session is stored, and +user+ is nil if it is
+    # anonymous. +fields+ holds the data that are visible with that token.
     class Record
       include RecordWrites
 
@@ -59,7 +59,7 @@ module Cloakroom
         adopt(revision)
       end
 
-      # The Revision that the server has now. Raises Gone if the session or its login has ended.
+      # Fetches the session's latest revision. Raises Gone if the session has ended or was logged out.
       def latest
         revision = read(nil)&.then { |elements| Revision.parse(elements) }
         raise Gone, "the session has ended" unless revision && [nil, revision.handle].include?(handle)
@@ -70,7 +70,7 @@ module Cloakroom
 
       def superseded? = @state == State::SUPERSEDED
 
-      # The session as the server has it now, or nil.
+      # Fetches the session's current state from the server, or returns nil.
       def current = Record.find(@client, token)
 
       def held? = false

@@ -4,8 +4,8 @@ require_relative "guarded_write"
 
 module Cloakroom
   module Session
-    # The writes of a Record. They take the desired fields, and send only the difference. They raise Gone if the session
-    # has ended. Each is safe to resend, except for #increment, which is never resent.
+    # The methods that write a stored session. They take the desired fields, and send only the difference. They raise
+    # Gone if the session has ended. Each is safe to resend, except for #increment, which is never resent.
     module RecordWrites
       # Creates the session. Its id is random, so a nil reply means that an earlier attempt already stored it.
       def create(id, user, fields, *options, began: nil)
@@ -18,12 +18,12 @@ module Cloakroom
         raise
       end
 
-      # Replaces the id, and ends all earlier ones.
+      # Replaces the session id, and invalidates all earlier ids immediately.
       def rotate(id, user, fields, *options, began: nil)
         stored(versioned(options + without_grace(fields)) { |words| rotate_to(id, words, began) }, user, fields)
       end
 
-      # Replaces the id. The old one keeps the earlier data for +seconds+.
+      # Replaces the session id. For +seconds+, the old id still gives access to the data from before the renewal.
       def renew(id, seconds, fields, *options)
         write = guarded(changes(fields), seconds)
         reply = write.run do |version, words|
@@ -78,7 +78,8 @@ module Cloakroom
 
       def without_grace(wanted) = Record.changing(@revision.with_grace(changes(wanted), Grace::NONE))
 
-      # Builds a write that is hidden from old ids, except for scope logouts and an id's own plain saves.
+      # Builds a write that is hidden from requests with a replaced session id. They still see Warden scope logouts, and
+      # ordinary saves made with their own id.
       def guarded(changes, seconds)
         logouts = changes.select { |name, value| value.nil? && @client.users.key?(name) }
         writer = viewer unless seconds
@@ -92,7 +93,8 @@ module Cloakroom
       # The values that this request has already overwritten, without user keys, so that logouts stay in effect.
       def replaced_values = @earlier.to_h.reject { |name, _| name == Lifetime::FIELD || @client.users.key?(name) }
 
-      # Preserves a counter's value for old ids. For an old id, returns the value that it sees plus +step+.
+      # Preserves a counter's value for replaced session ids before an increment. If this request uses such an id,
+      # returns its preserved value plus +step+.
       def prepare_increment(name, step)
         seen = nil
         write = GuardedWrite.new(self, @revision, {}) do |base|
@@ -123,7 +125,7 @@ module Cloakroom
         raise
       end
 
-      # A session that has been logged out takes only the writes of requests that have loaded it afterwards.
+      # After a logout, the server only accepts writes from requests that loaded the session after that logout.
       def versioned(words, retried: false, &block)
         yield words
       rescue Redis::CommandError => e

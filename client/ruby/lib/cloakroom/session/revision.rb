@@ -4,7 +4,7 @@ require_relative "grace"
 
 module Cloakroom
   module Session
-    # One version of a session as the server has it, including what is hidden from old ids.
+    # One stored version of a session, including the changes that are hidden from requests with a replaced id.
     class Revision
       attr_reader :version, :fields, :grace, :user, :handle, :notes
 
@@ -37,7 +37,7 @@ module Cloakroom
       # The lifetime field without its grace-period data.
       def stamp = Grace.strip(fields[Lifetime::FIELD])
 
-      # The fields as +token+ sees them.
+      # Returns the fields that are visible to a request that uses +token+.
       def view(token) = grace.none? ? fields : fields.merge(grace.earlier(token), { Lifetime::FIELD => stamp }).compact
 
       # Returns the stored values of the given session keys, with nil for an absent key.

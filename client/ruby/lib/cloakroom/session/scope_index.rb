@@ -5,7 +5,7 @@ require_relative "record"
 
 module Cloakroom
   module Session
-    # Finds the sessions in which a user is logged in besides the owner, as in a second scope of Warden.
+    # Finds the sessions in which a user is logged in as a secondary user, such as in a second Warden scope.
     #
     # The server lists a session only under its owner. So the session's meta names its other users, and each of them
     # has an index entry that names the owner. An entry is an empty session under a reserved name, which expires by

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # What a request knows about its session. All packages use these names, which docs/stores.md defines.
+    # The states of a request's session. All packages use these names, which docs/stores.md defines.
     module State
       NEW = :new               # The session is not stored yet.
       ANONYMOUS = :anonymous

@@ -10,7 +10,7 @@ module Cloakroom
       def initialize(config, record, browser)
         @config = config
         @browser = browser
-        @delivered = record&.token # The token that is known outside of this request.
+        @delivered = record&.token # The token that the browser has received.
         @replaced = []             # Replaced sessions, which end once the new cookie is sent.
         start(record)
       end
@@ -21,7 +21,7 @@ module Cloakroom
       # The baseline fields for detecting the request's changes. After a reset, these are the fields from before it.
       def baseline = parked? ? @before_reset : record.fields
 
-      # Notes an Update that the server has made, so that it does not count as a change of this request.
+      # Applies an already stored update locally, so that it is not mistaken for a change made by this request.
       def updated(update) = parked? ? @before_reset = update.apply(baseline) : record.fields = update.apply(baseline)
 
       def undelivered? = !record.token.nil? && record.token != @delivered
@@ -64,7 +64,7 @@ module Cloakroom
         record.update(stamped(wanted), *terms.options(record.user)) && !record.superseded?
       end
 
-      # Of concurrent renewals, one wins. The others only write, and do not learn the new id.
+      # Renews the session id. If renewals race, one wins, and the others save their changes without getting the new id.
       def renew(id, wanted, grace)
         @config.forget(record.token)
         change = [stamped(wanted, grace), *terms.options_for_new_id(record.user)]
@@ -76,7 +76,7 @@ module Cloakroom
       def log_in(id, wanted, login)
         @config.forget(record.token)
         return if !record.superseded? && log_in_in_place(id, wanted, login)
-        # The session has ended, as when a form is sent twice. A revoked login is refused again.
+        # Start a new session if the old one has ended, as after a double submit. A revoked login still fails.
         return create(id, wanted, login, replace: parked?) unless record.superseded?
 
         # Replace the session with a new one, because it holds data that the superseded id must not see.
@@ -102,8 +102,8 @@ module Cloakroom
         record.log_out(stamped(fields.except(*keys)), *terms.options(nil))
       end
 
-      # Gives a user's session an id that nobody knows. The request sees it as empty, but the server keeps the fields
-      # until the commit, because others may have changed those that the request puts back.
+      # Moves a logged-in session to a secret id. The request sees it as empty, but the server keeps the fields until
+      # the commit, because others may have changed those that the request puts back.
       def park
         end_predecessors
         @before_reset = baseline

@@ -10,7 +10,8 @@ module Cloakroom
       MARGIN = 30 * 86_400
       # The codes of permanent errors, for which retrying a migration is pointless.
       REFUSALS = %w[REVOKED SESSLIMIT BLOCKED TOOBIG QUOTA USERMISMATCH WRONGTYPE].freeze
-      # What the option +user+ or the serializer raises for data of another shape. Too many keys overflow the stack.
+      # The errors that the +user+ option or the serializer may raise on unexpected data, including a stack overflow
+      # from too many keys.
       DATA_ERRORS = [ArgumentError, TypeError, NameError, IndexError, EncodingError, SystemStackError].freeze
       USER_BYTES_MAX = 1024
       private_constant :ID, :MARGIN, :REFUSALS, :DATA_ERRORS, :USER_BYTES_MAX
@@ -30,7 +31,7 @@ module Cloakroom
         @connection = client.connection
         @prefix = prefix
         @keep = keep
-        # By default, a login counts as older than any "log out everywhere".
+        # Without +since+, migrated logins are treated as older than any "log out everywhere".
         @auth_at = since ? (since.to_r * 1000).to_i : 1
         @serializer = serializer
       end

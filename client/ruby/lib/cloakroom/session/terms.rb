@@ -2,11 +2,11 @@
 
 module Cloakroom
   module Session
-    # The lifetimes and the meta of one session, as options for the commands that store it.
+    # Builds the command options that set a session's timeouts and metadata.
     class Terms
       attr_reader :lifetime
 
-      # +notes+ are the store's own entries in the session's meta.
+      # +notes+ are the store's own entries in the session's metadata.
       def initialize(config, browser, lifetime = Lifetime.new(config.lifetime), notes: {})
         @config = config
         @browser = browser
@@ -29,8 +29,8 @@ module Cloakroom
         @changes[name] = value
       end
 
-      # Takes the lifetime that a request has chosen, if any, and returns whether the lifetime changes. An earlier
-      # choice stays, but one below the default only with +keep_short+.
+      # Applies the request's custom lifetime, if any, and returns whether the lifetime changed. An earlier custom
+      # lifetime is kept, unless it is shorter than the default and +keep_short+ is false.
       def choose(seconds, keep_short:)
         return false unless lifetime.choose(seconds || (@config.lifetime if !keep_short && lifetime.short?))
 

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # One change to all of a user's sessions.
+    # Validates an update, and applies it to all of a user's sessions.
     class Update
       attr_reader :user
 
@@ -105,7 +105,7 @@ module Cloakroom
         store(changes, user, "ALL") + shared.sum { |owner, handle| store(changes, owner, "HANDLE", handle) }
       end
 
-      # An id in its grace period may see an earlier value instead of the stored one.
+      # Makes the update visible to requests that still use a replaced session id during its grace period.
       def show_to_old_ids(owner, handle)
         GuardedWrite.retrying do
           stored = @client.reader.by_handle(owner, handle) or next

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # Finds who is logged in, by the option +user+: a key, a callable, or nil for Warden.
+    # Finds the logged-in users with the +user+ option, which is a session key, a callable, or nil for Warden.
     class Users
       WARDEN_KEY = /\Awarden\.user\.(.+)\.key\z/
       MAIN_SCOPES = %w[default user].freeze
@@ -29,7 +29,7 @@ module Cloakroom
         @rule = @key ? ->(data) { data[@key] } : rule
       end
 
-      # Whether logins write this key, and logouts delete it.
+      # Whether this session key holds a logged-in user.
       def key?(key) = key == @key || warden_key?(key)
 
       def warden_key?(key) = !scope(key).nil?
@@ -41,7 +41,7 @@ module Cloakroom
         names
       end
 
-      # The data without the keys that name a user.
+      # Returns the session data without the keys that identify a user.
       def strip(data)
         return data if names(data).empty?
 

@@ -2,13 +2,13 @@
 
 module Cloakroom
   module Session
-    # What a Rack request tells about the browser.
+    # Extracts the browser's cookie and device metadata from a Rack request.
     class Browser
       META = lambda do |request|
         { agent: request.user_agent, ip: request.respond_to?(:remote_ip) ? request.remote_ip : request.ip }
       end
 
-      # Seconds for which a new cookie may be on its way to the browser.
+      # How many seconds a new cookie may take to reach the browser.
       COOKIE_IN_TRANSIT = 30
       private_constant :COOKIE_IN_TRANSIT
 
@@ -20,7 +20,7 @@ module Cloakroom
         @meta = meta
       end
 
-      # The id that the request names. With <tt>cookie_only: false</tt>, it may come from a parameter.
+      # The session id sent with the request. With <tt>cookie_only: false</tt>, it may come from a parameter.
       def id = @store.send(:extract_session_id, request).to_s
 
       def cookie = request.cookies[@store.key]
@@ -30,7 +30,7 @@ module Cloakroom
       # Records how many seconds ago the cookie's id was replaced.
       def replaced(seconds) = @awaits_cookie = seconds < COOKIE_IN_TRANSIT
 
-      # Whether a handshake has arrived before the response with the new cookie.
+      # Whether a socket handshake was sent before the browser received its new cookie.
       def awaits_cookie? = @awaits_cookie == true
 
       # Whether two middlewares use the same cookie for the same namespace.

@@ -30,7 +30,7 @@ module Cloakroom
         end
       end
 
-      # Runs the assignment of an option. An error page leaves the cookie alone.
+      # Wraps the assignment of a session option. Cookie options set by an error page are ignored.
       def option(name, value)
         @exchange.synchronize do
           next if value && late? && !late_option(name)
@@ -48,7 +48,7 @@ module Cloakroom
         @asked == :before_login && seconds < default && logged_in? ? default : seconds
       end
 
-      # Stores a commit that cannot set the cookie. Returns false, so that Rack sets none.
+      # Saves the session when no cookie can be set. Returns false, so that Rack does not try to set one.
       def without_cookie(data)
         core = @exchange.core
         raise NoCookie if core.new_id?
@@ -65,7 +65,7 @@ module Cloakroom
 
       def error_page? = @exchange.response.error?
 
-      # Returns whether the option may be set.
+      # Handles a session option that is set too late to change the cookie. Returns whether to accept it.
       def late_option(name)
         @contents.session.destroy if name == :drop
         return true unless COOKIE_OPTIONS.include?(name)

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # The session object of a request, as the store reads and corrects it.
+    # Gives the store read and write access to the request's Rack session object.
     class Contents
       def self.storable(hash) = hash.transform_keys(&:to_s).tap(&:compact!)
 

@@ -73,7 +73,8 @@ module Cloakroom
         end
       end
 
-      # The id that the browser has after the response, or nil. Once it is shown, even an empty session is stored.
+      # Returns the session id for the response's cookie, or nil. Once the application has read the id, the session is
+      # stored even if it is empty.
       def id
         synchronize do
           next stored_id if committing? || !cookie_possible? || !(contents.session.loaded? || core.record.token)
@@ -159,7 +160,7 @@ module Cloakroom
         end
       end
 
-      # Empties the session after this request has ended its own device.
+      # Empties the session object after this request has logged out its own device.
       def discard
         synchronize do
           contents.restore({})
@@ -171,7 +172,7 @@ module Cloakroom
 
       private
 
-      # Whether a write to a session that has ended may go unreported.
+      # Whether a write to an ended session may be dropped silently instead of raising.
       def droppable?(data) = !logins.made? && !(sent? && data.any?)
 
       def switch(found)

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # For the subclasses of Rack's and Rails's session objects: reports their changes to the Exchange.
+    # A mixin for Rack and Rails session objects that notifies the store whenever the application changes them.
     module SessionHooks
       attr_accessor :exchange
 
@@ -25,7 +25,7 @@ module Cloakroom
       def id = @exchange.id
     end
 
-    # Reports changes of the session's options to the Exchange. A copy made by Hash#merge has no Exchange.
+    # Notifies the store when a session option changes. Copies made by Hash#merge are not tracked.
     module OptionHooks
       attr_writer :exchange
 
@@ -34,8 +34,8 @@ module Cloakroom
       end
     end
 
-    # Makes a String or Hash in the Rack environment serialize as its +plain+ value, without the Exchange. Error
-    # reporters and job queues serialize such values, and must not get the session's id or data.
+    # Makes a String or Hash in the Rack environment serialize as its +plain+ value, without the store's request state.
+    # Error reporters and job queues serialize such values, and must not get the session's id or data.
     module Plain
       def marshal_dump = plain
 

@@ -7,7 +7,7 @@ module Cloakroom
     # Warden's +set_user+ assigns its key and sets +renew+, and Devise's +bypass_sign_in+ only assigns it. Both
     # are seen here, whereas Warden's callbacks miss the second and can be switched off.
     class Logins
-      # The user whose remembered session this request replaces.
+      # The user whose earlier session is replaced by this request's "remember me" login.
       attr_writer :resumed
 
       def initialize(config, exchange)
@@ -46,7 +46,7 @@ module Cloakroom
           @assigned.any? { |key| data.key?(key) && (again?(key, data) || dump(data[key]) != dump(@before[key])) }
       end
 
-      # Declares any pending login or renewal to the core, and returns the resulting user. Sends no command.
+      # Schedules any login or id renewal implied by +data+, and returns the resulting user. Sends no command.
       def declare(data = @contents.data)
         names = @users.names(data)
         user = core.user
@@ -124,13 +124,13 @@ module Cloakroom
         @contents.restore(@users.strip(data)) if @logged_out && @exchange.sent?
       end
 
-      # Whether assigning the same value is a login. Gems for a second factor note it in the session and call
-      # +bypass_sign_in+. Others call that in every request, which grants nothing as long as the data stay the same.
+      # Whether reassigning the same user counts as a login. Two-factor gems update the session and then call
+      # +bypass_sign_in+. Other gems call it on every request, which is harmless while the data are unchanged.
       def again?(key, data) = options[:renew] || (@users.warden_key?(key) && !core.parked? && core.changed?(data))
 
       def dump(value) = @config.codec.dump("" => value)
 
-      # The users who are only logged in because the loaded session had them.
+      # The users carried over from the loaded session, as opposed to those who logged in during this request.
       def carried
         @users.names(options[:renew] ? data.except(*@assigned) : data) & @names
       end

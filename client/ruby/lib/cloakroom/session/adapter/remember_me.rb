@@ -4,10 +4,11 @@ require "devise/strategies/rememberable"
 
 module Cloakroom
   module Session
-    # Lets Devise's "remember me" cookies end with their device, whoever ends it.
+    # Invalidates a Devise "remember me" cookie whenever its device is logged out, even remotely.
     #
-    # The signed cookie gets a fourth element, which Devise ignores: the owner of the session, and a unique mark that
-    # is also in the session's meta. The cookie logs in only while such a session exists, and that login replaces it.
+    # The signed cookie gets a fourth element, which Devise ignores. It holds the session's user and a unique identifier
+    # ("mark") that is also in the session's metadata. The cookie is valid only while that session exists, and logging
+    # in with it replaces the session.
     class RememberMe
       KEY = "cloakroom.remember_me"
 
@@ -36,19 +37,19 @@ module Cloakroom
         { httponly: true, **::Devise::Controllers::Rememberable.cookie_values, **mapping.to.rememberable_options }
       end
 
-      # The owner and handle of the device whose cookie has logged in, or nil.
+      # The user and session handle linked to the "remember me" cookie that authenticated this request, or nil.
       attr_reader :device
 
       def initialize(exchange)
         @exchange = exchange
         @client = exchange.client
         @request = exchange.browser.request
-        @admitted = {} # The owner and mark of each remember cookie that has logged in, by Devise mapping.
+        @admitted = {} # The user and identifier from each accepted "remember me" cookie, by Devise scope.
       end
 
       def storable? = @exchange.cookie_possible? && !@request.get_header("HTTP_UPGRADE")&.casecmp?("websocket")
 
-      # Whether a cookie that Devise has accepted may log in.
+      # Whether the store allows a login with a "remember me" cookie that Devise has already validated.
       def admit(mapping, resource, cookie)
         user, = @exchange.users.names(session_key(mapping) => mapping.to.serialize_into_session(resource))
         owner, mark = cookie[3]
@@ -86,7 +87,8 @@ module Cloakroom
 
       private
 
-      # Generates the mark that ties remember cookies to a session. Concurrent requests must choose the same one.
+      # Generates the identifier that links "remember me" cookies to a session. Concurrent requests must generate the
+      # same one.
       def new_mark = (@exchange.core.record.handle unless @exchange.core.new_id?) || SecureRandom.hex(16)
 
       def session_key(mapping) = "warden.user.#{mapping.name}.key"
@@ -110,8 +112,8 @@ module Cloakroom
         used
       end
 
-      # The owner and mark of each remember cookie whose user logged in another way: by password, or at a 0.2.0 worker.
-      # A cookie whose device has ended is deleted, so that it is looked up only once.
+      # Finds "remember me" cookies whose user logged in another way (by password, or on a 0.2.0 worker), and returns
+      # the user and identifier from each. Deletes cookies whose session has ended, to avoid repeated lookups.
       def stray_ties
         (ties.compact.to_a - @admitted.to_a).filter_map do |mapping, tie|
           next if tie.last == @exchange.core.loaded_mark || !logged_in?(mapping)
@@ -122,13 +124,13 @@ module Cloakroom
         end
       end
 
-      # Maps each Devise scope to the owner and mark in its remember cookie, or to nil if the cookie has none.
+      # Maps each Devise scope to the user and identifier in its "remember me" cookie, or to nil if it has none.
       def ties
         mappings = ::Devise.mappings.values.select { |mapping| mapping.rememberable? && cookie(mapping) }
         mappings.to_h { |mapping| [mapping, cookie(mapping)[3]] }
       end
 
-      # The scopes whose remember cookie is new, or belongs to a session that this one replaces.
+      # Returns the Devise scopes whose "remember me" cookie is new, or is linked to a session being replaced.
       def to_tie(current, resumed)
         ties.select do |mapping, tie|
           next logged_in?(mapping) unless tie

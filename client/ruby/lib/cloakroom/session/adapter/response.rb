@@ -40,7 +40,8 @@ module Cloakroom
 
       private
 
-      # A shared cache would give the cookie to everybody. Rack 2 allows any case in a header's name.
+      # Makes the response private, so that no shared cache serves its cookie to other users. Rack 2 header names may be
+      # in any case.
       def make_private(headers)
         names = headers.each_key.to_a
         names.grep(OVERRIDES).each { |name| headers.delete(name) }

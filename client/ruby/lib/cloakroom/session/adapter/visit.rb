@@ -2,10 +2,10 @@
 
 module Cloakroom
   module Session
-    # What an application finds in <tt>env["cloakroom"]</tt>: the devices of the user, and more, for one request.
+    # The per-request API in <tt>env["cloakroom"]</tt>, mainly for listing and logging out the user's devices.
     #
-    # It is a String because Rack allows nothing else under a key without a dot. A default of the hash would not do:
-    # Action Cable merges the environment into another hash.
+    # This class is a String because Rack requires string values for keys without a dot. A hash default would not work,
+    # because Action Cable merges the environment into another hash.
     class Visit < String
       include Plain
 
@@ -18,7 +18,7 @@ module Cloakroom
 
       def client = @exchange.client
 
-      # Who is logged in according to the server, or nil.
+      # The logged-in user as recorded on the server, or nil.
       def user = (core.user unless core.parked? && !@exchange.logins.declare)
 
       def devices
@@ -49,7 +49,7 @@ module Cloakroom
         as_user(0) { client.update_all_devices(user, set: set, remove: remove) }
       end
 
-      # Why the session of the request's cookie has ended, or nil.
+      # Returns the reason why the cookie's session ended, or nil.
       def why_ended
         id = @exchange.browser.id
         client.why_ended(id) if Ids::FORMAT.match?(id.b)

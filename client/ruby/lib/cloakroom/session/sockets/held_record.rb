@@ -2,8 +2,8 @@
 
 module Cloakroom
   module Session
-    # The record of a socket, which keeps the token of its handshake. That token follows renewals, and never counts as
-    # reuse. Reading does not extend the session, and raises Replaced if the token no longer reaches it.
+    # A socket's view of its session. The handshake's token keeps working after renewals, and never counts as token
+    # reuse. Reading does not extend the session, and raises Replaced if the token has lost access.
     class HeldRecord < Record
       def held? = true
 
@@ -24,7 +24,7 @@ module Cloakroom
 
       private
 
-      # A socket sees what later renewals store, unless its id was already an old one at the handshake.
+      # A socket sees data saved after later id renewals, unless its id was already replaced at the handshake.
       def viewer = (token if @version.nil? || superseded?)
 
       def read(from) = @client.reader.read(token, @version ? "FOLLOW" : "NOREUSE", from: from)

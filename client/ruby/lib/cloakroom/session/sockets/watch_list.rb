@@ -24,7 +24,7 @@ module Cloakroom
         @queued = new_cond
       end
 
-      # The session may have ended before the watch is in the list, so it is checked once.
+      # Adds a watch and queues an immediate check, because the session may already have ended.
       def add(watch)
         synchronize do
           (@by_handle[watch.handle] ||= Set.new.compare_by_identity) << watch
@@ -48,7 +48,7 @@ module Cloakroom
 
       def sweep = synchronize { enqueue(:sweep, @by_handle.values.flat_map(&:to_a)) }
 
-      # Queues one watch, so that a frozen store is noticed before the next periodic check.
+      # Queues a check of one session, to detect an unresponsive server before the next periodic check.
       def probe
         synchronize do
           @misses = @unanswered.key?(@probed) ? @misses + 1 : 0
@@ -69,7 +69,7 @@ module Cloakroom
 
       def again(watch) = synchronize { enqueue(:sweep, [watch]) if @by_handle[watch.handle]&.include?(watch) }
 
-      # The watches that have had no answer for +seconds+.
+      # Returns the watched sessions whose check has gone unanswered for +seconds+.
       def overdue(seconds) = synchronize { @unanswered.take_while { |_, since| since < now - seconds }.map(&:first) }
 
       private

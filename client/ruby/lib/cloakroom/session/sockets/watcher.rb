@@ -5,8 +5,9 @@ require_relative "watch_list"
 
 module Cloakroom
   module Session
-    # Tells sockets when their sessions end. A message of the server only prompts a check, whose answer decides.
-    # Periodic checks make up for lost messages. Threads and connections start with a process's first watch.
+    # Tells sockets when their sessions end. A Pub/Sub message only triggers a check with the server, whose result
+    # determines whether a socket closes. Periodic checks make up for lost messages. Threads and connections start with
+    # a process's first watch.
     class Watcher
       PAUSE = 0.25
       PROBES_PER_OUTAGE = 60
@@ -25,8 +26,8 @@ module Cloakroom
         @warnings = Set.new
       end
 
-      # Calls the block at most once, with "ended", "reauth" or "unavailable". Returns nil if nothing is watched.
-      # An anonymous session is not watched, because a login would make the handle a user's.
+      # Calls the block at most once, with "ended", "reauth" or "unavailable". Returns nil if nothing is watched. An
+      # anonymous session is not watched, because its handle could later belong to a logged-in user.
       def watch(record, &on_end)
         return unless record.user
 
@@ -114,7 +115,8 @@ module Cloakroom
         sleep(rand(0.5..1) * [PAUSE, @check_every].min) if pause && queue == :sweep
       end
 
-      # Checks a batch of sessions, and returns their marks: nil if one has ended, and 0 if the server cannot tell.
+      # Checks a batch of sessions. Each result is a number that changes on reauthentication, nil if the session has
+      # ended, or 0 if the server cannot tell.
       def check(connection, batch, *options)
         marks = ask(connection, batch, options)
         batch.zip(marks) do |watch, mark|

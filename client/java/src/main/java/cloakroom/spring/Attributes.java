@@ -64,7 +64,7 @@ final class Attributes {
   /**
    * Returns the fields that differ from the stored ones. A null value deletes its field.
    *
-   * @param isEarly whether Spring has yet to save, so that a value need not be serializable yet
+   * @param isEarly true before Spring's own save, when attributes may not be serializable yet
    */
   Map<String, byte[]> changes(Stored stored, boolean includesReads, boolean isEarly) {
     Map<String, byte[]> changes = new HashMap<>();

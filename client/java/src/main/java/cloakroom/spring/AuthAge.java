@@ -5,7 +5,7 @@ import org.springframework.dao.DataAccessException;
 import org.springframework.data.redis.connection.RedisConnection;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 
-/** The argument of AUTHAGE. Its text is the request's age at the moment when a command is sent. */
+/** The AUTHAGE argument. It is rendered as the request's age at the moment the command is sent. */
 record AuthAge(long beganNanos) {
   /** Whether the server, or a node of the cluster, is too old for AUTHAGE. */
   static boolean isUnsupported(RuntimeException error) {

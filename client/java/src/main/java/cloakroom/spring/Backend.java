@@ -5,7 +5,7 @@ import java.util.stream.Stream;
 import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.util.ClassUtils;
 
-/** The parts and settings that all sessions of an application share. */
+/** The components and settings that all sessions of an application share. */
 record Backend(
     Records records, OldKeys oldKeys, SessionWatcher events, ExpiredSessions expired,
     RedisSerializer<Object> serializer, Settings settings) {
@@ -13,7 +13,7 @@ record Backend(
       Stream.of("jakarta.servlet.Filter", "org.springframework.security.web.SecurityFilterChain")
           .allMatch(name -> ClassUtils.isPresent(name, Backend.class.getClassLoader()));
 
-  /** Ends the session under the id that it has on the server, even if a new one is unsaved. */
+  /** Deletes the session by its stored id, ignoring any new id that has not been saved yet. */
   void delete(CloakroomSession session) {
     Visit visit = Visit.current();
     Stored stored = session.stored();

@@ -18,9 +18,12 @@ import org.springframework.session.Session;
 import org.springframework.session.events.SessionCreatedEvent;
 import org.springframework.util.Assert;
 
-/** A session with its unsaved changes, which are only ever saved to the session that was read. */
+/** A session and its unsaved changes. They are never saved to a later session with the same id. */
 final class CloakroomSession implements Session {
-  /** Only a LIVE session is saved. DELETED and REVOKED mean that its own request ended it. */
+  /**
+   * The session's state. Only LIVE sessions are saved. DELETED and REVOKED mean that the current
+   * request ended the session.
+   */
   enum State { LIVE, ENDED, DELETED, REVOKED }
 
   private final Backend backend;
@@ -36,7 +39,7 @@ final class CloakroomSession implements Session {
   /** The fallback for {@code PRINCIPAL_NAME_INDEX_NAME}, which stub sessions also report. */
   private String shownName;
 
-  /** Whether this object has generated the id, so that nobody can have planted it. */
+  /** Whether the session id was generated here, which rules out session fixation. */
   private boolean hasFreshId;
 
   private boolean needsTouch;
@@ -149,7 +152,7 @@ final class CloakroomSession implements Session {
     return visit.own != this && ListedId.parse(stored.id()) != null;
   }
 
-  /** Whether a logout was saved by handle, so that the server still lists the session. */
+  /** Whether the session was logged out by handle, but is still listed under its user. */
   boolean hasPendingLogout() {
     return stored.fields().containsKey(Stored.PENDING) && resolveUser().isEmpty();
   }
@@ -204,8 +207,8 @@ final class CloakroomSession implements Session {
   }
 
   /**
-   * Saves a change of user after the session id has ended. A logout still ends the renewed session,
-   * and a login from an anonymous session starts a new one.
+   * Saves a login or logout after the session id has become invalid. A logout still ends the
+   * session under its new id, and a login from an anonymous session starts a new session.
    */
   private void saveUserOfEnded(boolean isEarly) {
     Stored read = stored;
@@ -262,7 +265,7 @@ final class CloakroomSession implements Session {
     Assert.isTrue(user.isEmpty() || user.equals(stored.user()),
         "A listed session cannot get another principal name: delete the session instead");
     if (changes.containsKey(Stored.INTERVAL)) {
-      // Count from now, because the user may have been active since the session was read.
+      // Start the new timeout now, as the user may have been active since the session was read.
       Instant deadline = Instant.now().plusSeconds(Records.secondsOf(interval));
       changes.put(Stored.PENDING, Stored.digits(deadline.toEpochMilli()));
     } else if (user.isEmpty() && !stored.fields().containsKey(Stored.PENDING)) {
@@ -377,7 +380,8 @@ final class CloakroomSession implements Session {
     if (!renews || endsLogin) {
       options.add(isNew ? List.of() : List.of("IFHANDLE", handle));
       options.add(replaces ? "REPLACE" : List.of());
-      // RESTART lets strict-login accept a login under an id that an earlier flush has stored.
+      // With RESTART, the strict-login policy accepts a login under a new id that was already
+      // saved.
       options.add(relabels && !isNew && hasFreshId ? "RESTART" : List.of());
       handle = backend.records().save(id, options);
     }

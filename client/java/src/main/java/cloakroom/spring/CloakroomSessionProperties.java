@@ -16,14 +16,15 @@ import org.springframework.util.StringUtils;
  * @param namespace the application's name on the server
  * @param takeOver the stage of the migration from Spring's Redis repositories
  * @param checkEvery how often the sessions of sockets and listeners are checked
- * @param stableListedIds whether a request's own session has a listed id too, or null to choose
+ * @param stableListedIds whether session listings also hide the real id of the current session, or
+ *     null to decide automatically
  */
 @ConfigurationProperties(prefix = "cloakroom.session", ignoreUnknownFields = false)
 record CloakroomSessionProperties(
     String namespace, @DefaultValue("off") TakeOver takeOver,
     @DefaultValue("10") @DurationUnit(ChronoUnit.SECONDS) Duration checkEvery,
     Boolean stableListedIds) {
-  /** Whether old keys are read, and then kept for old workers or deleted. */
+  /** The migration mode: ignore the old Redis keys, copy them, or move them. */
   enum TakeOver { OFF, KEEP, MOVE }
 
   CloakroomSessionProperties {

@@ -62,7 +62,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * Saves the changes, and extends the session unless it came from a listing. Changes to an ended
    * session are dropped. A stub session only supports being expired, which ends it.
    *
-   * @throws LoginRefusedException if the session may not get its new user
+   * @throws LoginRefusedException if the server rejects the login
    */
   @Override
   public void save(Session session) {
@@ -127,8 +127,8 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   }
 
   /**
-   * Lists a user's sessions under ids that no browser can use. The request's own session has its
-   * real id, unless {@code cloakroom.session.stable-listed-ids} is on.
+   * Lists a user's sessions under public ids that do not work as cookies. The request's own session
+   * has its real id, unless {@code cloakroom.session.stable-listed-ids} is on.
    */
   @Override
   public Map<String, Session> findByIndexNameAndIndexValue(String indexName, String name) {

@@ -90,7 +90,8 @@ record Commands(RedisConnectionFactory factory, String namespace) {
       try (RedisConnection connection = factory.getConnection()) {
         return new Reply(sendOnce(connection, "SESSION." + name, args, key));
       } catch (RuntimeException error) {
-        // A killed server resets its connections, and the clients may notice only with a command.
+        // Retry once after a reset: a client may only notice a killed server when it sends a
+        // command.
         boolean isReset = NestedExceptionUtils.getRootCause(error) instanceof SocketException;
         boolean mayPass = (isFirst && isReset) || TEMPORARY.contains(codeOf(error));
         if (!mayPass || System.nanoTime() - began > RETRY_FOR.toNanos()) {

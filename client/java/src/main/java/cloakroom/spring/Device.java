@@ -7,12 +7,12 @@ import java.util.Map;
  * A session of a user. The client has chosen {@code agent}, so escape it in a page.
  *
  * @param handle the session's public name, which stays the same when its id changes
- * @param current whether it is the session of this request
+ * @param current whether this is the current request's session
  * @param agent the User-Agent header of the login, or null
  * @param ip the address of the login, or null
  * @param created when the session was first stored
- * @param seen its last recorded use
- * @param deadline when it expires unless it is used
+ * @param seen when the session was last used
+ * @param deadline when the session expires if it stays idle
  */
 public record Device(
     String handle, boolean current, String agent, String ip, Instant created, Instant seen,

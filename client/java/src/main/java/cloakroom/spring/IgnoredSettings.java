@@ -35,7 +35,7 @@ record IgnoredSettings(ApplicationContext context, Binder binder) {
     }
   }
 
-  /** Warns about a property, unless it equals {@code matching}, the store's own behavior. */
+  /** Warns that a property is ignored, unless its value matches what the store does anyway. */
   private void checkProperty(String name, String matching, String reason) {
     if (!binder.bind(name, String.class).orElse(matching).equalsIgnoreCase(matching)) {
       LOG.warn("Cloakroom ignores " + name + ": " + reason);

@@ -115,7 +115,7 @@ final class KnownSessions {
     bytes -= known == null ? 0 : known.bytes();
   }
 
-  /** Forgets a session for good. Returns true to the first caller, who publishes the event. */
+  /** Marks a session as ended. Only the first caller gets true, and publishes the event. */
   synchronized boolean end(String handle) {
     forget(handle);
     if (ended.size() >= ENDED_MAX) {
@@ -128,7 +128,7 @@ final class KnownSessions {
     return ended.contains(handle);
   }
 
-  /** Undoes {@link #end}. {@code known} may be null. */
+  /** Resumes tracking a session that was marked as ended. {@code known} may be null. */
   synchronized void restore(String handle, Known known) {
     ended.remove(handle);
     if (known != null) {

@@ -25,8 +25,8 @@ import org.springframework.session.Session;
 /**
  * Migrates sessions from the keys of Spring's two Redis repositories.
  *
- * @param redis has string keys, and bytes as values
- * @param prefix their namespace, with a colon
+ * @param redis a template with string keys and byte array values
+ * @param prefix the prefix of the old keys, including the trailing colon
  */
 record OldKeys(
     TakeOver stage, RedisTemplate<String, byte[]> redis, String prefix,

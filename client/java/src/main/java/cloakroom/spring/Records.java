@@ -100,12 +100,12 @@ record Records(Commands commands) {
     }
   }
 
-  /** Reads a session by its handle, and gives it this id. Null if there is none. */
+  /** Reads a session by its handle, and returns it under the given id, or null if not found. */
   Stored read(ListedId listed, String id) {
     return parse(id, commands.inNamespace("READ", listed.user(), listed.handle()));
   }
 
-  /** Changes the user's sessions that {@code which} selects, and returns how many. */
+  /** Updates the user's sessions that match the {@code which} options, and returns the count. */
   long update(String user, List<String> which, Map<String, byte[]> changes) {
     try {
       return commands.inNamespace("UPDATE", user, which, changing(changes)).number();

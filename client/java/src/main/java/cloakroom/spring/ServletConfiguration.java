@@ -113,7 +113,7 @@ class ServletConfiguration {
       return event -> {
         WebSocketSession socket = event.getWebSocketSession();
         String id = SessionRepositoryMessageInterceptor.getSessionId(socket.getAttributes());
-        // Spring only closes authenticated sockets, so others need no watch.
+        // Spring only closes authenticated sockets, so anonymous ones need not be watched.
         if (id != null && socket.getPrincipal() != null) {
           watcher.watch(id, socket::isOpen);
         }

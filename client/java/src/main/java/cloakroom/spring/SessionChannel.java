@@ -15,8 +15,9 @@ import redis.clients.jedis.UnifiedJedis;
 /**
  * One subscription to the session channel. Its callbacks must neither block nor throw.
  *
- * @param onSubscribed is also called when Lettuce has reconnected, and messages may be lost
- * @param closed is completed to end the subscription
+ * @param onSubscribed called after subscribing, and again after a Lettuce reconnect, during which
+ *     messages may have been lost
+ * @param closed a future that the caller completes to end the subscription
  */
 record SessionChannel(
     Commands commands, Runnable onSubscribed, Consumer<String> onText,

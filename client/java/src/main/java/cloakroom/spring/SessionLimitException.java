@@ -1,6 +1,6 @@
 package cloakroom.spring;
 
-/** The user has as many sessions as the namespace's policy allows: {@code SESSLIMIT}. */
+/** Thrown when a login would exceed the user's session limit ({@code SESSLIMIT}). */
 public final class SessionLimitException extends LoginRefusedException {
   private static final long serialVersionUID = 1;
 

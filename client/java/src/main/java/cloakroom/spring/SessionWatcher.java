@@ -54,7 +54,7 @@ public class SessionWatcher implements SmartLifecycle {
 
   private interface Kind extends BiFunction<Object, Session, AbstractSessionEvent> {}
 
-  /** The sockets of one id. A session keeps its handle when it gets another id. */
+  /** The open sockets of one session id, and the session's handle, which survives id changes. */
   private static final class Watch {
     final Set<BooleanSupplier> sockets = ConcurrentHashMap.newKeySet();
     String user = "";
@@ -146,8 +146,8 @@ public class SessionWatcher implements SmartLifecycle {
   }
 
   /**
-   * Publishes a session's end, unless its id continues as {@code next}: Spring has no event for a
-   * logout that keeps the session.
+   * Publishes an event for an ended session, unless its id now belongs to the session {@code next}.
+   * Spring has no event for a logout that keeps the session.
    */
   private void end(Stored stored, Stored next, boolean hasExpired) {
     if (!known.end(stored.handle())) {

@@ -17,7 +17,7 @@ import org.springframework.session.SessionIdGenerator;
 /**
  * The settings that the store shares with Spring's Redis repositories.
  *
- * @param keyPrefix the namespace of their keys, with a colon
+ * @param keyPrefix the prefix of the repositories' Redis keys, including the trailing colon
  */
 record Settings(
     Duration timeout, FlushMode flushMode, SaveMode saveMode, String keyPrefix,
@@ -27,7 +27,10 @@ record Settings(
     return Objects.toString(indexes.resolveIndexesFor(session).get(PRINCIPAL_NAME_INDEX_NAME), "");
   }
 
-  /** The attributes that name the user: Spring's two, and those that the resolver asks for. */
+  /**
+   * Returns the attributes that identify the user: the security context, the principal name, and
+   * any that the index resolver reads.
+   */
   Set<Object> userAttributes() {
     Set<Object> names = new HashSet<>(Set.of(Security.CONTEXT, PRINCIPAL_NAME_INDEX_NAME));
     Session empty = new MapSession();

@@ -12,8 +12,8 @@ import java.util.Set;
  * A session as it was last read or written. Each attribute is stored in a field of the same name.
  * Internal fields begin with a dot, so a leading dot in an attribute name is doubled.
  *
- * @param handle null until the session is stored
- * @param user empty for an anonymous session
+ * @param handle the session's public identifier, or null until the session is stored
+ * @param user the user id, or an empty string for an anonymous session
  * @param version the version that was read, which is stale after a write
  */
 record Stored(
@@ -25,9 +25,9 @@ record Stored(
   static final String INTERVAL = ".interval";
 
   /**
-   * Marks a logout or a new interval that was saved by handle, and that only the browser's next
-   * request can apply on the server. Its value is the deadline for that request, in Unix
-   * milliseconds.
+   * The field that marks a pending logout or timeout change. Such a change was saved by handle, so
+   * only the browser's next request can apply it on the server. Its value is the deadline for that
+   * request, in Unix milliseconds.
    */
   static final String PENDING = ".pending";
 

@@ -1,6 +1,6 @@
 package cloakroom.spring;
 
-/** An operator has blocked the user: {@code BLOCKED}. */
+/** Thrown when a user whom an operator has blocked tries to log in ({@code BLOCKED}). */
 public final class UserBlockedException extends LoginRefusedException {
   private static final long serialVersionUID = 1;
 

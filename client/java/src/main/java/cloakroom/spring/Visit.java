@@ -25,7 +25,7 @@ final class Visit {
   /** Ids that are known to have no session, including those this request renewed or deleted. */
   final Set<String> deadIds = new HashSet<>();
 
-  /** The users whom this request has logged out everywhere. */
+  /** The users whose sessions this request has revoked with "log out everywhere". */
   final Set<String> revokedUsers = new HashSet<>();
 
   /** The users whose sessions this request has listed. */
@@ -37,7 +37,7 @@ final class Visit {
   /** The login that this request ended, or null. Its data may be copied into a new session. */
   Ended ended;
 
-  /** Whether somebody else had ended the request's login before the request did. */
+  /** Whether the session was already logged out elsewhere when this request tried to end it. */
   boolean hasLostLogin;
 
   /** Whether servlet filters, such as Spring Security's, have not yet passed the request on. */
