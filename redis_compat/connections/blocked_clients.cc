@@ -152,8 +152,12 @@ void BlockedClients::WillApply(const Op& op) {
     for (size_t type = 0; type < kValueTypesMax; ++type)
       MarkReady(op.db2, static_cast<ValueType>(type), op.key2);
   } else if (op.kind == OpKind::kSwapDb) {
-    for (Lines::value_type& line : lines_) MarkReady(line);
+    MarkAllReady();
   }
+}
+
+void BlockedClients::MarkAllReady() {
+  for (Lines::value_type& line : lines_) MarkReady(line);
 }
 
 void BlockedClients::MarkReady(uint32_t db, ValueType type, std::string_view key) {

@@ -64,11 +64,13 @@ class BlockedClients final : private ChangeObserver {
 
   void WillApply(const Op& op) override;
   void SessionEnded(const SessionKey& /*key*/) override {}
+  void WasReset() override { MarkAllReady(); }
 
   void Add(Connection& connection, Args args);
   [[nodiscard]] const std::string& NameOf(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(Lines::value_type& line);
+  void MarkAllReady();
   void ServeAll(std::string_view name, const std::vector<Connection*>& readers, Run run);
   void ServeInOrder(const std::string& name, Run run);
 

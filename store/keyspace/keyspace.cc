@@ -64,6 +64,7 @@ void Keyspace::Reset() {
   fresh->change_observers = impl_->change_observers;
   fresh->UseChangeObservers();
   impl_ = std::move(fresh);
+  impl_->change_observers.WasReset();
 }
 
 uint32_t Keyspace::databases() const { return impl_->databases.size(); }

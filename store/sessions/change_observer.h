@@ -21,6 +21,8 @@ class ChangeObserver {
   /// A token's entry changes as a side effect of a change to its session, including expiry. The
   /// token may be in a different slot than the session, and need not appear in any op.
   virtual void TokenChanged(const SessionKey& /*key*/) {}
+  /// The whole state was discarded. A snapshot may now replace it, without any op.
+  virtual void WasReset() {}
 };
 
 /// Forwards each call to several observers.
@@ -38,6 +40,9 @@ class ChangeObservers final : public ChangeObserver {
   }
   void TokenChanged(const SessionKey& key) override {
     for (ChangeObserver* const observer : observers_) observer->TokenChanged(key);
+  }
+  void WasReset() override {
+    for (ChangeObserver* const observer : observers_) observer->WasReset();
   }
 
  private:
