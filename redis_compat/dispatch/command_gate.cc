@@ -97,11 +97,12 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
   return std::nullopt;
 }
 
-Result<void> CheckNodesApply(const ClusterControl* cluster, OpKind kind) {
+Result<void> CheckNodesApply(const ClusterControl* cluster, const Keyspace& keys, OpKind kind) {
   const Topology* const topology = cluster == nullptr ? nullptr : cluster->topology();
   if (topology == nullptr) return {};
   const std::optional<CollectionOp> op = CollectionOpOf(kind);
-  if (!op) return {};
+  // An older node that joins later cannot load this shard's snapshot, and must not stop its writes.
+  if (!op || op->type <= keys.NewestType()) return {};
   const CollectionType::Since since = TypeOf(op->type).since();
   const Feature feature{since.node_build};
   if (AllSupport(*topology, feature)) return {};

@@ -71,6 +71,7 @@ class CommandGate {
 };
 
 /// Checks that all nodes of the cluster, if there is one, have the type that an op needs.
-[[nodiscard]] Result<void> CheckNodesApply(const ClusterControl* cluster, OpKind kind);
+[[nodiscard]] Result<void> CheckNodesApply(const ClusterControl* cluster, const Keyspace& keys,
+                                           OpKind kind);
 
 }  // namespace cloakroom

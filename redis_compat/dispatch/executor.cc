@@ -171,7 +171,7 @@ struct Executor::CallState {
   }
   if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, call.args);
   if (batch_.newest_put() != OpKind{} && done) [[unlikely]]
-    done = CheckNodesApply(server_.cluster, batch_.newest_put());
+    done = CheckNodesApply(server_.cluster, ctx.keys, batch_.newest_put());
   if (shard_.budget().limited() && done && !call.client.multi.in_exec &&
       MayGrow(*call.command.spec)) [[unlikely]] {
     // Reserve log space first, so that nothing is evicted for a write that a full log would reject.

@@ -121,7 +121,8 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
     return reply.Bulk(Encode(target.Contents(request.body)));
   }
   OpReader loaded(request.operation == kLoad ? request.body : std::string_view());
-  for (Op op; cluster != nullptr && loaded.Next(op);) TRY_VOID(CheckNodesApply(cluster, op.kind));
+  for (Op op; cluster != nullptr && loaded.Next(op);)
+    TRY_VOID(CheckNodesApply(cluster, ctx.keys, op.kind));
   TRY(const bool is_new, target.Admit(request));
   RestoreStatus status = target.Status(/*with_slots=*/request.operation == kStatus);
   if (is_new) {
