@@ -11,6 +11,7 @@ config: {}
 clients:
   role: master  # or "true"
   multi: refuse  # or split
+  # uncertain: close  # for job queues
   events: all  # or own
 
 image:
