@@ -100,6 +100,8 @@ def normal(words, reply, is_table):
     # The tree of a stream is each server's own, and Redis 7.2 has reworded an error of XREAD.
     reply = re.sub(rb"(radix-tree-\w+\r\n:)\d+", rb"\g<1>0", reply)
     reply = reply.replace(b"Unbalanced XREAD", b"Unbalanced 'xread'")
+    # Unlike Redis, Cloakroom names an unknown command that a script calls.
+    reply = re.sub(rb"(called from script): '[^']*'", rb"\1", reply)
     value = decode(reply)
     if isinstance(value, ReplyError):
         return reply
