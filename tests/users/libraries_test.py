@@ -19,7 +19,6 @@ RULES = "~* &* +@all -@dangerous +info +restore"  # the account of docs/clients.
 
 
 class DefaultSettings(ShardsCase):
-    needs_failover = True
     URL = "redis://127.0.0.1:{}"
     start_console = UserCase.start_console
 

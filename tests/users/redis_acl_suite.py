@@ -2,7 +2,7 @@
 
 SOURCE is a folder with the source of Redis 7.0. The tests need tclsh and redis-cli.
 
-Some of them try a right with a command that this server does not have, such as XADD. In a copy of
+Some of them try a right with a command that this server does not have, such as FCALL. In a copy of
 the tests, a command with the same rights takes its place. Assertions about such a command itself
 are left out. `--unchanged` runs the tests as they are."""
 
@@ -21,12 +21,9 @@ import servers  # noqa: E402
 
 UNITS = ("unit/acl", "unit/acl-v2", "unit/auth")
 STAND_INS = {
-    r"\+@stream\n\s*r XADD .*": r"+@keyspace +incr\nr INCR key",
-    r"XINFO STREAM key": "OBJECT ENCODING key",  # a subcommand in the category
     r"debug\|object": "debug|digest",
     r"DEBUG OBJECT key": "DEBUG DIGEST",
     r"function\|list": "script|load",
-    r" XLEN\b": "",
 }
 ABSENT = "FCALL_RO|MIGRATE|GEORADIUS"
 ABOUT_ABSENT = rf"(?m)^.*\[r ACL DRYRUN \S+ ({ABSENT}) .*\n"

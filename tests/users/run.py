@@ -19,6 +19,8 @@ def main(names: list[str]) -> int:
                   for test, _ in result.failures + result.errors})
     # testsRun does not include classes that were skipped as a whole.
     skipped_runs = sum(isinstance(test, unittest.TestCase) for test, _ in result.skipped)
+    for test, reason in result.skipped:
+        print(f"skipped tests/users {test}: {reason}")
     print(f"tests/users: {result.testsRun - failed - skipped_runs} passed, {failed} failed, "
           f"{len(result.skipped)} skipped", flush=True)
     return 0 if result.testsRun and result.wasSuccessful() else 1
