@@ -120,7 +120,7 @@ def normal(words, reply, is_table):
     if name in SHAPE_ONLY:
         return type(value), len(value)
     if name == "HELLO":
-        return re.sub(rb"\r\nid\r\n:\d+", b"", reply)
+        return re.sub(rb"\r\nid\r\n:\d+|\r\nversion\r\n\$\d+\r\n[\d.]+", b"", reply)
     return reply
 
 
