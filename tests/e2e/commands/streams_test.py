@@ -101,6 +101,14 @@ class StreamsTest(ReplicaCase):
         self.assertEqual(reader.read(), [[b"s", [[added, [b"f", b"v"]]]]])
         self.assert_equal(primary, self.client)
 
+    def test_full_resync_ends_the_wait_of_a_reader(self):
+        primary = self.server
+        self.run_all("XADD s 1-1 f v")
+        self.server, self.client = self.start()
+        reader = self.blocked("XREAD BLOCK 0 STREAMS s $")
+        self.client.call("REPLICAOF", "127.0.0.1", primary.port)
+        self.assertRegex(reader.read_raw(), b"^-LOADING|1-1")
+
     def test_eviction_removes_anonymous_sessions_and_keeps_all_jobs(self):
         limit = int(info(self.client, "memory")["used_memory"]) + 8_000_000
         self.run_all(f"CONFIG SET maxmemory {limit} maxmemory-policy sessions-anonymous-first")

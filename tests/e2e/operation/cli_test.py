@@ -149,7 +149,7 @@ class PipeTest(CliCase):
         self.assertIn("user <ALL | HANDLE n handle [handle ...]> [EXCEPT token |\n",
                       self.cli("help", "session.revoke"))
         self.assertIn("HGETALL key\n", self.cli("help", "@hash"))
-        self.cli("help", "xlen", code=1)
+        self.cli("help", "geoadd", code=1)
         self.call("ACL", "SETUSER", "default", "-command")
         self.assertIn("CONFIG SET parameter", self.cli("help", "config"))
         self.tool[-1] = str(self.enterContext(servers.redis()).port)

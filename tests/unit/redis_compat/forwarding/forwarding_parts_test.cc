@@ -30,11 +30,12 @@ const std::set<std::string_view> kHere = {
     "shutdown",    "slaveof",      "slowlog",      "ssubscribe",   "subscribe", "sunsubscribe",
     "time",        "unsubscribe",  "latency",      "module",       "psync",     "replconf",
     "sync",        "acl",          "id.uuid",      "session.help", "snapshot",  "pfselftest",
-    "access.list", "access.reset", "test.advance", "test.reset"};
+    "access.list", "access.reset", "test.advance", "test.reset",   "xinfo"};
 // Subcommands of these that are for the primary.
 const std::set<std::string_view> kForPrimary = {
-    "memory|usage",  "object|encoding", "object|freq", "object|idletime", "object|refcount",
-    "script|exists", "script|flush",    "script|kill", "script|load"};
+    "memory|usage",    "object|encoding", "object|freq",  "object|idletime",
+    "object|refcount", "script|exists",   "script|flush", "script|kill",
+    "script|load",     "xinfo|consumers", "xinfo|groups", "xinfo|stream"};
 
 TEST(ForwardedCommandsTest, EachCommandHasItsPlace) {
   Registry registry;

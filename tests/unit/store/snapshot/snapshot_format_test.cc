@@ -88,7 +88,7 @@ TEST(ImageFormatTest, ANewerFormatIsRefusedByName) {
   ASSERT_FALSE(read.has_value());
   EXPECT_EQ(read.error().code, Code::kUnavailable);
   EXPECT_EQ(read.error().message,
-            "a newer build wrote it, in format 9; this build reads formats up to 6");
+            "a newer build wrote it, in format 10; this build reads formats up to 7");
 }
 
 }  // namespace
