@@ -81,6 +81,10 @@ class LiveCopy {
     options_.display.print(fmt::format("The source has {}.", Shards()));
     if (options_.only_scans)
       options_.display.print("Writes that the source receives from now on may not be copied.");
+    if (options_.replace)
+      options_.display.say(
+          "Warning: --replace keeps keys of a finished copy that the source has since deleted, "
+          "such as logged-out sessions. After a rehearsal, empty the target first.");
     return {};
   }
 

@@ -32,7 +32,9 @@ Result<void> Target::Greet() {
   }
   if (!TextIn(*status).starts_with("ERR")) return peer_.Refusal(*status);
   if (InfoField(info, "role") == "master") return {};
-  return Fail(Code::kInvalid, "{} is a replica: use its primary instead", peer_.name());
+  return Fail(Code::kInvalid,
+              "{} is a replica: use its primary instead, or promote it with REPLICAOF NO ONE",
+              peer_.name());
 }
 
 Result<void> Target::DiscoverNodes() {

@@ -36,6 +36,8 @@ class HostedServerTest(ReplicaCase):
         self.assertRegex(refused.stderr, ADVICE)
         done = copy_in(target.port, source, "--scan")
         self.assertEqual(done.returncode, 0, done.stderr)
+        repeated = copy_in(target.port, source, "--scan", "--replace")
+        self.assertIn("empty the target first", repeated.stderr)
         old.call("SAVE")
         _, imported = self.start("--import-rdb", pathlib.Path(source.folder, "dump.rdb"))
         for db in (0, 3, 15):
