@@ -10,8 +10,9 @@ from typing import Any
 import redis
 import redis.asyncio
 
+# A plain folder named "valkey" is found as a namespace package, which has no origin.
 _LIBRARIES = {name: importlib.import_module(name) for name in ("redis", "valkey")
-              if importlib.util.find_spec(name)}
+              if getattr(importlib.util.find_spec(name), "origin", None)}
 
 
 def _errors(*names: str) -> tuple[type[Exception], ...]:

@@ -1,9 +1,12 @@
-"""Tests that the package's modules form layers."""
+"""Tests that the package's modules form layers, and can be imported."""
 
 import ast
 import graphlib
 import importlib.util
 import pathlib
+import subprocess
+import sys
+import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).parents[1]
@@ -29,3 +32,9 @@ class Imports(unittest.TestCase):
         # Sorting raises CycleError if the imports form a cycle.
         order = list(graphlib.TopologicalSorter(graph).static_order())
         self.assertLess(order.index("cloakroom._wire"), order.index("cloakroom.django"))
+
+    def test_import_ignores_a_plain_folder_named_valkey(self):
+        with tempfile.TemporaryDirectory() as project:
+            pathlib.Path(project, "valkey").mkdir()
+            code = f"import sys; sys.path.append({project!r}); import cloakroom"
+            subprocess.run([sys.executable, "-B", "-c", code], cwd=ROOT, check=True)
