@@ -421,10 +421,11 @@ bool PrimaryChannel::TakeAmendment(std::string_view& bytes) {
   bytes.remove_prefix(piece.size());
   mark_ += piece;
   if (missing() > 0) return true;
-  const std::string whole = std::exchange(mark_, {});
-  return InjectBug(Bug::kForgetsPinnedIds) ||
-         requests_.AmendFront(LoadInt<uint64_t>(&whole[1]),
-                              std::string_view(whole).substr(kHeaderBytes));
+  const bool fits = InjectBug(Bug::kForgetsPinnedIds) ||
+                    requests_.AmendFront(LoadInt<uint64_t>(&mark_[1]),
+                                         std::string_view(mark_).substr(kHeaderBytes));
+  mark_.clear();
+  return fits;
 }
 
 /// Resends the requests once a complete kConfirm has arrived. One part of a multi-shard command
