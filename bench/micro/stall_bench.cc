@@ -159,7 +159,8 @@ class TimedShard {
   }
 
   void Sweep() {
-    constexpr size_t kUnits = 128;  // the server checks the clock after far fewer units
+    // Units of work per step. The server checks the clock after far fewer units.
+    constexpr size_t kUnits = 128;
     h_.shard.BeginIteration();
     for (bool done = false; !done;) {
       const double began_ms = CpuMs();
@@ -219,7 +220,7 @@ void OneUserRevoked(TimedShard& shard) {
   shard.RoundAfter("session.policy web SET history 14d");
   shard.RoundAfter("user.delete web ana");
   shard.Sweep();
-  shard.RoundAfterTwoHours();  // all tombstones have expired by then
+  shard.RoundAfterTwoHours();  // all tombstones expire within two hours
 }
 
 void OneUserExpired(TimedShard& shard) {
@@ -257,13 +258,15 @@ void ManyUsers(TimedShard& shard) {
 void AnonymousSessions(TimedShard& shard) {
   shard.Fill("session.anon web IDLE {1}", shard.size());
   shard.Run("session.anon small");
-  shard.AllowRetries(true);  // commands search the anonymous sessions
+  // A command may need several attempts to search the anonymous sessions.
+  shard.AllowRetries(true);
   shard.RoundAfter("session.policy small SET max-sessions 1");
   shard.RoundAfter("session.policy web SET max-sessions 10");
   shard.Sweep();
   shard.RoundsWithMovedSlots();
   shard.RoundAfter("session.revokeall web");
-  shard.AllowRetries(true);  // commands skip the revoked anonymous sessions
+  // A command may need several attempts to skip the revoked anonymous sessions.
+  shard.AllowRetries(true);
   shard.Fill("session.anon web", 20);
   shard.RoundAfterTwoHours();
   shard.Sweep();

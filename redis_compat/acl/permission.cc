@@ -97,7 +97,8 @@ std::optional<Denial> Permissions::Check(const Selector& selector, const Command
     case Subject::kKeys:
       if (selector.has_all_keys()) break;
       keys_.clear();
-      static_cast<void>(FindKeys(*command.spec, args, keys_));  // the handler checks arguments
+      // Invalid arguments are ignored here, because the command's handler reports them.
+      static_cast<void>(FindKeys(*command.spec, args, keys_));
       for (const size_t arg_index : keys_) {
         if (selector.AllowsKey(args[arg_index], kReadsKey | kWritesKey)) continue;
         const uint8_t use =

@@ -24,7 +24,8 @@ constexpr Letter kLetters[] = {
     {'E', EventClass::kKeyevent}, {'m', EventClass::kMiss},
 };
 constexpr size_t kLettersOfAll = 10;
-constexpr size_t kLettersHiddenByAll = 11;  // when Redis prints "A", it also omits "n"
+// When Redis prints the event class "A", it omits this many letters, including "n".
+constexpr size_t kLettersHiddenByAll = 11;
 
 constexpr uint32_t kAll = [] {
   uint32_t bits = 0;

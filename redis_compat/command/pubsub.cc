@@ -75,7 +75,8 @@ void PubSub::UnsubscribeAll(ClientState& client, Topic topic) {
       all.emplace_back(subscription.serial, subject);
   std::sort(all.begin(), all.end());
   for (const auto& [serial, subject] : all) {
-    const std::string name(subject->name);  // Drop may destroy the subject
+    // Copy the channel or pattern, because Drop may free it.
+    const std::string name(subject->name);
     Drop(client, topic, *subject);
     const std::string_view view = name;
     Confirm(client, topic, false, &view);

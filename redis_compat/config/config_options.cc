@@ -1,4 +1,4 @@
-// The table of options.
+// The table of all configuration options.
 
 #include "redis_compat/config/config_options.h"
 

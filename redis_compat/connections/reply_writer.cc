@@ -189,7 +189,8 @@ void ReplyWriter::CloseUnanswered() {
         static_cast<void>(connection->stream().TryWrite({&kRepliesLost, 1}));
       queues_.Close(*connection);
     }
-    connection->leased = false;  // any later replies come from another primary
+    // Any later replies come from another primary, so they do not depend on this node's lease.
+    connection->leased = false;
   }
 }
 

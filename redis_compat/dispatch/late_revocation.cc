@@ -11,7 +11,8 @@ namespace cloakroom {
 
 bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl* cluster,
                    std::string_view ns, std::string_view user, std::string& out) {
-  constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;  // a dead link is closed much sooner
+  // A forwarded revocation is never delayed this long, because a dead link is closed much sooner.
+  constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;
   // A confirmation always stays valid briefly, so that frequent revocations cannot starve a delayed
   // one.
   constexpr TimeMs kConfirmedForMs = 100;

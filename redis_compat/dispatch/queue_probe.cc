@@ -44,7 +44,8 @@ QueueProbe ProbeQueue(const CommandContext& exec, MemoryPlan* plan) {
   const uint32_t db = client.db;
   const bool no_touch =
       std::exchange(client.options.no_touch, true);  // a dry run is not a key access
-  client.multi.in_exec = true;  // no handler may wait, or start a login in another shard
+  // As in EXEC, handlers must neither block nor start a login in another shard.
+  client.multi.in_exec = true;
   QueueProbe probe;
   LookupCounters lookups;
   WriteBatch batch;

@@ -24,7 +24,8 @@ constexpr int64_t kClusterSliceUs = 20'000;
 constexpr size_t kRecordCopies = 2;  // changes are held in the open record and in the log
 
 size_t DataBytes(const Keyspace& keys) {
-  constexpr size_t kNamespaceBytes = 1024;  // an estimate, because Use() excludes namespaces
+  // The estimated memory per namespace, which Keyspace::Use() does not count.
+  constexpr size_t kNamespaceBytes = 1024;
   return keys.Use().used + keys.sessions().NamespaceCount() * kNamespaceBytes;
 }
 
@@ -59,7 +60,7 @@ ScriptRunner::ScriptRunner(const Parts& parts, CallHandler call,
   client_.multi.in_exec = client_.origin.is_script = true;
 }
 
-// Running a command on the fiber
+// Running a command on the script's fiber, so that a slow script can pause
 
 bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
                          const KeyRef& first_key, int64_t began_us) {
@@ -92,8 +93,9 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
 }
 
 void ScriptRunner::MoveOutputTo(std::string& out) {
+  // Swap the buffers, because copying the reply would double its memory.
   if (output_.size() > std::max(out.size(), kKeptBytesMax))
-    out.swap(output_.insert(0, out));  // a copy would double the memory
+    out.swap(output_.insert(0, out));
   else
     out += output_;
   ClearBuffer(output_, kKeptBytesMax);
@@ -222,7 +224,8 @@ Result<void> ScriptRunner::AwaitLogSpace(ClientState& client, const ScriptCall& 
 }
 
 bool ScriptRunner::MayHaveSecrets() {
-  if (script_ == nullptr) return true;  // a refused script may contain anything
+  // A script that was rejected has not been inspected, so assume that it contains secrets.
+  if (script_ == nullptr) return true;
   if (!names_sessions_) {
     const auto names = [](std::string_view arg) { return NamesSessions(arg); };
     names_sessions_ = names(script_->text) || std::any_of(keys_.begin(), keys_.end(), names) ||

@@ -14,7 +14,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kTellChangeMs = 100;  // the minimum interval between reports, unless a row is new
+// The minimum interval between reports to other nodes, unless the forecast has a new row.
+constexpr TimeMs kTellChangeMs = 100;
 // Reports are repeated for nodes that have restarted or missed one.
 constexpr TimeMs kTellAgainMs = 1000;
 constexpr TimeMs kSplitHoldMs = 25 * 3'600'000;  // long enough to see a nightly job run again

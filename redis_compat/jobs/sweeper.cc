@@ -20,7 +20,7 @@ void Sweeper::Run(bool served) {
   if (now == swept_ms_ && !more_) {
     if (served)
       SweepSoon();
-    else if (timer_due_ms_ == 0)  // the timer fired early by the shard's clock
+    else if (timer_due_ms_ == 0)  // by the shard's clock, the timer has fired too early
       ArmForDue(now);
     return;
   }

@@ -151,7 +151,7 @@ Result<void> FollowerLink::Work(int64_t began_us, bool& more) {
     if (used == 0 && !target_.Ready()) break;
     if (clock_.MonotonicUs() - began_us >= kSliceUs) break;
   }
-  if (Unread() == 0 && capacity_ > kInputBytes) {  // frees the buffer of a huge command
+  if (Unread() == 0 && capacity_ > kInputBytes) {  // shrink the buffer after a huge command
     input_.reset();
     capacity_ = begin_ = end_ = 0;
   }

@@ -306,7 +306,7 @@ Result<void> RedisFollower::Tick(TimeMs now) {
     SendAck();
     acked_ms_ = now;
   } else if (state_ == State::kDump) {
-    output_.push_back('\n');  // shows that this replica is alive
+    output_.push_back('\n');  // a newline keeps the replication link alive
   }
   return {};
 }

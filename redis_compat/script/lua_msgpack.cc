@@ -147,7 +147,7 @@ void PutCount(Output& out, uint8_t fix_tag, uint8_t tag16, size_t count) {
 
 struct TableShape {
   size_t count;
-  bool is_array;  // the keys are 1 to `count`
+  bool is_array;  // whether the table's keys are exactly 1 to `count`
 };
 
 TableShape ShapeOf(lua_State* lua, int table) {

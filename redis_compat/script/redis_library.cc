@@ -221,7 +221,7 @@ constexpr luaL_Reg kFunctions[] = {
     {"set_repl", SetReplication},
     {"acl_check_cmd", CheckPermission},
     {"replicate_commands", ReturnTrue},  // scripts always replicate their commands
-    {"breakpoint", ReturnFalse},         // there is no debugger
+    {"breakpoint", ReturnFalse},         // Cloakroom has no Lua debugger
     {"debug", ReturnNothing},
 };
 

@@ -174,7 +174,7 @@ int RunProtected(lua_State* lua) {
   // Redis.
   lua_replace(lua, 2);
   lua_settop(lua, 2);
-  if (status == 0 && ScriptState::Of(lua).killed)  // the script has caught the error
+  if (status == 0 && ScriptState::Of(lua).killed)  // the script caught SCRIPT KILL's error
     AppendErrorLine(kKilled, run.out);
   else if (status == 0)
     AppendReplyOf(lua, run.protocol, ScriptState::Of(lua).protocol, run.out);

@@ -197,7 +197,8 @@ void SealStrings(lua_State* lua) {
 void OpenScriptLibraries(lua_State* lua) {
   PushRedisLibrary(lua);
   lua_setglobal(lua, "redis");
-  lua_pushnil(lua);  // Open keeps one value on the stack
+  // A placeholder for the one value that Open leaves on the Lua stack.
+  lua_pushnil(lua);
   Open(lua, "", luaopen_base);
   Open(lua, LUA_TABLIBNAME, luaopen_table);
   Open(lua, LUA_STRLIBNAME, luaopen_string);

@@ -18,10 +18,12 @@ constexpr size_t kTableBytesAKind = 4 << 20;
 constexpr size_t kLessonBytes = size_t{1} << 20;  // peak training memory, excluding samples
 constexpr size_t kTestEach = 4;  // One in this many samples is held out to test the dictionary.
 
-// Thresholds for the ratio of the compressed size with a dictionary to a baseline.
-constexpr double kUseful = 0.95;        // The baseline is the size without a dictionary.
-constexpr double kClearlyBetter = 0.9;  // The baseline is the size with the old dictionary.
-constexpr double kWorse = 1.15;  // The baseline is the dictionary's result on its test samples.
+// A first dictionary must shrink values to this share of their size without a dictionary.
+constexpr double kUseful = 0.95;
+// A new dictionary must shrink values to this share of their size with the old dictionary.
+constexpr double kClearlyBetter = 0.9;
+// A dictionary is outdated once its ratio is this many times worse than on its test samples.
+constexpr double kWorse = 1.15;
 
 // The window and the retraining interval double whenever a new dictionary is no improvement.
 constexpr uint64_t kWindowMin = 256;   // the number of values per measurement of the ratio

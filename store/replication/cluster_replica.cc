@@ -180,7 +180,8 @@ void ClusterReplica::CompleteGreeting(Hello& hello) const {
 }
 
 bool ClusterReplica::IsFresh(int64_t now_us) {
-  constexpr int64_t kFreshUs = 3'000'000;  // The freshness window is longer than a failover.
+  // How long a replica counts as up to date without a primary. A failover takes less time.
+  constexpr int64_t kFreshUs = 3'000'000;
   if (replication_.syncing() || (HasHungDisk() && !member_->leads())) return false;
   const ReplicaLink* const link = replication_.primary_link();
   if (member_->leads())

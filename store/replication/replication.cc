@@ -297,7 +297,8 @@ void Replication::Published(const Publish& publish) {
 
 Result<void> Replication::KeepDiverged(const Welcome& welcome) {
   const uint64_t last = shard_.newest().sequence;
-  const uint64_t received = newest().sequence;  // The count includes delayed records.
+  // The newest record received, which may be delayed and not applied yet.
+  const uint64_t received = newest().sequence;
   const std::optional<uint64_t> common =
       welcome.lineage.CommonWith(lineage(), welcome.newest, received);
   if (common && *common < last) {

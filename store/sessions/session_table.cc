@@ -294,7 +294,7 @@ void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
   out.op.tokens = out.parts.tokens;
 }
 
-// Tombstones
+// Tombstones and rotated tokens
 
 void SessionTable::AddRotated(const SessionKey& key, const RotatedToken& rotated) {
   rotated.Write(

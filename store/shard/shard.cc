@@ -279,7 +279,7 @@ void Shard::InterruptCapture() {
   if (interrupt_capture_) std::exchange(interrupt_capture_, nullptr)();
 }
 
-// The log on disk
+// Connecting the write-ahead log
 
 void Shard::SetJournal(GroupCommit* journal, AckLevel promised) {
   CHECK(!open_);

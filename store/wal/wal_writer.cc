@@ -78,7 +78,7 @@ Result<void> WalWriter::StartNow(const WalEnd& end, uint64_t first) {
   return {};
 }
 
-// The write path
+// Writing records to the log
 
 void WalWriter::Write(std::string batch, DiskFile::Then then, WriteDone done) {
   CHECK(!busy_ && (then == DiskFile::Then::kNothing || OnlyNewestUnsynced()));

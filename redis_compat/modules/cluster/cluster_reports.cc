@@ -217,7 +217,7 @@ Result<void> ClusterInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
     line("cluster_move_bytes_per_second", moves.bytes_per_second);
     line("cluster_move_seconds_left", moves.seconds);
   }
-  line("cluster_stats_messages_sent", 0);  // messages are not counted
+  line("cluster_stats_messages_sent", 0);  // cluster messages are not counted
   line("cluster_stats_messages_received", 0);
   line("total_cluster_links_buffer_limit_exceeded", 0);
   return reply.Verbatim(text);

@@ -58,8 +58,9 @@ Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
     std::string refused;
     if (Result<void> applied = ApplyRules(args.From(3), context, user, refused); !applied) {
       if (refused.empty()) return tl::unexpected(std::move(applied).error());
+      // In an ACL rule, a password follows '<' or '>'.
       if (const size_t mark = refused.find_first_of("<>"); mark != refused.npos)
-        refused.replace(mark + 1, refused.npos, kRedacted);  // a password may follow
+        refused.replace(mark + 1, refused.npos, kRedacted);
       return Fail(Code::kInvalid, "Error in ACL SETUSER modifier '{}': {}", refused,
                   applied.error().message);
     }

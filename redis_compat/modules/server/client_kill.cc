@@ -46,7 +46,7 @@ Result<void> ReadFilter(const CommandContext& ctx, Args args, size_t i, ClientFi
 /// [SKIPME yes|no] -> how many were closed.
 Result<void> ClientKill(CommandContext& ctx, Args args, Reply& reply) {
   ClientFilter filter;
-  if (args.size() == 3) {  // the old syntax, which may close the caller's own connection
+  if (args.size() == 3) {  // CLIENT KILL's old syntax may close the caller's own connection
     filter.address = args[2];
     if (ctx.server.clients.Kill(filter, ctx.client) == 0)
       return Fail(Code::kInvalid, "No such client");

@@ -68,7 +68,7 @@ bool Matches(const Command& command, Filter filter, std::string_view arg, const 
     case Filter::kNone:
       return true;
     case Filter::kModule:
-      return false;  // there are no modules
+      return false;  // Cloakroom has no loadable modules
     case Filter::kPattern:
       return pattern.Matches(command.full_name);
     case Filter::kCategory:

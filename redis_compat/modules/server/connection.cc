@@ -111,7 +111,8 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
       password = args[++i];
     } else if (args.Is(i, "SETNAME") && more >= 1) {
       name = args[++i];
-      ClientState trial;  // checks the name before anything changes
+      // Validate the name on a scratch client, so that a failed HELLO changes nothing.
+      ClientState trial;
       TRY_VOID(SetClientName(trial, *name));
     } else {
       // After AUTH, an unknown option may be part of a password that contains a space.

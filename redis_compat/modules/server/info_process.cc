@@ -112,7 +112,7 @@ void InfoModules(CommandContext& /*ctx*/, const InfoFields& /*fields*/, InfoText
 
 void InfoWarnings(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Warnings");
-  // Warnings may name other accounts.
+  // Hide the warnings from tenants, because they may name other accounts.
   if (ctx.server.warnings == nullptr || IsTenant(ctx.client)) return;
   const std::vector<ServerWarning> warnings = ctx.server.warnings->Own();
   info.Field("warning_count", warnings.size());

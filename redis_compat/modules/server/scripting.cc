@@ -255,7 +255,8 @@ Result<void> AwaitScripts(CommandContext& ctx, std::span<const std::string_view>
         missing.emplace_back(sha);
     return missing.empty() ? kNoJob : shared->Search(std::move(missing));
   };
-  return IgnoreFailure(AwaitJob(ctx, search));  // an expired job also means that the search is over
+  // If the job has expired, the search for the script is over as well.
+  return IgnoreFailure(AwaitJob(ctx, search));
 }
 
 void RegisterScripting(Registry& registry) { registry.Add(kScripting); }

@@ -14,7 +14,8 @@ namespace cloakroom {
 
 /// The progress of a SESSION.UPDATE. Each run of its handler commits one SessionSlice.
 struct UpdateProgress {
-  uint64_t epoch = 0;                  // detects a failover, which may lose committed slices
+  // The shard's epoch. It changes at a failover, which may lose slices that were committed.
+  uint64_t epoch = 0;
   size_t count = 0;                    // the number of sessions in committed slices
   std::optional<SessionHandle> from;   // the first session of the current slice
   std::optional<SessionHandle> next;   // where the next slice begins, if there is one

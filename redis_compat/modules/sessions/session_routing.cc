@@ -137,8 +137,9 @@ std::string MergeScanned(const ShardReplies& replies) {
   for (const ShardReply& reply : replies.all) {
     const std::vector<std::string_view> page = EncodedElements(reply.bytes);
     int64_t cursor = 0;
+    // A shard that owns all slots replies without scan positions, and its page needs no merging.
     if (page.size() != 3 || !ParseInteger(FirstToken(page[0]).text, cursor))
-      return std::string(reply.bytes);  // a shard with all slots sends no positions
+      return std::string(reply.bytes);
     if (cursor != 0) end = std::min(end, cursor);
   }
   EncodedSessions sessions;

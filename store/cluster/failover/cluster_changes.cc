@@ -118,7 +118,7 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   if (shard == nullptr || shard->epoch != led_epoch_) return false;
   const uint64_t newest = host_->newest().sequence;
   replicas_->Wrote(newest);
-  if (host_->IsBusy()) {  // nothing is sent to the replicas until the command has ended
+  if (host_->IsBusy()) {  // a slow command blocks replication until it ends
     replicas_->ResetLagTimer();
     return false;
   }

@@ -15,11 +15,13 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kPatienceMs = 3000;  // after this time, a proposed change is reconsidered
+// How long a proposed topology change may stay pending before it is reconsidered.
+constexpr TimeMs kPatienceMs = 3000;
 // How long an election waits for other replicas if this replica has not caught up since it started.
 // Its files may have lost records undetectably.
 constexpr TimeMs kRestartedMs = 2000;
-constexpr TimeMs kUnfitMs = 10'000;  // how long others are preferred after a failed promotion
+// After a replica's promotion fails, other replicas are preferred for this long.
+constexpr TimeMs kUnfitMs = 10'000;
 // How far a recovery raises the epoch. The old cluster cannot have reached that epoch meanwhile.
 constexpr uint64_t kRecoveredEpochs = 1'000'000;
 

@@ -12,7 +12,8 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kAskAgainUs = 30'000;
-constexpr int64_t kForgottenUs = 2'000'000;  // a node that is being removed may still answer
+// How long an election waits for an answer from a node that is being removed.
+constexpr int64_t kForgottenUs = 2'000'000;
 // Voters act in list order at this interval, because simultaneous proposals would conflict.
 constexpr TimeMs kRankMs = 30;
 

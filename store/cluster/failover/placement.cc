@@ -28,7 +28,7 @@ enum Part : uint8_t {
   kComingLacking,  // like kLacking, for the shard that is about to be created
   kZonePairs,      // pairs of needed replicas in one zone
   kMachinePairs,
-  kFurther,  // the same three costs, counting optional replicas too
+  kFurther,  // like kLacking and the pair counts, but including optional replicas
   kFurtherZonePairs,
   kFurtherMachinePairs,
   kParts,
@@ -69,8 +69,8 @@ struct Group {
   Cost cost{};
   size_t alive = 0;
   bool is_served = true;
-  bool awaits = false;   // a member still has the replica of another shard
-  bool is_whole = true;  // all members are alive and in sync
+  bool awaits = false;   // whether a member still holds another shard's data
+  bool is_whole = true;  // whether all members are alive and in sync
 };
 
 struct Move {
@@ -252,7 +252,8 @@ class Placer {
     const std::vector<Member*> helpers = HelpersOf(group);
     std::vector<Member*> offers = helpers;
     offers.insert(offers.end(), group.members.begin(), group.members.end());
-    std::optional<std::pair<Member*, Member*>> best;  // the node to take, and the node to give
+    // The best exchange so far: the node that the shard gains, and the node that it gives up.
+    std::optional<std::pair<Member*, Member*>> best;
     std::tuple<Cost, bool, Member::Role> best_rank;
     for (Member& taken : members_) {
       Group* const other = taken.group;

@@ -64,7 +64,8 @@ class VoterChoice {
         topology.shards, [this](const auto& shard) { return !spreads_ || !IsDrained(shard); });
     if (first != topology.shards.end()) leader_ = first->primary;
     for (const TopologyShard& shard : topology.shards) {
-      if (topology.shards.size() == 1) break;  // a cluster cannot outlive its only shard anyway
+      // With only one shard, losing that shard stops the cluster wherever the voters are.
+      if (topology.shards.size() == 1) break;
       for (const ShardReplica& replica : shard.replicas) {
         Seat& seat = all_[static_cast<size_t>(topology.Find(replica.node) - topology.nodes.data())];
         seat.ties[kShard] = shard.replicas.front().node;

@@ -8,7 +8,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kInboundLinksKept = 4096;  // each restart of a peer leaves a label behind
+// The limit on remembered inbound links, whose number grows with each restart of a peer.
+constexpr size_t kInboundLinksKept = 4096;
 
 }  // namespace
 

@@ -97,7 +97,8 @@ CrossShardLogins::Job& CrossShardLogins::AddJob(Stage stage, Request request) {
 }
 
 uint64_t CrossShardLogins::Start(Request request) {
-  DCHECK(!winds_down());  // the next primary could not compute the job's token
+  // No login may start during a handover, because the next primary could not compute its token.
+  DCHECK(!winds_down());
   Job& job = AddJob(Stage::kNew, std::move(request));
   job.owner = rpc_.sessions().Find(KeyOfToken(job.request.token), shard_.now()).view.user;
   return job.number;

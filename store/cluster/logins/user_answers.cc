@@ -14,7 +14,8 @@ namespace {
 constexpr size_t kEndBytes = 64;  // the size of the op that ends a session
 // The minimum gap between two logins of a user, so that their timestamps order them across shards.
 constexpr int64_t kBetweenUs = 2000;
-constexpr size_t kLastCountsMax = 8192;  // a job whose entry is dropped must count again
+// The limit on remembered session counts. A login whose count was dropped must count again.
+constexpr size_t kLastCountsMax = 8192;
 
 uint64_t UserHashOf(const UserMessage& message) {
   return HashBytes(message.user, HashBytes(message.ns, 0));
@@ -207,7 +208,8 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
   shard_.Commit(batch);
   sessions.writer().ActFor(nullptr);
   progress.ended.insert(progress.ended.end(), answer.sessions.begin(), answer.sessions.end());
-  answer.sessions = progress.ended;  // the first answer may have been lost
+  // List all sessions ended so far, because an earlier answer may have been lost.
+  answer.sessions = progress.ended;
   Reply(from, answer, CrossShardLevel(sessions, message.ns, false));
   return true;
 }

@@ -227,7 +227,8 @@ CallStatus UserChecks::OnLocked(Job& job, const UserAnswer& answer) {
     Settle(job, {});
   else if (job.waiting.empty())
     Count(job);
-  return job.outcome ? CallStatus::kDone : CallStatus::kPending;  // retries renew the lock
+  // While the check is pending, each retry renews its lock on the user.
+  return job.outcome ? CallStatus::kDone : CallStatus::kPending;
 }
 
 void UserChecks::Count(Job& job, TimeMs delay_ms) {
@@ -277,7 +278,8 @@ void UserChecks::Decide(Job& job) {
   const uint64_t over = live - cap.max;
   job.counted.resize(std::min<uint64_t>({over, job.counted.size(), UserAnswer::kListedMax - 1}));
   job.counts_again = job.counted.size() < over;
-  if (job.counted.empty()) return Settle(job, {});  // presets have expired all listed sessions
+  // There is nothing to evict if presets have already expired all the listed sessions.
+  if (job.counted.empty()) return Settle(job, {});
   for (const Counted& each : job.counted)
     if (job.evicted.size() < kEvictedListedMax) job.evicted.push_back(each.handle);
   job.evictions == nullptr ? Settle(job, {}) : Evict(job);

@@ -17,7 +17,8 @@ void ShardRows::EndCommand(uint64_t client) {
   outgoing_.EndCommand(client);
   skipper_.EndCommand(client);
   scans_.erase(client);
-  static_cast<void>(outbox_.TakeDelivery());  // A failed command awaits no other shard.
+  // A command that failed need not wait for its changes to reach other shards.
+  static_cast<void>(outbox_.TakeDelivery());
 }
 
 void ShardRows::OnTopologyChanged(const Topology& newest) {

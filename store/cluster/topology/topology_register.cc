@@ -19,7 +19,7 @@ constexpr int64_t kAskPrimariesUs = 10'000;
 // How long a node that has just started waits for others to tell it the newest document, before it
 // asks the voters itself. Up to kListenMs are added at random.
 constexpr TimeMs kListenMs = 300;
-constexpr TimeMs kListenOthersMs = 3000;  // a node without a vote waits longer
+constexpr TimeMs kListenOthersMs = 3000;  // the same startup wait for nodes that are not voters
 // A sole voter with possibly stale files waits this long, because the cluster may have grown since.
 constexpr TimeMs kListenGrownMs = 4000;
 // How long voters wait for the proposer of a voter change to confirm that change itself.

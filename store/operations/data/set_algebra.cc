@@ -87,7 +87,8 @@ MemberList Unite(std::span<const Entry* const> sets, uint64_t seed) {
   MemberList all;
   std::vector<const Entry*> present(sets.begin(), sets.end());
   std::erase(present, nullptr);
-  const bool alone = present.size() <= 1;  // A single set has no duplicates.
+  // The union of a single set needs no check for duplicates.
+  const bool alone = present.size() <= 1;
   Distinct seen(seed);
   if (!alone) seen.Reserve(SumOfSizes(present));
   for (const Entry* set : present) {

@@ -204,7 +204,8 @@ class SessionScanner {
           found.push_back({each.position, space_.At(*key)});
       return true;
     }
-    if (!is_first_step) return false;  // Leave this slot for the next page.
+    // The scan's next page starts with this slot.
+    if (!is_first_step) return false;
     std::vector<SlotSearch::Kept>& kept = search_.kept;
     for (const ScanPage::Session& each : found) {
       const SessionView session = space_.View(*each.entry);

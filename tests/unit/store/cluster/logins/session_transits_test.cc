@@ -247,7 +247,7 @@ TEST_F(SessionTransitsTest, EvictionRequestIsIgnoredAfterANewerSessionCount) {
   const auto evictions = LogInAndEvict();
   RunFor(10);
   DestroyNewId();
-  at_b.checks.Stop();  // shard a still has the request
+  at_b.checks.Stop();  // shard b forgets the eviction request, but shard a still has it
   ASSERT_EQ(AwaitCheck(at_a, 2), "fits");
   at_a.checks.End(1);
   a.rpc.may_write = true;
