@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kTypedBytesMax = 64;  // no known name is longer than this limit
+constexpr size_t kTypedBytesMax = 64;  // no command or option has a longer name
 constexpr size_t kStemBytesMin = 7;
 
 bool Same(char a, char b) { return EqualsIgnoreCase({&a, 1}, {&b, 1}); }

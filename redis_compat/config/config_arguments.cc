@@ -47,7 +47,7 @@ Result<std::string> ArgumentsToConfigText(std::span<const std::string> arguments
 void HideSecretArguments(std::span<char* const> arguments) {
   constexpr std::string_view kDashes = "--";
   bool secret = false;
-  bool value_seen = false;  // the first value may begin with dashes
+  bool value_seen = false;  // an option's first value may begin with dashes
   for (char* const argument : arguments) {
     std::string_view arg(argument);
     if (arg.starts_with(kDashes) && !(secret && !value_seen)) {

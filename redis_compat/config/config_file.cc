@@ -84,7 +84,8 @@ std::vector<std::string> PathsOf(const Include& include) {
     if (std::vector<std::string> paths = PathsMatching(place); !paths.empty()) return paths;
   }
   if (is_glob) return {};
-  return {pattern};  // the caller reports the error when it reads this path
+  // A missing include file is reported when the caller reads it.
+  return {pattern};
 }
 
 /// Overwrites an open file with `text`. The file is first padded with empty lines, so a full disk

@@ -111,7 +111,7 @@ Result<void> TakeHardCapacity(const CommandContext& ctx, Args args) {
   const size_t logged = ctx.batch.bytes().size();
   budget.Debit(ctx.batch.bytes().capacity());
   bytes = std::max(bytes, logged) + (kBatchCopies - 1) * logged;
-  return budget.TakeScratch(bytes + bytes / 4);  // the allocator rounds up
+  return budget.TakeScratch(bytes + bytes / 4);  // add a quarter for the allocator's rounding
 }
 
 }  // namespace

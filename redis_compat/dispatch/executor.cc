@@ -177,7 +177,7 @@ struct Executor::CallState {
     // Reserve log space first, so that nothing is evicted for a write that a full log would reject.
     if (!FitsLog()) done = EnsureLogSpace(shard_, ctx);
     if (done) done = EnsureMemory(shard_, ctx, call.args, reply, call.start);
-    reply.Flush();  // the handler may have run again
+    reply.Flush();  // EnsureMemory may have rerun the handler, which wrote a new reply
   }
   if (done && !FitsLog()) [[unlikely]]
     done = EnsureLogSpace(shard_, ctx);

@@ -56,7 +56,7 @@ Result<void> EnsureReplyFits(CommandContext& ctx, Args args, Reply& reply, size_
 
   constexpr size_t kSpareBytes = 8192;  // a randomized reply may be larger when the handler reruns
   const size_t bytes = reply.uncut_size() + reply.uncut_size() / 64 + kSpareBytes;
-  const size_t allocated = bytes + bytes / 4;  // the allocator rounds up
+  const size_t allocated = bytes + bytes / 4;  // add a quarter for the allocator's rounding
   const size_t value_bytes = reply.longest_cut_value();
   const bool can_wait = !client.multi.in_exec && !MayBlock(*ctx.command.spec, args);
   // In a transaction, the next reply may double the buffer.

@@ -18,7 +18,8 @@ namespace {
 constexpr TimeMs kTellChangeMs = 100;
 // Reports are repeated for nodes that have restarted or missed one.
 constexpr TimeMs kTellAgainMs = 1000;
-constexpr TimeMs kSplitHoldMs = 25 * 3'600'000;  // long enough to see a nightly job run again
+// A cross-slot command delays the second shard this long, so that a nightly job can run again.
+constexpr TimeMs kSplitHoldMs = 25 * 3'600'000;
 // The hold is extended in steps of this size, to limit topology changes.
 constexpr TimeMs kSplitHoldStepMs = 1'800'000;
 // After a reset, clients get this long to show that they still need a single shard.

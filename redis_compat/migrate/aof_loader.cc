@@ -11,7 +11,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kSweepUnits = 4096;  // how many dead entries to free after each import step
-constexpr size_t kTouchUnits = 4096;  // entries to visit per call of TouchKeys()
+constexpr size_t kTouchUnits = 4096;  // how many imported keys to visit per step
 constexpr uint64_t kFirstBytes = 6;   // enough bytes to tell an RDB file from commands
 // After an incomplete command, at most this many bytes are searched for further commands.
 constexpr uint64_t kTailBytesMax = uint64_t{16} << 20;

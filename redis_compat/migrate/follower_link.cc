@@ -15,7 +15,8 @@ constexpr size_t kInputBytes = size_t{1} << 20;
 constexpr size_t kReadBytesMin = size_t{64} << 10;
 constexpr TimeMs kTickMs = 1000;
 constexpr TimeMs kRetryMs = 1000;
-constexpr size_t kRepliesMax = size_t{1} << 20;  // disconnect if more output than this is unsent
+// The link to Redis is closed if more than this many bytes are unsent.
+constexpr size_t kRepliesMax = size_t{1} << 20;
 constexpr int kKeepAliveSeconds = 60;
 
 }  // namespace

@@ -9,7 +9,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kSamplesMax = 36'000;  // an hour of polls; a longer lag is overestimated
+// Enough lag samples for an hour of polling. A longer lag is overestimated.
+constexpr size_t kSamplesMax = 36'000;
 
 }  // namespace
 

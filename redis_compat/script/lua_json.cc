@@ -42,7 +42,7 @@ void PushSetting(lua_State* lua, Upvalue setting, int count) {
 /// Computes an upper bound on the length of a value's JSON encoding.
 struct TextSize {
   lua_State* lua;
-  uint64_t most;  // counting stops above this size
+  uint64_t most;  // the JSON size estimate stops at this limit
   uint64_t bytes = 0;
   uint64_t longest_string = 0;
 

@@ -100,7 +100,8 @@ void PushTextOf(lua_State* lua, int index) {
 /// Converts the error that has ended a script into a table, and adds the place where it was raised.
 int HandleError(lua_State* lua) {
   lua_settop(lua, 1);
-  if (IsProtected(lua, 1)) {  // fields are added below, so the table must be writable
+  // The error table must be writable, because fields are added to it below.
+  if (IsProtected(lua, 1)) {
     lua_newtable(lua);
     lua_replace(lua, 1);
   }
@@ -201,7 +202,8 @@ int LoadProtected(lua_State* lua) {
 
 int OpenProtected(lua_State* lua) {
   lua_pushcfunction(lua, HandleError);
-  lua_setglobal(lua, "__redis__err__handler");  // Redis has this global, too
+  // Redis exposes its error handler under the same global name.
+  lua_setglobal(lua, "__redis__err__handler");
   OpenScriptLibraries(lua);
   return 1;
 }

@@ -220,7 +220,8 @@ void MemoryPlan::AddElements(const Op& op, const KeyRef& key, ValueType type) {
     if (at.holds == Held(*entry)) at = {.reserved = at.reserved};
     entry = nullptr;
   }
-  if (at.holds == 0) entry = nullptr;  // An earlier op renames the key.
+  // The key no longer exists if an earlier op of the batch renames it.
+  if (at.holds == 0) entry = nullptr;
   Expand(at);
   if (entry != nullptr) entry = &keys_.Plain(*entry);
   const size_t holds = at.holds + MemoryForElements(op, key, type, entry, at);

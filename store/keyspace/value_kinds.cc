@@ -93,7 +93,8 @@ struct ValueKinds::Kind {
   std::string name;
   State state = State::kSampling;
   std::optional<uint8_t> dictionary;
-  bool suspended = false;       // The ratio has worsened, so values await a new dictionary.
+  // Whether compression has worsened, so that values wait for a new dictionary.
+  bool suspended = false;
   bool incompressible = false;  // The latest samples did not compress.
   unsigned futile = 0;          // consecutive training runs without an improvement
   Samples samples;
@@ -111,10 +112,12 @@ struct ValueKinds::Kind {
 
   // The state of the current compression pass.
   uint64_t offered = 0;
-  bool rested = false;  // Sampling has been paused since the pass began.
+  // Whether sampling has been paused since this compression pass began.
+  bool rested = false;
   bool is_new = true;
   bool seen = false;
-  bool passed_over = false;  // Some value was neither compressed nor sampled.
+  // Whether this compression pass has neither compressed nor sampled some value.
+  bool passed_over = false;
   bool retries = false;
   bool retries_next = false;
 };

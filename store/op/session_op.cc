@@ -187,7 +187,7 @@ bool Decode(const Op& op, SessionEndOp& out) {
   ByteReader bytes(op.payload);
   out.reason = static_cast<SessionEnd>(ReadEnum(bytes, 4));
   out.tombstone_until = ReadTime(bytes);
-  // Expiry is never logged.
+  // An op never has expiry as its reason, because expiry is not logged.
   return ReadAccount(bytes, out.by) && out.reason != SessionEnd::kExpired;
 }
 

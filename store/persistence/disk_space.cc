@@ -100,7 +100,8 @@ void DiskSpace::OnVerified(const Result<void>& result) {
     return snapshots_.Release();
   }
   const SnapshotFile* const older = snapshots_.Expendable();
-  if (older == nullptr) return snapshots_.Release();  // log-keep was raised during verification.
+  // Keep the older snapshot if log-keep was raised while the newest was being verified.
+  if (older == nullptr) return snapshots_.Release();
   RecordRemoval(*older);
   snapshots_.Remove(*older);
 }

@@ -253,7 +253,8 @@ void ClusterReplica::BeforeReceiving() {
   if (!rewind_to_) return;
   const uint64_t last = *rewind_to_;
   if (!std::exchange(rewinds_, true)) {
-    member_->Suspend();  // The replica has no role until Reloaded is called.
+    // The replica has no role until it has reloaded its data.
+    member_->Suspend();
     LeaveRole();
   }
   const Result<bool> begun = replication_.persistence()->Rewind(last);

@@ -234,7 +234,8 @@ void StandaloneRole::TakenOver() {
   replication_.FollowOver(failover_.TakenOver());
   const PeerAddress& primary = replication_.primary_link()->primary();
   std::optional<FailoverRole> kept = lineage_.role();
-  CHECK(kept.has_value());  // RecordAsked has saved the role.
+  // The role was saved before the replica was asked to take over.
+  CHECK(kept.has_value());
   kept->taken = true;
   if (const Result<void> recorded = lineage_.SetRole(std::move(kept)); !recorded)
     Log(LogLevel::kWarning,

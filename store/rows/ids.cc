@@ -24,7 +24,8 @@ Result<int64_t> TakeIds(const Keyspace& keys, std::string_view sequence, int64_t
 }
 
 void SkipIds(const Keyspace& keys, std::string_view sequence, int64_t last, WriteBatch& batch) {
-  static_cast<void>(TakeIds(keys, sequence, 0, last, batch));  // Taking zero ids cannot overflow.
+  // Advancing a sequence without allocating ids cannot overflow, so the result is ignored.
+  static_cast<void>(TakeIds(keys, sequence, 0, last, batch));
 }
 
 std::string UuidMaker::Next(TimeMs wall, Random& random) {

@@ -102,7 +102,8 @@ void SessionRevoker::RevokeNamespace(const RecordHeader& header, const SessionMa
   quotas_.UncountAll(ns);
   ns.revocations.push_back(
       {serial, header.time_ms, op.tombstone_until, EndCause::kRevoked, std::string(op.by)});
-  if (walking_) return;  // The running scan starts another one when it finishes.
+  // A running scan for revoked sessions starts the next scan when it finishes.
+  if (walking_) return;
   walking_ = true;
   walk_cursor_ = 0;
   walk_serial_ = serial;

@@ -166,7 +166,8 @@ void SegmentIndex::Split(uint64_t prefix) {
   const uint64_t start = segment.header().prefix;
   const uint64_t bit = BitBelow(depth);
   SortHomes(segment, segment.buckets());
-  segment.header().sorted = 0;  // The next split uses a different prefix bit.
+  // The segment must be sorted again, because its next split uses another hash bit.
+  segment.header().sorted = 0;
   const uint32_t count = segment.header().count;
   uint32_t high_count = 0;
   segment.ForAll(

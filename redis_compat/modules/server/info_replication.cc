@@ -42,7 +42,8 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
   info.Field("slave_read_repl_offset", std::max(offset, status.received));
   info.Field("slave_repl_offset", offset);
   if (status.link == Link::kSync) {
-    info.Field("master_sync_total_bytes", 0);  // the size is unknown until the sync ends
+    // A full resync's size is unknown until it ends.
+    info.Field("master_sync_total_bytes", 0);
     info.Field("master_sync_read_bytes", status.sync_bytes);
     info.Field("master_sync_left_bytes", 0);
     info.Field("master_sync_perc", "0.00");

@@ -16,7 +16,7 @@ namespace cloakroom {
 struct UpdateProgress {
   // The shard's epoch. It changes at a failover, which may lose slices that were committed.
   uint64_t epoch = 0;
-  size_t count = 0;                    // the number of sessions in committed slices
+  size_t count = 0;                    // the number of sessions updated so far
   std::optional<SessionHandle> from;   // the first session of the current slice
   std::optional<SessionHandle> next;   // where the next slice begins, if there is one
   std::vector<SessionHandle> handles;  // the sessions in the current slice

@@ -28,7 +28,8 @@ Footprint IdFootprint(Args args, std::string_view user, const FootprintContext& 
   const bool is_remote = !user.empty() && SlotOf(args[2]) != SlotOf(user);
   const bool is_scattered = is_remote || (!user.empty() && IsScattered(context.settings, ns));
   Footprint footprint = LoginFootprint(user, is_scattered && MayHaveCap(context, ns));
-  if (user.empty()) footprint.kinds |= Footprint::kTokens;  // the session may belong to any user
+  // Without a user argument, the command may affect any user's session.
+  if (user.empty()) footprint.kinds |= Footprint::kTokens;
   footprint.AddName(args[2]);
   footprint.conflicts |= TokenFootprint(context, ns).conflicts;
   if (is_remote) {

@@ -393,7 +393,8 @@ void ClusterMember::StopLeading() {
 }
 
 void ClusterMember::OnFence(NodeId from, const PeerAddress& address, const ShardEntry& asked) {
-  if (host_ == nullptr || host_->IsBusy()) return;  // the voter will repeat its request
+  // A busy node ignores the voter's request, which will be repeated.
+  if (host_ == nullptr || host_->IsBusy()) return;
   if (asked.epoch < mark_.fenced_epoch || asked.epoch == led_epoch_) return;
   const Topology* const newest = topology();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(shard_);

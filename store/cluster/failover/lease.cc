@@ -10,7 +10,8 @@ namespace cloakroom {
 
 // A lease ends before its grants, even if the two clocks are 8 % off in opposite directions.
 static_assert(Lease::kHoldMs * 108 < LeaseVoter::kGrantMs * 92);
-static_assert(2 * Lease::kAskMs < Lease::kHoldMs);  // a lease survives one lost round
+// A lease must outlast one lost round of renewal requests.
+static_assert(2 * Lease::kAskMs < Lease::kHoldMs);
 
 Lease::Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events)
     : clock_(clock),

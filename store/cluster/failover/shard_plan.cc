@@ -193,7 +193,8 @@ ShardId ComingShard(const Topology& topology, SinceContact since_contact_ms) {
 
 /// Creates shard `id` once the nodes assigned to it are free.
 bool MakeShard(Topology& next, ShardId id, SinceContact since_contact_ms) {
-  DCHECK(id == NextShardId(next));  // a reused id would reuse epochs
+  // A shard id is never reused, because its epochs would repeat.
+  DCHECK(id == NextShardId(next));
   TopologyShard shard{.id = id, .epoch = FirstEpochOf(id)};
   for (const TopologyNode& node : next.nodes) {
     if (node.shard != id) continue;

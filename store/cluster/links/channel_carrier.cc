@@ -36,7 +36,8 @@ void ChannelCarrier::Put(ChannelFrameKind kind, uint32_t number, std::string_vie
 
 void ChannelCarrier::Flush() {
   if (broken() || out_.empty()) return;
-  const bool all = stream_->Send(out_);  // after a partial write, the stream calls Written
+  // If only a part is sent now, the stream calls Written when the rest has gone out.
+  const bool all = stream_->Send(out_);
   if (all && out_.capacity() > kGatheredBytesKept) std::string().swap(out_);
   if (later_.empty()) timer_->Stop();
 }

@@ -16,7 +16,8 @@ constexpr int64_t kStartUs = 1'000'000;
 constexpr int64_t kFarewellUs = 200'000;
 // The duplicate status must outlast the probes, which run every second.
 constexpr int64_t kSecondUs = 3'000'000;
-constexpr int64_t kNamesakeRememberedUs = 4'000'000;  // a rejected process retries every second
+// How long a process with a duplicate node id is remembered. It retries every second.
+constexpr int64_t kNamesakeRememberedUs = 4'000'000;
 
 std::string TwoProcessesOf(NodeId node) {
   return fmt::format(

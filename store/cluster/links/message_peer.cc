@@ -52,7 +52,8 @@ void MessagePeer::Work() {
   if (waiting_.empty()) return;
   if (links_.empty()) return Connect();
   MessageLink& link = *links_.back();
-  if (!link.ready()) return;  // the link calls Ready when it can take more
+  // A full link calls Ready when it can accept messages again.
+  if (!link.ready()) return;
   for (const Waiting& each : waiting_) link.Add(each.message);
   waiting_.clear();
   waiting_bytes_ = 0;

@@ -11,7 +11,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kCreditBytesMax = size_t{1} << 30;
-constexpr uint32_t kNobody = kChannelsMax;  // no channel has this number
+constexpr uint32_t kNobody = kChannelsMax;  // a channel number that is never assigned
 
 }  // namespace
 

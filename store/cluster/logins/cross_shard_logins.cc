@@ -15,8 +15,9 @@ namespace {
 
 constexpr size_t kSessionBytesMax = 2'000'000;  // a session and its header must fit in one message
 constexpr int64_t kRememberedUs = 60'000'000;
-constexpr int64_t kWindDownUs = 1'000'000;  // how long a handover waits for jobs
-constexpr int64_t kAbandonedUs = 300'000;   // a handover that stops polling counts as cancelled
+// How long a planned failover waits for running logins.
+constexpr int64_t kWindDownUs = 1'000'000;
+constexpr int64_t kAbandonedUs = 300'000;  // a handover that stops polling counts as cancelled
 
 Result<IssuedSession> TryAgain(std::string_view why) {
   return Fail(Code::kVerbatim, "TRYAGAIN {}", why);
@@ -417,7 +418,8 @@ void CrossShardLogins::OnArrived(Job& job, const LoginAnswer& answer) {
 void CrossShardLogins::Complete(Job& job, const Result<IssuedSession>& outcome) {
   DCHECK(job.is_parked() && rpc_.Serves(job.slot()));
   EndOutgoing(rpc_.sessions(), job.outgoing, shard_.now(), batch_);
-  if (batch_.empty()) return Refuse(job);  // the session ended while it was parked
+  // The login fails if its session ended while it was waiting to change shards.
+  if (batch_.empty()) return Refuse(job);
   shard_.Commit(batch_);
   // From now on, only the destination has the session.
   DCHECK(rpc_.sessions().FindLive(job.outgoing.parked, shard_.now()) == nullptr);

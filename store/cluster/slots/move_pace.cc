@@ -13,7 +13,8 @@ constexpr int64_t kCountUs = 100'000;
 // The fraction of its time that a node serving clients spends on slot migration. Idle time would be
 // a poor guide, because migration also loads the logs and replicas of both shards.
 constexpr double kShare = 0.15;
-constexpr double kSavedUs = 300;  // Unused time accumulates for at most two timer ticks.
+// Slot migration can save up unused CPU time for at most two timer ticks.
+constexpr double kSavedUs = 300;
 constexpr double kSavedS = 0.05;  // Unused bandwidth accumulates for at most this many seconds.
 constexpr size_t kSmallBytes = size_t{8} << 10;
 constexpr size_t kLargeBytes = size_t{64} << 10;

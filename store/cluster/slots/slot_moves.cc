@@ -281,7 +281,8 @@ void SlotMoves::BeginExport() {
 }
 
 bool SlotMoves::StepExport(int64_t slice_us) {
-  DCHECK(Fits(*member_.topology(), export_->attempt()));  // A failover cancels the transfer.
+  // The running slot transfer must fit the topology, because a failover cancels it.
+  DCHECK(Fits(*member_.topology(), export_->attempt()));
   const int64_t now_us = clock_.MonotonicUs();
   if (export_->has_failed() && !export_->committed()) {
     begins_from_us_ = now_us + kAgainUs;

@@ -504,7 +504,8 @@ void TopologyRegister::EndChanges() {
     if (change.document == nullptr) return end(Outcome::kConflict);
     const Topology& wanted = change.document->topology;
     if (change.chosen) {
-      DCHECK(newest.version >= wanted.version);  // after kOk, newest() includes the change
+      // Once a change has succeeded, the newest topology must include it.
+      DCHECK(newest.version >= wanted.version);
       // The former voters may be needed until the new voters have chosen a topology on their own.
       const bool settled = !ChangesVoters(wanted) ||
                            (newest.version > wanted.version && newest.IsSettled()) ||

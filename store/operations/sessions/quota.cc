@@ -71,7 +71,8 @@ void EndAnonymous(const SessionSpace& space, const QuotaChange& change, Amount n
     excess.TakeOff(bytes);
     return excess.any() && (ended.size() < kAnonymousAtOnceMax || need.any());
   });
-  if (space.work().exceeded()) return;  // A discarded attempt must not use up tombstones.
+  // A command that exceeded its work limit will run again, so it must not use up tombstones.
+  if (space.work().exceeded()) return;
   for (const SessionKey& key : ended)
     Add(batch,
         SessionEndOp{key, SessionEnd::kEvicted, now + TombstoneMs(ns, space.PolicyOf(&ns), now)});

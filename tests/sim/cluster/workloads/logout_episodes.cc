@@ -392,7 +392,8 @@ void RevokeFinally(Episode& episode) {
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user},
                         {"SESSION.ROTATE", ids[0], "TO", ids[1]}}))
     return;
-  world.SleepUpTo(1500);  // often long enough for the session to reach the disk
+  // Wait a random time, so that the session is often on disk before the next step.
+  world.SleepUpTo(1500);
   const bool reuses = world.Chance(50);
   const Words args = reuses ? Words{"SESSION.TOUCH", ids[0]}
                             : Words{"SESSION.REVOKE", episode.ns, episode.user, "ALL"};

@@ -182,7 +182,8 @@ void ExtendAtReplica(Episode& episode) {
   if (world.weather == World::Weather::kFaults ||
       !episode.Prepare({{"SESSION.PUT", episode.ns, id, episode.user, "IDLE", "6"}}))
     return;
-  world.Sleep(500);  // the session is extended at most every 300 ms
+  // Wait until a read would extend the session, which happens at most every 300 ms.
+  world.Sleep(500);
   for (const Host* const replica : ReplicasOf(world, id)) episode.client.GoTo(*replica);
   const RespValue reply = episode.Send(episode.client, {"SESSION.GET", id});
   episode.Expect(

@@ -61,7 +61,8 @@ void UpdateFinally(Episode& episode) {
   episode.ns = "final";
   const Words ids = {episode.NewId(episode.user)};
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user}})) return;
-  episode.world.SleepUpTo(1500);  // often long enough for the session to reach the disk
+  // Wait a random time, so that the session is often on disk before the next step.
+  episode.world.SleepUpTo(1500);
   const Words command = {"SESSION.UPDATE", episode.ns, episode.user, "ALL",
                          "FIELDS",         "1",        "role",       "guest"};
   if (episode.Send(episode.client, command, episode.AnyForm()).ok())
