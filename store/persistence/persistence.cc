@@ -146,7 +146,7 @@ Result<void> Persistence::EndReplacing() {
 // Rolling back to an earlier record
 
 bool Persistence::CanRewind(uint64_t sequence) const {
-  if (!log_counts() || directory_.replacing() || loading() || snapshots_.busy()) return false;
+  if (!log_counts() || loading() || snapshots_.busy()) return false;
   const uint64_t first = log_.get()->writer().first();
   const std::optional<uint64_t> snapshot = snapshots_.NewestUpTo(sequence);
   return first <= snapshot.value_or(0) + 1 && first <= sequence + 1;

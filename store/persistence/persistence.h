@@ -148,8 +148,11 @@ class Persistence {
 
   /// nullptr if there is no log on disk.
   [[nodiscard]] GroupCommit* log() { return log_.get(); }
-  /// Whether there is a log that a restart would use.
-  [[nodiscard]] bool log_counts() const { return log_.get() != nullptr && !log_.is_loose(); }
+  /// Whether there is a log that a restart would use. After a full resync, that also needs the
+  /// first snapshot of the new data.
+  [[nodiscard]] bool log_counts() const {
+    return log_.get() != nullptr && !log_.is_loose() && !directory_.replacing();
+  }
   [[nodiscard]] std::string LogDirectory() const { return directory_.log_path(); }
   /// The history id in the headers of the log and the snapshots.
   [[nodiscard]] const HistoryId& history() const { return directory_.history(); }

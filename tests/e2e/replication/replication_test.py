@@ -3,6 +3,7 @@
 stopped, promotions; what stands on both is compared entry by entry."""
 
 import os
+import resource
 import signal
 import threading
 import unittest
@@ -15,6 +16,23 @@ from slow import slow
 
 
 class ReplicationTest(ReplicaCase):
+    def test_shutdown_saves_a_full_resync_that_has_no_snapshot_yet(self):
+        source, primary = self.start()
+        value = os.urandom(8 << 20)
+        primary.call("SET", "large", value)
+        server, replica = self.start()
+        # Make the snapshot fail, so that only the shutdown can save the data.
+        limits = resource.getrlimit(resource.RLIMIT_FSIZE)
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (len(value) // 2, limits[1]))
+        self.follow(replica, source.port)
+        self.wait_level(primary, replica)
+        wait_for(lambda: b"rdb_last_bgsave_status:err" in replica.call("INFO", "persistence"))
+        replica.call("REPLICAOF", "NO", "ONE")
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, limits)
+        self.assertEqual(server.stop(), 0)
+        _, restarted = self.start(folder=server.folder)
+        self.assertEqual(restarted.call("STRLEN", "large"), len(value))
+
     def test_a_replica_gets_all_and_follows(self):
         _, primary = self.start()
         self.write(primary, 1)

@@ -1,6 +1,5 @@
 """No client makes a server exceed the memory limit of its process."""
 
-import glob
 import os
 import resource
 import struct
@@ -219,8 +218,7 @@ class FullReplica(unittest.TestCase):
                 reader = server.connect()
                 self.addCleanup(reader.close)
                 wait_for(lambda reader=reader: b"keys=70," in reader.call("INFO", "keyspace"))
-                wait_for(lambda: any(name >= f"image-{70:020}"
-                                     for name in glob.glob("*.img", root_dir=folder)))
+                wait_for(lambda reader=reader: reader.raw("STRLEN", 69) == b":500001\r\n")
 
 
 class LateLimit(unittest.TestCase):
