@@ -10,7 +10,6 @@
 #include "redis_compat/command/blocking.h"
 #include "redis_compat/resp/command_text.h"
 #include "store/base/check.h"
-#include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
@@ -354,21 +353,17 @@ void PrimaryChannel::Received(size_t size_bytes) {
   std::string_view bytes(context_.read_space.data(), size_bytes);
   while (!bytes.empty()) {
     const char sign = scanner_.unfinished() ? '\0' : bytes.front();
-    if ((mark_.empty() ? sign : mark_.front()) == kAmendment) [[unlikely]] {
-      if (!TakeAmendment(bytes)) return CloseOnProtocolError();
-      continue;
-    }
+    const char control = control_reader_.KindOf(sign);
     const bool is_of_tracking =
-        tracking_ != nullptr &&
-        (tracking_->awaits_reply() ||
-         (scanner_.unfinished() ? scanner_.is_push() : sign == '>' && mark_.empty()));
-    if (!idle() && requests_.front().blocks && !is_of_tracking) is_served_ = true;
-    if (mark_.empty() ? sign == kConfirm : mark_.front() == kConfirm) {
-      mark_ += bytes;
-      return Confirm();
-    }
-    if (sign == kWriteMark || !mark_.empty()) {
-      if (!TakeMark(bytes)) return CloseOnProtocolError();
+        tracking_ != nullptr && control == 0 &&
+        (tracking_->awaits_reply() || (scanner_.unfinished() ? scanner_.is_push() : sign == '>'));
+    if (!idle() && requests_.front().blocks && !is_of_tracking && control != kAmendment)
+      is_served_ = true;
+    if (control != 0) {
+      const std::optional<ControlReader::Message> message = control_reader_.Read(bytes);
+      if (!message) continue;
+      if (control == kConfirm) return Confirm(static_cast<TimeMs>(message->number));
+      if (!Apply(*message)) return CloseOnProtocolError();
       continue;
     }
     if (sign == kFarewell || sign == kRepliesLost) return Lose(sign == kFarewell);
@@ -392,17 +387,11 @@ void PrimaryChannel::Received(size_t size_bytes) {
   Report();
 }
 
-/// Consumes all or part of a kWriteMark from `bytes`. Returns false if the mark is malformed.
-bool PrimaryChannel::TakeMark(std::string_view& bytes) {
-  const std::string_view piece = bytes.substr(0, 1 + LastWrite::kBytes - mark_.size());
-  bytes.remove_prefix(piece.size());
-  if (mark_.size() + piece.size() <= LastWrite::kBytes) {
-    mark_ += piece;
-    return true;
-  }
-  const std::string_view whole = mark_.empty() ? piece : std::string_view(mark_ += piece);
-  const std::optional<LastWrite> read = LastWrite::Of(whole.substr(1));
-  mark_.clear();
+/// Applies a kWriteMark or a kAmendment. Returns false if it is malformed or fits no request.
+bool PrimaryChannel::Apply(const ControlReader::Message& message) {
+  if (message.kind == kAmendment)
+    return InjectBug(Bug::kForgetsPinnedIds) || requests_.AmendFront(message.number, message.bytes);
+  const std::optional<LastWrite> read = LastWrite::Of(message.bytes);
   if (!read) return false;
   last_write_ = *read;
   // The reply of a former primary may come after this node has taken over.
@@ -410,28 +399,9 @@ bool PrimaryChannel::TakeMark(std::string_view& bytes) {
   return true;
 }
 
-/// Consumes the next part of a kAmendment from `bytes`. Returns false if it fits no request.
-bool PrimaryChannel::TakeAmendment(std::string_view& bytes) {
-  constexpr size_t kHeaderBytes = 1 + 2 * sizeof(uint64_t);
-  const auto missing = [this] {
-    if (mark_.size() < kHeaderBytes) return kHeaderBytes - mark_.size();
-    return LoadInt<uint64_t>(&mark_[1 + sizeof(uint64_t)]) - (mark_.size() - kHeaderBytes);
-  };
-  const std::string_view piece = bytes.substr(0, missing());
-  bytes.remove_prefix(piece.size());
-  mark_ += piece;
-  if (missing() > 0) return true;
-  const bool fits = InjectBug(Bug::kForgetsPinnedIds) ||
-                    requests_.AmendFront(LoadInt<uint64_t>(&mark_[1]),
-                                         std::string_view(mark_).substr(kHeaderBytes));
-  mark_.clear();
-  return fits;
-}
-
-/// Resends the requests once a complete kConfirm has arrived. One part of a multi-shard command
+/// Resends the requests after a kConfirm. One part of a multi-shard command
 /// cannot be resent alone, so the whole round is repeated.
-void PrimaryChannel::Confirm() {
-  if (mark_.size() <= sizeof(uint64_t)) return Report();
+void PrimaryChannel::Confirm(TimeMs confirmed_at) {
   if (idle()) return CloseOnProtocolError();
   // A client that has given up waiting may have repeated its request through another node.
   constexpr TimeMs kPromptMs = 100;
@@ -439,7 +409,7 @@ void PrimaryChannel::Confirm() {
       context_.shard.steady() - connection_.client.usage.last_active_ms > kPromptMs) {
     Answer("-ERR The revocation was delayed, and was not executed\r\n");
   } else {
-    confirmed_at_ = static_cast<TimeMs>(LoadInt<uint64_t>(mark_.data() + 1));
+    confirmed_at_ = confirmed_at;
     if (requests_.front().part != 0) Answer("-TRYAGAIN Another revocation has come first\r\n");
   }
   --changes_;  // make Lose reconnect without waiting for a new primary
@@ -560,7 +530,7 @@ void PrimaryChannel::Lose(bool none_executed) {
   scanner_ = {};
   hidden_ = 0;
   partial_.clear();
-  mark_.clear();
+  control_reader_ = {};
   late_ = false;
   if (connection_.queue == Connection::Queue::kClosed) return;
   if (std::exchange(has_partial_reply_, false))

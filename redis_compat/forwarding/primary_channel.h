@@ -13,6 +13,7 @@
 #include "redis_compat/connections/connection.h"
 #include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/channel_tracking.h"
+#include "redis_compat/forwarding/control_reader.h"
 #include "redis_compat/forwarding/forwarded_requests.h"
 #include "redis_compat/forwarding/reply_order.h"
 #include "redis_compat/resp/reply_scanner.h"
@@ -123,9 +124,8 @@ class PrimaryChannel final : public StreamEvents {
   void Tell(std::initializer_list<std::string_view> args);
   void Add(ForwardedRequests::Request request);
 
-  [[nodiscard]] bool TakeMark(std::string_view& bytes);
-  [[nodiscard]] bool TakeAmendment(std::string_view& bytes);
-  void Confirm();
+  [[nodiscard]] bool Apply(const ControlReader::Message& message);
+  void Confirm(TimeMs confirmed_at);
   void CloseOnProtocolError();
   void Show(std::string_view piece, bool is_end);
   void EndReply();
@@ -146,7 +146,7 @@ class PrimaryChannel final : public StreamEvents {
   ForwardedRequests requests_;
   ReplyScanner scanner_;
   std::string partial_;  // an incomplete reply that must be delivered in one piece
-  std::string mark_;     // an incomplete kWriteMark, kConfirm or kAmendment
+  ControlReader control_reader_;
   LastWrite last_write_;
   uint32_t hidden_ = 0;  // hidden replies received so far for the oldest request
   ClientGreeting told_;  // the client state last sent to the primary
