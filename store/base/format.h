@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +32,9 @@ template <typename Texts>
 
 /// Formats a wall-clock time as "2026-12-31 01:00:05 UTC".
 [[nodiscard]] std::string UtcText(TimeMs wall_ms);
+
+/// Formats a count: "1 user", "2 users".
+[[nodiscard]] std::string Counted(uint64_t count, std::string_view noun);
 
 /// Encodes `bytes` as lower-case hex.
 [[nodiscard]] std::string HexText(std::string_view bytes);

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "client/cli/cluster/cluster_link.h"
+#include "store/base/format.h"
 #include "store/base/text/host_name.h"
 #include "store/base/text/matched_replies.h"
 
@@ -233,9 +234,9 @@ std::string WhyNotSettled(const ClusterScan& scan, const WantedCluster& wanted) 
   const ClusterReport& report = scan.report;
   const bool has_size = scan.further.empty();
   if (has_size && report.shards.size() != ShardsOf(wanted))
-    return WithState(
-        fmt::format("there are {} shards instead of {}", report.shards.size(), ShardsOf(wanted)),
-        report);
+    return WithState(fmt::format("the cluster has {} instead of {}",
+                                 Counted(report.shards.size(), "shard"), ShardsOf(wanted)),
+                     report);
   for (const ClusterReport::Shard& shard : report.shards) {
     const auto copies = std::ranges::count_if(report.nodes, [&shard](const auto& node) {
       return node.shard == shard.id && node.in_sync;
@@ -257,7 +258,7 @@ Result<std::string> ApplyCluster(const Endpoint& known, const WantedCluster& wan
   std::string text;
   const Stage settle = [&](const ClusterScan& scan) -> Result<std::string> {
     if (std::string why = WhyNotSettled(scan, wanted); !why.empty()) return why;
-    text = fmt::format("the cluster has {} shards\n", scan.report.shards.size());
+    text = fmt::format("the cluster has {}\n", Counted(scan.report.shards.size(), "shard"));
     if (!scan.further.empty()) {
       text += fmt::format("its size stays as it is, because it also has {}; see cluster shrink\n",
                           NameOf(scan.further.front()));

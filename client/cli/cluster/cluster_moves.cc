@@ -8,6 +8,7 @@
 
 #include "client/cli/backup/create.h"
 #include "client/cli/cluster/cluster_link.h"
+#include "store/base/format.h"
 #include "store/base/number.h"
 #include "store/base/text/dated_name.h"
 #include "store/base/text/matched_replies.h"
@@ -220,7 +221,7 @@ Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules
   if (rules.replicas.empty() && rules.shards.empty()) return text;
   TRY_VOID(AwaitMoves(endpoint));
   TRY(const ClusterReport report, AskReport(link));
-  return text + fmt::format("the cluster has {} shards\n", report.shards.size());
+  return text + fmt::format("the cluster has {}\n", Counted(report.shards.size(), "shard"));
 }
 
 }  // namespace cloakroom

@@ -8,6 +8,7 @@
 
 #include "client/cli/format/text_layout.h"
 #include "client/cli/table/file/json_lines.h"
+#include "store/base/format.h"
 #include "store/base/hash.h"
 
 namespace cloakroom {
@@ -261,7 +262,7 @@ std::string PlanText(std::string_view reply) {
     return std::to_string(Number(object, name));
   };
   const auto counted = [&plan](const char* name, const char* noun) {
-    return fmt::format("{} {}{}", Number(plan, name), noun, Number(plan, name) == 1 ? "" : "s");
+    return Counted(Number(plan, name), noun);
   };
   std::string text = fmt::format("adding {} of {} would move {}, with placement {}\n\n",
                                  counted("add", "shard"), counted("nodes_per_shard", "node"),

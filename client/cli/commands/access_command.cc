@@ -10,7 +10,6 @@
 #include "client/cli/commands/arguments.h"
 #include "client/cli/commands/dialog.h"
 #include "client/cli/format/text_layout.h"
-#include "client/cli/table/meter.h"
 #include "store/base/format.h"
 #include "store/base/text/matched_replies.h"
 
@@ -108,7 +107,7 @@ Result<std::string> ShowAccess(const Endpoint& endpoint, bool resets, bool json,
     dialog.Warn(fmt::format("{}: {}", name, message));
   if (report.failures.empty()) return "";
   return Fail(Code::kUnavailable, "the {} is incomplete, because {} failed",
-              resets ? "reset" : "list", tables::Counted(report.failures.size(), "node"));
+              resets ? "reset" : "list", Counted(report.failures.size(), "node"));
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "client/cli/cluster/doctor_checks.h"
 #include "client/cli/commands/arguments.h"
 #include "client/cli/format/text_layout.h"
+#include "store/base/format.h"
 
 namespace cloakroom {
 namespace {
@@ -45,9 +46,8 @@ void PrintDiagnosis(const Diagnosis& diagnosis) {
         PrintableText(fmt::to_string(fmt::join(each.nodes, ", "))), PrintableText(each.remedy));
   const size_t findings = diagnosis.findings.size();
   const size_t nodes = diagnosis.nodes.size();
-  fmt::print("{} finding{} on {} node{}\nNot visible from here: {}\n", findings,
-             findings == 1 ? "" : "s", nodes, nodes == 1 ? "" : "s",
-             fmt::join(kInvisibleToDoctor, ", "));
+  fmt::print("{} on {}\nNot visible from here: {}\n", Counted(findings, "finding"),
+             Counted(nodes, "node"), fmt::join(kInvisibleToDoctor, ", "));
 }
 
 }  // namespace

@@ -11,10 +11,10 @@
 #include "client/cli/backup/catalog.h"
 #include "client/cli/cluster/cluster_link.h"
 #include "client/cli/cluster/cluster_progress.h"
-#include "client/cli/table/meter.h"
 #include "client/cli/table/requests.h"
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/command_info.h"
+#include "store/base/format.h"
 #include "store/base/text/utf8.h"
 #include "store/cluster/topology/topology.h"
 #include "store/restore/restore_driver.h"
@@ -204,11 +204,10 @@ Result<RestoreReport> RestoreWithProgress(const RestoreArguments& arguments, Clo
 void PrintKeptBlocks(const KeptBlocks& blocks) {
   if (blocks.count > 0)
     fmt::print("Kept the target's {}, and left out {} of those users.\n",
-               tables::Counted(blocks.count, "block"),
-               tables::Counted(blocks.sessions_left_out, "session"));
+               Counted(blocks.count, "block"), Counted(blocks.sessions_left_out, "session"));
   if (blocks.shorter > 0)
     fmt::print("For {}, the backup had a longer block, which is not restored.\n",
-               tables::Counted(blocks.shorter, "user"));
+               Counted(blocks.shorter, "user"));
   fmt::print(
       "Users who were blocked after the backup can log in again, unless the target had their "
       "blocks. `audit --event block` lists the blocks to repeat.\n");

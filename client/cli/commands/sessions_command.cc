@@ -10,6 +10,7 @@
 #include "client/cli/incident/logged_sessions.h"
 #include "client/cli/incident/session_search.h"
 #include "client/cli/shell/session_tables.h"
+#include "store/base/format.h"
 
 namespace cloakroom {
 namespace {
@@ -70,7 +71,7 @@ Result<std::string> RevokeMatches(incident::SessionSearch& search, incident::Ret
   }
   if (revocation.newer > 0)
     dialog.Warn(fmt::format("not ended: {} that began meanwhile",
-                            tables::Counted(revocation.newer, "matching session")));
+                            Counted(revocation.newer, "matching session")));
   if (json) return fmt::format("{{\"revoked\":{}}}\n", revocation.ended);
   return fmt::format("Ended {}{}.\n", retrier.has_repeated() ? "at least " : "",
                      search.Describe(revocation.ended));

@@ -12,6 +12,7 @@
 #include "client/cli/copy_in/key_copier.h"
 #include "client/cli/copy_in/streams.h"
 #include "redis_compat/modules/all_modules.h"
+#include "store/base/format.h"
 #include "store/uv/uv_random.h"
 
 namespace cloakroom::copy_in {
@@ -58,7 +59,7 @@ class LiveCopy {
                   done.error().message);
     }
     options_.display.print(fmt::format("Finished: all {} have arrived. Switch the clients.",
-                                       tables::Counted(final_keys_, "key")));
+                                       Counted(final_keys_, "key")));
     return {};
   }
 
@@ -88,9 +89,7 @@ class LiveCopy {
     return {};
   }
 
-  [[nodiscard]] std::string Shards() const {
-    return tables::Counted(source_.primaries().size(), "shard");
-  }
+  [[nodiscard]] std::string Shards() const { return Counted(source_.primaries().size(), "shard"); }
 
   [[nodiscard]] Result<void> Round() {
     TRY_VOID(Breathe());
@@ -296,8 +295,8 @@ class LiveCopy {
     if (!trouble_.empty()) return show(std::nullopt, "waiting: " + trouble_);
     if (const size_t waiting = streams_.CountWaiting(); waiting > 0 && walks_.empty())
       return show(std::nullopt,
-                  fmt::format("waiting for the dumps of {}: {} MB read",
-                              tables::Counted(waiting, "shard"), streams_.DumpBytes() / 1'000'000));
+                  fmt::format("waiting for the dumps of {}: {} MB read", Counted(waiting, "shard"),
+                              streams_.DumpBytes() / 1'000'000));
     if (sweep_)
       return show(static_cast<double>(sweep_->next_slot) / kSlotCount,
                   "looking for keys that the source has deleted");

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "client/cli/incident/line_source.h"
-#include "client/cli/table/meter.h"
+#include "store/base/format.h"
 
 namespace cloakroom::incident {
 namespace {
@@ -53,7 +53,7 @@ class AuditFile {
                   "{} is not an audit log: no line is JSON with a time and an event", name_);
     if (damaged_lines_ > 0)
       warn(fmt::format("{} has {}, beginning with line {}", name_,
-                       tables::Counted(damaged_lines_, "damaged line"), first_damaged_line_));
+                       Counted(damaged_lines_, "damaged line"), first_damaged_line_));
     return false;
   }
 

@@ -10,6 +10,7 @@
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
 #include "client/cli/shell/session_tables.h"
+#include "store/base/format.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom::incident {
@@ -40,7 +41,7 @@ SessionSearch::SessionSearch(Retrier& server, tables::Meter& meter, std::string 
 }
 
 std::string SessionSearch::Describe(uint64_t count) const {
-  return PrintableText(fmt::format("{}{} in {}{}", tables::Counted(count, "session"),
+  return PrintableText(fmt::format("{}{} in {}{}", Counted(count, "session"),
                                    user_ ? " of " + *user_ : "", ns_, conditions_text_));
 }
 
@@ -83,7 +84,7 @@ Result<SessionSearch::Revocation> SessionSearch::Revoke() {
   Revocation revocation;
   if (const Result<void> done = EndAndVerify(revocation); !done)
     return Fail(done.error().code, "matches may be left after ending {}: {}",
-                tables::Counted(revocation.ended, "session"), done.error().message);
+                Counted(revocation.ended, "session"), done.error().message);
   return revocation;
 }
 

@@ -10,7 +10,7 @@
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
 #include "client/cli/shell/user_tables.h"
-#include "client/cli/table/meter.h"
+#include "store/base/format.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom::incident {
@@ -64,7 +64,7 @@ Result<std::string> BlockUser(Retrier& server, UserNames& names, const BlockRequ
   return fmt::format(
       "Blocked {} in {}{}, and ended {}{}.\n{}", PrintableText(id), PrintableText(request.ns),
       request.span_ms ? " until " + DescribeDate(UvClock().WallMs() + *request.span_ms) : "",
-      server.has_repeated() ? "at least " : "", tables::Counted(ended.Number(), "session"),
+      server.has_repeated() ? "at least " : "", Counted(ended.Number(), "session"),
       DescribeReplacedBlock(old));
 }
 
@@ -107,7 +107,7 @@ Result<std::string> ListBlocks(Retrier& server, const BlockRequest& request) {
                     CellOf(block["reason"].text)});
   }
   return fmt::format("{}{} in {}.\n", blocks.empty() ? "" : TextTable(rows),
-                     tables::Counted(blocks.size(), "blocked user"), PrintableText(request.ns));
+                     Counted(blocks.size(), "blocked user"), PrintableText(request.ns));
 }
 
 }  // namespace cloakroom::incident

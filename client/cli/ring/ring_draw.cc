@@ -9,6 +9,7 @@
 #include <numbers>
 #include <vector>
 
+#include "store/base/format.h"
 #include "store/cluster/ring/hash_ring.h"
 
 namespace cloakroom {
@@ -160,8 +161,7 @@ std::string DrawRing(const ShardList& shards, uint32_t vnodes) {
   DrawScale(out);
   Text(out, kCentreX, kCentreY - 22, "big", fmt::format("{}", shards.size()));
   Text(out, kCentreX, kCentreY + 6, "under", shards.size() == 1 ? "shard" : "shards");
-  Text(out, kCentreX, kCentreY + 44, "under",
-       fmt::format("{} virtual node{}", ring.nodes().size(), ring.nodes().size() == 1 ? "" : "s"));
+  Text(out, kCentreX, kCentreY + 44, "under", Counted(ring.nodes().size(), "virtual node"));
   Text(out, kCentreX, kCentreY + 68, "under", fmt::format("largest share {:.2f}", largest));
 
   Text(out, kLegendX, 84, "title", "Who owns the ring");

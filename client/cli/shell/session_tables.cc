@@ -10,6 +10,7 @@
 #include "client/cli/format/agent_text.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
+#include "store/base/format.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom {
@@ -184,7 +185,7 @@ Result<std::string> RevokeAndShowSessions(Conversation& server, UserNames& names
     return Fail(Code::kNotFound, "no session {} has such a handle", Whose(request));
   if (request.json) return fmt::format("{{\"revoked\":{}}}\n", count);
   return DeviceTable(sessions, {}, [](const ReplyTree&) { return TextRow(); }) +
-         fmt::format("Ended {} session{} {}.\n", count, count == 1 ? "" : "s", Whose(request));
+         fmt::format("Ended {} {}.\n", Counted(count, "session"), Whose(request));
 }
 
 }  // namespace cloakroom

@@ -1,5 +1,6 @@
 #include "client/cli/table/commands.h"
 #include "client/cli/table/scans.h"
+#include "store/base/format.h"
 
 namespace cloakroom::tables {
 

@@ -12,6 +12,7 @@
 #include "client/cli/table/file/sheet_cells.h"
 #include "client/cli/table/output_file.h"
 #include "client/cli/table/scans.h"
+#include "store/base/format.h"
 
 namespace cloakroom::tables {
 namespace {

@@ -8,6 +8,7 @@
 #include "client/cli/table/duplicates.h"
 #include "client/cli/table/refused_rows.h"
 #include "client/cli/table/row_jobs.h"
+#include "store/base/format.h"
 
 namespace cloakroom::tables {
 namespace {

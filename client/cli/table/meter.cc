@@ -1,4 +1,5 @@
 #include "client/cli/table/meter.h"
+#include "store/base/format.h"
 
 #include <fmt/format.h>
 
@@ -43,10 +44,6 @@ void Meter::ShowIfDue() {
   if (rows_ > 0) text += fmt::format(": {}, {:.0f}/s", Counted(rows_, unit_), rows / seconds);
   if (done > 0.0) text += fmt::format(", {:.0f} s left", seconds / *done - seconds);
   display_.show(done, text);
-}
-
-std::string Counted(uint64_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
 }  // namespace cloakroom::tables

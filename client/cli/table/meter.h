@@ -53,7 +53,4 @@ class Meter {
   TimeMs shown_ms_ = 0;
 };
 
-/// Formats a count: "1 user", "2 users".
-[[nodiscard]] std::string Counted(uint64_t count, std::string_view noun);
-
 }  // namespace cloakroom::tables

@@ -2,6 +2,7 @@
 
 #include "client/cli/table/commands.h"
 #include "client/cli/table/scans.h"
+#include "store/base/format.h"
 #include "store/base/text/utf8.h"
 
 namespace cloakroom::tables {

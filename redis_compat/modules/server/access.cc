@@ -14,6 +14,7 @@
 #include "redis_compat/modules/backup_control.h"
 #include "redis_compat/modules/server/copy_state.h"
 #include "redis_compat/resp/redis_url.h"
+#include "store/base/format.h"
 
 namespace cloakroom {
 namespace {
@@ -27,7 +28,7 @@ void AddAccountEntries(ServerControl& server, AccessEntries& entries) {
       server.options.Get("tls-auth-clients-user").value_or("off") != "off";
   for (const auto& [name, user] : server.users.accounts().users()) {
     const size_t passwords = user->passwords.hashes.size();
-    std::string login = fmt::format("{} password{}{}", passwords, passwords == 1 ? "" : "s",
+    std::string login = fmt::format("{}{}", Counted(passwords, "password"),
                                     takes_certificates ? " or a certificate" : "");
     if (user->needs_no_password) login = "needs no password";
     ++entries[{"account", name, "",
