@@ -24,6 +24,7 @@ namespace {
 
 constexpr size_t kPartBytes = size_t{16} << 10;  // the maximum payload of a TLS record
 constexpr std::chrono::milliseconds kProbeTimeout{1000};
+constexpr std::chrono::milliseconds kHandshakeTimeout{10'000};  // for endpoints without a timeout
 
 const char* SocketError() {
   return errno == EAGAIN ? "the server has not answered in time" : std::strerror(errno);
@@ -126,15 +127,19 @@ Result<Link> Link::Adopt(redisContext* context, const Endpoint& endpoint,
   Link link(context);
   if (context->err != 0) return Fail(Code::kUnavailable, "{}", context->errstr);
   link.endpoint_ = std::make_unique<Endpoint>(endpoint);
-  if (endpoint.timeout.count() > 0) {
+  const bool has_timeout = endpoint.timeout.count() > 0;
+  if (has_timeout) {
     redisSetTimeout(context, ToTimeval(endpoint.timeout));
     link.timeout_ms_ = static_cast<int>(endpoint.timeout.count());
   }
   if (target == nullptr) return link;
   link.peer_ = target->address;
   if (endpoint.tls) {
+    // A port without TLS may take the handshake for an unfinished command, and never answer.
+    if (!has_timeout) redisSetTimeout(context, ToTimeval(kHandshakeTimeout));
     TRY(std::unique_ptr<TlsSocket> tls, TlsSocket::Open(context->fd, target->host, *endpoint.tls));
     link.tls_.reset(tls.release());
+    if (!has_timeout) redisSetTimeout(context, {});
   }
   return link;
 }

@@ -115,6 +115,9 @@ Result<std::unique_ptr<TlsSocket>> TlsSocket::Open(int fd, const std::string& ho
     return Fail(Code::kInvalid, "'{}' is not a valid server name", name);
   const int result = Uninterrupted(connection, [&] { return SSL_connect(connection); });
   if (result == 1) return self;
+  if (SSL_get_error(connection, result) == SSL_ERROR_WANT_READ)
+    return Fail(Code::kUnavailable,
+                "TLS handshake failed: the server has not answered in time. Is this its TLS port?");
   const Error error = self->Failed(result).value();
   const long verdict = SSL_get_verify_result(connection);
   if (verdict == X509_V_OK || options.check == TlsOptions::Check::kNothing)

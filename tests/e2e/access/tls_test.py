@@ -216,6 +216,11 @@ class Clients(ClientsCase):
                 (("--cacert", self.ca.cert), "--cacert requires --tls")):
             self.assertIn(said, run(CLI, "-p", server.port, *words, "PING").stdout)
 
+    @slow
+    def test_cli_with_tls_gives_up_at_a_port_that_ignores_the_handshake(self) -> None:
+        port = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+        self.assertIn("Is this its TLS port?", run(CLI, "-p", port, "--tls", "PING").stdout)
+
 
 class Certificates(ClientsCase):
     def serial_at(self, server: servers.Server) -> str:

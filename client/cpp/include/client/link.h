@@ -51,10 +51,11 @@ struct Endpoint {
   std::string user{};      // empty: the default user, or that of the certificate
   std::string password{};  // empty, and no user: no AUTH
   int database = 0;
-  std::chrono::milliseconds timeout{5000};  // for connecting, and for each reply; 0: no limit
-  std::optional<TlsOptions> tls{};          // nothing: in the clear, as a unix socket always is
-  std::vector<Node> nodes{};  // replace host and port; the first that responds is used
-  bool reconnect = false;     // see Link::Call
+  /// For connecting, and for each reply. 0: no limit, except 10 seconds for a TLS handshake.
+  std::chrono::milliseconds timeout{5000};
+  std::optional<TlsOptions> tls{};  // nothing: in the clear, as a unix socket always is
+  std::vector<Node> nodes{};        // replace host and port; the first that responds is used
+  bool reconnect = false;           // see Link::Call
 
   /// "host:port" of each node, or the path of the socket.
   [[nodiscard]] std::string Address() const;
