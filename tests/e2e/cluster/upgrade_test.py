@@ -131,6 +131,14 @@ class From040(SeveralShards):
             last.call(*words)
         self.assertEqual(last.call("DBSIZE"), len(writes))
 
+    def test_streams_stay_writable_when_an_old_node_joins_later(self) -> None:
+        first = self.form(3)[0]
+        first.insist("XADD", "queue", "1-0", "f", "v")
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            self.join_one(first)
+        wait_for(lambda: len(first.status()["nodes"]) == 4)
+        self.assertEqual(first.insist("XADD", "queue", "2-0", "f", "v"), b"2-0")
+
     def test_session_limit_holds_across_primaries_of_different_versions(self) -> None:
         """An old primary could not read a login that names the sessions to evict."""
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
