@@ -108,7 +108,7 @@ Result<void> SessionLoader::Add(const Session& session) {
   if (body->serial == 0 || body->serial > space_.serial())
     return Fail(Code::kDamaged, "a session has the serial {} of {}", body->serial, space_.serial());
   if (body->rotated.size() != session.rotated.size() * SessionKey::kBytes)
-    return Fail(Code::kDamaged, "a session lacks some of its spent tokens");
+    return Fail(Code::kDamaged, "a session lacks some of its rotated tokens");
   TRY_VOID(CheckPlace(session.key));
   if (body->is_logged_out) space_.RecordStoreFeature();
 
@@ -135,7 +135,7 @@ Result<void> SessionLoader::AddRotated(const Session& session, std::string_view 
     TRY_VOID(CheckPlace(key));
     if (given.grace_until < 0 || given.grace_until > kDeadlineMax || given.rotated_at < 0 ||
         given.rotated_at > kDeadlineMax)
-      return Fail(Code::kDamaged, "a spent token has an invalid time");
+      return Fail(Code::kDamaged, "a rotated token has an invalid time");
     RotatedToken rotated = given;
     rotated.session = session.key;
     space_.AddRotated(key, rotated);
@@ -149,7 +149,7 @@ Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until,
     return Fail(Code::kDamaged, "a tombstone has the invalid expiry time {}", until);
   TRY_VOID(CheckPlace(key));
   if (rotated != nullptr && (rotated->session.slot() >= kSlotCount || rotated->session == key))
-    return Fail(Code::kDamaged, "a spent token refers to no session");
+    return Fail(Code::kDamaged, "a rotated token refers to a missing session");
   space_.AddTombstone(key, until, rotated);
   return {};
 }

@@ -379,7 +379,7 @@ void SessionTable::AddInconsistencies(std::vector<std::string>& wrong) const {
       const Entry* const rotated = table_->Find(view.rotated_key(i).ref());
       if (rotated == nullptr || rotated->value_size() == 0 ||
           RotatedToken::Read(*rotated).session != key)
-        wrong.push_back("a spent token that does not name its session: " + HexText(key.view()));
+        wrong.push_back("a rotated token does not name its session: " + HexText(key.view()));
     }
   });
   if (tombstones_ != tombstones)
