@@ -1,5 +1,5 @@
-// Answers +OK to each request, with one read and one write. Its CPU time is what the kernel alone
-// costs a server. It takes each '*' for the start of a request, so arguments must not contain one.
+// A baseline server that answers +OK to each request with one read and one write, to measure the
+// kernel's share of CPU time. Each '*' counts as a request, so arguments must not contain one.
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -1,8 +1,9 @@
-// Question: for how long can one SESSION.*, USER.* or FRIEND.* command hold the event loop?
-// Each benchmark builds an unfavourable state, changes it in steps, and runs every command after
-// each step. Its time is the CPU time of the longest turn, and its label names that turn. Its
-// counters are the longest turn of each command and of the sweep, in milliseconds.
-// Arg: sessions, history records or rows. The last scenarios have the worst input instead.
+// Measures how long one SESSION.*, USER.* or FRIEND.* command can block the event loop. Each
+// benchmark builds a worst-case state, changes it in steps, and runs every command after each step.
+// The reported time is the CPU time of the longest loop iteration, which the label names. The
+// counters give the longest iteration of each command and of the sweep, in milliseconds. The
+// argument is the number of sessions, history records or rows. The last benchmarks use worst-case
+// input instead of a large state.
 
 #include <benchmark/benchmark.h>
 #include <fmt/format.h>
@@ -21,7 +22,8 @@
 namespace cloakroom {
 namespace {
 
-// `ana` is the user with the most data. {0} is an id that no earlier round has used.
+// The commands that each round times. `ana` is the user with the most data, and {0} is replaced
+// with a new id in every round.
 constexpr std::string_view kRound[] = {
     "session.list web ana",
     "session.ended web ana",
@@ -99,7 +101,7 @@ class TimedShard {
   void UseResp3() { h_.UseProtocol(3); }
   void AllowRetries(bool allowed) { may_retry_ = allowed; }
 
-  /// Runs a command, which may span several iterations only after AllowRetries.
+  /// Runs and times a command. Unless AllowRetries is on, it must finish in one loop iteration.
   void Run(std::string_view line) {
     std::vector<std::string_view> args;
     for (size_t at = 0; at < line.size(); at += args.back().size() + 1)
@@ -130,7 +132,7 @@ class TimedShard {
     }
   }
 
-  /// Runs every command.
+  /// Runs and times every command in kRound.
   void Round(std::string_view step) {
     step_ = step;
     const std::string id = fmt::format("{{ana}}{:022}", ++rounds_);
@@ -145,7 +147,8 @@ class TimedShard {
     h_.clock.Advance(120 * kMinuteMs);
     Round("expired");
   }
-  /// Gives away one half of the slots, then the other half instead, and then takes all back.
+  /// Times the commands while the shard owns the first half of the slots, then the second half, and
+  /// finally all slots again.
   void RoundsWithMovedSlots() {
     for (uint32_t slot = 0; slot < kAllSlotCount; ++slot)
       own_[slot] = slot % kSlotCount < kSlotCount / 2;
@@ -159,7 +162,7 @@ class TimedShard {
   }
 
   void Sweep() {
-    // Units of work per step. The server checks the clock after far fewer units.
+    // The work limit of one sweep call. The real server checks its time budget far more often.
     constexpr size_t kUnits = 128;
     h_.shard.BeginIteration();
     for (bool done = false; !done;) {
@@ -286,7 +289,7 @@ std::string Repeated(std::string_view text, size_t count) {
   return all;
 }
 
-/// Fields that are as long and as hard to fold as the limits allow, under the costliest searches.
+/// Times the costliest user searches on fields of maximum length whose Unicode folding is slowest.
 void HardNames(TimedShard& shard) {
   shard.Round("empty");
   shard.AllowRetries(true);
@@ -294,7 +297,7 @@ void HardNames(TimedShard& shard) {
     return std::map<std::string_view, std::string>{
         {"letters", Repeated("a", bytes)},
         {"accents", "a" + Repeated("\u0344", bytes / 4) + Repeated("\u0316", bytes / 4 - 1)},
-        {"ligatures", Repeated("\ufdfa", bytes / 3)}};  // this ligature folds to 18 characters
+        {"ligatures", Repeated("\ufdfa", bytes / 3)}};  // U+FDFA folds to 18 characters
   };
   for (const auto& [kind, name] : names(65'000)) {
     for (int64_t i = 0; i <= shard.size() / 100'000; ++i)
@@ -325,7 +328,7 @@ void ManyFields(TimedShard& shard) {
   shard.Round("live");
 }
 
-/// The longest patterns of each kind, against keys, members and a channel of 256 KiB.
+/// Times the longest glob patterns of each kind against keys, set members and a channel of 256 KiB.
 void HardPatterns(TimedShard& shard) {
   shard.Round("empty");
   const std::string name = Repeated("a", Glob::kBytesMax);

@@ -182,8 +182,8 @@ int RunArgs(const ShellOptions& options, const std::vector<std::string>& args) {
 int RunCommand(int argc, char** argv) {
   Endpoint endpoint;
   endpoint.timeout = {};  // no timeout: commands may be slow, and the user can interrupt them
-  // Until HidePasswords() has run, any local user can see a password in the arguments. An
-  // environment variable avoids that.
+  // REDISCLI_AUTH is safer than a password argument, which any local user can see until
+  // HidePasswords() has run.
   if (const char* password = std::getenv("REDISCLI_AUTH")) endpoint.password = password;
   const bool is_terminal = isatty(STDOUT_FILENO) != 0;
   bool raw = !is_terminal;

@@ -24,7 +24,8 @@ namespace {
 
 constexpr size_t kPartBytes = size_t{16} << 10;  // the maximum payload of a TLS record
 constexpr std::chrono::milliseconds kProbeTimeout{1000};
-constexpr std::chrono::milliseconds kHandshakeTimeout{10'000};  // for endpoints without a timeout
+// The handshake timeout applies only to endpoints that set no timeout of their own.
+constexpr std::chrono::milliseconds kHandshakeTimeout{10'000};
 
 const char* SocketError() {
   return errno == EAGAIN ? "the server has not answered in time" : std::strerror(errno);
@@ -79,8 +80,6 @@ std::string Endpoint::Address() const {
     all += fmt::format("{}{}:{}", all.empty() ? "" : ", ", node.host, node.port);
   return all;
 }
-
-// Opening a connection.
 
 Result<Link> Link::Connect(const Endpoint& endpoint) { return Connect(endpoint, {}); }
 
@@ -170,8 +169,6 @@ Result<Link> Link::Open(const Endpoint& endpoint) {
 
 Link Link::OnSocket(int fd) { return Link(redisConnectFd(fd)); }
 
-// Reconnecting after a failure.
-
 Result<void> Link::Reconnect() {
   if (endpoint_ == nullptr) return Fail(Code::kUnavailable, "cannot reconnect without an address");
   TRY(Link next, Connect(*endpoint_, peer_));
@@ -214,8 +211,6 @@ void Link::TrackLogin(std::span<const std::string> words) {
   endpoint_->user = words.size() > 2 ? words[1] : "";
   endpoint_->password = last;
 }
-
-// Sending commands.
 
 Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
   if (endpoint_ == nullptr || words.empty()) return Exchange(words);

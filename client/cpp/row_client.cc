@@ -69,8 +69,6 @@ Result<void> ReadFriendCounts(const redisReply& reply, FriendCounts& out) {
 
 }  // namespace
 
-// The ID.* commands.
-
 Result<int64_t> IdClient::Next(std::string_view sequence, std::optional<int64_t> above) {
   ArgList args = ArgsOf("ID.NEXT", sequence);
   AppendNumber(args, "ABOVE", above);
@@ -86,8 +84,6 @@ Result<std::string> IdClient::Uuid() { return CallFor(*link_, ArgsOf("ID.UUID"),
 Result<std::vector<std::string>> IdClient::Uuids(uint32_t count) {
   return CallFor(*link_, ArgsOf("ID.UUID", "COUNT", count), ReadArray<std::string, ReadText>);
 }
-
-// The USER.* commands.
 
 std::optional<UserRefusal> UserRefusal::Of(const Error& error, const NamedValues& written) {
   constexpr std::string_view kTakenPrefix = "TAKEN ";
@@ -164,8 +160,6 @@ Result<int64_t> UserClient::Count(std::string_view ns) {
 Result<void> UserClient::Repair(std::string_view ns, std::string_view id) {
   return CallForOk(*link_, ArgsOf("USER.REPAIR", ns, id));
 }
-
-// The FRIEND.* commands.
 
 Result<std::optional<Relation>> FriendClient::Add(std::string_view ns, std::string_view user,
                                                   std::string_view other,

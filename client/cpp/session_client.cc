@@ -119,7 +119,8 @@ Result<void> ReadIssued(const redisReply& reply, MintedSession& out) {
 }
 
 Result<void> ReadBrief(const redisReply& reply, BriefSession& out) {
-  TRY_VOID(ReadNamedValues(reply, out.fields));  // the first pair is the user and the version
+  // A BRIEF reply starts with the user and the session's version, followed by the fields.
+  TRY_VOID(ReadNamedValues(reply, out.fields));
   if (out.fields.empty())
     return Fail(Code::kVerbatim, "expected a user, version and fields in the server's reply");
   out.fields.erase(out.fields.begin());

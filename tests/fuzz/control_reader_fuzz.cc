@@ -1,4 +1,5 @@
-// Control messages must mean the same however they are cut. The first byte is the size of a piece.
+// Fuzzes the reader of control messages, which must give the same result however its input is split
+// into chunks. The first input byte sets the chunk size.
 
 #include <cstdint>
 #include <string>

@@ -1,5 +1,5 @@
-// No page of a subscription log makes a table exceed its memory limit, and no request reads beyond
-// the log.
+// Fuzzes the subscription log that nodes exchange. No received page may make the subscription table
+// exceed its memory limit, and no request may read past the end of the log.
 
 #include <cstdint>
 #include <string>

@@ -30,7 +30,7 @@ int LockFolder(const fs::path& path) {
 
 void RemoveIfAbandoned(const fs::path& path) {
   std::error_code error;
-  // An empty folder may belong to a process that is about to lock it.
+  // Keep an empty folder, because another process may have just created it and not locked it yet.
   if (fs::is_empty(path, error)) return;
   const int lock = LockFolder(path);
   if (lock < 0) return;

@@ -19,23 +19,23 @@ namespace cloakroom {
 namespace {
 
 constexpr int kScanEachMs = 500;
-// This many consecutive scans outlast a failover or a quick restart.
+// Tolerate enough consecutive failed scans of the nodes to outlast a failover or a quick restart.
 constexpr int kFailedScansMax = 12;
 
-/// The state that the requested nodes report at one moment.
+/// The cluster's state, as reported by the nodes listed on the command line.
 struct ClusterScan {
   Endpoint member;               // the node with the newest topology
-  ClusterReport report;          // the member's report; empty if no node is in a cluster
+  ClusterReport report;          // the cluster status; empty if no node is in a cluster
   std::vector<std::string> ids;  // the ids of the nodes that answered
   std::vector<Endpoint> removed;
   size_t clusterless = 0;
-  std::string trouble;  // why some node is not a member; empty if all are members
+  std::string trouble;  // why a listed node is not in the cluster; empty if all nodes are
 
-  // Old members whose address now belongs to a requested node.
+  // Cluster members that were replaced by a new node at the same address.
   std::vector<ClusterReport::Node> replaced;
-  std::vector<ClusterReport::Node> further;  // members at addresses that were not requested
+  std::vector<ClusterReport::Node> further;  // cluster members missing from the command line
 
-  /// Whether the scan proves that the cluster has no nodes besides the `count` that were asked.
+  /// Whether the cluster is known to have no nodes other than the `count` nodes that were scanned.
   [[nodiscard]] bool IsWithin(size_t count) const {
     return report.cluster.empty() ? clusterless == count : further.empty();
   }
@@ -62,7 +62,7 @@ bool IsDenial(const Error& error) {
          });
 }
 
-/// Whether the node has this address. One of the two names may lack the domain of the other.
+/// Whether the node has the given address. Host names match even if one of them omits the domain.
 bool IsAt(const ClusterReport::Node& node, const Endpoint& address) {
   const std::string a = node.host + ".";
   const std::string b = address.host + ".";
@@ -264,10 +264,10 @@ Result<std::string> ApplyCluster(const Endpoint& known, const WantedCluster& wan
                           NameOf(scan.further.front()));
       return std::string();
     }
-    // Lift the limit, so that new nodes can form shards.
+    // Remove the limit on the number of shards, so that new nodes can form shards.
     TRY_VOID(SetNumber(scan.member, "SHARDS", 0));
-    // Without replicas, one more node is a new shard rather than a replacement. Errors are ignored,
-    // because older versions lack the NODES setting.
+    // Set the expected node count only if there are replicas. Without them, an extra node is a new
+    // shard, not a replacement. Ignore errors, because older versions lack the NODES setting.
     if (wanted.replicas > 0) static_cast<void>(SetNumber(scan.member, "NODES", nodes.size()));
     return std::string();
   };
@@ -303,7 +303,7 @@ Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wa
       return Fail(Code::kUnavailable, "another client has raised the shard limit above {}", shards);
     if (report.shards.size() > shards)
       return WithState("slots are migrating to the remaining shards", report);
-    // Remove nodes without data first, so that they do not replace the replicas removed later.
+    // Remove nodes without data first, or the cluster would use them to replace removed replicas.
     const ClusterReport::Node& next =
         *std::ranges::min_element(scan.further, {}, &ClusterReport::Node::in_sync);
     TRY_VOID(CallWithProgress(scan.member, {"CLUSTER", "FORGET", next.id}));

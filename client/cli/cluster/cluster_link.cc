@@ -4,7 +4,7 @@
 
 namespace cloakroom {
 
-// The main port of a node may be one without TLS. Its cluster-client-port has TLS if any port has.
+// TLS connections use cluster-client-port, which has TLS even if the node's main port does not.
 Endpoint EndpointOf(const ClusterReport::Node& node, Endpoint known) {
   known.host = node.host;
   known.port = known.tls && node.client_port != 0 ? node.client_port : node.port;

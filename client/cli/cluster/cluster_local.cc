@@ -40,7 +40,7 @@ namespace fs = std::filesystem;
 constexpr const char* kLocalHost = "127.0.0.1";
 constexpr const char* kLogName = "cloakroom.log";
 constexpr int kAwareClientsDistance = 1000;  // the offset of cluster-client-port from port
-constexpr int kFormsMs = 15'000;             // report the delay if forming the cluster takes longer
+constexpr int kFormsMs = 15'000;             // tell the user if cluster creation takes longer
 constexpr int kCalmLooks = 4;
 
 /// The signals that this process waits for, instead of being interrupted by them.

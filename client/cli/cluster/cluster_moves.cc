@@ -16,7 +16,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr int kLevelLooks = 8;  // the nodes plan any further migration within this many polls
+// Slot migration counts as finished after this many polls in which the nodes plan no further move.
+constexpr int kLevelLooks = 8;
 // The wait for a new shard is limited, because a delayed replica is never in sync.
 constexpr int kFormingLooks = 100;
 constexpr int64_t kDownPrimaryMs = 10'000;  // a primary that is silent this long counts as down
@@ -36,8 +37,8 @@ Result<std::string> NameWithDate(Link& link, const std::string& name) {
   return name.substr(0, file) + pattern.At(seconds * 1000);
 }
 
-/// Whether a new shard is about to get its first slots. None are counted as moving to it until its
-/// replicas are in sync.
+/// Whether a new shard is about to get its first slots. The cluster reports no pending migration
+/// until the shard's replicas are in sync.
 bool HasFormingShard(const ClusterReport& report) {
   return std::ranges::any_of(report.shards, [&report](const ClusterReport::Shard& shard) {
     return shard.slots + shard.friend_slots == 0 && shard.weight > 0 && !shard.leaves &&
@@ -165,8 +166,8 @@ Result<std::string> BackUpOneByOne(const Endpoint& endpoint, Link& link, const s
               text);
 }
 
-/// Saves the shards that can be saved after a consistent backup has failed with `cause`. That is
-/// still a failure, unless there is only one shard.
+/// Backs up the reachable shards one by one after a consistent backup has failed with `cause`.
+/// Returns an error even then, unless the cluster has only one shard.
 Result<std::string> SalvageShards(const Endpoint& endpoint, const std::string& name,
                                   const std::string& cause) {
   fmt::print(stderr, "warning: {}, so the shards are saved one after the other\n", cause);

@@ -15,7 +15,8 @@ namespace {
 
 constexpr int kLooksPerLine = 50;
 constexpr int kBarChars = 30;
-constexpr size_t kWarningChars = 24;  // warnings are identified by a prefix of this length
+// Two warnings count as the same if their first kWarningChars characters match.
+constexpr size_t kWarningChars = 24;
 
 /// Returns the completed fraction of the work, given the remaining and the total amount.
 double Done(uint64_t left, uint64_t most) {

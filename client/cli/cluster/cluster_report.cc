@@ -17,7 +17,8 @@ namespace {
 using Json = nlohmann::json;
 
 constexpr uint64_t kDefaultFailoverTimeoutMs = 500;
-constexpr size_t kShownIdDigits = 16;  // the remaining digits of a node id are zeros
+// Only the first 16 digits of a node id are shown, because the rest are zeros.
+constexpr size_t kShownIdDigits = 16;
 
 /// Values are copied recursively, so a reply that is nested too deeply counts as null.
 Json ParseReply(std::string_view text) {

@@ -109,7 +109,7 @@ class NodeExam {
       CheckCluster(*report);
       return *std::move(report);
     }
-    // A server that serves other machines needs no certificate for its loopback address.
+    // The certificate must match a loopback address only if the server listens on no other address.
     if (!IsLoopbackOnly(endpoint.host) || IsLoopbackOnly(fields_["bind"]))
       CheckName(endpoint, endpoint.host);
     if (report.error().message.ends_with(kClusterDisabled))
@@ -198,7 +198,7 @@ class NodeExam {
       Remark("tls", "OpenSSL 3.0 has slow handshakes, which delays clients that reconnect at once",
              "With thousands of connections, use OpenSSL 3.5 or later, as in Debian 13 and the "
              "container image");
-    // Version 0.3.0 has no warnings of its own, so check the expiry times of its certificates here.
+    // Servers of version 0.3.0 do not warn about expiring certificates, so doctor checks the dates.
     for (const char* const role : {"server", "client"}) {
       const std::string field = fmt::format("tls_{}_cert_expires_in_seconds", role);
       if (!fields_.contains("warning_count") && fields_.contains(field) &&
@@ -303,7 +303,7 @@ class NodeExam {
     if (fields_["appendfsync"] == "no")
       Add("persistence", "The log is not synced to disk", "Set appendfsync everysec");
     const std::vector<std::string> rules =
-        absl::StrSplit(fields_["save"], ' ');  // pairs of seconds and changes
+        absl::StrSplit(fields_["save"], ' ');  // the `save` option is "SECONDS CHANGES ..."
     int64_t interval_s = kSaveIntervalSecondsMin;
     for (size_t i = 0; i < rules.size(); i += 2)
       if (int64_t seconds = 0; ParseInteger(rules[i], seconds))
@@ -347,7 +347,8 @@ class NodeExam {
           "Set admin-bind to the node's private address, and restart");
   }
 
-  /// An application's account may write data, and is either scoped or unable to change accounts.
+  /// Checks the ACL accounts. An account is assumed to belong to an application if it may write
+  /// data, and is either limited to some keys or namespaces, or unable to change accounts.
   Result<void> CheckAccounts(Link& link) {
     TRY(const auto lines, AskStrings(link, {"ACL", "LIST"}));
     bool has_application = false;
@@ -411,7 +412,7 @@ class NodeExam {
   }
 
   void CheckSingleServer(Link& link) {
-    // The data is unreadable during an unfinished restore, for example.
+    // DBSIZE fails if the data is unreadable, for example during an unfinished restore.
     if (const Result<std::string> size = AskNode(link, {"DBSIZE"}); !size)
       Checked("the data", tl::unexpected(size.error()));
     if (fields_["role"] == "master" && Number("connected_slaves") == 0)
@@ -456,8 +457,8 @@ class NodeExam {
   bool has_address_warning_ = false;
 };
 
-/// A shell drops the newline at the end of a file, which a server may have kept in its password.
-/// Returns the endpoint with that password if the server accepts it instead.
+/// Returns the endpoint with a newline appended to its password if the server accepts only that
+/// form. A shell strips a password file's final newline, but the server may have kept it.
 Endpoint WithDroppedNewline(const Endpoint& given) {
   const Result<Link> link = Link::Open(given);
   if (link || link.error().message.find("WRONGPASS") == std::string::npos) return given;

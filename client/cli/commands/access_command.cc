@@ -63,8 +63,8 @@ struct AccessReport {
   }
 };
 
-/// A connection to each node of the cluster at `given`, by name. Replicas outside a cluster are
-/// left out, because an intruder's replica must not get the password.
+/// Connects to each node of the cluster at `given`, and returns the links by node name. Replicas of
+/// a standalone server are skipped, because an intruder's replica must not get the password.
 Result<std::map<std::string, Conversation>> NodesToAsk(const Endpoint& given) {
   Conversation first(given, /*wants_resp3=*/false);
   std::map<std::string, Conversation> nodes;

@@ -45,7 +45,7 @@ void SayLogLine(LogLevel /*level*/, std::string_view line) { logged_to->Say(std:
 class FinishLine {
  public:
   [[nodiscard]] bool WasTyped() {
-    // A job in the background would be stopped if it read from its terminal.
+    // Do not read the terminal from a background job, because SIGTTIN would stop the process.
     if (const pid_t group = tcgetpgrp(STDIN_FILENO); group > 0 && group != getpgrp()) return false;
     pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
     if (poll(&input, 1, 0) <= 0) return false;

@@ -118,7 +118,8 @@ class TargetConnection {
  private:
   [[nodiscard]] Result<void> Reconnect() {
     if (link_) return {};
-    // Behind a proxy only the given address works, so it gets every other attempt.
+    // Every second attempt uses the address that the user gave, because behind a proxy no other
+    // address works.
     ++attempts_;
     TRY(link_,
         Link::Open(endpoints_[attempts_ % 2 == 0 ? 0 : (attempts_ / 2 + 1) % endpoints_.size()]));

@@ -197,7 +197,7 @@ void Gateway::KeepUp() {
   const Account* const account = login != nullptr ? &login->account : own_ ? &*own_ : nullptr;
   if (account == nullptr) return upkeep_->Start(kUpkeepMs);
   env_.nodes.Discover(*account, [this](bool again) {
-    // Retry slowly after a refusal, because each one adds an entry to ACL LOG.
+    // Retry slowly after a node denies access, because each denial adds an entry to ACL LOG.
     constexpr TimeMs kAfterRefusalMs = 30'000;
     upkeep_->Start(again ? kUpkeepMs : kAfterRefusalMs);
     if (!again && own_ && own_->password.empty()) own_.reset();

@@ -15,7 +15,8 @@ constexpr size_t kLoginsMax = 1000;
 
 constexpr int kFreeFailures = 3;
 constexpr TimeMs kForgetMs = 15 * kMinuteMs;
-constexpr size_t kAddressesMax = 10'000;  // addresses beyond this limit share one failure counter
+// Failed logins are counted per address up to this limit. Further addresses share one counter.
+constexpr size_t kAddressesMax = 10'000;
 
 }  // namespace
 

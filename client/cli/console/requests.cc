@@ -20,8 +20,8 @@ ArgList ArgsOf(const std::string& text) {
   return args;
 }
 
-/// Whether this is one of the read commands that the console's pages may send. None of them reveals
-/// a token.
+/// Whether `args` is a read command that the console's pages may send. None of these commands
+/// reveals a token.
 bool IsReadOfPages(const ArgList& args) {
   constexpr std::string_view kNames[] = {
       "ACCESS.LIST",  "FRIEND.LIST",        "INFO",         "SESSION.BLOCKED", "SESSION.ENDED",

@@ -19,8 +19,8 @@ constexpr int64_t kExpiringMs = 1000;
 
 }  // namespace
 
-/// Adds the keys that the target lacks to the ledger. Afterwards, `listed` is false only for keys
-/// that another client has written.
+/// Records the keys that the target does not have yet in the ledger, the list of keys that copy-in
+/// owns. In the result, `listed` is false only for keys that another client wrote to the target.
 Result<std::vector<KeyCopier::Holding>> KeyCopier::Claim(uint32_t db,
                                                          std::span<const std::string> keys) {
   Peer& peer = target_.peer();
@@ -97,7 +97,7 @@ Result<bool> KeyCopier::Copy(uint32_t db, std::span<const std::string> keys) {
   return Copy(db, taken);
 }
 
-/// Adds conflicting keys to the ledger so that they are overwritten, or fails without --replace.
+/// Takes over keys that already exist in the target, to overwrite them. Fails without --replace.
 Result<void> KeyCopier::TakeOver(uint32_t db, const std::vector<std::string>& keys) {
   if (!replace_)
     return Fail(Code::kInvalid,
@@ -120,7 +120,8 @@ Result<void> KeyCopier::DeleteGone(uint32_t db, std::span<const std::string> key
   return Settle(db, {}, gone);
 }
 
-/// Reads the replies to RESTORE, and deletes keys. A key leaves the ledger only when it is gone.
+/// Reads the replies to RESTORE, and deletes the `gone` keys from the target. A key is removed from
+/// the ledger of copied keys only after its deletion.
 Result<void> KeyCopier::Settle(uint32_t db, const ArgList& restored, const ArgList& gone) {
   Peer& peer = target_.peer();
   peer.Select(db);

@@ -10,9 +10,10 @@ namespace cloakroom::copy_in {
 namespace {
 
 constexpr std::string_view kIndexKey = "cloakroom:copy-in";
-// Applications rarely use database 15, so the ledger stays out of their KEYS and DBSIZE.
+// The ledger of copied keys is in database 15, where applications' KEYS and DBSIZE rarely see it.
 constexpr uint32_t kLedgerDb = 15;
-constexpr size_t kScannedAtOnce = 64;  // ledger sets per scan step
+// The ledger of copied keys is split into sets. Each scan step reads this many sets.
+constexpr size_t kScannedAtOnce = 64;
 constexpr std::string_view kSeal = "end";
 
 }  // namespace

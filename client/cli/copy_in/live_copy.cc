@@ -18,12 +18,13 @@
 namespace cloakroom::copy_in {
 namespace {
 
-constexpr TimeMs kRoundMs = 10;      // pause between two rounds of copying changes
-constexpr TimeMs kScanMs = 250;      // interval for polling the source's nodes and offsets
-constexpr TimeMs kSliceMs = 250;     // how long to scan before copying changes again
-constexpr TimeMs kRetryMs = 250;     // delay before a retry after an error
-constexpr TimeMs kStillMs = 1000;    // the copy finishes after this long without a write
-constexpr TimeMs kLingerMs = 5500;   // a node holds the requests of a lost connection for 5 s
+constexpr TimeMs kRoundMs = 10;    // pause between two rounds of copying changes
+constexpr TimeMs kScanMs = 250;    // interval for polling the source's nodes and offsets
+constexpr TimeMs kSliceMs = 250;   // how long to scan before copying changes again
+constexpr TimeMs kRetryMs = 250;   // delay before a retry after an error
+constexpr TimeMs kStillMs = 1000;  // the copy finishes after this long without a write
+// A node may still execute requests up to 5 s after their connection is lost.
+constexpr TimeMs kLingerMs = 5500;
 constexpr TimeMs kRestMsMax = 5000;  // longest pause after copying a large value
 constexpr size_t kRestBytesPerMs = 10'000;
 
@@ -105,7 +106,7 @@ class LiveCopy {
     TRY_VOID(CopyChanges());
     if (sweep_ || !walks_.empty() || !unwalked_.empty()) return Scan();
     if (has_all) TRY_VOID(InSync(began_ms));
-    // A large value that changes all the time must not keep the source busy with DUMP.
+    // Pause after a large value, so that one that changes constantly cannot overload the source.
     const auto rest_ms = static_cast<TimeMs>(copier_.TakeLargest() / kRestBytesPerMs);
     return Rest(std::clamp(rest_ms, kRoundMs, finishing_ ? kStillMs : kRestMsMax));
   }
@@ -226,7 +227,8 @@ class LiveCopy {
   [[nodiscard]] Result<void> InSync(TimeMs then_ms) {
     arrived_ms_ = then_ms;
     if (std::exchange(stage_, Stage::kInSync) != Stage::kInSync) {
-      written_ms_ = Now();  // a scan cannot distinguish new writes from old keys
+      // Assume a recent write, because the initial scan cannot tell new writes from old keys.
+      written_ms_ = Now();
       // Piped output keeps the wording "In step", because users' scripts wait for it.
       options_.display.print(
           fmt::format("In {} with {}.", isatty(STDOUT_FILENO) != 0 ? "sync" : "step", Shards()));
@@ -325,12 +327,13 @@ class LiveCopy {
   bool finishing_ = options_.only_scans;
   bool told_of_writes_ = false;
   bool interrupted_ = false;
-  std::vector<std::string> opened_ids_;  // the source ids under which the ledger is registered
+  // The ids of the source under which the target stores the ledger of copied keys.
+  std::vector<std::string> opened_ids_;
   std::vector<PeerAddress>
       known_primaries_;  // With --scan, a change of the source's primaries restarts the copy.
   uint64_t final_keys_ = 0;
 
-  // The remaining work.
+  // The keys and scans that the copy still has to process.
   Ledger::KeysByDb changed_;  // the changed keys of the current round
   std::optional<Ledger::Cursor> sweep_;
   std::vector<PeerAddress> unwalked_;  // primaries whose scans are not scheduled yet
@@ -342,7 +345,7 @@ class LiveCopy {
   std::string trouble_;  // the last error, cleared when a round succeeds
   TimeMs trouble_since_ms_ = 0;
   TimeMs scanned_ms_ = 0;
-  TimeMs arrived_ms_ = 0;  // all writes before this time have arrived
+  TimeMs arrived_ms_ = 0;  // the target has all of the source's writes before this time
   TimeMs written_ms_ = 0;  // when the last write was copied
   TimeMs shown_ms_ = 0;
 };

@@ -85,7 +85,7 @@ std::string_view AuditRecord::operator[](std::string_view name) const {
 std::string AuditRecord::Text() const {
   constexpr std::string_view kShown[] = {"namespace", "user",    "handle", "address", "reason",
                                          "duration",  "account", "client", "command"};
-  constexpr size_t kEventColumns = 13;  // the length of the event name "login_refused"
+  constexpr size_t kEventColumns = 13;  // fits the event name "login_refused"
   std::string event = AsTyped((*this)["event"]);
   event.resize(std::max(event.size(), kEventColumns), ' ');
   std::string text = DescribeDate(time_) + "  " + event;

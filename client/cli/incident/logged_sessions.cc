@@ -11,7 +11,7 @@ namespace cloakroom::incident {
 Result<uint64_t> RevokeLoggedSessions(Retrier& server, const std::vector<std::string>& paths,
                                       const AuditQuery& query,
                                       FunctionRef<void(const std::string&)> warn) {
-  std::map<std::string, std::set<std::string>> handles;  // session handles per user
+  std::map<std::string, std::set<std::string>> handles;
   const auto collect = [&](const AuditRecord& record) {
     if (record["event"] == AuditEventName(AuditEvent::kDropped))
       warn("the audit log has lost lines, so sessions may be missed");

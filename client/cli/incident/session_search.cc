@@ -123,7 +123,7 @@ Result<void> SessionSearch::EndMatches(uint64_t& ended) {
     return {};
   }
   meter_.Begin("ending");
-  // Each page waits for an fsync, so pages are large.
+  // Revoke many sessions per call, because each call waits for an fsync.
   return server_.ForEachPage(Command("SESSION.REVOKEMATCH", "5000"),
                              [&](const ReplyTree& count, double done) {
                                ended += count.Number();

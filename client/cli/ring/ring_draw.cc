@@ -60,8 +60,8 @@ void AppendArc(std::string& path, Arc arc) {
                       At(to, kOuter), At(to, kInner), kInner, kInner, At(arc.from, kInner));
 }
 
-// The arcs of each shard. Adjacent arcs of one shard are joined. The part before the first virtual
-// node belongs to the arc that begins after the last one.
+// Returns each shard's arcs of the hash ring, with adjacent arcs joined. The ring wraps around, so
+// the parts before the first virtual node and after the last one have the same owner.
 std::map<ShardId, std::vector<Arc>> ArcsOf(const HashRing& ring) {
   std::map<ShardId, std::vector<Arc>> arcs;
   const auto nodes = ring.nodes();

@@ -38,8 +38,8 @@ std::string ArgumentSyntax(const ReplyTree& arguments, const char* separator) {
     std::string part = type == "pure-token" ? token
                        : token.empty()      ? value
                                             : fmt::format("{} {}", token, value);
-    // If the value already contains a repetition, add only "...". Spelling it out would double the
-    // text at each nesting level.
+    // If a repeatable argument already contains a repetition, append only "...". Writing the
+    // argument twice would double the syntax text at each nesting level.
     if (is("multiple"))
       part += value.find("...") != value.npos
                   ? " ..."
@@ -141,7 +141,8 @@ std::vector<std::string> CommandHelp::Completions(const std::string& line) const
       args.insert(name.substr(parent.size()));
     if (asks_help && before.empty()) args.insert('@' + page.group);
   }
-  // An empty argument could be any value, so options are not offered for it.
+  // Complete option names only after a first character, because an empty argument could be any
+  // value.
   if (const auto* const found = Find(before); found != nullptr && !typed.empty())
     for (const std::string& part : SplitAt(found->second.syntax, " []<>()|."))
       if (part == PageName(part)) args.insert(part);

@@ -75,8 +75,8 @@ void AppendJson(std::string& out, const ReplyTree& reply) {
   out += is_object ? '}' : ']';
 }
 
-/// Whether a map entry is a timestamp of a session, a row or a recent address. Small values are
-/// excluded, because `abs` in a policy is a duration.
+/// Whether a reply's map entry holds a Unix timestamp. Small numbers do not count, because the
+/// field `abs` is a timestamp in a session but a duration in a policy.
 bool IsUnixTime(const ReplyTree& name, const ReplyTree& value) {
   constexpr std::string_view kNames[] = {"created", "seen", "auth_at", "deadline", "abs",
                                          "ended",   "at",   "since",   "until"};

@@ -75,8 +75,7 @@ class Shell {
     RegisterAllModules(registry_);
   }
 
-  /// Runs one command, and returns its exit code.
-  ///   errors  there is no connection, or it was lost
+  /// Runs one command, and returns its exit code. Fails if the connection is missing or lost.
   Result<int> Run(const ArgList& args) {
     if (EqualsIgnoreCase(args[0], "help")) {
       const auto text = Help().About(absl::StrJoin(args.begin() + 1, args.end(), " "));

@@ -40,8 +40,8 @@ bool UserNames::HasSessions(const std::string& id) {
 Result<void> UserNames::CheckIsLoggedOut(const NamedUser& user) {
   if (user.is_found() || !LooksLikeEmail(user.name)) return {};
   auto doubt = Fail(Code::kNotFound, "nobody was logged out: give the user's id");
-  // Accept the email as a user id if other sessions also use emails as ids. It is also harmless if
-  // nobody is logged in.
+  // Accept the email as a user id if existing sessions use emails as user ids, or if nobody is
+  // logged in, in which case a wrong id does no harm.
   std::string cursor = "0";
   do {
     const auto page = server_.Ask({"SESSION.SCAN", ns_, "CURSOR", cursor, "COUNT", "1000"});

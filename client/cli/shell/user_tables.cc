@@ -13,14 +13,14 @@
 namespace cloakroom {
 namespace {
 
-/// A user as JSON, without a line feed.
+/// Formats a user record as JSON, without a trailing newline.
 std::string UserAsJson(ReplyTree user) {
   std::string json = ReplyText(WithMaps(std::move(user)), ReplyForm::kJson);
   json.pop_back();
   return json;
 }
 
-/// The first USER.SCAN of a listing. Its last argument is the cursor.
+/// Builds the USER.SCAN command for the first page of users. Its last argument is the cursor.
 Conversation::ArgList FirstUserScan(const UsersRequest& request) {
   Conversation::ArgList args = {"USER.SCAN", request.ns, "COUNT",
                                 "1000",      "FIELDS",   std::to_string(request.fields.size())};

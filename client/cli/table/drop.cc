@@ -14,8 +14,8 @@ Result<Outcome> Drop(const Target& target, Kind kind, Meter& meter) {
                        // FRIEND.CLEAR returns the number of remaining rows, so repeat it until that
                        // is 0.
                        if (!of_users && reply.integer > 0) return Pipeline::Then::kSendAgain;
-                       // On a retry, count the user even if it is gone: the attempt whose reply was
-                       // lost has deleted it.
+                       // On a retry, count a missing user as deleted: the first attempt deleted the
+                       // user, but its reply was lost.
                        if (reply.integer > 0 || job.is_retry) ++count;
                        meter.Count();
                        return Pipeline::Then::kDone;

@@ -12,7 +12,7 @@
 namespace cloakroom::tables {
 namespace {
 
-/// One key for each unique value of a row. Fails for a value that the server would refuse.
+/// Returns an index key for each unique field of a row. Fails if the server would reject a value.
 Result<std::vector<std::string>> UniqueKeysOf(const Row& row) {
   std::vector<std::string> keys;
   for (const auto& [name, value] : row.fields) {

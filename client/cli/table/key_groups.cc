@@ -10,7 +10,8 @@
 namespace cloakroom::tables {
 namespace {
 
-using ItemHead = std::array<uint64_t, 4>;  // an item's key size, line number, hash and row
+// The header of an item in a temporary file: its key size, line number, hash and row.
+using ItemHead = std::array<uint64_t, 4>;
 
 tl::unexpected<Error> TemporaryFileFails() {
   return Fail(Code::kIo, "cannot use a file in TMPDIR: {}", std::strerror(errno));

@@ -142,7 +142,7 @@ Result<void> RaiseSequence(const Target& target, int64_t id) {
       return Pipeline::Then::kDone;
     return ServerRefuses(reply);
   });
-  // ID.NEXT consumes one value, so ask for one above `id` - 1 to consume only `id` itself.
+  // ID.NEXT consumes the id that it returns. With ABOVE `id` - 1, it wastes no id beyond `id`.
   TRY_VOID(pipeline.Add("", {Request({"ID.NEXT", target.ns, "ABOVE", std::to_string(id - 1)})}));
   return pipeline.Finish();
 }

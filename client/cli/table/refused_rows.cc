@@ -58,8 +58,8 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
     const Columns& columns = layout_.columns;
     for (size_t i = first; i < names.size(); ++i) {
       std::string name = columns.sources[i].empty() ? "" : columns.FieldOf(i);
-      // Keep the original column names, because "a" and "b" would imply a direction that the input
-      // does not specify.
+      // Keep the names of the two user columns if the input does not say who sent the friend
+      // request. Renaming them to "a" and "b" would imply that "a" sent it.
       if (!columns.shows_sender && (i == columns.id || i == columns.other)) name = names[i];
       if (is_export && std::ranges::binary_search(columns.fields, i))
         name = EscapeCell(ColumnOfField(name));

@@ -14,7 +14,7 @@ Result<Outcome> RepairUsers(const Target& target, int64_t& largest_id, Meter& me
   const auto take_reply = [&](Job& job, const redisReply& reply) -> Result<Pipeline::Then> {
     meter.Count();
     const std::string_view text = TextIn(reply);
-    // the user was deleted after the scan
+    // NOUSER means that the user was deleted after the scan.
     if (text.starts_with("NOUSER")) return Pipeline::Then::kDone;
     ++users;
     if (reply.type != REDIS_REPLY_ERROR) return Pipeline::Then::kDone;
@@ -59,8 +59,8 @@ Result<Outcome> RepairFriends(const Target& target, int64_t& largest_id, Meter& 
   return Outcome{"checked " + Counted(pairs, "friendship")};
 }
 
-/// Tells a cluster that the table check it requested has run. Any other server replies with an
-/// error, which is ignored.
+/// Tells the cluster that the table was checked, so that it stops asking for a check. A standalone
+/// server replies with an error, which is ignored.
 Result<void> ReportChecked(const Target& target, Kind kind, Meter& meter) {
   Pipeline pipeline(target, 1, [&](Job&, const redisReply& reply) -> Result<Pipeline::Then> {
     if (TextIn(reply).starts_with("NOPERM"))

@@ -9,8 +9,8 @@ namespace {
 
 using What = Verdict::What;
 
-// The request that an import job sent last. Before kReading, the job's memo lists the fields that
-// the row leaves empty. From then on, it holds both that list and the original create request.
+// The step that the import of one row has reached. Before kReading, Job::memo lists the fields that
+// the row leaves empty. From kReading on, it also holds the original USER.CREATE request.
 enum ImportStep : int { kCreating, kReading, kUpdating, kAdding, kChecking };
 
 // Argument positions in "USER.CREATE ns id FIELDS n name value ...".
@@ -43,7 +43,7 @@ Job RowJobs::Begin(const Row& row) {
     }
     if (updates_) job.memo = Request(row.absent);
   } else {
-    // NX keeps the two rows of one friend request from accepting each other.
+    // A file may list a friend request in two rows. NX keeps the second row from accepting it.
     args_ = {"FRIEND.ADD", ns_, row.id, row.other, "NX"};
     if (row.state == State::kReceived) std::swap(args_[kIdArg], args_[kIdArg + 1]);
     if (row.state != State::kFriends) args_.emplace_back("ASK");
@@ -141,7 +141,7 @@ Verdict RowJobs::CompareUser(Job& job, const redisReply& reply) const {
 Verdict RowJobs::Refuse(const Job& job, std::string_view name, std::string_view why) const {
   const std::vector<std::string>& names = layout_.columns.names;
   const auto column = static_cast<size_t>(std::ranges::find(names, name) - names.begin());
-  // JSON input gets no column in the message, because the layout describes only the line read last.
+  // Errors for JSON input name no column, because `layout_` describes only the last line read.
   if (layout_.is_json || name.empty() || column == names.size())
     return {What::kRefused, fmt::format("line {}: {}", job.line, why)};
   return {What::kRefused,

@@ -9,7 +9,7 @@ namespace {
 
 using TakeItem = FunctionRef<Result<void>(const Job& job, const redisReply& item)>;
 
-/// The request for the first page. Its last argument is the cursor.
+/// Builds the request for the first page of a scan. Its last argument is the cursor.
 Job FirstPage(ArgList args, int step = 0) {
   args.insert(args.end(), {"COUNT", "1000", "CURSOR", "0"});
   return {Request(args), step};

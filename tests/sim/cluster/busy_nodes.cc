@@ -12,7 +12,7 @@
 namespace cloakroom {
 namespace {
 
-// The stall stays below the limit of 5 s even on a node whose clock runs fast.
+// A stall of this length stays below the 5 s allowed to a busy node, even if its clock runs fast.
 constexpr uint64_t kToleratedMs = 4500;
 constexpr size_t kClientsMax = 7;
 
@@ -138,7 +138,8 @@ class BusyNodes {
     const Host* const entry = world_.Any(others_);
     RespClient first(world_);
     first.GoTo(*entry);
-    // A first read makes the entry node connect to the primary.
+    // Send one read first, so that the client's node opens its forwarding connection to the
+    // primary.
     static_cast<void>(first.Ask({"GET", "k"}));
     std::string large_read;
     AppendCommand(large_read, {"HGETALL", "k"});

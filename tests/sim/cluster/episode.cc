@@ -58,7 +58,8 @@ std::vector<RespValue> Episode::SendAll(RespClient& via, const std::vector<Words
   for (size_t i = 0; i < replies.size(); ++i) {
     const RespValue& reply = replies[i];
     if (reply.ok() || IsVerdict(reply) || IsRefusal(reply, form)) continue;
-    // A part of a split transaction is rejected if its namespace became scattered after the split.
+    // CROSSSLOT is expected if a namespace's sessions spread over several shards after a
+    // transaction was split by shard.
     if (form != Form::kMulti || !reply.IsPartialFor("CROSSSLOT session."))
       via.CheckError(commands[i], reply);
     if (commands[i][0] != "SESSION.GET") is_in_doubt = true;

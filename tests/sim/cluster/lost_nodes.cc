@@ -41,7 +41,8 @@ void AbandonShard(World& world) {
   if (!world.good()) return;
   RespClient client(world);
   const TopologyShard lost = *world.topology().OwnerOf(SlotOf("web"));
-  // Create one user on a surviving shard, with an id far beyond the recovery's safety margin.
+  // Create a user on a surviving shard, with an id far above the ids that recovery skips for
+  // safety.
   int64_t highest = client.Insist({"ID.NEXT", "web", "ABOVE", "5000000"}).number();
   while (world.good() &&
          (world.topology().OwnerOf(SlotOf(std::to_string(highest)))->id == lost.id ||

@@ -13,7 +13,7 @@ namespace cloakroom {
 void PauseClients(World& world, Host& host, int64_t span_ms) {
   RespClient client(world);
   client.GoTo(host);
-  // Stop checking early, because the host's clock may run fast.
+  // Check only the first 90% of the CLIENT PAUSE, because the host's clock may run fast.
   const int64_t until_ms = world.now_ms() + span_ms * 9 / 10 - 2;
   const std::string mode = world.Chance(70) ? "WRITE" : "ALL";
   if (!host.serves() || !client.Ask({"CLIENT", "PAUSE", std::to_string(span_ms), mode}).ok() ||
@@ -25,7 +25,7 @@ void PauseClients(World& world, Host& host, int64_t span_ms) {
   for (; world.good() && world.now_ms() < until_ms && host.serves(); world.Sleep(1)) {
     const Shard& shard = host.shard();
     if (std::exchange(last_change, shard.last_change()) == shard.last_change()) continue;
-    // Topology records are allowed during the pause, because they change no data.
+    // Topology changes may be logged during CLIENT PAUSE, because they change no data.
     if (std::exchange(origin, shard.keys().origin()) == shard.keys().origin())
       world.Problem("host {} logs a change during CLIENT PAUSE {}", host.number, mode);
   }

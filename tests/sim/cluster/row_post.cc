@@ -17,7 +17,7 @@ struct LateRowMessage {
   NodeMessageKind kind;
   std::string payload;
 };
-using LateRowMessages = std::multimap<int64_t, LateRowMessage>;  // keyed by arrival time
+using LateRowMessages = std::multimap<int64_t, LateRowMessage>;
 
 void InterceptRowMessages(World& world, Host& host, const std::shared_ptr<LateRowMessages>& late) {
   auto& post = host.server().dispatcher().rpc().peers.post;

@@ -27,7 +27,8 @@ class SubscriberScenario {
       Settle();
       ExpectPublishCount(Form::kMulti);
       ExpectPublishCount(Form::kPlain);
-      // A plain PUBSUB comes last, because its refresh would repair stale counts.
+      // Run PUBSUB outside a transaction or script last, because that form refreshes the subscriber
+      // counts and would hide stale ones.
       for (const Form form : {Form::kMulti, Form::kScript, Form::kPlain})
         for (const std::string& channel : channels_) ExpectCount(AnyHost(), channel, form);
     }
@@ -120,7 +121,7 @@ class SubscriberScenario {
   }
 
   World& world_;
-  // The long name is too large for a broadcast, so nodes must fetch it.
+  // The last channel name is too long for a broadcast, so the other nodes must fetch it.
   const Words channels_ = {"a", "b", "c", std::string(10'000, 'd')};
   std::list<Subscriber> subscribers_;
 };

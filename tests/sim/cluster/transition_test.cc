@@ -117,8 +117,8 @@ TEST(ShutdownSimTest, ClusterAwareClientWaitsIfItsNodeStartsDuringAnElection) {
   });
 }
 
-// The failover starts after the script has run, while its reply is waiting for all primaries to
-// learn that the namespace is scattered.
+// The failover starts after a script has run, while the script's reply waits for all primaries to
+// learn that a user's sessions may now span several shards.
 TEST(ShutdownSimTest, FailoverWaitsForPendingScriptReplies) {
   ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
     std::string token = "a-session-id-of-a-framework-";
@@ -154,7 +154,7 @@ void WriteWithRedirects(World& world, RespClient& client, const std::string& key
   world.Problem("too many redirects for {}", key);
 }
 
-// The old owner of a slot knows the new topology before the new owner does.
+// Redirects could loop if a slot's old owner learns of the migration before its new owner does.
 TEST(MigrationSimTest, SlotMigrationCausesNoRedirectLoops) {
   ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
     const ShardId target = world.topology().shards.back().id;

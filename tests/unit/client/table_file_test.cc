@@ -90,9 +90,9 @@ TEST(TableFileTest, ImportKeepsLiteralQuotesAndBackslashes) {
 TEST(TableFileTest, ImportReadsPostgresAndMysqlDumps) {
   const std::string clean = "<1 v=\"a\"\n\t\\><2>";
   EXPECT_EQ(RowsOf("id,v\n1,\"\"\"a\"\"\n\t\\\"\n2,\n"), clean);
-  // The text format of psql.
+  // The following input is in the text format of psql.
   EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\t\\N\n\\.\n"), clean);
-  // The output of `mysql --batch`.
+  // The following input is in the format of `mysql --batch`.
   EXPECT_EQ(RowsOf("id\tv\n1\t\"a\"\\n\\t\\\\\n2\tNULL\n"), clean);
   // MySQL's INTO OUTFILE writes no header row.
   const FileOptions named{.columns = {"id", "v"}};
@@ -109,7 +109,7 @@ TEST(TableFileTest, ImportDetectsTheCsvDialectFromTheWholeFile) {
   EXPECT_EQ(RowsOf("id\tv\r\n1\tNULL\r\n2\tCORP\\nina\r\n"), "<1 v=NULL><2 v=CORP\\nina>");
   EXPECT_EQ(RowsOf("1\t\"a\n2\t\\N\n3\tb\\\\\"\n", {.columns = {"id", "v"}}),
             "<1 v=\"a><2><3 v=b\\\">");
-  // The CSV format of psql, with tabs as delimiters.
+  // The following input is in the CSV format of psql, with tabs as delimiters.
   EXPECT_EQ(RowsOf("id\tv\n1\t\"a\nb\"\n2\tC:\\new\n3\t\\N\n4\tend\\\n"),
             "<1 v=a\nb><2 v=C:\\new><3><4 v=end\\>");
   EXPECT_THAT(PairsOf("1,1735650300,1735650301\n"), HasSubstr("--columns"));

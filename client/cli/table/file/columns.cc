@@ -47,7 +47,7 @@ std::vector<bool> ApplyMappings(const FileOptions& options, Writer writer, Colum
     for (size_t i = 0;
          column == Columns::kNone && writer != Writer::kExport && i < is_mapped.size(); ++i)
       if (!is_mapped[i] && Folded(columns.sources[i]) == Folded(source)) column = i;
-    // In a file of refused rows, the header already has the mapped names.
+    // A file of rows that an earlier import refused already has the column names that --map gives.
     const bool is_done = was_refused && IndexOfName(columns.sources, field) != Columns::kNone;
     if (is_done || column != Columns::kNone) columns.used_mappings.push_back(m);
     const bool is_replaced = std::ranges::count(options.map, source, &Mapping::field) > 0;
@@ -58,7 +58,8 @@ std::vector<bool> ApplyMappings(const FileOptions& options, Writer writer, Colum
   return is_mapped;
 }
 
-/// Finds a missing id or email under the names that Auth0, Firebase, Django and Clerk use.
+/// If there is no `id` or `email` column, tries the names used by Auth0, Firebase, Django and
+/// Clerk.
 Result<void> ApplyServiceNames(const std::vector<bool>& is_mapped, Writer writer,
                                Columns& columns) {
   std::vector<std::string>& names = columns.names;
@@ -172,8 +173,8 @@ Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& o
     const std::string& name = columns.names[i];
     if (!name.empty() && name != "-" && name != kReasonColumn) named.push_back(i);
   }
-  // An error from assigning the columns is reported after the check for duplicate names, which may
-  // have caused it.
+  // Report duplicate column names before an error in assigning the columns, because the duplicates
+  // may be its cause.
   Result<void> assigned;
   if (!of_users) {
     assigned = AssignFriendColumns(named, columns);

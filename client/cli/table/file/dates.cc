@@ -227,7 +227,7 @@ Result<ReadTime> ReadCounted(long double count, const TimeOptions& options) {
         Code::kInvalid,
         "is not a complete date, and too small for a unix time; --time-unit s reads it as one");
   long double ms = options.unit == TimeUnit::kMilliseconds ? count : count * 1000;
-  // Values up to the year 5138 are seconds. Larger values must be in a smaller unit.
+  // Read a Unix time as seconds unless it would be after the year 5138; then try smaller units.
   while (options.unit == TimeUnit::kBySize && ms >= 1e14L) ms /= 1000;
   return ReadTime{static_cast<TimeMs>(std::min(ms + 1e-4L, 1e18L))};
 }

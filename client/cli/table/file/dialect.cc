@@ -28,19 +28,19 @@ struct Evidence {
   Place null_mark;      // the first cell with the null marker \N
   Place null_word;      // the first cell with the word NULL
 
-  Place mysql_escape;    // a doubled backslash, or a backslash before a quoted line break
+  Place mysql_escape;    // the first doubled backslash or escaped line break in quotes
   Place common_escape;   // the first \n, \r or \t escape sequence
   Place rare_escape;     // the first \b, \f, \v or \0 escape sequence
-  Place path;            // a Windows path such as C:\new, whose \n could also be an escape
-  Place last_backslash;  // a backslash at the end of a cell, which would escape the delimiter
-  Place no_escape;       // a backslash sequence that no database writes
-  Place bare_backslash;  // a backslash outside quotes
+  Place path;            // the first Windows path such as C:\new, whose \n looks like an escape
+  Place last_backslash;  // the first cell that ends in a backslash, escaping the delimiter
+  Place no_escape;       // the first backslash sequence that no database dump would contain
+  Place bare_backslash;  // the first cell with a backslash outside quotes
 
   Place quoted;
-  Place bare_value;     // an unquoted value other than NULL
-  Place needed_quotes;  // quotes around a separator, a quote, a line break or an empty string
-  Place quoted_comma;   // a quoted comma, which Excel writes even in tab-separated files
-  Place stray_quote;    // a lone quote, which a CSV writer would have doubled
+  Place bare_value;     // the first cell with an unquoted value other than NULL
+  Place needed_quotes;  // the first quoted separator, quote, line break or empty string
+  Place quoted_comma;   // the first quoted comma; Excel quotes commas even in TSV files
+  Place stray_quote;    // the first lone quote, which a CSV writer would have doubled
 };
 
 /// Whether the backslash at index `at` follows a drive letter, as in C:\new.
@@ -126,7 +126,8 @@ class Judge {
   }
 
   [[nodiscard]] bool HasBareTabs() const { return dialect_.separator == '\t' && !dialect_.quotes; }
-  /// Whether the file is like the output of psql and MySQL. Spreadsheets end lines with CR LF.
+  /// Whether the file may be a psql or MySQL dump: tab-separated, unquoted, and without the CR LF
+  /// line endings of spreadsheets.
   [[nodiscard]] bool MayBeDump() const { return HasBareTabs() && !layout_.has_crlf; }
 
   Result<void> SettleQuotes() {
@@ -143,8 +144,8 @@ class Judge {
       dialect_.quotes =
           found_.needed_quotes || (found_.quoted_comma && (layout_.has_crlf || !may_escape));
     if (!dialect_.quotes && found_.faults < bare.faults) {
-      // Quoting makes more rows match the header's width. Choose it unless backslash escapes do
-      // equally well.
+      // More rows match the header's width when quotes are parsed. Treat the file as quoted unless
+      // parsing backslash escapes fixes as many rows.
       TRY(const Evidence dump, Weigh(/*quotes=*/false, options_.escapes.value_or(true)));
       dialect_.quotes = found_.faults < dump.faults;
     }
@@ -215,12 +216,12 @@ class Judge {
   const FileOptions& options_;
   Layout& layout_;
   Dialect& dialect_;
-  // The evidence from parsing without escapes. Quoting is assumed until it has been ruled out.
+  // The dialect clues found by parsing the file without escapes, and with quotes unless ruled out.
   Evidence found_;
 };
 
-/// A Django dump may hold all tables of a site, whose primary keys overlap. Picks the one to
-/// import.
+/// Chooses the model to import from a Django dump, which may hold several tables with overlapping
+/// primary keys.
 Result<void> SettleModel(TextFile& file, const FileOptions& options, Layout& layout) {
   constexpr size_t kModelsMax = 10'000;
   std::set<std::string> models;

@@ -95,7 +95,7 @@ bool IsRowKey(std::string_view name) {
   return name == "#" || IsAmong(Squeezed(name), kRowKeyNames);
 }
 
-/// Whether a column is known to say nothing about direction, state or date.
+/// Whether a column is known to be unrelated to a friendship's direction, state and date.
 bool CanBeDropped(std::string_view name, bool has_since) {
   if (IsRowKey(name) || (has_since && IsAmong(Squeezed(name), kChangeTimeNames))) return true;
   const std::vector<std::string> words = WordsOfName(name);
@@ -127,7 +127,7 @@ Result<void> AssignUsers(const std::vector<size_t>& left, Columns& columns) {
     std::erase_if(ids, [&](size_t i) { return !is_stated(i); });
   if (left.size() == 2) ids = left;
   if (ids.size() == 2 && side(ids[0]) > side(ids[1])) std::swap(ids[0], ids[1]);
-  // Treat `id` as a user only in a table like `id,friend_id`, which has no other candidate column.
+  // The column `id` holds a user id only if no other column could, as in the header `id,friend_id`.
   if (ids.size() != 2 || is_key(ids[1]) ||
       (is_key(ids[0]) && (side(ids[1]) <= 0 || !IsUserWord(columns.names[ids[0]])))) {
     std::string names;
@@ -182,7 +182,8 @@ Result<void> AssignFriendColumns(std::vector<size_t> left, Columns& columns) {
            CanBeDropped(Spelling(columns, i), columns.since != Columns::kNone);
   });
   columns.unknown = std::move(left);
-  // In `x_id,who,friend_id`, the unknown column may be the real user.
+  // Reject an unknown column that could hold one of the user ids, like `who` in
+  // `x_id,who,friend_id`.
   const auto is_user = [&](size_t i) {
     return std::ranges::all_of(WordsOfName(Spelling(columns, i)), IsUserWord);
   };

@@ -117,7 +117,8 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
     if (LooksLikeId(header.cells[0].text) || std::ranges::any_of(header.cells, is_value))
       return std::nullopt;
     if (reading.columns && !reading.columns->is_sure) {
-      // Accept unrecognized names as a header if the ids directly below them look different.
+      // A row of unrecognized names counts as a header if the next row holds ids and looks
+      // different.
       const auto has_ids = [&](const Record& record) {
         const auto has = [&](size_t i) {
           return i < record.width && LooksLikeId(record.cells[i].text);
@@ -144,7 +145,7 @@ std::vector<std::string> NamesByValues(const Record& row) {
     return {};
   std::vector<std::string> names = {"a", "b"};
   for (const Cell& cell : std::span(row.cells).first(row.width).subspan(2)) {
-    // A number here could be a user id rather than a time, if the first column is a row number.
+    // If the first column is a row number, a number in a later column may be a user id, not a time.
     constexpr size_t kDigitsOfTime = 9;
     const bool may_be_id = LooksLikeId(cell.text) && (cell.text.size() < kDigitsOfTime ||
                                                       row.cells[1].text.size() >= kDigitsOfTime);
@@ -251,7 +252,8 @@ bool MayBeHeader(const std::vector<Record>& records, const Columns& columns) {
   return false;
 }
 
-/// Auth0 puts an apostrophe before every string, and most ids begin with a provider: 'auth0|5f7c.
+/// Whether the ids look like those of an Auth0 export, such as 'auth0|5f7c. Auth0 puts an
+/// apostrophe before every string, and starts most ids with a provider name.
 bool HasAuth0Ids(const Reading& reading, const Columns& columns) {
   const std::span<const Record> rows(reading.header + 1, &reading.sample->records.back() + 1);
   const auto is_escaped_email = [](const Cell& cell) {

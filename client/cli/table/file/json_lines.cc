@@ -47,11 +47,12 @@ class JsonChildren {
  public:
   JsonValues values;
 
-  // NOLINTBEGIN(readability-identifier-naming): the library names these
+  // NOLINTBEGIN(readability-identifier-naming): the JSON library dictates these method names
   bool null() { return Add(Type::kNull, "null"); }
   bool boolean(bool value) { return Add(Type::kLiteral, value ? "true" : "false"); }
   bool number_unsigned(uint64_t value) { return Add(Type::kLiteral, std::to_string(value)); }
-  bool number_integer(int64_t value) {  // called only for numbers with a minus sign
+  // The JSON parser calls number_integer() only for numbers with a minus sign, so 0 means "-0".
+  bool number_integer(int64_t value) {
     return Add(Type::kLiteral, value == 0 ? "-0" : std::to_string(value));
   }
   bool number_float(double /*value*/, const std::string& text) { return Add(Type::kLiteral, text); }
@@ -97,7 +98,7 @@ class JsonChildren {
   std::string name_;
 };
 
-/// The members of an object, or the elements of an array. Other values have none.
+/// Returns the members of a JSON object or the elements of an array, and nothing for other types.
 JsonValues ChildrenOf(const JsonValue& value) {
   JsonChildren children;
   if (value.is_array() || value.is_object()) Json::sax_parse(value.text, &children);
@@ -115,7 +116,7 @@ bool HasMember(const JsonValues& members, std::string_view name) {
   return !MemberOf(members, name).name.empty();
 }
 
-/// The value at a path such as `identities.0.provider`, or a null.
+/// Returns the JSON value at a path such as `identities.0.provider`, or null if there is none.
 JsonValue ValueAt(const JsonValues& children, std::string_view path, bool of_array = false) {
   const std::string_view key = path.substr(0, path.find('.'));
   int64_t at = 0;
@@ -203,7 +204,8 @@ void AddNestedColumns(const JsonValues& user, JsonRow& row) {
     row.names.emplace_back(name);
     row.cells.push_back({prefix + value.text, Cell::Form::kExact});
   };
-  // The member `wanted` of the first object in `list` whose member `key` is `text`.
+  // Finds the first object in the array `list` whose `key` equals `text`, and returns its member
+  // `wanted`.
   const auto pick = [&](const char* list, const char* key, std::string_view text,
                         const char* wanted) {
     for (const JsonValue& element : ChildrenOf(MemberOf(user, list))) {

@@ -132,12 +132,12 @@ class JsonCutter {
   const size_t depth_;
   const std::string_view member_;
   std::string closers_;  // the stack of expected closing brackets
-  std::string key_;      // the last string of the outer object
+  std::string key_;      // the most recent string read in the top-level JSON object
   std::string row_;
   Record record_;
   uint64_t line_ = 1;
-  bool has_member_ = false;  // whether `member_` was seen in the outer object
-  bool is_key_new_ = false;  // whether no array has followed the last object key yet
+  bool has_member_ = false;  // whether the top-level JSON object has the key `member_`
+  bool is_key_new_ = false;  // true from reading an object key until the next array starts
   bool is_in_string_ = false;
   bool is_escaped_ = false;
 };

@@ -34,8 +34,8 @@ std::string UnescapeCell(const std::string& cell) {
 }  // namespace
 
 std::string EscapeCell(std::string_view text, bool is_id) {
-  // Integers need no escaping, except for ids. An id starts its line, and a spreadsheet that
-  // expects semicolons reads the whole line as one cell.
+  // Integers need no escaping unless they are ids. An id starts its CSV line, and a spreadsheet
+  // that expects semicolons reads the whole line as one cell, which could be a formula.
   if (int64_t number = 0; !is_id && ParseInteger(text, number)) return std::string(text);
   std::string cell;
   if (text.empty() || text.starts_with('\r') || NeedsApostrophe(text) ||

@@ -229,7 +229,7 @@ Result<bool> TableFile::ReadJsonCells(Record& record) {
       is_ambiguous_ = read.error().code == Code::kInvalid;
       return Fail(Code::kInvalid, ": {}", read.error().message);
     }
-    // A row with a missing id must not fall back to a different column than earlier rows used.
+    // All JSON rows must take their id from the same member, even if a row lacks that member.
     if (!json_names_.empty() && read->is_id_inferred != layout_.columns.is_id_inferred) {
       is_ambiguous_ = !read->is_id_inferred;
       return Fail(Code::kInvalid, ": its id would be {}, but earlier rows have {}; --map decides",
@@ -258,8 +258,8 @@ Result<void> TableFile::ReadRow(const Record& record, Row& row) {
     else
       row.fields.emplace_back(columns.names[column], cell.text);
   }
-  // Drop names that are too long to belong to a stored field, because a header can be far larger
-  // than its rows.
+  // Ignore absent fields whose names are too long to be stored. Otherwise a huge header would add
+  // to the cost of every row.
   std::erase_if(row.absent, [](std::string_view name) { return name.size() > kUserRowBytesMax; });
   size_t bytes = 0;
   for (const auto& [name, value] : row.fields) bytes += name.size() + value.size();

@@ -35,7 +35,7 @@ class CachingClient final : private StreamEvents {
 
  private:
   struct Cached {
-    std::string value;  // empty if the key does not exist
+    std::string value;  // the cached value, or empty if the key does not exist
     int64_t fresh_ms = 0;
   };
 

@@ -13,7 +13,7 @@ struct BoundBrowser {
   Words ids;  // the session's possible ids
   std::string binding{};
   std::string cookie{};
-  std::string proof{};  // the proof for which `cookie` was issued
+  std::string proof{};  // the device proof for which the server issued `cookie`
 
   /// Signs `challenge` and sends the proof. Returns whether the server issued a device cookie.
   bool Prove(RespClient& client, const std::string& challenge) {

@@ -224,7 +224,7 @@ void CheckSockets(Episode& episode) {
 void PutAfterLogout(Episode& episode) {
   const std::shared_ptr<Device> device = Device::LogIn(episode);
   if (device == nullptr) return;
-  // Aim for the riskiest moment: a slot migration has copied the session but has not finished.
+  // Log out at the riskiest moment: a slot migration has copied the session but has not finished.
   episode.world.Await(300, [&] { return episode.world.IsMoving(device->id()); });
   episode.world.SleepUpTo(100);
   device->LogOut(episode.client);
@@ -341,7 +341,8 @@ void RepeatRevocation(Episode& episode) {
   world.Cut(*entry, *primary, 1200);
   world.Cut(*primary, *entry, 1200);
   if (world.Chance(40)) {
-    // Delay the first attempt on the route through a third node instead of on the direct link.
+    // Make the request take a detour through a third node, and delay it there, not on the direct
+    // link.
     episode.Send(episode.client, {"SESSION.GET", id});
     if (!world.storms()) return;
     for (const Host* const other : members)
@@ -417,8 +418,8 @@ void SpareDevice(Episode& episode) {
       episode.LiveHandles({old}).empty())  // a rotation into another shard has no grace period
     return;
   if (world.Chance(20)) MoveSlotsAway(world, *home);
-  // By the final check, the two ids may be in different shards, although the namespace is no longer
-  // marked as scattered.
+  // SESSION.REVOKE ALL EXCEPT with the old id must spare the rotated session, even if the two ids
+  // are now in different shards and the namespace is no longer marked as spanning shards.
   episode.verify = [&episode, old, id] {
     const Words args = {"SESSION.REVOKE", episode.ns, episode.user, "ALL", "EXCEPT", old};
     const auto form = static_cast<Form>(episode.world.random().Below(3));

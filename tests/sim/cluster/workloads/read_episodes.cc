@@ -108,8 +108,8 @@ class ReadRace {
         confirmed_ = {.has_ended = true, .primary_changes = {}};
       return;
     }
-    // Two replies wait only for the replicas that serve reads: the reply to a reused id, and a
-    // reply that reveals another client's logout.
+    // A failover may undo a logout seen by reusing an old id or by reading after another client's
+    // logout, because those replies wait only for the replicas that serve reads.
     const bool reuses = world_.Chance(50);
     if (!reuses) RespClient(world_).Listen(logouts.front(), 5);
     if (episode_.Send(client, {"SESSION.TOUCH", reuses ? old_id_ : id_}).Says("NOSESSION"))

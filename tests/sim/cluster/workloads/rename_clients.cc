@@ -45,7 +45,7 @@ class Renamer {
   struct Pair {
     std::string from;
     std::string to;
-    /// The allowed final values of both keys, each written as "from/to". If empty, all are allowed.
+    /// The allowed final values of the two keys, as "from/to" strings. An empty list allows any.
     std::vector<std::string> ends{};
     bool are_sets = false;
     int64_t written_ms = 0;

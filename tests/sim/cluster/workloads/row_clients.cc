@@ -21,8 +21,8 @@ bool IsInDoubt(const RespValue& reply) {
   return reply.kind == RespValue::Kind::kLost || reply.Says("UNCERTAIN") || reply.Says("PARTIAL");
 }
 
-/// A client that changes users and friendships. Each one gets only a few commands, so any
-/// corruption remains visible for the final check.
+/// A client that changes users and friendships. It sends only a few commands per user or
+/// friendship, so that later writes do not hide corruption from the final check.
 class RowSite {
  public:
   RowSite(World& world, size_t number, std::shared_ptr<std::set<int64_t>> ids)
@@ -172,7 +172,8 @@ class RowSite {
     return reply.ok();
   }
 
-  /// Switches a user between two emails, reclaiming each while its index entry is being released.
+  /// Switches a user back and forth between two emails, so that an email is claimed again while its
+  /// old index entry is still being removed.
   void ChangeEmails() {
     const std::string id = NewName();
     const Words emails = {NewName(), NewName()};

@@ -5,8 +5,8 @@
 
 namespace cloakroom {
 
-// While the reader waits, the stream's last id is above that of the entry that comes at the end. A
-// reader whose `$` is resolved a second time therefore misses the entry, whatever the timing.
+// Checks that a blocked XREAD resolves `$` only once. The awaited entry has a lower id than the
+// stream had during the wait, so a reader that resolves `$` again always misses the entry.
 void AwaitStreamEntry(Episode& episode) {
   World& world = episode.world;
   const std::string& key = episode.user;

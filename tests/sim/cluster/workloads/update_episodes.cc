@@ -57,7 +57,7 @@ void UpdateAllSessions(Episode& episode) {
 }
 
 void UpdateFinally(Episode& episode) {
-  // In runs with power failures, all namespaces except "final" fsync every write.
+  // Use the namespace "final", the only one that does not fsync every write in power failure runs.
   episode.ns = "final";
   const Words ids = {episode.NewId(episode.user)};
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user}})) return;

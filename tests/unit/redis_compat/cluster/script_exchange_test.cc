@@ -22,7 +22,7 @@ std::string NameOfScript(std::string_view text) {
   return {sha.data(), sha.size()};
 }
 
-/// Three nodes, whose messages arrive when the test lets time pass.
+/// A fixture with three nodes. Their messages are delivered only when the test advances the clock.
 class ScriptExchangeTest : public testing::Test {
  protected:
   struct Compiled {
@@ -82,7 +82,7 @@ class ScriptExchangeTest : public testing::Test {
     }
   }
 
-  /// How many milliseconds the job takes.
+  /// Advances the clock until the job finishes, and returns the elapsed milliseconds.
   int64_t Await(JobId job) {
     int64_t span_ms = 0;
     for (; !jobs.OutcomeOf(job) && span_ms < 10'000; ++span_ms) Pass(1);
@@ -179,8 +179,8 @@ TEST_F(ScriptExchangeTest, OneOffScriptsAreRateLimitedAndDoNotEvictScriptsInUse)
   EXPECT_LT(posted, 2U * (ScriptExchange::kBurst + kSeconds * 60));
   EXPECT_TRUE(Has(2, "loaded") && Has(2, "in use"));
   EXPECT_FALSE(Has(2, "idle"));
-  // A search finds scripts that exceeded the rate limit, and they are also sent when the flood
-  // ends.
+  // Scripts that the rate limit held back can be fetched by other nodes on demand, and are
+  // broadcast once the burst of scripts ends.
   for (const char* const text : {"first", "second", "third"}) Eval(1, text);
   Await(nodes[2]->Search({NameOfScript("second")}));
   EXPECT_TRUE(Has(2, "second"));

@@ -193,7 +193,7 @@ TEST_F(SplitTransactionTest, ExecIsNotSplitForANewShardWithoutMultiSplit) {
   EXPECT_THAT(split->Reply(), HasSubstr("CLUSTER SET MULTI SPLIT"));
 }
 
-// A primary of an earlier build would refuse its part.
+// A primary that runs an older version would reject its part of a split transaction.
 TEST_F(SplitTransactionTest, ExecIsNotSplitAfterWatchOrWithAnOlderNode) {
   Queue({{"INCR", "a"}, {"INCR", "b"}});
   EXPECT_EQ(Decide().way, Way::kSplit);

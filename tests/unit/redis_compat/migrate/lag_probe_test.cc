@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-/// A link that is up at offset 100, and a Redis whose replies each test chooses.
+/// A fixture with a replication link at offset 100, and a fake Redis whose replies each test sets.
 class LagProbeTest : public testing::Test {
  protected:
   void SetUp() override {

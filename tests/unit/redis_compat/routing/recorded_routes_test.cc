@@ -32,7 +32,8 @@ std::string SessionAt(std::string_view handle, std::string_view time, ShardId at
   return RespArrayOf({BulkOf("handle"), BulkOf(handle), BulkOf(time), fmt::format(":{}\r\n", at)});
 }
 
-/// Each shard has a session of its own. All report the session "both", as if it were in transit.
+/// Fakes a shard's reply to a session command. Each shard reports one session of its own, and the
+/// session "both", which appears to be moving between shards.
 std::string AnswerSessions(ShardId shard, const RoutedRequest& request, bool differs) {
   const std::string& name = request[0];
   const std::string own = fmt::format("s{}", shard);
@@ -79,12 +80,13 @@ class RecordedRoutesTest : public testing::Test {
  protected:
   RecordedRoutesTest() { RegisterAllModules(registry); }
 
-  /// Records a pipeline, whose requests are separated by ";", in setups that are separated by ",".
+  /// Records how a pipeline is routed in each cluster setup. Semicolons separate the requests in
+  /// `pipeline`, and commas separate the `setups`.
   void Record(const std::string& pipeline, const std::string& setups) {
     std::vector<RoutedRequest> requests;
     for (const auto request : absl::StrSplit(pipeline, "; "))
       requests.push_back(absl::StrSplit(request, ' '));
-    // Each outcome with the setups that produce it.
+    // Group the cluster setups by the routing outcome that they produce.
     std::vector<std::pair<std::string, std::string>> outcomes;
     for (const auto& setup : RoutedRequest(absl::StrSplit(setups, ", "))) {
       const std::string outcome =

@@ -85,7 +85,7 @@ TEST(ScoredTest, SortedSetScoresRoundTripExactly) {
   }
 }
 
-// Uses few distinct scores, so that most comparisons are decided by the member name.
+// The test uses few distinct scores, so that the member name decides most comparisons.
 TEST(LargeSortedSetTest, SortedSetRanksAndScansStayCorrectUnderRandomWrites) {
   for (uint64_t seed = 1; seed <= SeedCount(1); ++seed) {
     SeededRandom random(seed);

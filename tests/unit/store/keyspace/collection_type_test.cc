@@ -28,7 +28,8 @@ class CollectionTypeTest : public testing::TestWithParam<ValueType> {
   static constexpr int kSmall = 3;
   static constexpr int kLarge = 2000;
 
-  /// Makes `count` elements with integer names, and values as long as a sorted set's score.
+  /// Makes `count` elements with integer names. Values have 8 bytes, the size of a sorted set
+  /// score.
   [[nodiscard]] Contents Make(int count) const {
     Contents made;
     for (int i = 0; i < count; ++i)

@@ -155,7 +155,8 @@ TEST_F(HistoryEvictorTest, ReplicaEvictsOnlySessionHistoryAndLogsNothing) {
   EXPECT_EQ(shard.log().last(), last);
 }
 
-// During a flood of sessions, the primary is at maxmemory, and a replica may need slightly more.
+// A flood of sessions fills the primary to maxmemory, and a replica may need slightly more memory
+// for the same data.
 TEST_F(HistoryEvictorTest, AnonymousSessionFloodEvictsNoRevocationHistoryOnAReplica) {
   AddRecords(100, SessionEnd::kRevoked);
   AddAnonymous(5000);

@@ -5,7 +5,7 @@
 namespace cloakroom {
 namespace {
 
-// A node that does not vote reports the time since its start.
+// A non-voting node reports its whole uptime in failover messages, so the value can be very large.
 TEST(LongUptimeTest, FailoverMessageDecodesAfterWeeksOfUptime) {
   ShardMessage message{.kind = NodeMessageKind::kQuiet};
   message.shards.push_back({.id = 0, .epoch = 1, .span_ms = TimeMs{30} * 86'400'000});

@@ -1,4 +1,4 @@
-// An abandoned connection delivers no more data once its replacement is known.
+// Tests that a node ignores data from a peer's old connection once the peer has opened a new one.
 
 #include "store/cluster/links/inbound_links.h"
 
@@ -20,7 +20,7 @@ class InboundLinksTest : public testing::Test {
     newer = network.Connect(7000, "10.0.0.3");
   }
 
-  /// Sends `label`, and opens a channel.
+  /// Sends the frame that identifies the connection as `label`, then a frame that opens `channel`.
   void Open(const SimPeerPtr& wire, const LinkLabel& label, uint32_t channel = 0) {
     std::string bytes;
     AppendChannelFrame(bytes, ChannelFrameKind::kLabel, 0, label.Encode());

@@ -9,8 +9,8 @@
 namespace cloakroom {
 namespace {
 
-// A user's shard asks other shards during REVOKE ALL only if it knows that the namespace is
-// scattered.
+// SESSION.REVOKE ALL reaches other shards only if the user's shard knows that the namespace is
+// scattered, meaning that a user's sessions may be in any shard.
 TEST(ScatteredNamespacesTest, FirstScatteredSessionWaitsForAllPrimariesUntilTimeout) {
   ManualClock clock;
   SeededRandom random(1);

@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-/// The user ana belongs to shard b. Her session is in shard a, and may be renewed into b.
+/// The user ana belongs to shard b. Her session is in shard a, and a rotation can move it to b.
 class SessionTransitsTest : public TwoPrimariesTest {
  protected:
   struct Parts {
@@ -55,7 +55,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
   uint64_t Renew() {
     return at_a.logins.Start({.token = old_id, .ns = "web", .to = new_id, .is_login = false});
   }
-  /// Leaves the session in both shards.
+  /// Rotates the session into shard b but drops the reply, so that both shards hold the session.
   void RenewHalfway() {
     lost = NodeMessageKind::kLoginAnswer;
     Renew();
@@ -63,7 +63,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
     lost.reset();
     ASSERT_TRUE(Lives(b, new_id));
   }
-  /// Shard a forgets its jobs, and comes back when ordinary tombstones have expired.
+  /// Simulates a failover of shard a that loses its running jobs and outlasts ordinary tombstones.
   void FailOver() {
     at_a.logins.Stop();
     clock.Advance(20 * kMinuteMs);
@@ -83,7 +83,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
     while (Check(at, max) == "waits") RunFor(1);
     return Check(at, max);
   }
-  /// Logs in under the new id with a limit of one session.
+  /// Logs ana in as `new_id` with a limit of one session, and returns the resulting evictions.
   std::shared_ptr<const Evictions> LogInAndEvict() {
     while (!at_b.checks.Check(1, {.ns = "web", .user = "ana", .cap = {1, OnLimit::kEvict}}))
       RunFor(1);
@@ -93,8 +93,8 @@ class SessionTransitsTest : public TwoPrimariesTest {
     return at_b.checks.EvictAfter(
         1, [handle] { return std::optional(Result<SessionHandle>(handle)); });
   }
-  /// Logs in from shard a into b with a limit of `max`. `meanwhile` runs after the count.
-  /// Returns how many sessions shard b has evicted with the login.
+  /// Logs in an anonymous session of shard a, which moves it to shard b, with a limit of `max`
+  /// sessions. Calls `meanwhile` after the limit check. Returns how many sessions shard b evicted.
   size_t LogInRemotely(uint32_t max, FunctionRef<void()> meanwhile) {
     const SessionCap cap{max, OnLimit::kEvict};
     const std::string anonymous_session = IdIn(a);
@@ -110,7 +110,8 @@ class SessionTransitsTest : public TwoPrimariesTest {
     while (!at_a.logins.OutcomeOf(job, 0)) RunFor(1);
     return at_a.logins.OutcomeOf(job, 0)->value().evicted.size();
   }
-  /// Leaves ana with only a session in `slot` of shard b, which is older than any later one.
+  /// Replaces ana's session with one in `slot` of shard b, and returns its id. Advances the clock,
+  /// so that sessions created afterwards are strictly newer.
   std::string OldestIn(uint16_t slot) {
     const PresentedToken token(old_id);
     EXPECT_EQ(DestroySessions(a.rpc.sessions(), {&token, 1}, a.shard.now(), batch), 1U);
@@ -209,7 +210,8 @@ TEST_F(SessionTransitsTest, SessionLimitCountsAMovingSessionOnlyOnce) {
   EXPECT_EQ(AwaitCheck(at_b, 2), "fits");
 }
 
-// Shard b counts before the session arrives, and shard a after it has left.
+// The session limit could miss a moving session: shard b counts the user's sessions before the
+// session arrives, and shard a counts them after it has left.
 TEST_F(SessionTransitsTest, SessionLimitDoesNotMissAMovingSession) {
   lost = NodeMessageKind::kUser;
   EXPECT_EQ(Check(at_b, 1), "waits");
@@ -293,7 +295,7 @@ TEST_F(SessionTransitsTest, LoginPostponesEvictionInAMigratingSlot) {
   EXPECT_TRUE(Lives(b, oldest));
 }
 
-// The next owner of the user's slot may have revoked the login already.
+// During a migration of the user's slot, its new owner may already have revoked the user's logins.
 TEST_F(SessionTransitsTest, LoginCheckWaitsWhileTheUserSlotMigrates) {
   b.held.set(SlotOf("ana"));
   EXPECT_EQ(Check(at_a, 0), "waits");

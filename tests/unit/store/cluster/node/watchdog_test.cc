@@ -70,7 +70,8 @@ TEST_F(WatchdogTest, WatchdogSendsNothingWhileTheEventLoopRuns) {
   EXPECT_EQ(network.hash(), traffic);
 }
 
-// The node's own clients may reach it through a channel, too.
+// A node must remember the request that stalled it, because even the requests of its own clients
+// may reach it through a forwarding channel.
 TEST_F(WatchdogTest, WatchdogTemporarilyRemembersTheRequestThatCausedAStall) {
   Start(kNodeBuild);
   watchdog.SetRunningRequest("KEYS *\r\n");

@@ -36,7 +36,8 @@ class SlotRestTest : public testing::Test {
   MigrationPause rest_{clock_};
 };
 
-// A backup tool fsyncs each file before it asks the next node, which takes longer for large files.
+// The migration pause must grow with the download time, because a backup tool fsyncs each file
+// before it contacts the next node, and large files take longer to sync.
 TEST_F(SlotRestTest, MigrationPauseLastsTwiceTheDownloadTimePlusAGracePeriod) {
   EXPECT_TRUE(RestsFor(60'000, true));
   EXPECT_TRUE(RestsFor(60'000 + MigrationPause::kGraceMs - 100, false));

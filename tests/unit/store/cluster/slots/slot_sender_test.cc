@@ -18,7 +18,7 @@
 namespace cloakroom {
 namespace {
 
-/// A copy of all slots of `from`.
+/// Copies all slots of the keyspace `from` into a second keyspace through a SlotSender.
 class CopyOfSlots {
  public:
   explicit CopyOfSlots(KeyspaceLog& from)
@@ -56,8 +56,8 @@ TEST(SlotSenderTest, SlotMigrationCopiesAnIntegerSetCompletely) {
   EXPECT_EQ(CopyOfSlots(log).Level()[0].at("k"), "set 1 22 333");
 }
 
-// If the erasure applied to all slots, two shards that migrate slots to each other would pass it
-// back and forth forever.
+// If erasing a user's session history applied to all slots, two shards that migrate slots to each
+// other would forward the erasure back and forth forever.
 TEST(SlotSenderTest, SlotMigrationErasesSessionHistoryOnlyInTheIncomingSlots) {
   KeyspaceLog log;
   SlotSet coming;

@@ -59,8 +59,8 @@ TEST_F(ChangeBatchTest, BatchEqualsApplyingItsChangesInOrder) {
             (std::vector<SlotRange>{{0, 49, 0}, {50, 149, 2}, {150, kSlotCount - 1, 1}}));
 }
 
-// For example, a failover of the receiving shard must cancel a transfer rather than be batched with
-// it.
+// Dependent topology changes must not share a batch. For example, a failover of the receiving shard
+// must cancel a slot transfer.
 TEST_F(ChangeBatchTest, BatchRejectsChangesThatOtherChangesDependOn) {
   for (const Edit& edit :
        std::vector<Edit>{[](Topology& next) { ++next.shards[2].epoch; },

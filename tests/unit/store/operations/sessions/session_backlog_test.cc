@@ -134,7 +134,7 @@ TEST_F(SessionBacklogTest, SessionStateDoesNotDependOnHowOftenCleanupRuns) {
     if (what == 9 && dice() % 2 == 0) Policy("history-max", std::to_string(1 + dice() % 60));
     if (what == 10 || what == 11) {
       SetSessionRequest shorter;
-      shorter.abs_ms = 1;  // expires the session immediately
+      shorter.abs_ms = 1;  // a lifetime of 1 ms expires the session immediately
       Set(last, shorter);
     }
     if (what == 12) space().Sweep(shard.now, dice() % 1000);
