@@ -170,8 +170,8 @@ bool Accounts::LogIn(ClientState& client, std::string_view name, std::string_vie
 
 std::optional<Error> Accounts::Refusal(const ClientState& client, const Command& command, Args args,
                                        CheckedAt at) {
-  // The forwarding node has already authorized these commands, and also sends them on its own
-  // behalf.
+  // Skip the permission check for forwarded commands that nodes also send on their own behalf. The
+  // forwarding node has already authorized its client.
   const Command& family = command.parent != nullptr ? *command.parent : command;
   if (client.origin.is_forwarded && at == CheckedAt::kArrival && IsSentByNodes(family.spec->name))
     return std::nullopt;

@@ -24,7 +24,8 @@ bool AnySelector(const AclUser& user, const Allows& allows) {
          (user.ceiling == nullptr || AnySelector(*user.ceiling, allows));
 }
 
-/// Like AnySelector, but also true for an account with neither namespaces nor keys.
+/// Whether the predicate `allows` holds for a selector of `user`, or the account has access to
+/// neither namespaces nor keys.
 template <typename Allows>
 bool MayWatch(const AclUser& user, const Allows& allows) {
   const auto has_data = [](const Selector& selector) {
@@ -97,7 +98,7 @@ std::optional<Denial> Permissions::Check(const Selector& selector, const Command
     case Subject::kKeys:
       if (selector.has_all_keys()) break;
       keys_.clear();
-      // Invalid arguments are ignored here, because the command's handler reports them.
+      // Invalid arguments pass the permission check, because the command's handler reports them.
       static_cast<void>(FindKeys(*command.spec, args, keys_));
       for (const size_t arg_index : keys_) {
         if (selector.AllowsKey(args[arg_index], kReadsKey | kWritesKey)) continue;

@@ -116,7 +116,7 @@ void Selector::AllowAllChannels() {
   channels_ = {};
 }
 
-/// `rule` is ~glob, %R~glob, %W~glob or %RW~glob.
+/// Adds a key pattern from an ACL rule of the form ~glob, %R~glob, %W~glob or %RW~glob.
 Result<void> Selector::AddKeys(std::string_view rule) {
   if (all_keys_) return PatternAfterAll("keys", "patterns");
   const size_t tilde = rule.find('~');

@@ -277,8 +277,8 @@ void ClusterNode::Accepted(NodeConnection connection) {
   clients_.Add(std::move(connection.stream));
 }
 
-/// A channel from an earlier epoch is refused, because another primary may have answered its
-/// requests since. If the sender still waits, it tries again.
+/// Accepts a forwarded client. A channel from an earlier epoch is refused, because another primary
+/// may have answered its requests since. A sender that is still waiting retries.
 void ClusterNode::AcceptClient(StreamPtr channel, std::string_view greeting,
                                const std::optional<LinkLabel>& label) {
   const TopologyShard* const shard = label && topology() != nullptr
@@ -394,7 +394,7 @@ bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
   return true;
 }
 
-// Event-loop iterations
+// Work done in each event-loop iteration
 
 bool ClusterNode::BeginIteration() {
   if (scripts_.TakeFlush()) events_.scripts_flushed();
@@ -454,7 +454,8 @@ bool ClusterNode::EndIteration(int64_t slice_us, size_t served) {
 ClusterControl::Contact ClusterNode::LastContact(NodeId node) const {
   Contact contact;
   if (node == self()) {
-    // No node is in contact with a process that is rejected, or that has another secret.
+    // This node counts as unreachable if the other nodes reject it as a duplicate, or use a
+    // different cluster secret.
     const bool is_refused = links_->namesakes().is_second() ||
                             (member_->topology() == nullptr && topology() != nullptr &&
                              !admission_.WhoHasAnotherSecret(*topology()).empty());

@@ -82,7 +82,7 @@ ClusterHealth HealthWatch::Look(const Info& info) {
     if (!with_slots.contains(shard.id)) continue;
     ClusterHealth::Shard& its = health.shards.emplace_back();
     its.id = shard.id;
-    // A reachable primary has no lease if the voters are gone.
+    // Serving a shard requires a quorum, because even a reachable primary has no lease without one.
     its.is_served =
         shard.primary == info.self ? info.serves : health.has_quorum && Reaches(info, shard);
     for (const ShardReplica& copy : shard.replicas)

@@ -92,7 +92,8 @@ Result<JobId> NodeRequests::Create() {
                 "with another node");
   TRY_VOID(member_.Bootstrap());
   return Begin({.change = nullptr, .outcome = [this](const Topology* newest) {
-                  // Another node may have joined and taken over by now.
+                  // The cluster is also ready if another node has joined, since it may be the
+                  // primary now.
                   const bool ready =
                       node_.serves() || (newest != nullptr && newest->nodes.size() > 1);
                   return ready ? std::optional(Result<void>()) : std::nullopt;
@@ -138,7 +139,7 @@ Result<void> NodeRequests::CheckVoters() const {
               known->shards.size() > 1 ? "cloakroom-server --recover-from" : "CLUSTER RECOVER");
 }
 
-/// Whether a node has made contact recently. Just after this process starts, all nodes count.
+/// Whether a node has made contact recently. Just after startup, all nodes count as reachable.
 bool NodeRequests::IsReachable(NodeId node) const {
   const TimeMs up_ms = (clock_.MonotonicUs() - started_us_) / 1000;
   return node == self() || member_.SinceContactMs(node).value_or(up_ms) < kAwayMs;
@@ -217,7 +218,8 @@ Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots)
   for (const TopologyShard& shard : now.shards) {
     if (gives_all(shard) || !gives_all(*after.FindShard(shard.id)) || !HasSlots(now, shard.id))
       continue;
-    // While migration is stopped, operators may make several changes that fit only together.
+    // Skip the memory check while migration is stopped, because an operator may make several
+    // changes that fit in memory only together.
     if (!MayMoveSlots(now) && !awaits_slots) break;
     if (!MayMoveSlots(now))
       return Fail(
@@ -332,7 +334,7 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
   const auto outcome = [shard](const Topology* now) -> std::optional<Result<void>> {
     if (now->FindShard(shard) == nullptr) return Result<void>();
     if (now->shards.size() > 1) return std::nullopt;
-    // Another shard was abandoned in the meantime.
+    // The shard has become the last one, because another was abandoned in the meantime.
     return Fail(Code::kUnavailable, "this is the only shard");
   };
   const auto change = [shard, margin = id_margin_](Topology& next) {
@@ -362,7 +364,7 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
 Result<JobId> NodeRequests::Set(std::string_view name, std::string_view value) {
   TRY_VOID(CheckVoters());
   const auto change = [name = std::string(name), value = std::string(value)](Topology& next) {
-    // Setting the number of shards releases a node that was held back as a replacement.
+    // Setting the number of shards also frees a node that was reserved to replace another node.
     const bool releases = name == ShardRules::kShardsSetting &&
                           next.settings.erase(std::string(ShardRules::kNodesSetting)) > 0;
     return std::exchange(next.settings[name], value) != value || releases;
@@ -379,7 +381,7 @@ Result<JobId> NodeRequests::SetEverywhere(std::string_view name, std::string_vie
   // A node that has just started waits for the others to confirm its topology.
   if (member_.topology() != nullptr && !is_set(member_.topology())) TRY_VOID(CheckVoters());
   struct Agreed {
-    uint64_t version = 0;  // the first topology version seen with the new value, or 0
+    uint64_t version = 0;  // the first topology version with the new setting, or 0
     int64_t at_us = 0;
   };
   const auto agreed = std::make_shared<Agreed>();
@@ -491,7 +493,8 @@ Result<JobId> NodeRequests::Failover(NodeId node) {
                 : node == shard->primary ? "this node is the primary already"
                                          : "this replica is not in sync yet: try again later");
   const NodeId wanted = next_primary->node;
-  const auto asked = std::make_shared<bool>(false);  // whether the topology names `wanted`
+  // Whether the topology has recorded the request for the next primary.
+  const auto asked = std::make_shared<bool>(false);
   const auto change = [wanted, asked, id = shard->id](Topology& next) {
     const auto each = std::find_if(next.shards.begin(), next.shards.end(),
                                    [id](const TopologyShard& its) { return its.id == id; });

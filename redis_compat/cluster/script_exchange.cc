@@ -13,7 +13,7 @@ namespace {
 
 constexpr int64_t kPollUs = 1'000'000;  // the interval between background requests for scripts
 constexpr int64_t kLookAtPeersUs = 50'000;
-// A larger script counts as several toward the rate limit.
+// A script counts toward the rate limit on sharing once for each block of this size.
 constexpr size_t kBytesOfOneShare = 4096;
 constexpr size_t kUnsharedMax = 100;
 constexpr size_t kSearchedMax = 4096;  // the maximum number of hashes in one search
@@ -33,12 +33,12 @@ void ScriptExchange::Learn(const Topology& newest, NodeId self) {
   std::erase_if(peers_, [&](const auto& each) { return !is_on || !newest.Find(each.first); });
   for (const TopologyNode& node : newest.nodes) {
     if (!is_on || node.id == self || !peers_.try_emplace(node.id).second) continue;
-    // The voters have nearly all scripts. Another node's list is read only after it shares a
-    // script, or during a search.
+    // Poll only the voters for scripts, because they have nearly all of them. Another node's script
+    // list is read only after it shares a script, or during a search.
     const bool has_link = HasNode(newest.voters, node.id) || HasNode(newest.voters, self);
     if (!has_link && !IsFullMesh(newest)) peers_[node.id].ask_us = INT64_MAX;
   }
-  DCHECK(!peers_.contains(self) && (is_on || peers_.empty()));  // older builds are sent nothing
+  DCHECK(!peers_.contains(self) && (is_on || peers_.empty()));  // no scripts go to older builds
   due_us_ = 0;
 }
 

@@ -88,7 +88,7 @@ ScriptPage ScriptLibrary::Read(uint64_t serial, uint64_t offset, bool all) const
     }
     available -= std::min(available, rest.size() + 1);
   }
-  // Every page must let the reader make progress.
+  // Every page of scripts must advance the reader's position.
   DCHECK(!page.has_more || (!page.pieces.empty() && page.next >= serial));
   return page;
 }

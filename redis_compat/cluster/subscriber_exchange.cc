@@ -172,7 +172,8 @@ void SubscriberExchange::Tick() {
   constexpr int kExpiryTicks = 3;
   is_tick_due_ = false;
   if (log_.size() > 0) {
-    // After many subscriptions have ended, a rewrite frees memory and spares peers the history.
+    // After many subscriptions have ended, rewrite their log to free memory and send peers less
+    // data.
     if (parts_.local.NameCount() <= names_max_ / 2) RewriteLog();
     BroadcastSoon();
   }
@@ -183,7 +184,8 @@ void SubscriberExchange::Tick() {
     }
     if (peer.table.has_skipped_names() && memory_bytes_ < memory_bytes_max_ / 4 * 3)
       peer.table.Rewind();
-    if (peer.is_overdue) {  // the next refresh must await a peer that has recovered
+    // Keep asking an overdue peer, so that the next refresh waits for it if it has recovered.
+    if (peer.is_overdue) {
       Ask(node, peer);
       TickSoon();
     }
@@ -191,7 +193,7 @@ void SubscriberExchange::Tick() {
   if (log_.size() > 0 || memory_bytes_ > 0) TickSoon();
 }
 
-// Queries
+// Queries about subscribers on other nodes
 
 bool SubscriberExchange::is_incomplete() const {
   return std::ranges::any_of(

@@ -93,7 +93,7 @@ void SubscriptionTable::Rewind() {
 }
 
 size_t SubscriptionTable::BytesOf(std::string_view name, const Count& count) {
-  constexpr size_t kOverheadBytes = 96;  // the hash table's node and bucket
+  constexpr size_t kOverheadBytes = 96;  // per-name overhead of the hash table
   return kOverheadBytes + name.size() + (count.pattern ? count.pattern->memory_bytes() : 0);
 }
 

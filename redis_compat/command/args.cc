@@ -19,8 +19,8 @@ bool EightEqual(const char* a, const char* b) {
   const auto first = LoadInt<uint64_t>(a);
   const uint64_t differ = first ^ LoadInt<uint64_t>(b);
   if ((differ & ~kCaseBits) != 0) return false;
-  // The first sum sets a byte's top bit if its low seven bits are at least 'a'. The second sets it
-  // if they are greater than 'z'.
+  // Find the bytes that are letters with two additions. The first sets a byte's top bit if its low
+  // seven bits are at least 'a', and the second if they are greater than 'z'.
   const uint64_t folded = first | kCaseBits;
   const uint64_t low = folded & ~kTopBits;
   const uint64_t letters =

@@ -24,7 +24,7 @@ constexpr Letter kLetters[] = {
     {'E', EventClass::kKeyevent}, {'m', EventClass::kMiss},
 };
 constexpr size_t kLettersOfAll = 10;
-// When Redis prints the event class "A", it omits this many letters, including "n".
+// The number of event class letters, including "n", that Redis omits when it prints the alias "A".
 constexpr size_t kLettersHiddenByAll = 11;
 
 constexpr uint32_t kAll = [] {

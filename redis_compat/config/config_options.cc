@@ -20,7 +20,7 @@ constexpr int64_t kIntMax = std::numeric_limits<int32_t>::max();
 constexpr int64_t kUint32Max = std::numeric_limits<uint32_t>::max();
 constexpr int64_t kInt64Max = std::numeric_limits<int64_t>::max();
 
-/// Stores a number in a field.
+/// Stores an option's numeric value in a field of the settings.
 template <auto Field>
 void Number(Settings& settings, const OptionValue& value) {
   settings.*Field = static_cast<std::remove_reference_t<decltype(settings.*Field)>>(value.number);
@@ -37,7 +37,7 @@ void Text(Settings& settings, const OptionValue& value) {
 template <auto Field>
 void Hosts(Settings& settings, const OptionValue& value) {
   settings.*Field = value.args;
-  std::erase(settings.*Field, "");  // bind "" listens nowhere
+  std::erase(settings.*Field, "");  // an empty `bind` address opens no listener
 }
 void Primary(Settings& settings, const OptionValue& value) {
   settings.replica_of.reset();

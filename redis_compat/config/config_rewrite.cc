@@ -138,7 +138,7 @@ class Rewriter {
       if (!users_written_.contains(name) && !(is_same && is_said))
         Generate(LineOfUser(name, user.get()));
     }
-    // An included file may bring a removed user back.
+    // Write each deleted account without permissions, or an included file could restore it.
     for (const auto& [name, user] : config_.users())
       if (includes_ && !users_.contains(name)) Generate(LineOfUser(name, nullptr));
   }
@@ -175,7 +175,8 @@ class Rewriter {
     users_written_.clear();
   }
 
-  /// Copying a value from an included file would override later edits of that file.
+  /// Whether the rewrite omits `option`. Copying its value from an included file would override
+  /// later edits of that file.
   [[nodiscard]] bool IsLeftToFiles(const Option& option) const {
     return has_include_ && config_.IsLeftToFiles(option);
   }

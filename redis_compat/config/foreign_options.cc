@@ -72,7 +72,7 @@ struct ForeignValue {
 };
 
 constexpr ForeignValue kForeignValues[] = {
-    {"logfile", "stdout", ""},  // Redis 2.6 spelled standard output this way
+    {"logfile", "stdout", ""},  // Redis 2.6 used "stdout" for standard output
     {"maxmemory-policy", "allkeys-lrm", "allkeys-lru"},
     {"maxmemory-policy", "volatile-lrm", "volatile-lru"},
     {"repl-diskless-load", "flush-before-load", "disabled"},

@@ -300,7 +300,7 @@ Result<OptionValue> ReadByKind(const Option& option, std::span<const std::string
 
 Result<OptionValue> ReadOptionValue(const Option& option, std::span<const std::string> args,
                                     const OptionValue& current) {
-  // An unsupported option is refused, whatever the form of its value.
+  // Report an unsupported option as unsupported, even if it has too many arguments.
   if ((option.flags & kOnlyDefault) != 0 && option.kind == OptionKind::kText && args.size() > 1)
     return Fail(Code::kUnavailable, "{} '{}' is not supported yet, only '{}'", option.name,
                 JoinText(args, " "), option.default_text);

@@ -97,7 +97,7 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
     const bool is_unsafe = shard.replica_acks().AwaitCommit(hold.sequence);
     const size_t count = is_unsafe ? 0 : shard.replica_acks().CountAt(hold.epoch, hold.sequence);
     if (count >= hold.replicas) return "";
-    // During a handover, a cluster's primary answers until its replicas have everything.
+    // During a handover, the old primary keeps replying until its replicas have all records.
     const bool leads = !shard.following() || replies_.HoldsLease();
     const bool ceded = !leads || shard.newest().epoch != hold.epoch;
     const int64_t until_us = std::min(DeadlineOf(hold), failover_until_us_);

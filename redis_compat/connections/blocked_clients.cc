@@ -184,15 +184,15 @@ void BlockedClients::Serve(Run run) {
   }
 }
 
-/// Tries every reader of a stream, because each may wait for a different id.
+/// Retries every client that is blocked on a stream, because each may wait for a different id.
 void BlockedClients::ServeAll(std::string_view name, const std::vector<Connection*>& readers,
                               Run run) {
   for (Connection* const reader : readers)
     if (waiters_.contains(reader) && CanRunNow(*reader)) run(*reader, KeyOfLine(name));
 }
 
-/// Serves clients until there is nothing to pop, or the first one cannot pop yet and will run
-/// again.
+/// Serves a key's blocked clients in order. Stops when there is nothing to pop, or when the first
+/// client's command has to be retried later.
 void BlockedClients::ServeInOrder(const std::string& name, Run run) {
   const Keyspace& keys = shard_.keys();
   const auto db = LoadInt<uint32_t>(name.data());

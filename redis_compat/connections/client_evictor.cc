@@ -108,7 +108,7 @@ void ClientEvictor::ResumeReads() {
   std::erase_if(paused_, [this](const Paused& each) {
     Connection& connection = *each.connection;
     if (connection.queue == Connection::Queue::kScript) return false;
-    // For connections in the queues after kScript, Iteration decides when reading resumes.
+    // If the connection is in a later wait queue, Iteration decides when to resume reading.
     if (connection.queue > Connection::Queue::kScript) return true;
     const Fit fit = Admit(connection);
     if (fit == Fit::kLater && shard_.steady() - each.since_ms < 2 * kStuckMs) return false;
@@ -149,7 +149,8 @@ void ClientEvictor::EndIteration() {
   }
 }
 
-// Small buffers are always admitted, so thousands of them can reach the hard limit.
+// Closes clients near the hard memory limit. Small buffers are always admitted, so thousands of
+// them can reach that limit.
 void ClientEvictor::CloseNearHardLimit() {
   if (budget_.HardCapacity() > BufferBudget::SlackFor(budget_.used())) return;
   const Connection* const largest = memory_.Largest();

@@ -94,7 +94,7 @@ void Connection::DropStream() {
 std::span<char> Connection::ReadSpace() {
   if (client.wait.pop_stage() != Wait::Pop::kNone || AwaitsReader()) [[unlikely]]
     return input_.Space(events_.arena(), 0);
-  // A connection reads nothing more while it has a backlog.
+  // Stop reading from a connection while its earlier requests are waiting to run.
   if (queue != Queue::kIdle && queue != Queue::kFresh) return {};
   const size_t needed = parser_.BytesNeeded();
   if (input_.size() >= std::max(needed, unfinished_bytes_ + kReadAhead)) return {};

@@ -376,7 +376,7 @@ bool Iteration::Forwards(const Item& item) {
       return true;
     case Forwarder::Verdict::kWait:
       Suspend(item, Queue::kForwarding);
-      // The flush decides whether to keep reading from a stalled client.
+      // Schedule an output flush, which decides whether to keep reading from a stalled client.
       if (connection.AwaitsReader()) replies_.NeedsFlush(connection);
       return true;
     case Forwarder::Verdict::kForwarded:
@@ -510,7 +510,7 @@ void Iteration::EndMalformed(Connection& connection) {
 }
 
 void Iteration::AfterGroup() {
-  // Goes through the visits backwards, because connections that continue are moved to the front.
+  // Iterate backwards, because connections with requests left are moved to the front of the queue.
   for (size_t i = visits_.size(); i-- > 0;) {
     Connection& connection = *visits_[i].connection;
     if (connection.queue == Queue::kBacklog) {  // the connection was interrupted with requests left

@@ -65,7 +65,7 @@ std::shared_ptr<const std::string> BufferBudget::Share(std::string_view text, si
 }
 
 size_t BufferBudget::ScratchCapacity() {
-  // Scratch estimates are worst cases, so allow several times the limit.
+  // Estimates of temporary memory are worst cases, so allow several times the buffer limit.
   constexpr size_t kFactor = 8;
   if (margin_ == 0) return HardCapacity();
   return std::min(HardCapacity(),
@@ -73,7 +73,8 @@ size_t BufferBudget::ScratchCapacity() {
 }
 
 Result<void> BufferBudget::TakeScratch(size_t bytes) {
-  // Small allocations fit the hard limit's reserve.
+  // Allocations up to this size are not checked, because the hard memory limit has a reserve for
+  // them.
   constexpr size_t kUncheckedBytes = size_t{1} << 20;
   if (bytes <= kUncheckedBytes) return {};
   if (bytes > HardCapacity() / 2) Measure();

@@ -41,7 +41,7 @@ Result<void> FitQueueInLog(const CommandContext& ctx, Shard& shard) {
 Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
   ClientState& client = ctx.client;
   if (!shard.budget().limited() || !client.multi.queue.AnyHas(kDenyOom | kMayGrow)) return {};
-  // Far below the memory limit, a rough upper bound is good enough.
+  // Far below the memory limit, a rough upper bound on the transaction's memory is good enough.
   if (!client.multi.queue.AnyHas(kCopiesValues) &&
       shard.budget().Fits(ProbeQueue(ctx, nullptr).reach))
     return {};

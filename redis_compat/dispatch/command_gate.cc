@@ -101,7 +101,8 @@ Result<void> CheckNodesApply(const ClusterControl* cluster, const Keyspace& keys
   const Topology* const topology = cluster == nullptr ? nullptr : cluster->topology();
   if (topology == nullptr) return {};
   const std::optional<CollectionOp> op = CollectionOpOf(kind);
-  // An older node that joins later cannot load this shard's snapshot, and must not stop its writes.
+  // Allow value types that the shard already stores. An older node that joins later cannot load the
+  // shard's snapshot anyway, and must not block its writes.
   if (!op || op->type <= keys.NewestType()) return {};
   const CollectionType::Since since = TypeOf(op->type).since();
   const Feature feature{since.node_build};

@@ -47,7 +47,8 @@ Dispatcher::Outcome Postpone(ClientState& client, const WaitReason& reason) {
   return {.postponed = true};
 }
 
-/// A forwarding node expects no error for the commands with which it sets up tracking.
+/// Whether a command may run during a busy script. The commands with which a forwarding node sets
+/// up tracking may, because that node expects no error.
 bool RunsWhileBusy(const ClientState& client, const Command& command) {
   return (command.spec->flags & kAllowBusy) != 0 ||
          (client.origin.is_forwarded &&
@@ -94,7 +95,7 @@ Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) {
     if (!ArityFits(spec.arity, args.size())) return prepared;
     const RowKey row = spec.row_key(args);
     Position position = keys.Ref(row.bytes).position;
-    // A table uses only the key-slot bits of a position, so a friend slot also finds the row.
+    // Tables ignore the bit that marks a friend slot, so the position still finds the row.
     position.slot = static_cast<uint16_t>(SlotIn(row.db, position.slot));
     prepared.first_key = {first, position};
     prepared.db = row.db;
@@ -142,7 +143,7 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
     if (shard_.budget().IsOver() && RefusesMemory(shard_, server_, client, *command->spec))
       refusal = Error{Code::kNoMemory, ""};
   }
-  // The other shard has answered, so the client must learn the outcome.
+  // Do not refuse a command that another shard has answered: the client needs its outcome.
   if (refusal && rows().outgoing().HasOutcome(client.id)) [[unlikely]]
     refusal.reset();
   if (!refusal && rows().outgoing().any()) [[unlikely]] {
@@ -256,7 +257,7 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
   }
   if (executor_.tracking().active()) [[unlikely]]
     executor_.tracking().EndCommand(client, command, out);
-  // The reply to a read does not depend on what the read records, such as a session's new deadline.
+  // A read's reply does not wait for the read's own side effects, such as extending a session.
   const bool reads = command != nullptr && (command->spec->flags & kReadonly) != 0;
   uint64_t depends_on = reads ? newest : shard_.last_change();
   AckLevel level = shard_.durability().promised();
@@ -268,7 +269,8 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
     if (level == AckLevel::kDisk || level == AckLevel::kSafe)
       shard_.durability().NeedDisk(shard_.last_change(), executor_.acks().sync_for());
   } else if (!UsesData(command) && newest == shard_.last_change()) {
-    // AUTH, INFO and the like work while the disk hangs. They confirm only the client's own writes.
+    // Commands such as AUTH and INFO must work while the disk hangs, so their replies wait only for
+    // the client's own writes.
     depends_on = shard_.following() ? 0 : std::min(newest, client.reply.written);
   }
   return {.depends_on = depends_on,
@@ -302,7 +304,7 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   std::optional<Error> refusal = gate().Refusal(client, args, command);
   if (!refusal && !RunsWhileBusy(client, *command)) refusal = Error{Code::kBusy, ""};
   ++client.usage.commands;
-  // Replies during a busy script are short.
+  // Replies during a busy script are short, so they need no size limit.
   client.reply.bytes_max = client.reply.budget = SIZE_MAX;
   if (client.options.reply_mode == ReplyMode::kSkipNext)
     client.options.reply_mode = ReplyMode::kSkip;

@@ -145,8 +145,8 @@ inline void Executor::Commit(const CommandContext& ctx, Args args, bool of_scrip
     RestoreAccessClock(ctx, args[static_cast<size_t>(ctx.command.spec->keys.first)]);
 }
 
-/// The state that the three steps of Call share. The steps are inlined, because Call is the hot
-/// path.
+/// The state of one command, shared by the three steps of Executor::Call. The steps are inlined,
+/// because they are on the hot path.
 struct Executor::CallState {
   ClientState& client;
   const Command& command;
@@ -326,7 +326,7 @@ void Executor::Observe(const ClientState& client, uint32_t db, Args args, const 
   if (is_slow)
     server_.slow_log.Add(MakeSlowLogEntry(client, command, args, shard_.wall(), duration_us));
   if (!is_shown) return;
-  // Escaping turns a byte into up to four, and the buffer doubles.
+  // Memory per byte of a MONITOR line: escaping can quadruple it, and the buffer grows by doubling.
   constexpr size_t kLineGrowth = 12;
   size_t bytes = 0;
   for (const std::string_view arg : args.all()) bytes += arg.size();

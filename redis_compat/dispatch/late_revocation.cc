@@ -13,8 +13,8 @@ bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl
                    std::string_view ns, std::string_view user, std::string& out) {
   // A forwarded revocation is never delayed this long, because a dead link is closed much sooner.
   constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;
-  // A confirmation always stays valid briefly, so that frequent revocations cannot starve a delayed
-  // one.
+  // The minimum time for which a delayed revocation stays confirmed, so that frequent other
+  // revocations cannot starve it.
   constexpr TimeMs kConfirmedForMs = 100;
   if (!client.origin.takes_write_marks || client.multi.in_exec || client.multi.is_open)
     return false;

@@ -18,8 +18,8 @@ bool WritesSessionsOrRows(const CommandSpec& spec) {
          (spec.flags & (kSessionKeys | kTableCommand | kEndsSessions)) != 0;
 }
 
-/// The memory for a reply of `bytes`. A forwarding node holds the replies of other shards until
-/// this one arrives, so delaying a reply of moderate size would save no memory.
+/// Returns the memory available for a reply of `bytes`. Delaying a reply of moderate size would
+/// save no memory, because the forwarding node buffers other shards' replies until it arrives.
 size_t ReplyCapacity(BufferBudget& budget, const ClientState& client, size_t bytes,
                      size_t value_bytes) {
   const bool is_moderate = client.usage.buffer_bytes + bytes <= 6 * BufferBudget::kSmallBytes;
@@ -59,7 +59,7 @@ Result<void> EnsureReplyFits(CommandContext& ctx, Args args, Reply& reply, size_
   const size_t allocated = bytes + bytes / 4;  // add a quarter for the allocator's rounding
   const size_t value_bytes = reply.longest_cut_value();
   const bool can_wait = !client.multi.in_exec && !MayBlock(*ctx.command.spec, args);
-  // In a transaction, the next reply may double the buffer.
+  // In a transaction, the next command's reply may double the size of the output buffer.
   if (client.multi.in_exec && (bytes < 2 * start || 3 * allocated > budget.HardCapacity() ||
                                allocated > budget.BurstCapacityFor(client, value_bytes))) {
     // Refusing a write would break the transaction's atomicity.

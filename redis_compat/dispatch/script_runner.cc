@@ -21,7 +21,8 @@ namespace {
 constexpr int64_t kBusySliceUs = 5000;  // how long a slow script runs between two pauses
 // Time slice in a cluster before a script counts as slow.
 constexpr int64_t kClusterSliceUs = 20'000;
-constexpr size_t kRecordCopies = 2;  // changes are held in the open record and in the log
+// A script's changes are in memory twice: in the open record and in the log.
+constexpr size_t kRecordCopies = 2;
 
 size_t DataBytes(const Keyspace& keys) {
   // The estimated memory per namespace, which Keyspace::Use() does not count.
@@ -356,8 +357,8 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> argv, size
     parts_.meter.CountError(out);
   } else {
     client_.reply.bytes_max = free_bytes;
-    // The flag limits SCAN to this shard. It is reset below, so that the next command is not
-    // redirected.
+    // Setting cluster_aware limits SCAN to this shard. It is reset below, so that the script's next
+    // command is not redirected.
     client_.origin.cluster_aware = caller_->origin.cluster_aware &&
                                    command->spec->routing.has_cursor() &&
                                    !UsesNamespace(*command->spec);

@@ -18,11 +18,12 @@ namespace {
 constexpr TimeMs kTellChangeMs = 100;
 // Reports are repeated for nodes that have restarted or missed one.
 constexpr TimeMs kTellAgainMs = 1000;
-// A cross-slot command delays the second shard this long, so that a nightly job can run again.
+// After a cross-slot command, the cluster waits this long before adding a second shard. The wait
+// exceeds a day, so that a nightly job can renew it.
 constexpr TimeMs kSplitHoldMs = 25 * 3'600'000;
-// The hold is extended in steps of this size, to limit topology changes.
+// The wait before adding a second shard grows in steps of this size, to limit topology changes.
 constexpr TimeMs kSplitHoldStepMs = 1'800'000;
-// After a reset, clients get this long to show that they still need a single shard.
+// After the forecast is reset, clients get this long to show that they still need a single shard.
 constexpr TimeMs kSplitHoldAfterResetMs = 5000;
 
 struct Advice {
@@ -149,7 +150,7 @@ void ShardForecast::Reset() {
   resets_ = true;
 }
 
-// The cleared counts are sent too, because other nodes may still hold this node's old counts.
+// Resets the forecast. The empty counts are still sent, because other nodes may hold the old ones.
 void ShardForecast::Clear() {
   own_.clear();
   received_.clear();

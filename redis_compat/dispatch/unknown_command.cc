@@ -40,7 +40,7 @@ bool ResemblesSecret(const Registry& registry, std::string_view name) {
   const auto& commands = registry.commands();
   return std::any_of(commands.begin(), commands.end(), [name](const auto& command) {
     const std::string_view known = command->spec->name;
-    // Too many long words begin with something similar to a three-letter command name.
+    // Very short command names need an exact prefix match, because many long words resemble them.
     if (known.size() <= kTinyNameMax && name.size() > kTinyNameMax + 1 &&
         !EqualsIgnoreCase(name.substr(0, known.size()), known))
       return false;

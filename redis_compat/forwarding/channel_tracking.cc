@@ -49,7 +49,8 @@ bool ChannelTracking::Receive(std::string_view piece, bool is_end, bool in_order
   }
   --unanswered_;
   was_confirmed_ = true;
-  // The client's other connections may have filled its cache while this shard did not broadcast.
+  // Invalidate the client's cache, because its other connections may have filled it before this
+  // shard began to broadcast invalidations.
   if (tracker != nullptr && tracker->bcast && tracker->starts_until_ms == 0) Lose();
   return message.starts_with('+');
 }

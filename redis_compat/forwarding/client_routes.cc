@@ -75,7 +75,8 @@ void ClientRoutes::OnPrimaryChanged(ShardId shard, bool is_here) {
 void ClientRoutes::OnTopologyChanged(const Topology& topology, bool slots_moved) {
   if (slots_moved) {
     changed_us_ = context_.clock.MonotonicUs();
-    context_.tracking.DropCaches();  // the new owners do not know who has read their keys
+    // Invalidate client caches, because the slots' new owners do not know who has read their keys.
+    context_.tracking.DropCaches();
     context_.lacks_broadcasts = true;
   }
   for (const ShardId shard : primaries_.OnTopologyChanged(topology)) CheckWritesToGone(shard);

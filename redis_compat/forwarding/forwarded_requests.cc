@@ -91,7 +91,7 @@ void ForwardedRequests::Lose(bool none_executed, uint32_t primary,
   size_t at = begin_;
   for (size_t i = first_; i < requests_.size(); ++i) {
     Request& request = requests_[i];
-    if (request.fate != Fate::kSend) continue;  // a request that will not be resent has no bytes
+    if (request.fate != Fate::kSend) continue;  // only requests to be resent keep their text
     const size_t end = at + request.bytes;
     // A request whose last byte was not sent cannot have been executed.
     const bool executed = !none_executed && end <= sent_;

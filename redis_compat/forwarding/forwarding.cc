@@ -256,10 +256,12 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
   if (!connection.client.options.reads_here &&
       (!settings_.replica_reads || settings_.apply_delay_s > 0))
     return false;
-  // A replica may not know yet that a namespace is scattered.
+  // Leave cross-shard session reads to the primary, because a replica may not know yet that the
+  // namespace is scattered.
   if ((spec.routing.asks_other_shard || spec.routing.may_scatter()) && router_.has_many())
     return false;
-  // Only the primary knows who has written, and its broadcasts may be ahead of this replica.
+  // BCAST and NOLOOP clients read from the primary. Only the primary knows which client wrote a
+  // key, and its invalidations may be ahead of this replica.
   const TrackingMode* const tracking = connection.client.tracking;
   if (tracking != nullptr && (tracking->bcast || tracking->noloop)) return false;
   if (!AllowsStaleRead(spec, args, dispatcher_.registry(), *control_.cluster)) return false;
@@ -437,8 +439,8 @@ Forwarding::Verdict Forwarding::TakeUnforwardable(Connection& connection, const 
     // This node and the forwarding node may disagree on whether the namespace is scattered. The
     // node that considers it scattered asks all shards.
     if (to.kind == Kind::kAll && !is_part) {
-      // Have the sender confirm a possibly late revocation first, because this node will vouch for
-      // it to the other shards.
+      // If a revocation may have been delayed, ask its sender to confirm it first, because the
+      // other shards will accept it from this node unchecked.
       if ((spec.flags & kWrite) != 0 && args.size() > 2 &&
           AsksToConfirm(client, dispatcher_.shard(), control_.cluster, args[1], args[2],
                         connection.output.Writer(iteration_.replies().pool())))
@@ -496,7 +498,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   ClientState& client = connection.client;
   const PrimaryChannel* const watching =
       connection.route == nullptr ? nullptr : connection.route->watching();
-  // A WATCH from before this node became the primary is unknown to an EXEC that runs here.
+  // Abort EXEC if its WATCH went to the previous primary, because this node does not know the keys.
   if (watching != nullptr && is_here() && watching->shard() == router_.own())
     client.multi.watch_dirty = true;
   const bool is_local = is_here() && !router_.has_many();

@@ -58,7 +58,7 @@ void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
 }  // namespace
 
 bool IsPartOfFanOut(ClientState& client, const Command& command) {
-  // A resumed command finds itself in last_command, so it keeps the result of its first run.
+  // When a suspended command resumes, last_command is its own name, so is_gathered stays unchanged.
   if (client.usage.last_command != command.full_name)
     client.route.is_gathered = client.usage.last_command == "cluster|owners";
   return client.route.is_gathered;
@@ -84,7 +84,8 @@ void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args args, 
       if (!IsReachable(shard)) dead.insert(shard);
   std::vector<CommandPart> parts = routing.split(*command.spec, args);
   const auto is_dead = [&](const auto& part) { return dead.contains(router_.OwnerOf(part.slot)); };
-  // At least one part must be sent, because only a reply completes the request.
+  // Send at least one part of the command even if all shards are dead, because only a reply
+  // completes the request.
   if (std::ranges::all_of(parts, is_dead)) dead.clear();
   std::string bytes;
   for (CommandPart& part : parts) {
@@ -174,7 +175,8 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
     ask(bytes, all.Expect(shard), repeatable || of_data);
     if (!of_data) continue;
     ask(kOwners, all.ExpectOwners(), true);
-    // Without a further request, IsPartOfFanOut would hold for the client's next command.
+    // Always send one more request, or the shard would mistake the client's next command for part
+    // of this multi-shard command.
     if (transits.empty())
       ask(kNoOp, all.ExpectIgnored(), true);
     else
@@ -184,7 +186,7 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
 
 /// Returns the client's reply, or sends the command again because slots or sessions have moved.
 std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gathering& last) {
-  constexpr int kTransitAttempts = 8;  // this many attempts are made regardless of the deadline
+  constexpr int kTransitAttempts = 8;  // the minimum number of attempts, even past the deadline
   if (last.args.empty()) return last.Reply();
   const std::vector<std::string_view> args(last.args.begin(), last.args.end());
   const Command* const command = registry_.Resolve(Args(args));
@@ -202,7 +204,7 @@ std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gat
       if (command->spec->routing.on_transit == Routing::OnTransit::kFewTimes) return last.Reply();
       if (is_late) return "-PARTIAL Sessions keep moving between shards: repeat the command\r\n";
     }
-    // The first round may have been slow only because a shard was paused.
+    // Ignore the first attempt's duration, which may be long only because a shard was paused.
     delay_ms = SessionTransits::DelayAfter(last.attempts() == 1 ? 0 : round_us);
   }
   AskAll(route, *command, Args(args), last.muted(), delay_ms);

@@ -12,7 +12,8 @@
 namespace cloakroom {
 namespace {
 
-/// An error becomes PARTIAL if another shard or an earlier attempt has executed the command.
+/// Returns the error of a multi-shard command. It is PARTIAL if another shard or an earlier attempt
+/// has executed the command.
 std::string GatheredError(const ShardReplies& replies) {
   const ShardReply* const failed = replies.FirstFailed();
   if (failed == nullptr)
@@ -82,7 +83,7 @@ bool Gathering::agrees() const {
   const std::string* first = nullptr;
   for (const Part& part : parts_) {
     if (part.role != Part::kOwners) continue;
-    // A removed shard has given its slots away, perhaps after the others had answered.
+    // A removed shard's slots may have moved after the other shards answered.
     if (part.dropped) return false;
     if (first != nullptr && part.reply != *first) return false;
     first = &part.reply;

@@ -97,7 +97,7 @@ class Loopback::End final : public Stream {
   bool closed_ = false;
 };
 
-/// The two ends of a stream.
+/// The two ends of a loopback stream.
 struct Loopback::Pair {
   explicit Pair(Loopback& loopback)
       : first(loopback, *this, &second), second(loopback, *this, &first) {}

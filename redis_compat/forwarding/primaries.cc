@@ -104,8 +104,8 @@ void Primaries::CheckOwnWrite(LastWrite& write) const {
   write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUnreported};
 }
 
-// A write is sure to have moved with its slot only if the primary that took it has also given away
-// the shard's last slots.
+// Checks a client's last write to a removed shard. The write is known to have migrated only if the
+// primary that executed it also handed over the shard's last slots.
 void Primaries::CheckWriteToGone(ShardId shard, LastWrite& write) const {
   const bool is_kept = write.sequence == 0 || write.epoch == shards_.at(shard).emptied_epoch;
   write = {.loss = is_kept ? write.loss : WriteLoss::kUnreported};

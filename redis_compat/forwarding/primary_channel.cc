@@ -453,7 +453,7 @@ void PrimaryChannel::Show(std::string_view piece, bool is_end) {
   has_partial_reply_ = !is_end;
 }
 
-/// Called at the end of each reply.
+/// Called when a reply from the primary is complete.
 void PrimaryChannel::EndReply() {
   waits_since_us_ = 0;
   const ForwardedRequests::Request& request = requests_.front();
@@ -522,7 +522,7 @@ void PrimaryChannel::EndClient() {
 /// Called when the stream is lost, or must not be used any more.
 ///   none_executed  whether the primary has executed none of the requests that it has not answered
 void PrimaryChannel::Lose(bool none_executed) {
-  // Until Written is called, the stream counts at least one byte as unwritten.
+  // Unwritten() reports at least one byte until the Written callback runs, so ignore that byte.
   if (const size_t unwritten = stream_->Unwritten(); unwritten > 1 && requests_.any_sent())
     requests_.Unsend(unwritten - 1);
   stream_.reset();
@@ -557,7 +557,7 @@ void PrimaryChannel::Lose(bool none_executed) {
     ++context_.counters.uncertain;
     return EndClient();
   }
-  watches_ = watches_ && !idle();  // WATCH itself may be sent again
+  watches_ = watches_ && !idle();  // a pending WATCH may be resent
   if (!idle() && changes_ == context_.primaries.changes(shard_))
     Wait();
   else if (!idle())

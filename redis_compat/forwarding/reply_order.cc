@@ -13,7 +13,9 @@ namespace {
 // The memory that a gathered reply needs, in multiples of its size.
 // The buffer budget must cover string growth and the merged copy.
 constexpr size_t kGatherFactor = 3;
-constexpr size_t kMergeFactor = 5;  // the process limit must also cover an index of the elements
+// Merging replies also needs an index of their elements, which the process's memory limit must
+// cover.
+constexpr size_t kMergeFactor = 5;
 
 /// Whether a merged reply is UNCERTAIN, or a PARTIAL error that quotes a shard's UNCERTAIN.
 bool ReportsUncertain(std::string_view reply) {
@@ -59,14 +61,14 @@ bool ReplyOrder::FollowsOnly(const ForwardedRequests& channel) const {
 }
 
 uint32_t ReplyOrder::TakeTicket(const ForwardedRequests& channel) {
-  // A multi-shard request is in flight alone, so it needs no ticket.
+  // A multi-shard request is the only request in flight, so it needs no ticket to order its reply.
   if (gathering_ != nullptr) return 0;
   if (tickets_.empty()) {
     const auto other = std::find_if(
         channels_.begin(), channels_.end(),
         [&channel](const ForwardedRequests* each) { return each != &channel && !each->empty(); });
     if (other == channels_.end()) return 0;
-    // All earlier requests used one other channel, and now need tickets too.
+    // The client now uses a second channel, so its earlier requests also need ordering tickets.
     first_ticket_ = 1;
     (*other)->SetTickets(first_ticket_);
     tickets_.resize((*other)->size());
@@ -173,7 +175,7 @@ void ReplyOrder::Report(size_t partial_bytes) {
   size_t bytes = 0;
   for (const ForwardedRequests* channel : channels_) {
     bytes += channel->bytes();
-    // A paused channel can hold a full window of replies.
+    // Count the replies that a paused channel may buffer, up to its flow-control window.
     if (!channel->empty() &&
         connection_.PendingBytes() + early_bytes_ >= ReplyWriter::kOutputUnchecked)
       connection_.gathered_bytes += Loopback::kWindowBytes;

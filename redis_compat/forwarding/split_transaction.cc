@@ -84,7 +84,7 @@ bool SplitTransaction::HasMoved(size_t part) const {
 std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
     FunctionRef<bool(ShardId)> seems_dead) {
   const bool has_effect = any_executed_ || any_uncertain_;
-  // This node has only now learned of the second shard.
+  // Discard an unsplittable transaction if this node has just learned of a second shard.
   if (!has_effect && failure_.empty() && router_.has_many() && !router_.splits())
     failure_ = Discarded(QueueSlots().ErrorOf(Obstacle::kTransaction));
   if (pending_.empty() || (!failure_.empty() && !has_effect)) return {};
@@ -143,7 +143,7 @@ std::vector<SplitTransaction::Sent> SplitTransaction::Group() const {
   const auto shard_of = [&](const Piece& piece) {
     return OwnerOf((piece.slots.empty() ? *last : piece).slots.front());
   };
-  std::map<ShardId, FootprintSet> earlier;  // the footprints of earlier commands
+  std::map<ShardId, FootprintSet> earlier;  // what earlier commands access, per shard
   for (size_t at = 0, added = 0; at < pending_.size(); ++at) {
     const Piece& piece = pending_[at];
     for (; pending_[added].step != piece.step; ++added)
@@ -222,7 +222,7 @@ void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
     // UNCERTAIN takes precedence over the error of a part that was not executed.
     const bool is_uncertain = reply.starts_with("-UNCERTAIN");
     if (failure_.empty() || (is_uncertain && !any_uncertain_)) {
-      // The client was told QUEUED, so it has not seen why the shard has refused a command.
+      // Report why the shard refused a queued command, because the client has only seen QUEUED.
       failure_ = refusal.empty() || !router_.has_many() ? std::string(reply) : Discarded(refusal);
       failed_shard_ = sent.shard;
     }

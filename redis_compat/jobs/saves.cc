@@ -89,7 +89,7 @@ Result<JobId> Saves::BeginBackup(std::string_view name, uint32_t keep) {
     return BeginJobFor(snapshot, /*rotates=*/false);
   }
   if (rotating_) return Fail(Code::kSaving, "");
-  const size_t file = name.rfind('/') + 1;  // the start of the file name, or 0 without a slash
+  const size_t file = name.rfind('/') + 1;  // the offset of the file name in the path
   TRY(DatedName pattern, DatedName::Parse(name.substr(file)));
   const std::string dated = std::string(name.substr(0, file)) + pattern.At(env_.clock.WallMs());
   TRY(std::string path, PrepareBackup(*env_.disk, settings_, directory_, dated));

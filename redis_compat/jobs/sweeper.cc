@@ -48,7 +48,8 @@ void Sweeper::SweepSlice(bool served) {
   meter_.AddSweep(began_us, now_us, more_);
 }
 
-// Only moves the timer earlier. Restarting it in each iteration costs more than a spurious wakeup.
+// Arms the sweep timer unless it is already due sooner. Restarting the timer in each iteration
+// would cost more than a spurious wakeup.
 void Sweeper::Arm(TimeMs delay_ms) {
   const TimeMs due = shard_.steady() + delay_ms;
   if (timer_due_ms_ != 0 && timer_due_ms_ <= due) return;

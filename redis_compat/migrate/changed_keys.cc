@@ -99,7 +99,7 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
     case kNothing:
       break;
     case kUsesGroup:
-      // An earlier copy of the stream must be deleted when it gets a group.
+      // Consumer groups are unsupported, so a copied stream must be deleted when it gets one.
       if (key && args.Is(1, "CREATE")) Add(command.db, *key);
       [[fallthrough]];
     case kAdds:
@@ -113,8 +113,8 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
       if (key) Add(command.db, *key);
       break;
     case kEmptiesSlots:
-      // The slots were migrated atomically, and their new owner has hidden their keys from SCAN
-      // until now.
+      // SCAN may have missed the keys of atomically migrated slots, which their new owner hid until
+      // now.
       any_deleted_ = any_written_ = true;
       break;
     case kScript:

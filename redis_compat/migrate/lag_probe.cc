@@ -88,7 +88,8 @@ bool LagProbe::TakeReply(const ReplyToken& reply, const FollowerLink::Status& li
                 ParseInteger(InfoField(reply.text, "master_repl_offset"), offset) && offset >= 0;
   if (!is_valid) return false;
   gets_offsets_ = !is_info_denied_;
-  // Neither PONG nor the offset of a replica shows that the primary's writes still get through.
+  // A Redis replica's PONG or offset alone does not prove that it still receives its primary's
+  // writes.
   const bool is_credible = InfoField(reply.text, "role") == "master" ||
                            (InfoField(reply.text, "master_link_status") != "down" &&
                             NowMs() - advanced_ms_ <= kPingGapMaxMs);

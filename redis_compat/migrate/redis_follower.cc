@@ -117,7 +117,7 @@ Result<size_t> RedisFollower::FeedLine(std::string_view input, bool& starved) {
   }
   std::string_view line = input.substr(0, end);
   if (line.ends_with('\r')) line.remove_suffix(1);
-  // The dump waits until the current state, which it replaces, is saved.
+  // Do not load the dump until the local data that it replaces has been saved.
   if (state_ == State::kWaiting && line.starts_with('$') && new_id_ != id_) {
     TRY(const bool released, target_.Release());
     if (!released) return 0;

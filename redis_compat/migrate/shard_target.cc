@@ -20,7 +20,8 @@ constexpr size_t kFreeEach = 4096;
 // The approximate size of each log record when the keys of whole slots are deleted.
 constexpr size_t kDeletionBytes = size_t{64} << 10;
 
-/// The first argument, which is nearly always a key. Errors show a key's prefix, but never a value.
+/// Returns a command's first argument, which is nearly always a key. Error messages may show a
+/// key's prefix, but never a value.
 std::optional<std::string_view> FirstKey(Args args) {
   return args.size() > 1 ? std::optional(args[1]) : std::nullopt;
 }

@@ -23,7 +23,8 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"xclaim", kUsesGroup, kStreamWithGroups},
     {"xautoclaim", kUsesGroup, kStreamWithGroups},
     {"xgroup", kUsesGroup, kStreamWithGroups, 2},
-    // Redis 8.6 remembers recent messages to detect repeats, which does not affect the entries.
+    // Redis 8.6 uses the next two commands to detect duplicate messages. They change no stream
+    // entry.
     {"xcfgset", kNothing},
     {"xidmprecord", kNothing},
     {"arset", kAdds, "array"},

@@ -29,7 +29,7 @@ KeyPlace PlaceOf(const CommandSpec& spec, Args args, const KeyRef& first_key) {
     return {KeyPlace::Kind::kSlot, SlotOf(args[at])};
   std::vector<size_t> keys;
   if (!FindKeys(spec, args, keys) || keys.empty()) return {KeyPlace::Kind::kLocal, 0};
-  // If the last key has no value, any shard can reject the command.
+  // Run the command locally if its last key lacks a value, because any shard can report that error.
   const auto step = static_cast<size_t>(std::max(spec.keys.step, 1));
   if (spec.keys.last < 0 && (args.size() - keys.front()) % step != 0)
     return {KeyPlace::Kind::kLocal, 0};

@@ -9,7 +9,8 @@
 namespace cloakroom {
 namespace {
 
-/// `keys` are the indexes of all keys in `args`, and `chosen` the part's indexes in `keys`.
+/// Builds the part of a split command that has only the `chosen` keys. `keys` holds the argument
+/// indexes of all keys, and `chosen` holds indexes into `keys`.
 CommandPart PartWithKeys(const CommandSpec& spec, Args args, const std::vector<size_t>& keys,
                          std::vector<size_t> chosen) {
   const auto step = static_cast<size_t>(std::max(spec.keys.step, 1));

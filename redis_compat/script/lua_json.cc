@@ -29,7 +29,7 @@ constexpr lua_Integer kOthersKeepBytes = 1 << 10;
 constexpr int kUsualDepthMax = 1000;
 constexpr const char* kNewInstance = "new cjson";  // the registry key of cjson's constructor
 
-/// The upvalues of Encode.
+/// The Lua upvalues of the wrapper around cjson.encode.
 enum Upvalue : int { kOriginal = 1, kKeepBuffer, kSparseArray, kMaxDepth, kKeepsBytes };
 
 /// Pushes the `count` values of a cjson setting.

@@ -102,7 +102,7 @@ class PatternMatcher {
     if (const lua_Hook hook = lua_gethook(lua_)) hook(lua_, nullptr);
   }
 
-  // The result of the last match.
+  // Accessors for the result of the last pattern match.
   [[nodiscard]] size_t begin() const { return begin_; }
   [[nodiscard]] size_t end() const { return end_; }
   [[nodiscard]] bool has_captures() const { return count_ > 0; }

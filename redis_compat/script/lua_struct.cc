@@ -29,7 +29,7 @@ struct Format {
 
 struct StructOption {
   char letter;
-  size_t size;     // bytes in the data; 0 for `s`, `c0`, marks and unknown letters
+  size_t size;     // the packed size; 0 for `s`, `c0`, marks and unknown letters
   size_t padding;  // alignment bytes before the value
 };
 
@@ -262,7 +262,8 @@ int StructUnpack(lua_State* lua) {
     const StructOption option = TakeOption(lua, format, position);
     luaL_argcheck(lua, position <= length && option.padding + option.size <= length - position, 2,
                   "data string too short");
-    luaL_checkstack(lua, 2, "too many results");  // room for the value and the final position
+    // Reserve Lua stack slots for the unpacked value and the final position.
+    luaL_checkstack(lua, 2, "too many results");
     position += option.padding;
     const char* at = data + position;
     switch (option.letter) {

@@ -70,7 +70,8 @@ void PushVerbatim(lua_State* lua, std::string_view bytes) {
 
 void PushDouble(lua_State* lua, std::string_view line) {
   lua_createtable(lua, 0, 1);
-  lua_pushnumber(lua, std::strtod(line.data(), nullptr));  // strtod stops at the CR
+  // The line needs no NUL terminator, because strtod stops at its CR.
+  lua_pushnumber(lua, std::strtod(line.data(), nullptr));
   lua_setfield(lua, -2, "double");
 }
 
@@ -346,7 +347,7 @@ void PushReplyValue(lua_State* lua, std::string_view& reply) {
   const auto [kind, text, number] = TakeReplyToken(reply);
   switch (kind) {
     case ReplyKind::kError:
-      PushErrorValue(lua, {text.data() - 1, text.size() + 1});  // include the leading '-'
+      PushErrorValue(lua, {text.data() - 1, text.size() + 1});  // keep the error reply's '-' prefix
       lua_pushboolean(lua, 1);
       return lua_setfield(lua, -2, "ignore_error_stats_update");
     case ReplyKind::kStatus:

@@ -128,7 +128,7 @@ int HandleError(lua_State* lua) {
 /// Called regularly while Lua code runs. A killed script gets an error on each line from then on,
 /// because pcall may catch the first one.
 void Interrupt(lua_State* lua, lua_Debug* /*place*/) {
-  // Allocate may have shortened the hook's interval.
+  // Restore the Lua hook's interval, which the allocator may have shortened.
   lua_sethook(lua, Interrupt, LUA_MASKCOUNT, kHookInstructions);
   if (!ScriptState::Of(lua).host->LetOthersRun()) return;
   ScriptState::Of(lua).killed = true;

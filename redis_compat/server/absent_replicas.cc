@@ -9,7 +9,7 @@ void AbsentReplicas::Update() {
   const int64_t now_us = clock_.MonotonicUs();
   const auto& counters = replication_.streams().counters();
   const uint64_t resyncs = counters.full + counters.partial;
-  // A replica may have come and gone since the last call.
+  // A new resync reveals a replica that connected and disconnected since the last call.
   const bool had_replica = std::exchange(resyncs_, resyncs) < resyncs;
   const size_t present = std::max<size_t>(CountPeersAt(0), had_replica ? 1 : 0);
   if (std::exchange(present_, present) != present) changed_us_ = now_us;

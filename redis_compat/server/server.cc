@@ -268,8 +268,7 @@ void ServerImpl::WireCluster() {
        .answered =
            [this] {
              iteration_.waiters().Wake(await::Event::kNodeAnswered);
-             // Held replies check for the node's answer in the next iteration, through
-             // Delivery::poll.
+             // Request an iteration, in which held replies check for the other node's answer.
              if (iteration_.acks().waits()) env_.scheduler.RequestIteration();
            },
        .link_is_up = [this] { forwarding_->LinkIsUp(); },

@@ -29,8 +29,8 @@ struct RefusalCause {
   std::string_view remedy;
   std::string_view kind = "logins_refused";
   uint64_t count_min = 1;
-  // Set if commands other than logins get this error in normal operation. The warning then also
-  // requires this counter to rise for a login command.
+  // Set for an error that commands other than logins get in normal operation. The warning then
+  // appears only if this counter has risen for a login command.
   uint64_t CommandStats::*login_counter = nullptr;
 };
 
@@ -125,7 +125,8 @@ std::vector<std::string> ServerWarnings::OfCluster() {
   const Topology* const topology = parts_.cluster == nullptr ? nullptr : parts_.cluster->topology();
   if (topology == nullptr) return {};
   const std::vector<std::string> own = WarningTexts(Own());
-  std::map<std::string_view, std::vector<std::string>> nodes;  // node addresses per warning
+  // The addresses of the nodes that report each warning.
+  std::map<std::string_view, std::vector<std::string>> nodes;
   for (const TopologyNode& node : topology->nodes)
     for (const std::string& text : node.id == parts_.cluster->self()
                                        ? std::span(own)

@@ -42,8 +42,8 @@ bool SlideBatching::MayWait(const Counts& now) const {
   const uint64_t slides = now.slides - written_.slides;
   if (now.records - written_.records != slides) return false;
   const ReplicaAcks& acks = shard.replica_acks();
-  // A command that did not extend a session may be a read that a replica forwarded because it is
-  // missing this batch.
+  // Stop batching session extensions if any other command has run. It may be a read that a replica
+  // forwarded because it lacks the batched extensions.
   if (acks.has_readers() && now.commands - written_.commands != slides) return false;
   return acks.IsCommitted(acks.awaited()) && !acks.readers_lag() &&
          shard.durability().promised() < AckLevel::kReplicas && !iteration_.acks().waits() &&

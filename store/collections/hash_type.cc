@@ -189,7 +189,7 @@ void PutFieldDeadlines(CollectionEdit& edit, ElementReader elements) {
   WriteFields(edit, fields, !HashIsSmall(*edit.entry()));
 }
 
-/// Returns whether any field is left.
+/// Deletes fields from a hash. Returns whether any field is left.
 bool DeleteFields(CollectionEdit& edit, ElementReader names) {
   Entry& entry = *edit.entry();
   if (edit.is_large()) return ElementTable::Of(entry).Remove(names);

@@ -97,7 +97,7 @@ void PutMembers(CollectionEdit& edit, ElementReader members) {
   edit.WriteBack(set.form);
 }
 
-/// Returns whether any member is left.
+/// Deletes members from a set. Returns whether any member is left.
 bool DeleteMembers(CollectionEdit& edit, ElementReader members) {
   Entry& entry = *edit.entry();
   if (edit.is_large()) return ElementTable::Of(entry).Remove(members);

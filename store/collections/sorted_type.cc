@@ -47,7 +47,7 @@ void PutIntoSmall(CollectionEdit& edit, ElementReader& pairs) {
   items.WriteBack(is_wide ? Encoding::kWide : Encoding::kPlain);
 }
 
-/// Returns whether any member is left.
+/// Deletes members from a sorted set. Returns whether any member is left.
 bool RemoveScored(CollectionEdit& edit, ElementReader members) {
   if (edit.is_large()) {
     LargeSortedSet& set = LargeSortedSet::Of(*edit.entry());

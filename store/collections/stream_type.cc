@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-// Every change copies a small stream, and a tree costs over a kilobyte.
+// The size limit of a compact stream. Every change copies it, but a tree costs over a kilobyte.
 constexpr size_t kSmallStreamBytesMax = 2 << 10;
 
 /// A small stream that an op is modifying in the edit's scratch buffer.
@@ -74,7 +74,7 @@ void PutStreamElement(Edit& stream, StreamId id, std::string_view value) {
     head.last = id;
     if (head.added < INT64_MAX) ++head.added;
   } else if (id == kZeroStreamId) {
-    // The head may come from an imported file, so it is made consistent with the entries.
+    // The stream's metadata may come from an imported file, so make it consistent with the entries.
     head = StreamHead::Of(value);
     head.last = std::max(head.last, stream.view().NewestId());
     head.max_deleted = std::min(head.max_deleted, head.last);
@@ -155,7 +155,7 @@ class StreamType final : public CollectionType {
 
   [[nodiscard]] MemoryNeed MemoryFor(const Op& op, const Entry* /*entry*/, const Planned& before,
                                      const CompactLimits& /*limits*/) const override {
-    // The head and the count are six varints, and an id as varints can be longer than its name.
+    // A stream's metadata and count take six varints, and each id may grow when encoded as varints.
     return {.known_bytes = 0,
             .element_bytes = ItemCollection::OverheadOf(op),
             .widened_bytes = (6 + size_t{op.count}) * kVarintBytesMax,

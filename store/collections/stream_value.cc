@@ -6,7 +6,8 @@
 namespace cloakroom {
 namespace {
 
-// An entry stores its own field names if it would exceed a limit on shapes.
+// Limits on the field name lists that a stream's entries share. Beyond them, an entry stores its
+// own.
 constexpr size_t kStreamShapesMax = 64;
 constexpr size_t kStreamShapeBytesMax = 4 << 10;
 
@@ -62,7 +63,7 @@ uint8_t LargeStream::ShapeFor(std::string_view names) {
       std::ranges::find_if(shapes_, [names](const Shape& each) { return each.names == names; });
   if (shape == shapes_.end()) {
     if (names.size() > kStreamShapeBytesMax) return 0;
-    // A running capture may still need the shapes of removed entries.
+    // Reuse an unused shape only if no snapshot is running, which may need it for removed entries.
     if (!captured()) shape = std::ranges::find(shapes_, size_t{0}, &Shape::uses);
     if (shape == shapes_.end()) {
       if (shapes_.size() == kStreamShapesMax) return 0;

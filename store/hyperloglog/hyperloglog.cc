@@ -41,7 +41,8 @@ struct SparseRun {
   size_t length;
   size_t size_bytes;
 
-  /// A truncated run reads the terminator of the string, so `at + size_bytes` may pass the end.
+  /// Decodes the sparse run at offset `at`. A truncated run reads the string's terminator, so `at +
+  /// size_bytes` may be past the end.
   static SparseRun At(const std::string& bytes, size_t at) {
     const size_t code = static_cast<uint8_t>(bytes[at]);
     if (code >= 0x80) return {static_cast<uint8_t>((code - 0x80) / 4 + 1), code % 4 + 1, 1};

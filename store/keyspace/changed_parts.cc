@@ -211,7 +211,7 @@ void ChangedParts::RecordSession(const Op& op) {
     CHECK(Decode(op, forget));
     if (!forget.handle) Add({.kind = PartKind::kHistory, .key = forget.user, .element = forget.ns});
   }
-  if (op.kind != kOpSessionRotate) return;  // SessionEnded reports sessions that end.
+  if (op.kind != kOpSessionRotate) return;  // Ended sessions are handled by SessionEnded.
   Add(part);
   SessionRotateOp rotate;
   CHECK(Decode(op, rotate));

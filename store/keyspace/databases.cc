@@ -69,7 +69,7 @@ void Databases::ApplyUncounted(const Op& op, const KeyRef& key) {
   }
 }
 
-/// The hot path: one lookup, and no new block if the size class stays the same.
+/// Stores a string. This hot path does one lookup, and allocates only if the size class changes.
 void Databases::PutString(const Op& op, const KeyRef& key, Encoding encoding) {
   Database& database = Writable(op.db);
   Table& table = *database.table();

@@ -46,7 +46,7 @@ struct KeyspaceCapture::Impl {
     size_t size;
     size_t done;
     bool copied;
-    std::string rest;  // Once the string is copied, holds its bytes from offset `rest_at`.
+    std::string rest;  // the string's bytes from `rest_at` on, once they are copied
     size_t rest_at;
 
     [[nodiscard]] KeyRef ref() const { return {key, position}; }

@@ -216,7 +216,7 @@ void MemoryPlan::AddElements(const Op& op, const KeyRef& key, ValueType type) {
   const Entry* entry = keys_.FindStored(op.db, key);
   Planned& at = Of(op.db, key, entry);
   if (entry != nullptr && entry->type() != type) {
-    // The entry has expired, or an earlier op deletes it.
+    // An entry of another type has either expired or is deleted by an earlier op.
     if (at.holds == Held(*entry)) at = {.reserved = at.reserved};
     entry = nullptr;
   }

@@ -32,7 +32,7 @@ void NamespaceCounts::Add(const KeyRef& key) {
 }
 
 void NamespaceCounts::Remove(const KeyRef& key) {
-  // A malformed log can swap uncounted keys into a database of rows.
+  // The key may never have been counted, because a malformed log can swap it into a row database.
   const auto ns = namespaces_.find(NamespaceOfRow(key));
   if (ns == namespaces_.end()) return;
   auto& [total, by_slot] = ns->second;

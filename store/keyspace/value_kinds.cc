@@ -25,7 +25,8 @@ constexpr double kClearlyBetter = 0.9;
 // A dictionary is outdated once its ratio is this many times worse than on its test samples.
 constexpr double kWorse = 1.15;
 
-// The window and the retraining interval double whenever a new dictionary is no improvement.
+// The measurement window and the retraining interval double whenever a new dictionary compresses no
+// better than the old one.
 constexpr uint64_t kWindowMin = 256;   // the number of values per measurement of the ratio
 constexpr uint64_t kReviewMin = 2048;  // the number of values after which retraining is forced
 constexpr unsigned kDoublingsMax = 7;
@@ -95,7 +96,7 @@ struct ValueKinds::Kind {
   std::optional<uint8_t> dictionary;
   // Whether compression has worsened, so that values wait for a new dictionary.
   bool suspended = false;
-  bool incompressible = false;  // The latest samples did not compress.
+  bool incompressible = false;  // whether the latest samples failed to compress
   unsigned futile = 0;          // consecutive training runs without an improvement
   Samples samples;
   size_t sample_bytes = 0;
@@ -116,7 +117,7 @@ struct ValueKinds::Kind {
   bool rested = false;
   bool is_new = true;
   bool seen = false;
-  // Whether this compression pass has neither compressed nor sampled some value.
+  // Whether the current pass has skipped a value without compressing or sampling it.
   bool passed_over = false;
   bool retries = false;
   bool retries_next = false;

@@ -174,7 +174,7 @@ class MergedState {
       shard.dedicated = false;
       if (ShardOfEpoch(shard.epoch) != shard.id) shard.epoch = FirstEpochOf(shard.id);
     }
-    if (origin.FindShard(shard_) == nullptr) {  // The shard has since left the cluster.
+    if (origin.FindShard(shard_) == nullptr) {  // the shard was removed from the cluster
       origin.shards.push_back({.id = shard_, .epoch = header_.epoch});
       std::ranges::sort(origin.shards, {}, &TopologyShard::id);
     }

@@ -14,7 +14,7 @@ namespace {
 constexpr uint8_t kByPut = 1;
 constexpr uint8_t kHasMeta = 2;
 constexpr uint8_t kHasFields = 4;
-constexpr uint8_t kOrdersFields = 8;  // Builds before 9 ignore this flag.
+constexpr uint8_t kOrdersFields = 8;  // Nodes before build 9 ignore kOrdersFields.
 
 /// Returns the maximum encoded size of a list of strings, including its count.
 size_t BytesMaxOf(StringSpan strings) {
@@ -27,7 +27,7 @@ size_t BytesMaxOf(StringSpan strings) {
 /// appending each part to a std::string costs several times as much as copying it.
 class Payload {
  public:
-  /// `bytes_max` is an upper bound on the payload size.
+  /// Reserves space for a payload of up to `bytes_max` bytes.
   explicit Payload(size_t bytes_max) {
     if (bytes_max <= sizeof stack_) return;
     heap_.resize(bytes_max);

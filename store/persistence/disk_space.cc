@@ -26,7 +26,7 @@ DiskSpace::DiskSpace(Clock& clock, Disk& disk, const DiskLog& log, KeptSnapshots
 
 void DiskSpace::Housekeep() {
   if (!options_.keeps()) return available_bytes_.reset();
-  // A file that is being removed may count neither as free nor as used.
+  // Do not measure disk space while a file is being removed: it may count as neither free nor used.
   if (snapshots_.busy() || log_.is_removing()) return;
   if (clock_.MonotonicUs() >= measure_due_us_) Measure();
   // The log keeps growing during the verification, which takes longer for a large snapshot.

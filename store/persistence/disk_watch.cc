@@ -60,7 +60,8 @@ void DiskWatch::OpenProbe() {
   disk_.Open(probe_path_, Disk::Mode::kCreate,
              [this, alive = std::weak_ptr(alive_)](Result<DiskFilePtr> file) {
                if (alive.expired()) return;
-               // A lack of descriptors or permissions says nothing about the disk.
+               // Running out of file descriptors or lacking permissions does not indicate a disk
+               // failure.
                if (!file)
                  return EndProbe(file.error().code == Code::kNoSpace ? file.error().message
                                                                      : probe_error_);

@@ -73,7 +73,7 @@ Result<uint64_t> SnapshotJobs::Begin(std::string path, bool backup) {
   return job_->id;
 }
 
-/// The directory may be new, and must survive a power cut along with the backup.
+/// Makes the backup directory durable, because it may be new and must survive a power failure.
 void SnapshotJobs::SyncBackupDirectory() {
   job_->syncs_directory = std::make_shared<bool>(true);
   disk_.SyncDirectory(
@@ -119,7 +119,8 @@ bool SnapshotJobs::MayCapture(Job& job) {
   if (!job.backup && !space_.FitsSnapshot()) space_.Reclaim();
   if (snapshots_.busy()) return false;
   if (job.sequence == 0) {
-    // The log is dropped in whole segments, so one must end before the snapshot's record.
+    // Start a new log segment before the snapshot, because old records are dropped in whole
+    // segments.
     if (!job.backup) log_.EndSegment();
     job.log_awaited_us = clock_.MonotonicUs();
     job.sequence = shard_.newest().sequence;

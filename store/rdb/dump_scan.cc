@@ -165,7 +165,7 @@ void DumpScan::OnSession(const CapturedSession& session) {
   if (snapshot_ != nullptr) snapshot_->OnSession(session);
   const std::string key = RdbSessionKey(SessionKey::FromBytes(session.view.key));
   const Position position = keys_.Ref(key).position;
-  // Step emits sessions after all keys, so their names no longer need to be reserved.
+  // Sessions that Step emits come after all keys, so their names need not be reserved against keys.
   if (stepping_ ? session_names_.Contains(position) : !session_names_.Insert(position)) {
     ++sessions_left_out_;
     return;

@@ -45,7 +45,7 @@ Result<size_t> RdbReader::Feed(std::string_view bytes) {
   const size_t left = buffer_.size() - at_;
   if (done()) {
     buffer_ = std::string();
-    return bytes.size() - left;  // Any unconsumed bytes belong to this call's input.
+    return bytes.size() - left;  // the number of input bytes that belong to the dump
   }
   if (left == 0 && buffer_.capacity() > kKeepBytesMax) buffer_ = std::string();
   buffer_.erase(0, std::min(at_, buffer_.size()));

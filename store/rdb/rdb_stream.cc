@@ -131,8 +131,8 @@ Result<void> ReadStreamNode(std::string_view master_id, std::string_view listpac
 }
 
 std::unique_ptr<ElementWriter> BeginRdbStream(std::string& out, uint64_t count, size_t bytes) {
-  // The number of nodes comes first, so all nodes get the same number of entries. In a huge stream,
-  // two entries together could exceed the size limit of a listpack.
+  // An RDB stream starts with its node count, so all nodes get the same number of entries. A huge
+  // stream gets one entry per node, because two could exceed the size limit of a listpack.
   const uint64_t entries = count - 1;
   const uint64_t per_node =
       bytes > StreamFields::kBytesMax ? 1 : EntriesPerRedisNode(entries, bytes);

@@ -235,7 +235,7 @@ Result<bool> RdbValueReader::StreamNumbers(RdbCursor& cursor) {
   const uint64_t entries = cursor.Length();
   StreamHead head{.last = read_id(), .added = entries};
   if (layout_ != RdbLayout::kStream1) {
-    read_id();  // the id of the first entry is already known
+    read_id();  // skip the stream's first id, which is already known
     head.max_deleted = read_id();
     head.added = cursor.Length();
   }

@@ -146,8 +146,8 @@ void ReplicaLink::Send() {
   if (stream_ != nullptr) stream_->Send(out_);
 }
 
-/// There is nothing to acknowledge before records arrive. Acknowledgements still serve as
-/// keepalives, because a snapshot may take longer than the primary's timeout.
+/// Sends an acknowledgement to the primary. Before any records arrive it serves as a keepalive,
+/// because a snapshot may take longer than the primary's timeout.
 void ReplicaLink::Acknowledge(const Ack& newest) {
   if (session_ == nullptr || session_->state() < ReplicaSession::State::kWelcome) return;
   const Ack ack = online() || InjectBug(Bug::kAcksBeforeApply)

@@ -33,7 +33,7 @@ std::string HostOf(const std::string& address) {
 
 }  // namespace
 
-/// One replica's connection.
+/// The primary's connection to one replica.
 class ReplicationStreams::ReplicaStream final : public StreamEvents {
  public:
   ReplicaStream(ReplicationStreams& owner, StreamPtr its_stream, std::string_view received,

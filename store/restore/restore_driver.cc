@@ -30,7 +30,8 @@ Result<void> TakeOverMarks(TargetShards& target) {
   return {};
 }
 
-/// Whether an earlier restore attempt loaded all data. If so, it reopened any unmarked shards.
+/// Whether an earlier restore attempt loaded all data. Shards without a restore mark have then
+/// already been reopened to clients.
 bool IsFullyLoaded(const TargetShards& target) {
   using enum RestoreMark::Stage;
   return target.IsAnyMarked() && target.CountAt(kLoading) == 0 &&

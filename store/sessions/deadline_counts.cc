@@ -100,7 +100,7 @@ void DeadlineCounts::Change(Key key, uint64_t sessions, uint64_t bytes) {
   const size_t first = FirstCellFrom(cells, offset);
   size_t old_end = first;
   if (first < cells.size() && Key{cells[first].offset} == offset) sums += Read(chunk, old_end);
-  // Only sessions that were added are removed.
+  // The counts must not underflow, because a session is removed only after it was added.
   DCHECK(sums.live <= total_.live && (sums.live == 0) == (sums.bytes == 0));
   const size_t end =
       first + std::max(CellsFor(sums.live, kSessionsBits), CellsFor(sums.bytes, kBytesBits));

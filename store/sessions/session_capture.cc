@@ -71,7 +71,7 @@ void SessionCapture::TakeEntry(const Entry& entry) {
   CHECK(view.rotated_count() <= rotated.size());
   for (size_t i = 0; i < view.rotated_count(); ++i) {
     const Entry* const token = table_->Find(view.rotated_key(i).ref());
-    // Invariant: a rotated token is unchanged until its session has been emitted.
+    // Invariant: a rotated token does not change until the snapshot has captured its session.
     CHECK(token != nullptr && token->value_size() == RotatedToken::kBytes);
     rotated[i] = RotatedToken::Read(*token);
   }

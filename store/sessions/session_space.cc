@@ -119,7 +119,8 @@ void SessionSpace::Place(TimeMs time, const SessionPlaceOp& op) {
   const bool may_have_record = used_store_features() && !op.user.empty();
   if (may_have_record) FreeDeadOf(op.ns, op.user, time);
   writer_.Place(time, op);
-  // An earlier copy of the session may have expired here, while the session was used elsewhere.
+  // Erase the history record of an earlier copy that expired while the session lived on another
+  // shard.
   if (may_have_record) history().Forget({op.ns, op.user, op.handle});
 }
 
@@ -167,7 +168,8 @@ void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs
   }
   EndRotatedTokens(now);
   history().Trim(ns, user, PolicyOf(found).history_max);
-  // Older ended sessions that DeadOf skipped must not appear in place of an erased history record.
+  // Hide the user's older ended sessions, or they would appear in place of an erased history
+  // record.
   if (was_ordered) history_cuts().AddForUser(found->id, user, now, serial());
 }
 
@@ -365,7 +367,7 @@ std::vector<SessionSpace::CountedNamespace> SessionSpace::CountByName(TimeMs now
     out.push_back({&ns, {}});
     return true;
   });
-  // A separate pass lets the cache misses overlap.
+  // Read the namespaces' counts in a separate loop, so that the cache misses overlap.
   for (CountedNamespace& each : out) each.counts = CountsOf(each.ns, now);
   return out;
 }

@@ -103,8 +103,8 @@ void SessionTable::FollowRotated(const Entry& entry, TimeMs now, Found& found) c
   }
   found = session;
   found.nonce = rotated.nonce;
-  // Compare with the session's last login or logout, which could not update the grace period of a
-  // token that the session does not list.
+  // A token rotated before the last login or logout is invalid. That change could not end the
+  // token's grace period, because the session does not list the token.
   found.old_token = now < rotated.grace_until && session.state == TokenState::kLive &&
                     rotated.rotated_at >= session.view.login_changed_at();
   if (!found.old_token) found.state = TokenState::kRotated;
@@ -171,7 +171,7 @@ bool SessionTable::IsOpen(uint32_t slot) const {
 }
 
 std::optional<uint16_t> SessionTable::OpenSlot(uint16_t wanted, RandomBits random) const {
-  // Random tries rarely all fail, because only a new or departing shard has few slots.
+  // Random probing almost always finds an open slot, because only a new or departing shard has few.
   constexpr int kTriesMax = 1000;
   for (int tries = 0; tries < kTriesMax && !IsOpen(wanted); ++tries)
     wanted = static_cast<uint16_t>(random() % kSlotCount);

@@ -122,7 +122,7 @@ Entry* SessionWriter::Overwrite(const SessionKey& key, Entry* entry) {
 void SessionWriter::Recount(const Entry& entry, const SessionView& session,
                             const CountedSession& before) {
   const CountedSession after = sessions_.Counted(entry, session);
-  // The counts are unchanged, as they are for a session that a revocation has already unindexed.
+  // Skip the update if the counts are unchanged, as for a session that is already revoked.
   if (after == before) return;
   quotas_.Replace(session, before, after);
   if ((session.flags & SessionView::kOrdered) != 0)
@@ -283,7 +283,7 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
       quotas_.RemoveAnonymous(old);
     }
     if (!op.user.empty()) ++ns.counters.logins;
-    // Earlier revocations do not cover the session, as its owner is new.
+    // The session has a new owner, so give it a new serial that earlier revocations do not cover.
     draft_.head.serial = sessions_.NextSerial();
   }
   SessionView& head = draft_.head;
@@ -337,7 +337,8 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
   Namespace& ns = sessions_.namespaces().At(session.ns);
   if (!op.sets_device()) Report(session, SessionChange::kSet);
   const bool was_compressed = entry->compressed();
-  constexpr size_t kReplacedStringsMax = 64;  // ReplaceFields compares each name with each field
+  // Limit the fast path to a few fields, because ReplaceFields takes quadratic time.
+  constexpr size_t kReplacedStringsMax = 64;
   if (op.deleted.empty() && op.meta.empty() && op.fields.size() <= kReplacedStringsMax &&
       !was_compressed && ReplaceFields(*entry, session, *ns.names, op.version, op.fields, value_))
       [[likely]] {

@@ -171,7 +171,8 @@ std::set<SessionKey> UserSessions::DeadOf(const Namespace& ns, std::string_view 
     // Take one extra session, which becomes the gap marker in the history.
     const size_t count = sessions_.PolicyOf(&ns).history_max + 1;
     if (many.size() == 0) return false;
-    // All sessions in an index share one revocation, except in the small indexes from OrderMany.
+    // The sessions in a detached index were revoked together, except in the small indexes that
+    // OrderMany builds.
     if (many.made_at() == 0) {
       many.LastExpired(kDeadlineMax, many.size(), take_key);
       return false;

@@ -282,7 +282,7 @@ bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
     if (!IsProtected(key.position())) oldest = key;
     return !oldest;
   });
-  if (!sessions.work().End() && !oldest) return true;  // the next call continues the search
+  if (!sessions.work().End() && !oldest) return true;  // the search for a session resumes later
   if (!oldest) return false;
   // Keep evicting from this namespace first, because only evictions hold it below its quota.
   sessions.quotas().RecordCrowded(*ns, now);

@@ -237,7 +237,7 @@ void Shard::EndFollowing() {
 void Shard::BeginEpoch(uint64_t epoch) {
   CHECK(!following_ && !open_ && epoch > epoch_);
   epoch_ = epoch;
-  // An earlier epoch may have awaited a record beyond the end of this log.
+  // Reset the awaited record, which an earlier epoch may have set beyond the end of the log.
   replica_acks_.set_awaited(0);
   Append(NextHeader(), {});
 }
@@ -412,7 +412,8 @@ Shard::Reservation Shard::Reserve(size_t bytes, std::span<const Position> positi
 bool Shard::ContinueEvictingFor(size_t bytes) { return EvictFor(bytes) == Evictor::Outcome::kPart; }
 
 Evictor::Outcome Shard::EvictFor(size_t bytes) {
-  // Release the memory reservation to this command, which either made it or needs even more.
+  // Let the command use the reserved memory, since it either made the reservation or needs even
+  // more.
   if (bytes >= budget_.promised()) budget_.set_promised(0);
   const Evictor::Outcome outcome = RunEvictor(bytes);
   if (outcome == Evictor::Outcome::kPart) {

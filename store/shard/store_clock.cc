@@ -102,7 +102,7 @@ void StoreClock::Resume(const State& kept, TimeMs newest) {
 
 void StoreClock::Lead() {
   whose_ = Whose::kOwn;
-  // If now() is paused, resume it immediately, because other nodes already base their time on it.
+  // If the store clock is paused, resume it now, because other nodes already base their time on it.
   boot_offset_us_ = std::max(boot_offset_us_, now_ * 1000 - clock_.BootUs());
 }
 

@@ -18,7 +18,8 @@ SnapshotVerifier::SnapshotVerifier(Disk& disk, const SnapshotFile& snapshot, Don
               if (alive.expired()) return;
               if (!file) return End(tl::unexpected(file.error()));
               file_ = *std::move(file);
-              file_->Forget(0, file_bytes_);  // The page cache would hide corruption on the disk.
+              // Drop cached pages, which would hide disk corruption.
+              file_->Forget(0, file_bytes_);
               Read();
             });
 }

@@ -21,7 +21,8 @@ constexpr size_t kTablesBytesMax = 1024;  // space for a dictionary's entropy ta
 
 // The zstd frame format is defined in RFC 8878, section 3.1.1.
 constexpr uint8_t kSingleSegment = 1 << 5;
-constexpr uint8_t kSizeOfTwoBytes = 1 << 6;  // A two-byte size is stored minus kTwoByteSizeMin.
+// The flag for a two-byte content size, which zstd stores as an offset from 256.
+constexpr uint8_t kSizeOfTwoBytes = 1 << 6;
 constexpr size_t kTwoByteSizeMin = 256;
 constexpr size_t kMagicBytes = 4;
 constexpr size_t kBlockHeaderBytes = 3;

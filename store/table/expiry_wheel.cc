@@ -257,7 +257,8 @@ WheelTimer ExpiryWheel::TakeAny(RandomBits random) {
   uint8_t* const place = chunk->At(ScaleBits(random(), chunk->count));
   WheelTimer timer = 0;
   std::memcpy(&timer, place, kTimerBytes);
-  // Only the first chunk may be partly filled, so its last timer fills the gap.
+  // Replace the removed timer with the first chunk's last one, as only that chunk may be partly
+  // full.
   uint8_t* const last_place = (*bucket.head)->At((*bucket.head)->count - size_t{1});
   WheelTimer last = 0;
   std::memcpy(&last, last_place, kTimerBytes);

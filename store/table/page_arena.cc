@@ -17,7 +17,7 @@ constexpr size_t kWholeHeadBytes = 8;
 constexpr size_t kCutHeadBytes = 32;
 // The start of a subdivided chunk always stays in use, because it holds the header.
 constexpr size_t kAlwaysUsedBytes = PageArena::kSpans[0];
-constexpr size_t kWhole = 2;  // index in kSpans of a whole chunk
+constexpr size_t kWhole = 2;  // the index of the page size that fills a whole chunk
 
 char* ChunkOf(const void* inside) {
   const auto at = reinterpret_cast<uintptr_t>(inside);
@@ -35,7 +35,8 @@ struct PageArena::Head {
 
   [[nodiscard]] uint32_t all() const { return (uint32_t{1} << (kChunkBytes / span)) - 1; }
   [[nodiscard]] size_t Number() const { return span == kSpans[0] ? 0 : 1; }
-  /// How many bytes count as unused while page `number` is free, with any kernel page size.
+  /// Returns the bytes that count as unused while page `number` is free, whatever the kernel's page
+  /// size.
   [[nodiscard]] size_t FreeBytes(size_t number) const {
     return number == 0 ? span - kAlwaysUsedBytes : span;
   }

@@ -64,7 +64,7 @@ struct SlabHeap::Page {
   uint16_t bin_low;  // the page leaves its bin when live < bin_low or live >= bin_high
   uint16_t bin_high;
   uint8_t bin;
-  uint8_t span;  // index into PageArena::kSpans
+  uint8_t span;  // the page's size, as an index into PageArena::kSpans
 
   uint8_t* At(uint32_t i) {
     return reinterpret_cast<uint8_t*>(this) + kHeaderBytes + size_t{i} * block_bytes;

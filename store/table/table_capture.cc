@@ -64,7 +64,8 @@ bool TableCapture::Step(size_t& budget) {
   return done_;
 }
 
-// The position set is as unlikely to be cached as the table, so a batch prefetches all its lookups.
+// Emits a batch of entries. Lookups in the position set are prefetched, because they miss the CPU
+// cache as often as table lookups do.
 void TableCapture::HandOutBatch() {
   if (touched_.size() == 0) {
     for (const Entry* const entry : batch_) sink_.Take(*entry);

@@ -91,7 +91,7 @@ void Table::CopyValue(const Entry& from, Entry& to) {
   std::memcpy(to.value_data(), from.stored().data(), from.value_size());
   if (!from.compressed()) return;
   to.set_form(ValueForm::kCompressed);
-  // The copy's read count starts at zero.
+  // Reset the read count of the copied entry.
   to.set_trailer({from.plain_size(), from.trailer().dictionary});
   impl_->CountCompressed(to);
 }

@@ -32,7 +32,7 @@ bool IsNumericHost(const std::string& host) {
          inet_pton(AF_INET6, host.c_str(), &address) == 1;
 }
 
-/// Converts the whole string, including anything after a NUL.
+/// Converts an ASN.1 string to UTF-8, including any bytes after a NUL.
 std::string Utf8Of(const ASN1_STRING* text) {
   unsigned char* bytes = nullptr;
   const int size_bytes = ASN1_STRING_to_UTF8(&bytes, text);

@@ -23,7 +23,8 @@ StreamPtr TlsLayer::Secure(StreamPtr plain, TlsSide side, const TlsContext& cont
   return StreamPtr(stream);
 }
 
-/// Stream input is processed by the per-iteration callback, which a timer alone does not trigger.
+/// Schedules a stream to resume. It also needs an event-loop iteration, because a timer alone does
+/// not cause input to be processed.
 void TlsLayer::Later(TlsStream& stream) {
   if (std::exchange(stream.resumes_, true)) return;
   if (later_.empty()) {

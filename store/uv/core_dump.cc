@@ -47,7 +47,7 @@ void KeepMappingOut(const void* address) {
 // The extents that jemalloc allocated before this call all lie in one mapping.
 void KeepHeapOutOfCoreDumps() {
   if (mallctl == nullptr) return;
-  size_t size = sizeof(void*);  // Both the old and the new mallctl values are pointers.
+  size_t size = sizeof(void*);  // mallctl reads and writes a pointer to the hooks
   CHECK(mallctl("arena.0.extent_hooks", &hooks_of_jemalloc, &size, nullptr, 0) == 0);
   hooks = *hooks_of_jemalloc;
   hooks.alloc = AllocateExtent;

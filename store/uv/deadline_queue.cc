@@ -59,7 +59,7 @@ void DeadlineQueue::Arm(uint64_t due_ms) {
   armed_ms_ = due_ms;
   itimerspec once{};  // A zero value disarms the timer.
   if (due_ms != kNever) {
-    // A relative time also works if a preloaded library changes the clock of this process.
+    // Use a relative timeout, which works even if a preloaded library fakes the process's clock.
     const uint64_t now_ns = uv_hrtime();
     const uint64_t in_ns = std::max(due_ms * kNsPerMs, now_ns + 1) - now_ns;
     once.it_value = {static_cast<time_t>(in_ns / kNsPerSecond),

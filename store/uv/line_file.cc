@@ -27,7 +27,7 @@ class LineFile::File {
  public:
   File(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
 
-  /// Called by the writer's thread only.
+  /// Appends lines to the log file. Only the writer thread may call it.
   void Write(std::string_view lines) {
     if (!Reopen()) return RecordLoss(lines, LastSystemError());
     if (std::exchange(is_unchecked_, false)) EndTornLine();

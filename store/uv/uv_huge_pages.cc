@@ -79,7 +79,8 @@ void UvHugePages::StartPreparing() {
 void UvHugePages::OnThread(void* self) {
   auto* const pages = static_cast<UvHugePages*>(self);
   constexpr sched_param kNoPriority{};
-  (void)sched_setscheduler(0, SCHED_IDLE, &kNoPriority);  // Only this thread gets idle priority.
+  // Give the helper thread idle priority. The other threads are unaffected.
+  (void)sched_setscheduler(0, SCHED_IDLE, &kNoPriority);
   for (;;) {
     uv_sem_wait(&pages->wanted_);
     if (pages->ends_) return;

@@ -108,7 +108,8 @@ std::optional<size_t> UvProcess::FreeBytes() const {
   const size_t heap = AllocatorFigures().resident;
   heed(cgroup_limit_, heap);
   if (address_limit_ == 0 && data_limit_ == 0) return least;
-  std::array<size_t, 6> pages{};  // statm's first field counts all pages, its sixth writable ones.
+  // In /proc/self/statm, the first field counts all pages and the sixth counts writable pages.
+  std::array<size_t, 6> pages{};
   std::ifstream statm("/proc/self/statm");
   for (size_t& each : pages) statm >> each;
   const auto mapped = [&](size_t count) {

@@ -17,7 +17,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kWriteBytesMax = size_t{1} << 30;  // the size limit for one write system call
-constexpr int kInheritedKeepAliveS = 300;           // the default of tcp-keepalive
+constexpr int kInheritedKeepAliveS = 300;           // the default of the tcp-keepalive option
 
 bool IsLoopback(const SocketAddress& address) {
   if (address.any.sa_family == AF_INET) return (ntohl(address.v4.sin_addr.s_addr) >> 24) == 127;

@@ -175,7 +175,8 @@ void WalWriter::Sync(Done done) {
   const auto ended = [this, run](Result<void> result) {
     if (!result) run->result = std::move(result);
     if (--run->left > 0) return;
-    // `older_` is still the same segment: a new one can begin only after it is durable.
+    // The older segment cannot have changed during the sync, because a new segment begins only once
+    // the older one is durable.
     if (run->result && run->older) {
       older_->Forget(0, segments_[segments_.size() - 2].bytes);
       older_.reset();

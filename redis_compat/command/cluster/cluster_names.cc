@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kOwnDigits = 16;  // hex digits in a 64-bit number
+constexpr size_t kOwnDigits = 16;  // the number of hex digits in 64 bits
 
 }  // namespace
 

@@ -11,7 +11,7 @@ std::span<char> ReadArena::Space(size_t bytes_min) {
   }
   if (block_ == blocks_.size()) {
     if ((block_ + 1) * kBlockBytes > kBytesMax || !MayAllocate()) return {};
-    // Count the block twice, because incomplete requests are later copied out of it.
+    // Count the block's memory twice, because incomplete requests are later copied out of it.
     RecordAllocation(2 * kBlockBytes);
     blocks_.push_back(std::make_unique_for_overwrite<char[]>(kBlockBytes));
   }

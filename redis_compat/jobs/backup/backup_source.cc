@@ -128,8 +128,8 @@ BackupMessage BackupSource::Capture(const BackupMessage& request) {
     state_ = State::kCaptured;
     pause_timer_->Stop();
   }
-  // No file is completed before all are open. So primaries that share a backup-dir fail, instead
-  // of replacing each other's file.
+  // No backup file is completed until every shard has opened its own. Primaries that share a
+  // backup-dir therefore fail instead of replacing each other's file.
   if (snapshot_->is_opening()) return SourceReply(Status::kWait, "its backup-dir does not respond");
   return {.status = Status::kOk, .counts = counts_};
 }

@@ -152,7 +152,8 @@ Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 
 constexpr uint64_t kChange = kAdmin | kAudited | kStale | kNoAsyncLoading;
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler.
 constexpr CommandSpec Row(std::string_view name, int arity, uint64_t flags, std::string_view since,
                           std::string_view summary, std::string_view syntax, Handler handler,
                           std::string_view tips = {}) {

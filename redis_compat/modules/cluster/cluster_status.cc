@@ -257,7 +257,7 @@ std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& 
   WarnOfNodes(view, warnings);
   WarnOfDisks(view, health, warnings);
   WarnOfShards(view, health, warnings);
-  // The remaining warnings would reveal namespaces and accounts.
+  // Restricted accounts get no further warnings, which would reveal other namespaces and accounts.
   if (IsTenant(ctx.client)) return warnings;
   WarnOfLostData(view.topology(), warnings);
   WarnOfUserFile(ctx.server, warnings);

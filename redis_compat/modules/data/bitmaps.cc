@@ -165,7 +165,7 @@ Result<void> BitOp(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(bits.size()));
 }
 
-/// One GET, SET or INCRBY of BITFIELD.
+/// One GET, SET or INCRBY operation of a BITFIELD command.
 struct FieldStep {
   enum class Operation : uint8_t { kGet, kSet, kAdd };
   Operation operation = Operation::kGet;

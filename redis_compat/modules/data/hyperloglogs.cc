@@ -17,7 +17,7 @@
 namespace cloakroom {
 namespace {
 
-/// A missing key is an empty HyperLogLog.
+/// Parses the HyperLogLog in `entry`. A missing key yields an empty HyperLogLog.
 Result<HyperLogLog> ReadHll(const CommandContext& ctx, const Entry* entry) {
   if (entry == nullptr) return HyperLogLog();
   TRY(HyperLogLog hll, HyperLogLog::Parse(entry->value()));

@@ -33,7 +33,7 @@ void BeginKeyWait(const CommandContext& ctx, const PopKeys& keys, TimeMs timeout
                 .only_reads = (ctx.command.spec->flags & kWrite) == 0,
                 .first_key = static_cast<uint32_t>(keys.first),
                 .keys = static_cast<uint32_t>(keys.count)};
-  // The iteration's time is rounded down, and the wait must not be too short.
+  // Add 1 ms, because the clock is rounded down and the timeout must not fire early.
   if (timeout_ms != 0) wait.until_ms = ctx.shard.steady() + timeout_ms + 1;
 }
 

@@ -130,7 +130,7 @@ Result<void> XRead(CommandContext& ctx, Args args, Reply& reply) {
   for (size_t i = options.first_key; i < options.first_key + options.keys; ++i) {
     const KeyRef key = ctx.Ref(args[i]);
     const Entry* const entry = is_blocked ? ctx.FindForWrite(key) : ctx.FindForRead(key);
-    // A key of another type does not end a wait.
+    // A blocked XREAD keeps waiting if its key now holds another type.
     if (is_blocked && entry != nullptr && entry->type() != ValueType::kStream) continue;
     TRY_VOID(CommandContext::Typed(entry, ValueType::kStream));
     const StreamView stream(entry);
@@ -225,7 +225,8 @@ Result<void> XInfoHelp(CommandContext&, Args, Reply& reply) {
 
 constexpr KeyRange kDescribedStream{2, 2, 1};
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler.
 constexpr CommandSpec kXInfoSubcommands[] = {
     {"consumers", 4, kReadonly, kDescribedStream, "stream", "stream", "5.0.0",
      "Fails, because consumer groups are not supported", "key group", XInfoConsumers, kTipVaries},

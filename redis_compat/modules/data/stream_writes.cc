@@ -151,7 +151,8 @@ Result<void> XSetId(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler, tips.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler, tips.
 constexpr CommandSpec kStreamWrites[] = {
     {"xadd", -5, kWrite | kDenyOom | kFast, kFirstKey.As("RW update"), "stream", "stream", "5.0.0",
      "Appends an entry to a stream",

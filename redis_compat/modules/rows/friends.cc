@@ -186,7 +186,8 @@ constexpr Routing kFriendScanRouting{
         },
     .is_never_redirected = Always};
 
-/// A write also changes the other user's side of the friendship, which may be in another shard.
+/// Builds the table entry of a FRIEND command. A write also changes the other user's side of the
+/// friendship, which may be in another shard.
 constexpr CommandSpec FriendCommand(std::string_view name, int arity, uint64_t flags,
                                     std::string_view categories, RowKey (*row_key)(Args),
                                     std::string_view summary, std::string_view syntax,

@@ -174,7 +174,7 @@ class UserSlice {
   }
 
  private:
-  /// Returns false if the time is up before the filter has decided.
+  /// Applies the scan's filter to a user row. Returns false if the time slice ends first.
   bool Examine(std::string_view key, const UserRow& row) {
     constexpr size_t kSliceNs = 4'000'000;
     constexpr size_t kFieldNs = 20;

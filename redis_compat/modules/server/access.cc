@@ -57,7 +57,7 @@ const char* AccessKindOf(const ClientState& client, const BackupControl* backups
 
 void AddClientEntries(const CommandContext& ctx, AccessEntries& entries) {
   ctx.server.clients.ForEach([&](const ClientState& client) {
-    // Nodes have no account. A forwarded client is listed by the node to which it is connected.
+    // Skip cluster nodes, which have no account, and forwarded clients, which their own node lists.
     if (!client.auth.logged_in || client.auth.user.empty() || client.origin.is_forwarded) return;
     const std::string& address = client.origin.address;
     ++entries[{AccessKindOf(client, ctx.server.persistence.backups()), client.auth.user,

@@ -80,7 +80,7 @@ Result<void> ClientList(CommandContext& ctx, Args args, Reply& reply) {
     if (!fits) return;
     const std::string line =
         ClientLineFor(ctx.server.options.RedisVersion(), ClientLine(client, steady));
-    // The buffer doubles, and the reply copies it.
+    // Reserve enough memory to double the buffer and then copy it into the reply.
     if (const size_t size = lines.size() + line.size(); size > lines.capacity())
       fits = ctx.executor.buffers().TakeScratch(5 * size);
     if (fits) lines += line;

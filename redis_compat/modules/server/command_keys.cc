@@ -35,7 +35,7 @@ Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
   if (!ArityFits(spec.arity, target.args.size()))
     return Fail(Code::kInvalid, "Invalid number of arguments specified for command");
   const bool valid = FindKeys(spec, target.args, target.keys);
-  // Keys count even if the arguments end within a group, such as a key without its value.
+  // Report the keys even if the last argument group is incomplete, such as a key without its value.
   if (!valid && ((spec.flags & kMovableKeys) != 0 || target.keys.empty()))
     return Fail(Code::kInvalid, "Invalid arguments specified for command");
   return target;

@@ -1,4 +1,4 @@
-// CONFIG: the options of the running server.
+// The CONFIG command, which reads and changes the options of the running server.
 
 #include <algorithm>
 #include <iterator>
@@ -65,8 +65,8 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// An unknown option may be a misspelled secret one. If the arguments are not in pairs, a password
-/// with a space may have been split into several arguments.
+/// Redacts the arguments of CONFIG SET. An unknown option may be a misspelled secret one. If the
+/// arguments are not in pairs, a password with a space may have been split into several.
 void RedactConfigSet(std::span<std::string> args) {
   const bool in_pairs = args.size() % 2 == 0;
   for (size_t i = 2; i + 1 < args.size(); i += 2) {
@@ -99,8 +99,8 @@ Result<void> ConfigHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 
 constexpr uint64_t kAdmins = kAnytime | kNoScript | kAdmin;
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler,
-// subcommands, find_keys, redact.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler, subcommands, find_keys, redact.
 constexpr CommandSpec kConfigCommands[] = {
     {"get", -3, kAdmins | kExemptAsReport, kNoKeys, "", "server", "2.0.0",
      "Returns the values of options", "parameter [parameter ...]", ConfigGet},

@@ -100,8 +100,8 @@ void RedactUrl(std::span<std::string> args) {
 
 constexpr uint64_t kCopyAdmin = kAdmin | kNoScript | kNoMulti;
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler,
-// subcommands, find_keys, redact.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler, subcommands, find_keys, redact.
 constexpr CommandSpec kCopyOutSubcommands[] = {
     {.name = "start",
      .arity = -3,

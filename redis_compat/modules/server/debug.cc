@@ -35,7 +35,7 @@ bool Allowed(const CommandContext& ctx) {
   return option == "yes" || (option == "local" && IsLocal(ctx.client));
 }
 
-/// DEBUG DIGEST | HELP
+/// Handles DEBUG, whose subcommands are DIGEST and HELP.
 Result<void> Debug(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() == 2 && args.Is(1, "DIGEST")) return Digest(ctx, reply);
   if (!Allowed(ctx))
@@ -51,7 +51,8 @@ Result<void> Debug(CommandContext& ctx, Args args, Reply& reply) {
 }  // namespace
 
 void RegisterDebug(Registry& registry) {
-  // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+  // Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+  // handler.
   static const CommandSpec kDebug[] = {
       {"debug", -2, kAdmin | kNoScript | kLoading | kStale | kExemptAsReport, kNoKeys, "", "server",
        "1.0.0", "Returns a digest of all data, to compare servers", "DIGEST", Debug},

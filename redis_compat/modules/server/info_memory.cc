@@ -1,4 +1,4 @@
-// INFO memory: Redis's fields, then those of our own structures.
+// The memory section of INFO, which lists Redis's fields and then Cloakroom's own.
 
 #include <fmt/format.h>
 
@@ -111,7 +111,8 @@ void InfoMemory(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   info.Field("mem_clients_slaves", process.replicas);
   info.Field("mem_clients_normal", process.clients);
   info.Field("mem_cluster_links", 0);
-  info.Field("mem_overhead_db_hashtable_rehashing", 0);  // an index grows one segment at a time
+  // Rehashing has no memory overhead, because an index grows one segment at a time.
+  info.Field("mem_overhead_db_hashtable_rehashing", 0);
   info.Field("mem_aof_buffer", persisted.log_buffer_bytes);
   if (const auto name = fields.find("mem_allocator"); name != fields.end())
     info.Field("mem_allocator", name->second);

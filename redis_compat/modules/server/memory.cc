@@ -150,7 +150,7 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
 /// MEMORY DOCTOR -> a text with problems and remedies.
 Result<void> MemoryDoctor(CommandContext& ctx, Args, Reply& reply) {
   MemoryFigures figures = MeasureMemory(ctx);
-  // The list names other accounts' key prefixes and namespaces.
+  // Hide the list of incompressible data, which names other accounts' key prefixes and namespaces.
   if (IsTenant(ctx.client)) figures.compression.incompressible.clear();
   return reply.Verbatim(DiagnoseMemory(figures, ctx.server.process.metrics()));
 }
@@ -177,7 +177,8 @@ Result<void> MemoryHelp(CommandContext&, Args, Reply& reply) {
                      "Bytes of a key and its value; exact, regardless of <count>."}});
 }
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler.
 constexpr CommandSpec kMemorySubcommands[] = {
     {"doctor", 2, 0, kNoKeys, "", "server", "4.0.0", "Reports problems with memory", "",
      MemoryDoctor, kTipShardReports},

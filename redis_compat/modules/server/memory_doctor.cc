@@ -19,7 +19,8 @@ constexpr uint64_t kWasteMin = 10 * kMiB;   // waste below this size is not repo
 constexpr uint64_t kClientMax = 200 << 10;  // tolerated average memory per client
 constexpr uint64_t kManyUncompressed = 10'000;
 constexpr double kNearLimit = 0.9;
-constexpr double kOverLimit = 1.01;      // eviction keeps memory near the limit
+// The tolerated ratio of used memory to maxmemory, since eviction keeps usage near the limit.
+constexpr double kOverLimit = 1.01;
 constexpr double kManyTombstones = 0.1;  // tolerated share of tombstones in maxmemory
 constexpr double kSlabFillMin = 0.8;     // compaction keeps slabs 90 % full, but takes time
 // The recommended maxmemory, as a fraction of the cgroup limit.

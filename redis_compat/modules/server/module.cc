@@ -1,4 +1,4 @@
-// MODULE. Clients and dashboards ask for the list to learn which commands they may use.
+// The MODULE command. Clients and dashboards list the modules to learn which commands they may use.
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/all_modules.h"
@@ -29,7 +29,8 @@ Result<void> ModuleHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 constexpr uint64_t kModuleAdmin = kAdmin | kNoScript;
 constexpr uint64_t kModuleChange = kModuleAdmin | kNoAsyncLoading | kExemptAsRefused;
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler.
 constexpr CommandSpec kModuleCommands[] = {
     {"list", 2, kModuleAdmin | kExemptAsReport, kNoKeys, "", "server", "4.0.0",
      "Lists the modules: none", "", ModuleList, kTipUnordered},

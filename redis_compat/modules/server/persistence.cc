@@ -80,7 +80,8 @@ constexpr uint64_t kSaveAdmin = kAdmin | kAudited | kNoScript | kNoAsyncLoading;
 }  // namespace
 
 void RegisterPersistence(Registry& registry) {
-  // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+  // Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+  // handler.
   static const CommandSpec kPersistence[] = {
       {"save", 1, kSaveAdmin | kNoMulti, kNoKeys, "", "server", "1.0.0",
        "Saves a snapshot and the RDB file, and replies when they are on disk", "", Save},

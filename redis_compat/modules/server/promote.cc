@@ -59,7 +59,8 @@ Result<void> Promote(CommandContext& ctx, Args args, Reply& reply) {
 }  // namespace
 
 void RegisterPromote(Registry& registry) {
-  // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+  // Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+  // handler.
   static const CommandSpec kPromote[] = {
       {"promote", -2, kAdmin | kAudited | kNoScript | kNoMulti | kStale, kNoKeys, "", "server",
        "7.0.0", "Makes a replica a primary, and applies all, some or none of its delayed changes",

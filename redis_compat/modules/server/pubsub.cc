@@ -98,7 +98,8 @@ Result<void> PublishMessage(CommandContext& ctx, Args args, bool sharded, Reply&
   if (ClusterControl* const cluster = ctx.server.cluster)
     cluster->Publish(args[1], args[2], sharded, by_all_shards);
   uint64_t receivers = ctx.executor.pubsub().Publish(args[1], args[2], sharded);
-  // The rights of remote subscribers are unknown, so their number could reveal other accounts.
+  // Do not count remote subscribers of server channels for a restricted client. Their permissions
+  // are unknown, so the count could reveal other accounts.
   if (const RemoteSubscribers* const remote = RemoteSubscribersFor(ctx);
       remote != nullptr && (ctx.client.auth.rights == nullptr || !IsServerChannel(args[1])))
     receivers += remote->ReceiversOf(args[1], sharded, by_all_shards);

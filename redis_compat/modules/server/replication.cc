@@ -132,7 +132,8 @@ std::string_view LinkName(Link link) {
   return "unknown";
 }
 
-/// ROLE -> master, offset, its replicas; or slave, host, port, state, offset
+/// ROLE -> on a primary, "master", its offset and its replicas. On a replica, "slave", the
+/// primary's host and port, the link's state and the offset.
 Result<void> AnswerRole(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const ReplicationStatus status = ctx.server.replication.status();
   if (status.is_replica) {
@@ -261,7 +262,8 @@ constexpr std::string_view kTipLeast = "request_policy:all_shards response_polic
 }  // namespace
 
 void RegisterReplication(Registry& registry) {
-  // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+  // Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+  // handler.
   static const CommandSpec kReplication[] = {
       {"replicaof", 3, kReplicationAdmin | kAudited | kStale | kNoAsyncLoading | kLoading, kNoKeys,
        "", "server", "5.0.0", "Makes this server a replica of another, or a primary", "host port",

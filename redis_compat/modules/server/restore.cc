@@ -146,7 +146,7 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
 
 void RedactRestore(std::span<std::string> args) { args.back() = kRedacted; }
 
-/// Argument 1 is a key slot or a friend slot.
+/// Returns the key slot or friend slot that the first argument of BACKUP.RESTORE names.
 std::optional<uint32_t> LocateRestoredSlot(Args args) {
   int64_t slot = 0;
   if (args.size() < 2 || !ParseInteger(args[1], slot)) return std::nullopt;

@@ -123,7 +123,7 @@ Result<void> ScriptLoad(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Bulk(script->sha);
 }
 
-/// SCRIPT EXISTS sha1 [sha1 ...] -> 1 or 0 for each.
+/// SCRIPT EXISTS sha1 [sha1 ...] -> for each hash, 1 if the script is known, else 0.
 Result<void> ScriptExists(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(AwaitScripts(ctx, args.From(2)));
   TRY_VOID(reply.Array(args.size() - 2));
@@ -255,7 +255,7 @@ Result<void> AwaitScripts(CommandContext& ctx, std::span<const std::string_view>
         missing.emplace_back(sha);
     return missing.empty() ? kNoJob : shared->Search(std::move(missing));
   };
-  // If the job has expired, the search for the script is over as well.
+  // Ignore a failure, because an expired job means that the search for the script has ended.
   return IgnoreFailure(AwaitJob(ctx, search));
 }
 

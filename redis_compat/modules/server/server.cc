@@ -84,7 +84,8 @@ Result<void> Shutdown(CommandContext& ctx, Args args, Reply& /*reply*/) {
 }  // namespace
 
 void RegisterServer(Registry& registry) {
-  // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+  // Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+  // handler.
   static const CommandSpec kServer[] = {
       {"time", 1, kAnytime | kFast, kNoKeys, "", "server", "2.6.0", "Returns the server's time", "",
        Time, kTipVaries},

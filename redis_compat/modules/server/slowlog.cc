@@ -13,7 +13,7 @@ namespace {
 
 constexpr int64_t kDefaultCount = 10;
 
-/// SLOWLOG GET [count] -> entries, newest first; -1 is all.
+/// SLOWLOG GET [count] -> the slow log's entries, newest first. A count of -1 returns all.
 Result<void> SlowLogGet(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return SubcommandSyntaxError("SLOWLOG", args[1]);
   int64_t count = kDefaultCount;
@@ -58,7 +58,8 @@ Result<void> SlowLogHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
                     {"RESET", "Drops all entries."}});
 }
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler.
 constexpr CommandSpec kSlowlogCommands[] = {
     {"get", -2, kAnytime | kAdmin | kExemptAsReport, kNoKeys, "", "server", "2.2.12",
      "Returns the newest slow commands", "[count]", SlowLogGet,

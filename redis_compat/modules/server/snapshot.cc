@@ -89,7 +89,8 @@ Result<void> SnapshotHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) 
 
 constexpr uint64_t kSnapshotAdmin = kAdmin | kNoScript | kNoMulti | kLoading;
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler.
 constexpr CommandSpec kSnapshotCommands[] = {
     {"begin", 2, kSnapshotAdmin | kAudited, kNoKeys, "", "server", "7.0.0",
      "Takes a consistent snapshot of all shards", "", SnapshotBegin},

@@ -17,8 +17,8 @@
 namespace cloakroom {
 namespace {
 
-/// A Redis replica falls back to SYNC after an error, so its connection is marked to reject that
-/// too.
+/// Refuses a Redis replica. It falls back to SYNC after an error, so its connection is marked to
+/// reject SYNC too.
 Result<void> RefuseRedisReplica(CommandContext& ctx) {
   ctx.client.options.is_redis_replica = true;
   return Fail(Code::kUnavailable,
@@ -31,7 +31,7 @@ Result<void> ReplConf(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() % 2 == 0) return Fail(Code::kInvalid, "syntax error");
   for (size_t i = 1; i < args.size(); i += 2) {
     if (args.Is(i, "CAPA") && args.Is(i + 1, "EOF")) ctx.client.options.takes_end_mark = true;
-    // The RDB file does not depend on these options.
+    // Ignore CAPA and VERSION, which do not affect the RDB file.
     if (args.Is(i, "CAPA") || args.Is(i, "VERSION")) continue;
     if (args.Is(i, "RDB-ONLY") && args[i + 1] == "1") continue;
     if (args.Is(i, "RDB-FILTER-ONLY") && args.Is(i + 1, "FUNCTIONS"))
@@ -117,7 +117,8 @@ Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 constexpr uint64_t kSyncAdmin = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti;
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler.
 constexpr CommandSpec kSyncCommands[] = {
     {"sync", 1, kSyncAdmin | kAudited, kNoKeys, "", "server", "1.0.0",
      "Sends an RDB file, and closes the connection", "", Sync},

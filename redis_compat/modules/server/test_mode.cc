@@ -38,7 +38,8 @@ Result<void> TestAdvance(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-// Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
+// Command table columns: name, arity, flags, keys, categories, group, since, summary, syntax,
+// handler.
 constexpr CommandSpec kTestModeCommands[] = {
     {"test.advance", 2, kAdmin | kNoScript | kNoMulti | kExemptAsRefused, kNoKeys, "", "server",
      "0.5.0", "In test mode, makes everything that is stored older", "milliseconds", TestAdvance},

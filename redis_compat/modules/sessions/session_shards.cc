@@ -42,7 +42,7 @@ Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, 
   TimeMs& since_ms = ctx.client.wait.Progress<Wait::Call>().since_ms;
   if (since_ms == 0) since_ms = ctx.shard.steady();
   const TimeMs waited_ms = ctx.shard.steady() - since_ms;
-  // The job's outcome expires after a minute, and the client needs time to repeat the command.
+  // Limit the wait, so that the client can retry before the job's outcome expires after a minute.
   constexpr TimeMs kWaitMaxMs = 30 * kSecondMs;
   const TimeMs limit_ms = policy->ack_timeout_ms == 0
                               ? kWaitMaxMs
@@ -154,7 +154,7 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
     TRY_VOID(AwaitCurrentTopology(ctx_, ns));
     cap = {};  // all of the user's sessions are in one shard, which enforces the limit
   }
-  // Only the user's shard is sure to know of a REVOKE ALL.
+  // Only the user's own shard is certain to know whether all of the user's sessions were revoked.
   const std::optional<AuthTime> login = AuthTimeOf(ctx_, options_);
   const bool may_be_revoked = login && !sessions.IsOpen(SlotOf(user));
   const bool may_be_blocked = !self && MayBeBlockedElsewhere(ns, user);
@@ -344,7 +344,7 @@ Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedT
     }
     const FoundSession found = FindSession(sessions, token.key, ctx_.now, token.ns);
     if (found.entry == nullptr) return std::nullopt;
-    // A scattered session stays where it is.
+    // Rotation does not move a user's session that is stored outside the user's slot.
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
     if (logins()->AwaitHandover(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
@@ -358,7 +358,7 @@ Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedT
     if (!acked) outcome = tl::unexpected(acked.error());
   }
   job = 0;
-  step_ = Step::kAgreed;  // the other shards agreed before the job started
+  step_ = Step::kAgreed;  // the other shards have already approved the login
   needs_evictions_ = ctx_.client.wait.Progress<Wait::Call>().evictions != nullptr;
   TRY(IssuedSession login, *std::move(outcome));
   return login;
@@ -383,7 +383,8 @@ Result<size_t> OtherShards::EndSuccessors(StringSpan tokens) {
     if (successors.empty()) return 0;
     if (!ctx_.client.multi.in_exec && logins()->AwaitHandover(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-    // The tokens' slot may move while the command waits, so the job ends all their sessions.
+    // The job also ends the local tokens' sessions, because their slot may move while the command
+    // waits.
     if (!ctx_.client.multi.in_exec)
       successors.insert(successors.begin(), local.begin(), local.end());
     if (ctx_.client.origin.is_script)

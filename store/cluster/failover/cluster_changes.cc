@@ -54,7 +54,7 @@ void ClusterMember::Tick() {
   if (std::exchange(has_stalled_, false) && !std::exchange(tick_waits_, true))
     return tick_->Start(1);
   tick_waits_ = false;
-  // The replica needs an event-loop iteration to notice that it no longer serves.
+  // The lease has expired. Wake the event loop, so that the shard notices and stops serving.
   if (led_epoch_ != 0 && !lease_->Holds(shard_) && host_ != nullptr) {
     host_->Wake();
     // Replication pauses while the primary waits for busy voters.
@@ -64,8 +64,8 @@ void ClusterMember::Tick() {
   const Topology* const newest = topology();
   if (newest != nullptr && attendance_.Learn(*newest) &&
       DecidesForAll(*newest, node(), [this](NodeId id) { return AbsentMs(id); })) {
-    // Placement needs contact with every node after a join, so send a request that nodes answer at
-    // once.
+    // Replica placement needs contact with every node after a join, so send each a request that it
+    // answers at once.
     for (const TopologyNode& other : newest->nodes)
       if (other.id != node()) Send(other.id, {.kind = NodeMessageKind::kAskQuiet});
   }
@@ -86,7 +86,7 @@ void ClusterMember::Tick() {
 bool ClusterMember::IsCalm() {
   const Topology* const newest = topology();
   if (newest == nullptr || newest->shards.empty() || handover_ != Handover::kNo) return false;
-  if (!HasNode(newest->voters, node())) return true;  // only voters replace a primary
+  if (!HasNode(newest->voters, node())) return true;  // only voters run failovers
   return std::all_of(newest->shards.begin(), newest->shards.end(), [&](const auto& shard) {
     return shard.primary != kNoNode && leases_.QuietMs(shard.id) < Lease::kHoldMs - kCalmTickMs;
   });

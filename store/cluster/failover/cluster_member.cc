@@ -84,13 +84,13 @@ void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
   if (topology() != nullptr) Direct();
 }
 
-/// Assigns the local replica to `shard`. `same_incarnation` is `state_is_whole` of Begin.
+/// Assigns the local replica to `shard`. `same_incarnation` means that it has lost no records.
 void ClusterMember::TakeShard(ShardId shard, bool same_incarnation) {
   DCHECK(!leads() && followed_epoch_ == 0);
   shard_ = shard;
   const std::optional<ReplicaMark> known = register_->ReplicaOf(shard);
   mark_ = known.value_or(ReplicaMark{.shard = shard});
-  // The replica may have followed an epoch without having been fenced for it.
+  // Fence off all epochs before that of the newest record, even if no voter has requested it.
   mark_.fenced_epoch = std::max(mark_.fenced_epoch, PositionHere().epoch);
   same_incarnation = same_incarnation && known && known->boot == boot_;
   if (!same_incarnation || mark_.incarnation == 0) mark_.incarnation = RandomId(env_.random);
@@ -99,7 +99,8 @@ void ClusterMember::TakeShard(ShardId shard, bool same_incarnation) {
   KeepMark();
 }
 
-/// The replica's newest record. It has none while its data still belongs to a previous shard.
+/// Returns the position of the replica's newest record, or an empty position if its data still
+/// belongs to a previous shard.
 ShardHost::Position ClusterMember::PositionHere() const {
   const ShardHost::Position newest = host_->newest();
   return ShardOfEpoch(newest.epoch) == shard_ ? newest : ShardHost::Position();
@@ -309,7 +310,8 @@ void ClusterMember::CheckRole() const {
   DCHECK(host_ != nullptr || (!leads() && followed_epoch_ == 0 && !role_is_due_));
   DCHECK(host_ == nullptr || (mark_.shard == shard_ && mark_.incarnation != 0));
   DCHECK(leads() == (replicas_ != nullptr));
-  // A fenced replica neither leads nor follows in an earlier epoch, and an ended epoch stays ended.
+  // A replica never acts in an epoch older than its fence, and never leads an epoch that it has
+  // ended.
   DCHECK(followed_epoch_ == 0 || (!leads() && followed_epoch_ >= mark_.fenced_epoch));
   DCHECK(!leads() || (led_epoch_ >= mark_.fenced_epoch && led_epoch_ != ended_epoch_));
   // Only a primary holds a lease or hands over.
@@ -325,8 +327,8 @@ void ClusterMember::Changed() {
   const TopologyShard* const shard = newest.FindShard(shard_);
   if (replicas_ && shard != nullptr && shard->epoch == led_epoch_)
     replicas_->OnTopologyChanged(newest.version, *shard);
-  // A process leads only while the topology names its run id. If it is busy, it steps down after
-  // the current command.
+  // A process is the primary only while the topology names its run id. A busy process steps down
+  // after the current command.
   DCHECK(!leads() || role_is_due_ ||
          (shard != nullptr && shard->epoch == led_epoch_ && shard->run == run()));
   CheckRole();
@@ -350,7 +352,7 @@ void ClusterMember::Direct() {
     TakeShard(shard->id, false);
   }
   const bool is_fenced = shard->epoch < mark_.fenced_epoch && !InjectBug(Bug::kIgnoresFence);
-  // A process that has restarted since it was appointed may have lost what it had reported.
+  // A primary that restarted after its election must not serve, because it may have lost records.
   const bool is_run = shard->run == run() || InjectBug(Bug::kServesAfterRestart);
   if (shard->primary == node()) {
     if (!is_run || is_fenced || shard->epoch == ended_epoch_ || has_withdrawn_) return Rest();

@@ -9,7 +9,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kSearchAgainUs = 100'000;
-// One idle primary is probed in each period.
+// The interval between probes of idle primaries, which are probed one at a time.
 constexpr int64_t kIdleRoundPerNodeUs = 15'000;
 constexpr int64_t kIdleRoundMinUs = 200'000;
 constexpr int64_t kIdleRoundMaxUs = 1'000'000;

@@ -57,7 +57,8 @@ bool AvoidsFailover(const Topology& topology, const TopologyShard& shard, NodeId
 struct Election::Ranking {
   Rollback rollback = Rollback::kNone;
   NodeId best = kNoNode;
-  // Whether `best` has every promised record, because an in-sync replica has kept its incarnation.
+  // Whether the best replica has every acknowledged record, which is certain if an in-sync replica
+  // has kept its incarnation.
   bool is_complete = false;
   TimeMs others_ms = INT32_MAX;  // how long to wait for in-sync replicas that have not answered
   // The replica to which `best` hands over after updating it, if `best` avoids failover.
@@ -219,9 +220,10 @@ bool Election::MustWait(const Topology& topology, const TopologyShard& shard,
     });
   };
   if (!ranking.is_complete) {
-    // Any replica may have promised records that the others have lost, unless it left the in-sync
-    // set and the best one has all records up to that moment. An operator ends the wait for a lost
-    // node by removing it. After a missed rollback, any replica may have been rolled back.
+    // Wait for each missing replica, because it may hold acknowledged records that the others have
+    // lost, unless it left the in-sync set and the best replica has all records up to then.
+    // Removing a lost node ends the wait. After a missed rollback, any replica may have been rolled
+    // back.
     const Report& best = state.reports.at(ranking.best);
     return any_missing([&](const ShardReplica& replica) {
       const TopologyNode* const node = topology.Find(replica.node);

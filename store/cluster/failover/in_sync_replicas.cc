@@ -162,8 +162,8 @@ bool InSyncReplicas::HasCaughtUp(const Replica& replica) const {
   return lacking == samples_.end() || now_us - lacking->at_us < kNearlyUs;
 }
 
-/// Whether a replica has every record that the primary acknowledged alone, which was safe because
-/// no other node could take over. If it lacks some, further replies wait for it.
+/// Whether a replica may join the in-sync set. It needs every record that the primary acknowledged
+/// alone, which was safe while no other node could take over. If it lacks some, later replies wait.
 bool InSyncReplicas::MayJoin(const Replica& replica) {
   if (!Awaited().empty()) return true;
   if (!joining_) joining_ = {.sequence = newest_, .since_us = clock_.BootUs()};

@@ -61,7 +61,7 @@ void Lease::Ask() {
   timer_->Stop();
   if (shards_.empty() || voters_.empty()) return;
   timer_->StartRound(kAskMs);
-  // A proposer may have died while replacing the topology.
+  // Refresh the topology, because its proposer may have died in the middle of a change.
   if (needed_version_ > version_) events_.refresh();
   const int64_t now_us = clock_.BootUs();
   // A lease granted by former voters may still be valid, and the current voters may not know of it.
@@ -102,7 +102,7 @@ void Lease::Answered(NodeId voter, const ShardMessage& answer) {
     const bool held_before = clock_.BootUs() < held.until_us;
     const TimeMs hold_ms = InjectBug(Bug::kTrustsClocks) ? LeaseVoter::kGrantMs : kHoldMs;
     held.until_us = std::max(held.until_us, round.began_us + hold_ms * 1000);
-    // A long grant does not lengthen the lease.
+    // A lease never lasts longer than kHoldMs, even if the voters have granted more time.
     DCHECK(held.until_us <= clock_.BootUs() + kHoldMs * 1000);
     if (!held_before && clock_.BootUs() < held.until_us) events_.gained(entry.id);
   }

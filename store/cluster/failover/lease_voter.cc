@@ -41,7 +41,7 @@ ShardMessage LeaseVoter::Answer(const ShardMessage& request, const Topology& rec
     entry.epoch = asked.epoch;
     const TopologyShard* const shard = received.FindShard(asked.id);
     if (shard == nullptr || shard->epoch != asked.epoch) continue;
-    // Voters that were removed could keep a deposed primary alive.
+    // Require the current voter list, or removed voters could renew a replaced primary's lease.
     if (received.list != request.version && !InjectBug(Bug::kIgnoresList)) continue;
     Grant& grant = Of(asked.id);
     if (asked.epoch < grant.epoch && !InjectBug(Bug::kGrantsOldEpochs)) continue;
@@ -70,8 +70,8 @@ void LeaseVoter::Ended(const ShardMessage& message) {
 void LeaseVoter::OnBusy(const ShardMessage& notice) {
   for (auto& [shard, grant] : grants_) {
     if (grant.known_run != notice.run) continue;
-    // A primary that stalled before learning of its appointment cannot name its epoch in a busy
-    // notice.
+    // Accept a busy notice without the new epoch, because the primary may have stalled before
+    // learning of its election.
     const bool is_new = grant.epoch < grant.known_epoch;
     if (is_new || std::ranges::count(notice.shards, grant.known_epoch, &ShardEntry::epoch) > 0)
       grant.quiet_since_us = clock_.BootUs();

@@ -82,7 +82,7 @@ std::vector<NodeId> ReleasedReplicas(const Topology& topology, const TopologySha
     const TopologyNode& node = *topology.Find(replica.node);
     if (!Goes(node, shard)) continue;
     size_t needed = ShardRules::Of(topology).replication_factor();
-    // With several shards, an outgoing node is replaced, or else its shard is removed.
+    // With several shards, a leaving node must be replaced, or else its shard is removed.
     if (!node.leaves || topology.shards.size() == 1)
       needed = std::clamp<size_t>(ReplicasInSight(topology, shard, since_contact_ms, node.leaves),
                                   1, needed);

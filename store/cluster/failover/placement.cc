@@ -25,10 +25,10 @@ constexpr size_t kHelpersMax = 8;   // maximum spare nodes tried for one exchang
 /// The components of a placement's cost. Earlier components outweigh later ones.
 enum Part : uint8_t {
   kLacking,        // the square of the number of needed replicas that a shard lacks
-  kComingLacking,  // like kLacking, for the shard that is about to be created
+  kComingLacking,  // the cost of the replicas that a planned shard lacks
   kZonePairs,      // pairs of needed replicas in one zone
   kMachinePairs,
-  kFurther,  // like kLacking and the pair counts, but including optional replicas
+  kFurther,  // from here on, the costs also count optional replicas
   kFurtherZonePairs,
   kFurtherMachinePairs,
   kParts,
@@ -137,8 +137,8 @@ class Placer {
     for (Member& member : members_)
       if (member.may_move && (member.group == nullptr || CanSpare(*member.group)))
         spares_.push_back(&member);
-    // Ties between moves go to the first. Taking nodes first from the zones and machines with the
-    // most free nodes keeps the nodes that remain for the last shard spread out.
+    // Of equally good moves, the first wins. So start with the zones and machines that have the
+    // most free nodes, which keeps the nodes left for the last shard spread out.
     std::map<uint64_t, int64_t> free_nodes;  // free nodes per zone and per machine
     for (const Member* const member : spares_)
       for (const uint64_t place : {member->place.zone, ~member->place.machine})
@@ -277,7 +277,7 @@ class Placer {
     const auto [taken, given] = *best;
     if (given->group != &group || CanSpare(group)) return Move{given, taken->group};
     if (CanSpare(*taken->group)) return Move{taken, &group};
-    // With a helper, the group can spare a node.
+    // Add a spare node to the shard first, so that it can safely give one up.
     if (!helpers.empty()) return Move{helpers.front(), &group};
     // One shard must temporarily lose a replica, so choose the shard that is already at risk.
     return MayRisk(group) ? std::optional(Move{given, taken->group}) : std::nullopt;
@@ -384,7 +384,7 @@ class Placer {
 
   struct Candidate {
     Place place;
-    // How many counted members share its zone, and its machine.
+    // The numbers of the shard's members that share this node's zone and its machine.
     std::pair<int64_t, int64_t> shared{};
   };
 

@@ -12,7 +12,7 @@
 namespace cloakroom {
 namespace {
 
-// With fewer failure domains, one would hold a majority of the votes.
+// The minimum number of failure domains. With fewer, one would hold a majority of the votes.
 constexpr size_t kApartMin = 3;
 constexpr size_t kShardsNamedMax = 8;
 
@@ -97,7 +97,7 @@ class Review {
       for (const auto& [key, count] : counts)
         if (count > 1 && counts.size() < apart) domains_[key].crowded.push_back(shard.id);
     }
-    size_t usable = 0;  // usable nodes, if each shard has at most one per domain
+    size_t usable = 0;  // the number of nodes usable at one replica per shard and domain
     for (const auto& [key, domain] : domains_) usable += std::min(domain.nodes, shards);
     const bool can_spread = usable >= shards * apart;
     if (hindrance_.empty() && !MayMoveSlots(topology_))
@@ -128,8 +128,8 @@ class Review {
   std::string_view hindrance_;  // why the cluster does not fix the placement by itself
 };
 
-/// Operators drain a shard in order to stop its nodes, and dedicate a shard so that logins do not
-/// depend on it.
+/// Warns if drained or dedicated shards hold a majority of the voters. Operators drain a shard to
+/// stop its nodes, and dedicate a shard so that logins do not depend on it.
 void WarnOfDrained(const Topology& topology, SinceContact since_contact_ms, bool or_dedicated,
                    std::vector<std::string>& warnings) {
   std::vector<NodeId> drained;

@@ -60,7 +60,7 @@ std::string SplitObstacles(const Topology& topology) {
   return text;
 }
 
-/// Whether there is exactly one node more than intended.
+/// Whether the cluster has exactly one node more than configured, which suggests a replacement.
 bool HasReplacement(const Topology& topology, SinceContact since_contact_ms) {
   const size_t intended = NumberIn(topology, ShardRules::kNodesSetting, 0);
   if (intended == 0 || InjectBug(Bug::kSplitsForReplacement)) return false;
@@ -208,8 +208,8 @@ bool MakeShard(Topology& next, ShardId id, SinceContact since_contact_ms) {
   return true;
 }
 
-/// Whether a node that is left over should get a replica. In a cluster of several shards, one that
-/// has just joined may be the first of a new shard.
+/// Whether spare nodes should become extra replicas. In a cluster of several shards, a node that
+/// has just joined may instead be the first of a new shard.
 bool WantsFurtherReplicas(const Topology& next, SinceContact since_contact_ms,
                           const PlanState& state) {
   return !(state.expects_more && next.shards.size() > 1) && !MayAddShard(next, since_contact_ms);

@@ -84,7 +84,7 @@ class VoterChoice {
   /// just died.
   [[nodiscard]] std::optional<std::vector<NodeId>> Step() {
     best_flaws_ = FlawsOf(voters_);
-    // An unreachable voter may only be restarting.
+    // Do not replace a voter that is merely unreachable, because it may be restarting.
     const bool must = best_flaws_[kOutgoing] > 0 || best_flaws_[kLost] > 0;
     if (best_flaws_[kNoContact] > 0 && !must) return std::nullopt;
     std::stable_partition(voters_.begin(), voters_.end(),
@@ -92,7 +92,7 @@ class VoterChoice {
     TrySwaps();
     if (best_.empty()) TryOtherCounts();
     if (best_.empty()) return std::nullopt;
-    // Each step improves the voters, so the steps terminate.
+    // Each change strictly improves the voter set, so the changes cannot go on forever.
     DCHECK(FlawsOf(best_) < FlawsOf(voters_));
     DCHECK(best_.size() % 2 == voters_.size() % 2);
     std::vector<NodeId> ids;

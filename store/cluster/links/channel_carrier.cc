@@ -7,7 +7,7 @@ namespace {
 constexpr size_t kGatheredBytesMax = size_t{1} << 20;
 // The buffer capacity kept between iterations.
 constexpr size_t kGatheredBytesKept = size_t{256} << 10;
-constexpr size_t kBatchBytes = 1400;  // batches larger than one packet save little
+constexpr size_t kBatchBytes = 1400;  // batching more than one network packet gains little
 
 }  // namespace
 
@@ -36,7 +36,7 @@ void ChannelCarrier::Put(ChannelFrameKind kind, uint32_t number, std::string_vie
 
 void ChannelCarrier::Flush() {
   if (broken() || out_.empty()) return;
-  // If only a part is sent now, the stream calls Written when the rest has gone out.
+  // After a partial send, the stream calls Written once the remaining bytes have been sent.
   const bool all = stream_->Send(out_);
   if (all && out_.capacity() > kGatheredBytesKept) std::string().swap(out_);
   if (later_.empty()) timer_->Stop();

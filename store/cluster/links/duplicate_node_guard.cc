@@ -14,7 +14,7 @@ namespace {
 constexpr int64_t kStartUs = 1'000'000;
 // The last messages of a process that has exited arrive within this time.
 constexpr int64_t kFarewellUs = 200'000;
-// The duplicate status must outlast the probes, which run every second.
+// How long a process stays marked as a duplicate. It must exceed the one-second probe interval.
 constexpr int64_t kSecondUs = 3'000'000;
 // How long a process with a duplicate node id is remembered. It retries every second.
 constexpr int64_t kNamesakeRememberedUs = 4'000'000;
@@ -51,7 +51,7 @@ Result<std::shared_ptr<NodeProcess>> DuplicateNodeGuard::Admit(NodeId node, uint
   std::shared_ptr<NodeProcess> process = admitted_[node].lock();
   if (process != nullptr && process->run == run) {
     if (own_address == address)
-      process->address = address;  // the peer may first have been reached under another name
+      process->address = address;  // the peer may have been stored under an alias
     return process;
   }
   if (process != nullptr && !admits_all) {

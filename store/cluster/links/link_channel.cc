@@ -122,7 +122,7 @@ size_t LinkChannel::Put(std::string_view bytes) {
 
 size_t LinkChannel::TryWrite(std::string_view bytes) { return writing_ ? 0 : Put(bytes); }
 
-/// The multiplexer calls Resume right after the current iteration.
+/// Queues a write, which the multiplexer sends right after the current iteration.
 void LinkChannel::Write(std::string bytes, size_t from) {
   CHECK(!writing_ && from < bytes.size());
   if (broken_) return;

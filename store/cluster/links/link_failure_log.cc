@@ -11,7 +11,7 @@ constexpr size_t kSubjectsMax = 1000;
 
 }  // namespace
 
-/// A failure that the rate limit suppresses will recur, and is logged then.
+/// Applies the rate limit for logging link failures. A suppressed failure is logged when it recurs.
 bool LinkFailureLog::MayLog() {
   const int64_t now_us = clock_.MonotonicUs();
   if (now_us - since_us_ >= kSpanUs) {

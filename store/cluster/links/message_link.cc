@@ -14,8 +14,8 @@ constexpr size_t kRestBytesKept = size_t{64} << 10;
 
 // A link is stuck if pending output makes no progress for this long.
 constexpr int64_t kStuckUs = 1'000'000;
-constexpr int64_t kAskUs = 1'000'000;          // without input for this long, send a ping
-constexpr int64_t kUnreachableUs = 3'000'000;  // without input for this long, the peer is dead
+constexpr int64_t kAskUs = 1'000'000;          // the idle time before a peer is pinged
+constexpr int64_t kUnreachableUs = 3'000'000;  // the idle time before a peer counts as dead
 constexpr int64_t kUnusedUs = 60'000'000;      // a link without messages for this long is closed
 
 }  // namespace
@@ -59,7 +59,7 @@ void MessageLink::Flush() {
   unwritten_bytes_ = stream_->Unwritten();
 }
 
-/// Answers to a Ping may have been added since the last Flush.
+/// Called when a write completes. Sends any ping replies that were queued in the meantime.
 void MessageLink::Written() {
   if (!out_.empty()) Flush();
   if (ready()) events_.Ready(*this);

@@ -73,7 +73,7 @@ void CrossShardLogins::StepWinding() {
     rpc_.woken.merge(winding_->waiters);
     return winding_.reset();
   }
-  // A finished job stays for this iteration, and its client fetches the outcome in the next one.
+  // Wait one more iteration after the last job finishes, so that its client can fetch the outcome.
   const bool is_done = std::ranges::all_of(
       jobs_, [](const auto& each) { return each.second.stage == Stage::kRefuses; });
   if (is_done && !std::exchange(winding_->is_done, true)) events_.wound_down();
@@ -199,7 +199,8 @@ std::optional<Result<IssuedSession>> CrossShardLogins::OutcomeOf(uint64_t number
                                : ended->second.outcome;
 }
 
-// The job has waited for all in-sync replicas of both shards, so counting them is enough.
+// Returns the ack policy that a cross-shard login has not met, if any. The job has already waited
+// for all in-sync replicas of both shards, so counting them is enough.
 const SessionPolicy* CrossShardLogins::UnmetAckPolicy(uint64_t number, uint32_t slot) const {
   const auto job = jobs_.find(number);
   const bool is_kept = job != jobs_.end();
@@ -257,7 +258,8 @@ bool CrossShardLogins::IsUnderWay(const SlotSet& slots) const {
   if (cursor_ && (unsearched_ & slots).any()) return true;
   return std::ranges::any_of(jobs_, [&slots, now_us = rpc_.NowUs()](const auto& each) {
     const Job& job = each.second;
-    // An overdue job may itself be waiting for the slot migration, so the next owner resolves it.
+    // Ignore an overdue login, which may be waiting for the migration. The slot's next owner
+    // resolves it.
     return now_us < job.until_us && job.stage <= Stage::kEnding && slots[job.slot()];
   });
 }
@@ -424,7 +426,7 @@ void CrossShardLogins::Complete(Job& job, const Result<IssuedSession>& outcome) 
   // From now on, only the destination has the session.
   DCHECK(rpc_.sessions().FindLive(job.outgoing.parked, shard_.now()) == nullptr);
   transits_.Record(job.request.ns, job.user());
-  // If a power loss undoes this record, the session is parked again, and still exists once.
+  // A power loss may undo the removal. The session is then parked again, so it is not duplicated.
   FinishAfter(CrossShardLevel(rpc_.sessions(), job.request.ns, false), job, outcome);
 }
 
@@ -503,8 +505,9 @@ std::optional<bool> CrossShardLogins::HasArrived(const SessionKey& key, bool ask
   return false;
 }
 
-// Jobs pile up while a shard is unreachable. A client that waited for each would be woken by every
-// timeout, and delay the departures to healthy shards each time.
+// Makes the client wait for only the oldest matching session move. Moves pile up while a shard is
+// unreachable. A client that waited for all would be woken by every timeout, and would delay the
+// moves to healthy shards each time.
 bool CrossShardLogins::AwaitOldestParked(uint64_t client, FunctionRef<bool(const Job&)> matches) {
   for (auto& [number, job] : jobs_) {
     if (!job.is_parked() || !matches(job)) continue;

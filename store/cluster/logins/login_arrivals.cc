@@ -58,7 +58,8 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
     return true;
   }
   if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size())) return false;
-  // Time spent waiting must not extend the session.
+  // Account for the time that the message was queued, so that the delay does not extend the
+  // session.
   message->now += (rpc_.NowUs() - asked.received_us) / 1000;
   batch_.Clear();
   const bool only_counts = message->operation == LoginMessage::Operation::kReuse &&
@@ -68,7 +69,8 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   const absl::Cleanup acted = [this] { rpc_.sessions().writer().ActFor(nullptr); };
   auto answer = Do(*message, shard_.budget().limited() && !shard_.FreeMemory());
   if (!answer) return false;
-  // The source restores its copy after a refusal, and deletes it after kMade or kFinal.
+  // The source shard restores its copy of the session after a refusal, and deletes it after a
+  // success.
   DCHECK(!answer->refusal || answer->state == LoginAnswer::State::kRefused);
   DCHECK(answer->state != LoginAnswer::State::kFinal || batch_.empty());
   level_ = std::max(level_, batch_.required());

@@ -12,7 +12,8 @@ namespace {
 // Flags for the optional fields of a message.
 constexpr uint64_t kHasAuth = 1;
 constexpr uint64_t kHasCap = 2;
-constexpr uint64_t kHasAuthWall = 4;  // this field follows the op, where build 1 ignores it
+// Flags a field that is encoded after the op, where nodes of build 1 ignore it.
+constexpr uint64_t kHasAuthWall = 4;
 constexpr uint64_t kHasTo = 8;
 constexpr uint64_t kHasIdle = 16;
 constexpr uint64_t kHasAbs = 32;

@@ -99,7 +99,8 @@ bool ScatteredNamespaces::Admit(const Topology& newest, ShardId self, const std:
     standing_.erase(name);
     return false;
   }
-  // A primary that lacks the setting would log a user out without asking this shard.
+  // Wait until all primaries know the setting, or one could log a user out without asking this
+  // shard.
   const Since since = standing_.try_emplace(name, Since{newest.version, now_us}).first->second;
   return now_us - since.us >= kSpreadUs ||
          (all_know(since.version) && !newest.settings.contains(NamespaceSetting(kNewPrefix, name)));
@@ -121,8 +122,8 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
   shard_.keys().ForEachBlockNamespace(
       [&needed](std::string_view ns) { needed.insert(NamespaceSetting(kBlocksSetting, ns)); });
   bool changes = ChangeReuse(next, self);
-  // Any later topology version, even an unchanged one, voids this shard's pending proposal of a
-  // mark.
+  // Any later topology version, even an unchanged one, cancels this shard's pending proposal to
+  // report that it has no scattered sessions.
   for (const std::string& name : needed) {
     if (name.starts_with(kBlocksSetting) && !next.settings.contains(name))
       next.settings[NamespaceSetting(kNewPrefix, name)] = "yes";

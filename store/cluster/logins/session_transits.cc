@@ -4,7 +4,8 @@
 
 namespace cloakroom {
 
-// All nodes use the same seed, so a delay also stops the transits that collide at another shard.
+// Returns the hash buckets for a user's moving sessions. All nodes use the same seed, so delaying a
+// bucket also stops the moves that collide with it on another shard.
 std::array<size_t, 3> SessionTransits::BucketsOf(std::string_view ns, std::string_view user) {
   const uint64_t hash = HashBytes(ns, 0);
   const size_t of_ns = ns.empty() ? 0 : 1 + hash % kNamespaceBuckets;

@@ -60,7 +60,8 @@ bool ShardLogins::Step() {
   if (rpc_.epoch == 0) return false;
   checks_.Step();
   answers_.Step();
-  // A node with clients runs enough iterations to finish the scan without requesting more.
+  // The scan for parked sessions requests iterations only if no clients keep the event loop
+  // running.
   const bool searches = cross_shard_.Step() && !moves_.has_clients();
   return rpc_.Flush() || searches;
 }

@@ -99,7 +99,7 @@ void UserChecks::AskToResolve(Job& job, const SessionKey& token) {
   Call(job, kNoShard, std::move(message), &UserChecks::OnResolved);
 }
 
-/// The session may have been rotated again into further shards.
+/// Handles another shard's answer about a rotated token, following the session into further shards.
 CallStatus UserChecks::OnResolved(Job& job, const UserAnswer& answer) {
   if (answer.successor) job.resolved = answer.successor;
   if (answer.successor && !rpc_.Owns(answer.successor->slot()) && ++job.count < RotatedToken::kMax)
@@ -304,7 +304,7 @@ CallStatus UserChecks::OnEvicted(Job& job, const UserAnswer& answer) {
     if (each.shard != answer.from ||
         std::ranges::count(answer.sessions, each.handle, &UserAnswer::Session::handle) > 0)
       continue;
-    // A session that was not found has ended by itself, or has moved.
+    // A session that the eviction did not find has already ended or moved, so count again.
     std::erase(job.evicted, each.handle);
     job.counts_again = true;
   }

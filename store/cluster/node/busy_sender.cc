@@ -12,9 +12,10 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kRepeatNoticeMs = 100;
-// Only a stall of this length justifies a handshake with every node.
+// The minimum stall that justifies opening a connection to every node for busy notices.
 constexpr TimeMs kOnDemandMs = 300;
-// A stall without a known request may be overload, which many handshakes would prolong.
+// Connect later if no known request caused the stall. The cause may be overload, which many
+// handshakes would prolong.
 constexpr TimeMs kBystanderPerNodeMs = 25;
 constexpr TimeMs kBystanderMaxMs = 1400;
 constexpr int kConnectsPerMs = 2;
@@ -81,7 +82,7 @@ void BusySender::Check() {
   ConnectQueued();
 }
 
-/// Many TLS handshakes in one iteration would delay the notices to the voters.
+/// Opens a few queued connections. Many TLS handshakes at once would delay busy notices to voters.
 void BusySender::ConnectQueued() {
   for (int count = 0; count < kConnectsPerMs && !queued_.empty(); ++count) {
     Connect(queued_.front());
@@ -111,7 +112,8 @@ std::string BusySender::NoticeFor(NodeId node, Mode mode, TimeMs busy_ms) {
   if (mode == Mode::kLongGrant) {
     DCHECK(!plan_.led.empty());  // only a primary requests a lease
     message.kind = NodeMessageKind::kLease;
-    // This round matches no lease request, so the answer does not extend the lease.
+    // Use a round number that matches no lease request, so that the answer does not extend the
+    // lease.
     message.round = UINT64_MAX;
     message.version = plan_.list;
     message.shards.front().span_ms = Liveness::kBusyMaxMs - busy_ms + LeaseVoter::kGrantMs;

@@ -12,15 +12,16 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kFasterDiskFactor = 4;
-// The disk stall to assume while older nodes prevent reports.
+// The disk stall time to assume while some nodes are too old for disk reports.
 constexpr TimeMs kUnreportedStallMs = 2000;
-// A vote and the start of an epoch each take two syncs, and time out after 5 s.
+// The longest disk stall that an election tolerates. A vote and the start of an epoch each take two
+// syncs, and time out after 5 s.
 constexpr TimeMs kElectionStallMaxMs = 2400;
 // Pauses between handover attempts, each of which delays the reads that a full disk still allows.
 constexpr TimeMs kHungRetryMs = 2000;
 constexpr TimeMs kFullRetryMs = 10'000;
 
-// The expiry must tolerate a lost report.
+// A disk report must stay valid even if the next report is lost.
 static_assert(DiskReports::kExpiryMs > 2 * DiskReports::kRepeatMs);
 
 }  // namespace

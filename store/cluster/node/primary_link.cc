@@ -65,7 +65,7 @@ void PrimaryLink::Retire() {
 }
 
 void PrimaryLink::SetDetour(const PeerAddress& via) {
-  // Remember the detour until a client needs the link.
+  // If no client needs the link yet, remember the indirect route to the primary for later.
   if (!is_needed_ && node_ != kNoNode) detour_ = via;
   if (detour_ || node_ == kNoNode) return;
   Log(LogLevel::kWarning,

@@ -10,7 +10,7 @@
 namespace cloakroom {
 namespace {
 
-// The expiry must tolerate a lost report.
+// A warning report must stay valid even if the next report is lost.
 static_assert(WarningReports::kExpiryMs > 2 * WarningReports::kRepeatMs);
 
 std::string NamesOfSecrets(std::span<const std::string> secrets) {
@@ -23,7 +23,7 @@ std::string NamesOfSecrets(std::span<const std::string> secrets) {
 
 void WarningReports::SetSecrets(std::span<const std::string> secrets) {
   secret_names_ = NamesOfSecrets(secrets);
-  // The secrets' names are sent without separators.
+  // The secrets' names need a fixed length, because they are sent without separators.
   DCHECK(secret_names_.size() == 32 * secrets.size());
 }
 

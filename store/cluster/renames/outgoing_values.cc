@@ -17,7 +17,8 @@ constexpr int64_t kKeptForMoveUs = 20'000;
 constexpr size_t kTagBytes = 4;  // the size of the hash tag that RowKey::In adds
 // In the keys of kReceiptsDb, a type byte follows the hash tag.
 constexpr char kReceiptMark = 'r';
-constexpr char kDropMark = 'n';  // Marks a row in the source's slot that names a receipt to delete.
+// The type byte of a row that reminds the source shard to have a transfer's receipt deleted.
+constexpr char kDropMark = 'n';
 
 constexpr std::string_view kStaysLocked =
     "TRYAGAIN The key's value is migrating to another shard, which does not answer";
@@ -193,7 +194,8 @@ void OutgoingValues::Unlock(Sendings::iterator sending, bool was_taken) {
   if (was_taken) DropReceipt(marker.bytes);
 }
 
-/// The request to delete the receipt is sent only once no failover can restore the lock.
+/// Asks the target shard to delete a transfer's receipt, once no failover can restore the key's
+/// lock.
 void OutgoingValues::DropReceipt(std::string_view marker) {
   const RowKey key{kReceiptsDb, std::string(marker)};
   const auto answered = [this, key](const RowAnswer& /*answer*/) {

@@ -53,7 +53,7 @@ void IdSkipper::WriteSome(Run& run) {
   WriteBatch batch;
   for (int i = 0; i < kSequencesPerRecord && !run.unwritten.empty(); ++i) {
     const auto sequence = run.unwritten.extract(run.unwritten.begin());
-    // An id sequence without a row needs no update, because the floor for new ids applies to it.
+    // Update only stored id sequences. A new sequence starts above the minimum for new ids anyway.
     const RowKey key = SequenceKey(sequence.key());
     if (context_.Serves(key.slot()) && key.Find(context_.keys()) != nullptr)
       SkipIds(context_.keys(), sequence.key(), sequence.mapped(), batch);

@@ -73,7 +73,8 @@ void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
     holds_ = true;
     held_us_ = now_us;
     sender_.Finish();
-    // The reply to this message confirms that the receiver had all data while the slots were held.
+    // The receiver's reply to the last piece confirms that it had all data while the slots were
+    // blocked.
     filled_ = shard_.now();
     return SendPiece();
   }

@@ -69,7 +69,8 @@ size_t SlotImports::QueueMax(const Import& import, const SlotsMessage& message) 
   return std::clamp<uint64_t>(bytes_max / (message.ops.size() + 1), 2, kQueueMax);
 }
 
-/// Recently imported data also occupies log buffers, whose memory is measured with a delay.
+/// Whether `bytes` more fit in memory. Recently imported data also occupies log buffers, whose
+/// memory is measured with a delay.
 bool SlotImports::HasMemoryFor(size_t bytes) {
   if (!shard_.budget().limited()) return true;
   if (const int64_t span_us = clock_.MonotonicUs() - recent_us_; span_us > kMeasuredUs) {
@@ -122,7 +123,8 @@ bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
     // Data left by an earlier migration attempt must be deleted first.
     const bool ready = (context_.may_write || InjectBug(Bug::kLogsWhilePaused)) &&
                        sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
-    bool is_first = true;  // Every sender makes progress, however short the time slice is.
+    // Apply at least one message per sender, however short the time slice is.
+    bool is_first = true;
     while (ready && !import.queue.empty() &&
            (import.hurries || (until_us && (is_first || clock_.MonotonicUs() < *until_us)))) {
       is_first = false;

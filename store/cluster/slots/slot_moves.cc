@@ -209,14 +209,14 @@ bool SlotMoves::Step(int64_t slice_us) {
   if (!export_) BeginExport();
   const bool sends = export_ && StepExport(slice_us);
   if (sends) sent_us_ = began_us;
-  // Without clients the leftover data is harmless, and deferring the sweep speeds up the transfer.
+  // Without clients, defer deleting migrated data: it is harmless, and the transfer runs faster.
   const bool may_wait = !pace_.has_clients() && imports_.empty() && began_us - sent_us_ < kFlowsUs;
   if ((held_.none() && !may_wait && Sweep(until_us)) || sends) more = true;
   if (has_time) pace_.Worked(clock_.MonotonicUs() - began_us);
   return more && (pace_.MayWork() || held_.any());
 }
 
-/// Returns whether there is more to sweep.
+/// Deletes data from slots that this shard does not own. Returns whether more remains.
 bool SlotMoves::Sweep(int64_t until_us) {
   DCHECK(sweeper_.IsClean(own_));  // a shard never sweeps its own slots
   for (size_t steps = 0; steps < kSweepStepsMax; ++steps) {

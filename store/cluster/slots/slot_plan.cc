@@ -150,7 +150,7 @@ HashRing RingOf(const Topology& topology) {
 Topology ForecastGrowth(Topology topology, size_t count) {
   const size_t replicas = ShardRules::Of(topology).replication_factor();
   for (TopologyShard& shard : topology.shards) {
-    // New nodes first cancel the removal of departing shards.
+    // Cancel pending shard removals before adding new shards.
     if (count > 0 && std::exchange(shard.leaves, false)) --count;
     // The forecast assumes that every shard is ready to receive slots.
     for (ShardReplica& replica : shard.replicas) replica.in_sync = true;

@@ -61,7 +61,8 @@ bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slot
     if (!Decode(op, revoked)) return false;
     ShiftTimes(revoked, shift);
     const Namespace* const ns = sessions.FindNamespace(revoked.ns);
-    // A revocation that goes to all shards may have reached this one first.
+    // Keep the later revocation time, because a newer revocation may have reached this shard
+    // directly.
     if (ns != nullptr)
       revoked.at = std::max(revoked.at, sessions.users().RevokedAt(*ns, revoked.user, now));
     Add(out, revoked);

@@ -88,8 +88,8 @@ void Proposer::Decide() {
   const Topology& found = found_->topology;
   if (newest_ &&
       (found.version <= newest_->topology.version || InjectBug(Bug::kIgnoresUnfinished))) {
-    // A quorum has accepted the newest topology, so every quorum of its voters includes a node that
-    // reports it.
+    // A quorum has accepted the newest topology, so any quorum of its voters includes a node that
+    // has it.
     Ask(newest_->topology, newest_->topology.voters);
     if (!found_->Is(*newest_) && !InjectBug(Bug::kIgnoresUnfinished)) return;
     if (!IsQuorum(answered_, newest_->topology.voters)) return;
@@ -113,7 +113,7 @@ void Proposer::Propose(TopologyDocumentPtr document) {
   DCHECK(document == found_ ||
          (found_->Is(*newest_) && document->topology.voters_before == found_->topology.voters));
   DCHECK(!newest_ || document->topology.version > newest_->topology.version);
-  // A quorum of the previous voters has promised.
+  // A topology is proposed only after a quorum of the previous voters has promised the ballot.
   DCHECK(IsQuorum(answered_, document->topology.voters_before));
   phase_ = Phase::kProposes;
   proposed_ = std::move(document);
@@ -127,8 +127,8 @@ void Proposer::Propose(TopologyDocumentPtr document) {
                  {.kind = NodeMessageKind::kAccept, .ballot = ballot_, .document = proposed_});
 }
 
-// The former voters prevent a second history, since every successor of the previous version needs
-// them. The new voters must have the document, because the former ones may be switched off next.
+// A topology is chosen by quorums of both the old and the new voters. The old voters rule out a
+// competing successor. The new voters must store it, because the old ones may be shut down next.
 bool Proposer::IsChosen() const {
   const Topology& topology = proposed_->topology;
   return (IsQuorum(answered_, topology.voters_before) || InjectBug(Bug::kIgnoresFormerVoters)) &&

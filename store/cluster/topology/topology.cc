@@ -119,7 +119,7 @@ Result<void> CheckSlots(const Topology& topology, std::span<const SlotRange> ran
 
 /// Adds the slots from `first` to `last`, and the friend slots that go with them.
 void AddSpan(const Topology& topology, uint32_t first, uint32_t last, SlotSet& slots) {
-  // For spans of this length, shifting is faster than setting single bits.
+  // From this many slots on, shifting a mask is faster than setting single bits.
   constexpr uint32_t kShiftedMin = 512;
   const uint32_t count = last - first + 1;
   const uint32_t step = topology.friend_slots.empty() ? kSlotCount : kAllSlotCount;

@@ -158,7 +158,7 @@ std::vector<Span> ReadSpans(ByteReader& in, Read read) {
   return spans;
 }
 
-/// Reads what AppendShardOrNone has written.
+/// Reads an optional shard id, as AppendShardOrNone encodes it.
 ShardId ReadShardOrNone(ByteReader& in) {
   const uint64_t next = in.Varint();
   if (next > kNoShard) in.Fail();

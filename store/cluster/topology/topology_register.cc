@@ -28,7 +28,7 @@ constexpr TimeMs kSettleSpreadMs = 200;
 // How long a voter waits to learn that a document it has accepted is chosen, before it finishes
 // that document itself. Up to kListenMs are added at random.
 constexpr TimeMs kFinishMs = 500;
-// Claiming this version makes each node answer with its own version.
+// A sentinel topology version that makes each node reply with its own version.
 constexpr uint64_t kAboveAllVersions = UINT64_MAX;
 // A Chosen message with this version asks the receiver to relay it.
 constexpr uint64_t kPleaseRelay = 1;
@@ -207,7 +207,7 @@ void TopologyRegister::Handle(NodeId from, const PeerAddress& address,
 void TopologyRegister::OnPrepare(NodeId from, const PeerAddress& address,
                                  const RegisterMessage& message) {
   const auto refused = voter_.Prepare(message.ballot, [=, this](const Vote& vote) {
-    // The answer must report the vote at the time of the promise.
+    // The reply to Prepare must report the vote as it was when the ballot was promised.
     DCHECK(vote.promised == message.ballot);
     const TopologyDocumentPtr& document = vote.document;
     const bool has_it = document && document->topology.version == message.version &&

@@ -121,7 +121,8 @@ Result<StoredVote> DecodeVote(std::string_view bytes) {
   }
   if (!in.ok()) return damaged();
   if (in.left() > 0) {
-    // The checksum is right. Treating these bytes as a torn write would lose a vote.
+    // The checksum is valid, so fail on a decoding error. Treating it as a torn write would lose a
+    // vote.
     Result<TopologyDocumentPtr> document = DecodeTopology(std::string(in.Bytes(in.left())));
     if (!document)
       return Fail(Code::kUnavailable, "this build cannot read its topology: {}",

@@ -28,7 +28,7 @@ Voter::Voter(Clock& clock, Scheduler& scheduler, std::unique_ptr<VoteFile> file,
 
 std::optional<Ballot> Voter::Prepare(Ballot ballot,
                                      std::function<void(const Vote& vote)> promised) {
-  if (ballot == vote_.promised) return std::nullopt;  // the request is a duplicate
+  if (ballot == vote_.promised) return std::nullopt;  // ignore a duplicate Prepare
   if (ballot < vote_.promised) return vote_.promised;
   vote_.promised = ballot;
   if (InjectBug(Bug::kForgetsPromise)) {
@@ -103,7 +103,7 @@ void Voter::Saved(uint64_t revision, const Result<void>& result) {
   last_save_us_ = clock_.MonotonicUs() - save_began_us_;
   if (std::exchange(fails_, false))
     Log(LogLevel::kNotice, "This node's vote on the topology can be saved again");
-  // No answer leaves before its vote is on disk, and no change of the vote stays unsaved.
+  // A voter replies only after its vote is on disk, and every change to the vote gets saved.
   DCHECK(std::ranges::is_sorted(answers_, {}, &Answer::revision));
   DCHECK(!answers_.empty() && answers_.back().revision == revision_);
   const auto later = std::find_if(answers_.begin(), answers_.end(), [revision](const Answer& each) {

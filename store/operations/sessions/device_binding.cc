@@ -50,7 +50,7 @@ std::string DecodedId(std::string_view id) {
 
 /// Returns the key of the tombstone that records a binding offer. The key is in the user's slot.
 SessionKey OfferKey(std::string_view id, std::string_view challenge) {
-  // The key is scoped twice, so that it cannot collide with a tombstone left by SESSION.SAVE.
+  // Hash the key twice, so that it cannot collide with a tombstone left by SESSION.SAVE.
   return ScopedKey(ScopedKey(KeyOfToken(id), "offer"), challenge);
 }
 
@@ -166,7 +166,8 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
     Add(batch, SessionPlaceOp{.key = ReplacedCookieKey(found.key, *old, old->cookies[1].hash),
                               .form = SessionPlaceOp::Form::kEnded,
                               .until = session.created + old->cookies[1].until});
-  // After a failover that lost this op, the cookie would be refused and the proof accepted again.
+  // Wait for replicas. If a failover lost the change, the new device cookie would be refused and
+  // the proof could be replayed.
   batch.Require(AckLevel::kReplicas);
   return result;
 }

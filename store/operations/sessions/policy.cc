@@ -84,7 +84,7 @@ constexpr std::array<std::string_view, 2> kOnReuse = {"count", "revoke"};
 constexpr std::array<std::string_view, 2> kNoYes = {"no", "yes"};
 constexpr std::array<std::string_view, 4> kPresets = {"none", "aal1", "aal2", "aal3"};
 constexpr std::array<std::string_view, 4> kAcks = {"server", "memory", "os", "disk"};
-constexpr std::string_view kAckReplicas = "replicas";  // A replica count follows this word.
+constexpr std::string_view kAckReplicas = "replicas";  // "replicas" is followed by a count
 
 std::string Lower(std::string_view text) {
   std::string lower(text);

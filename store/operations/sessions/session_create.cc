@@ -68,7 +68,7 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
   op.seen = now;
   TRY(op.auth_at,
       CheckAuthAt(space, &ns, request.user, request.auth_at, login ? now : old.auth_at, now));
-  // An attacker who planted the old token may also know the new one.
+  // Refuse a login with a replaced token, because an attacker who planted it may know the new one.
   if (found.old_token && (login || op.auth_at > old.auth_at))
     return Fail(Code::kUserMismatch,
                 "this token was replaced: log in with the new one, or with SESSION.ROTATE");
@@ -112,7 +112,7 @@ Result<IssuedSession> CreateSession(const SessionSpace& space, const SessionRequ
     TRY_VOID(FitQuota(space, {ns, nullptr, issued.evicted}, op, now, batch));
   issued.token = IssueToken(slot, random);
   op.key = KeyOfToken(issued.token);
-  space.PrefetchBucket(op.key);  // Applying the op will insert the session into this bucket.
+  space.PrefetchBucket(op.key);  // prefetch the bucket for the new session
   op.handle = issued.handle = DerivedHandle(op.key);
   issued.version = op.version;
   issued.deadline = DeadlineOfPut(op);

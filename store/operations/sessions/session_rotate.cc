@@ -147,7 +147,8 @@ Result<IssuedSession> RotateSession(const SessionSpace& space, const PresentedTo
   op.key = opened.found.key;
   op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(checked, policy))
                         : IssueNonce(SlotFor(space, user, token.key), random);
-  // Only the `disarms` flag reveals a second password check within the same millisecond.
+  // Set `disarms` for a reported login, since timestamps cannot tell two logins in one millisecond
+  // apart.
   op.disarms =
       RevokesOldTokens(space, view, request, now) || (checked && space.writer().reports_logins());
   op.grace_until = checked ? now : now + request.grace_ms.value_or(policy.grace_ms);
@@ -172,7 +173,7 @@ Result<IssuedSession> RotateSession(const SessionSpace& space, const PresentedTo
                       now, batch));
   issued.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
   op.next = KeyOfToken(issued.token);
-  space.PrefetchBucket(op.next);  // Applying the op will insert the session into this bucket.
+  space.PrefetchBucket(op.next);  // prefetch the bucket for the new token
   issued.handle = view.handle();
   issued.version = op.version;
   issued.abs = op.abs_start + op.abs_ms;

@@ -168,7 +168,7 @@ Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::
                            std::optional<AuthTime> given, TimeMs otherwise, TimeMs now) {
   if (!given) return otherwise;
   if (ns != nullptr && !user.empty()) {
-    // A revocation shared by a slot may belong to another user, so it rejects only new logins.
+    // A slot-wide revocation may have been meant for another user, so it rejects only new logins.
     const TimeMs revoked = otherwise == now || given->at > otherwise
                                ? LastRevocation(space, *ns, user, now)
                                : space.users().RevokedAt(*ns, user, now);

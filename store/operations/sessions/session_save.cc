@@ -19,7 +19,7 @@ using TokenState = SessionSpace::TokenState;
 /// The field changes that SESSION.SAVE makes. Field lists alternate between names and values.
 class SavedFields {
  public:
-  /// `old` is nullptr if there is no session.
+  /// Computes the field changes against the session `old`, which is nullptr for a new session.
   SavedFields(const SessionSpace& space, const SessionView* old, const SaveRequest& request) {
     SessionItems before;
     if (old != nullptr)
@@ -228,7 +228,7 @@ Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const
   const SavedFields fields(space, &old, request);
   if (!continues || !fields.is_merge())
     return Rewrite(space, id, &found, request, fields.all(), now, random, batch);
-  // Unlike a rewrite, a merge that logs out needs no free memory.
+  // Merge only the changed fields, so that a logout works without free memory, unlike a rewrite.
   SaveRequest difference = request;
   difference.deleted = fields.deleted();
   difference.fields = fields.changed();

@@ -246,7 +246,8 @@ size_t DestroySessions(const SessionSpace& space, std::span<const PresentedToken
     const bool may_reuse = token.if_rotated == IfRotated::kReuse;
     if (found.reused_elsewhere && !successor && may_reuse)
       space.RecordRemoteReuse(*found.elsewhere, token.ns);
-    // The owner of the successor's slot ends the session. The local entry may be a migrating copy.
+    // If the token's successor is in another shard, that shard ends the session. A local entry may
+    // be just a migrating copy.
     if (found.entry == nullptr || (successor && !space.IsOpen(successor->slot()))) continue;
     // The session may be anonymous because of the caller's own SESSION.SET ... LOGOUT.
     const bool is_followed = found.state == TokenState::kRotated && !may_reuse &&

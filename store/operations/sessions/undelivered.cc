@@ -48,7 +48,8 @@ bool HasUndeliveredToken(const SessionSpace& space, const SessionSpace::Found& f
   if (found.state != SessionSpace::TokenState::kRotated) return false;
   const TimeMs recorded =
       space.users().RevokedAt(space.NamespaceOf(found.view), NameInSlot(found.key), now);
-  // Slot migration never erases a revocation, so a marker cleared during one may still exist.
+  // Ignore a marker older than the last login. It may be stale, since migration never erases
+  // revocations.
   return recorded != 0 && recorded >= found.view.login_changed_at();
 }
 

@@ -57,7 +57,7 @@ class SessionScanner {
 
  private:
   using Found = std::vector<ScanPage::Session>;
-  // Reduces Position::Prefix to a cursor's 37 hash bits.
+  // The shift that reduces a table position's prefix to the 37 hash bits of a cursor.
   static constexpr unsigned kPrefixShift = 13;
   static constexpr uint64_t kUsersAt = uint64_t{1} << 37;
   static constexpr unsigned kSeedShift = 28;

@@ -71,7 +71,7 @@ Result<bool> ReplicaSession::ReadLine(std::string& out) {
   lines_.erase(0, end + 2);
   if (!line.starts_with('+')) {
     is_redis_ = state_ == State::kCommand && line.starts_with("-ERR unknown command");
-    // Uses Redis's wording, which operators search logs for.
+    // The authentication error uses Redis's wording, because operators search logs for it.
     const char* const step = state_ == State::kAuth ? "Unable to AUTH to MASTER: " : "";
     return Fail(Code::kUnavailable, "{}{}", step, RedactedReply(line));
   }

@@ -30,7 +30,7 @@ char* PutValue(char* out, const SessionItem& item) {
   return item.stored_value.empty() ? PutText(out, item.value) : PutBytes(out, item.stored_value);
 }
 
-/// How many bytes PutValue writes.
+/// Returns the encoded size of a session value, as PutValue writes it.
 size_t ValueBytes(const SessionItem& item) {
   if (item.deleted) return 1;
   return item.stored_value.empty() ? StoredSize(item.value) : item.stored_value.size();

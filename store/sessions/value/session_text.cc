@@ -162,7 +162,7 @@ std::string_view SixBitText(const char* at, size_t chars, const CharPairs<64>& p
   return {buffer.data(), chars};
 }
 
-/// Whether a varint follows `code`.
+/// Whether the type code `code` is followed by a varint.
 constexpr bool HasSize(uint8_t code) { return code > kUuidCode && code != kDeletedCode; }
 
 /// The element count and payload size that a type code implies.
