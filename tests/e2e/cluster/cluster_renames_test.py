@@ -7,9 +7,10 @@ import signal
 import unittest
 
 import servers
-from clusters import ShardsCase, is_level, shard_of
+from clusters import is_level, shard_of
 from on_disk import wait_for
 from resp import Connection, ReplyError, encode
+from three_shards import ThreeShardsCase
 
 MAKERS = [
     [("SET", "text")],
@@ -38,13 +39,8 @@ def describe(client, key):
     return kind, sorted(value) if kind == b"set" else value, client.call("PEXPIRETIME", key)
 
 
-class RenamesTest(ShardsCase):
-    needs_failover = True
-
-    def setUp(self):
-        self.nodes = self.grow(3, 0)
-        self.client = self.connect(self.nodes[0])
-        self.names = (f"key:{number}" for number in itertools.count())
+class RenamesTest(ThreeShardsCase):
+    names = (f"key:{number}" for number in itertools.count())
 
     def key_at(self, node):
         """A new key in the shard of the node."""
@@ -55,23 +51,7 @@ class RenamesTest(ShardsCase):
             if any(first <= slot <= last for first, last in ranges):
                 return key
 
-    def test_rename_copy_and_smove_work_across_three_shards(self):
-        for check in (self.check_cross_shard_renames_match_redis,
-                      self.check_copy_and_rename_keep_field_expiry_across_databases,
-                      self.check_pipelined_renames_keep_their_order,
-                      self.check_renames_publish_keyspace_events,
-                      self.check_rename_rejects_large_values_transactions_and_scripts,
-                      self.check_rename_wakes_a_blocked_client,
-                      self.check_concurrent_smoves_lose_no_member,
-                      self.check_rename_to_a_full_shard_keeps_the_source,
-                      self.check_reads_wait_for_a_pending_rename,
-                      self.check_blmove_waits_for_a_pending_rename,
-                      self.check_rename_stays_atomic_if_the_source_crashes,
-                      self.check_renames_succeed_during_slot_migration):
-            with self.subTest(check.__name__):
-                check()
-
-    def check_cross_shard_renames_match_redis(self):
+    def test_cross_shard_renames_match_redis(self):
         with servers.redis() as redis:
             peers = self.client, Connection(redis.port)
             self.addCleanup(peers[1].close)
@@ -91,7 +71,7 @@ class RenamesTest(ShardsCase):
                                  describe(peer, source), describe(peer, target)))
                 self.assertEqual(*ends, (command, words))
 
-    def check_copy_and_rename_keep_field_expiry_across_databases(self):
+    def test_copy_and_rename_keep_field_expiry_across_databases(self):
         client = self.connect(self.nodes[2])
         source, target = self.key_at(self.nodes[0]), self.key_at(self.nodes[1])
         client.call("HSET", source, "a", 1, "b", 2)
@@ -103,7 +83,7 @@ class RenamesTest(ShardsCase):
         self.assertEqual(client.call("HPEXPIRETIME", source, "FIELDS", 2, "a", "b"),
                          [4102444800123, -1])
 
-    def check_pipelined_renames_keep_their_order(self):
+    def test_pipelined_renames_keep_their_order(self):
         for node in self.nodes:
             client = self.connect(node)
             for a, b, c in itertools.permutations(map(self.key_at, self.nodes)):
@@ -114,7 +94,7 @@ class RenamesTest(ShardsCase):
                 client.send_bytes(b"".join(encode(command) for command, _ in steps))
                 self.assertEqual([(command, client.read()) for command, _ in steps], steps)
 
-    def check_renames_publish_keyspace_events(self):
+    def test_renames_publish_keyspace_events(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
         self.client.call("CONFIG", "SET", "notify-keyspace-events", "KA")
         heard = []
@@ -130,7 +110,7 @@ class RenamesTest(ShardsCase):
         self.assertEqual([heard[1].read()[2] for _ in range(2)], [b"sadd", b"rename_to"])
         self.client.call("CONFIG", "SET", "notify-keyspace-events", "")
 
-    def check_rename_rejects_large_values_transactions_and_scripts(self):
+    def test_rename_rejects_large_values_transactions_and_scripts(self):
         source = self.key_at(self.nodes[0])
         for node in self.nodes[:2]:
             target = self.key_at(node)
@@ -147,7 +127,7 @@ class RenamesTest(ShardsCase):
             self.assertEqual(self.client.call("STRLEN", target), 2_000_000)
             self.client.call("DEL", target)
 
-    def check_rename_wakes_a_blocked_client(self):
+    def test_rename_wakes_a_blocked_client(self):
         source, target = self.key_at(self.nodes[0]), self.key_at(self.nodes[1])
         blocked = self.connect(self.nodes[1])
         blocked.send("BLPOP", target, 0)
@@ -156,7 +136,7 @@ class RenamesTest(ShardsCase):
         self.client.call("RENAME", source, target)
         self.assertEqual(blocked.read()[1], b"job")
 
-    def check_concurrent_smoves_lose_no_member(self):
+    def test_concurrent_smoves_lose_no_member(self):
         sets = [self.key_at(node) for node in self.nodes]
         self.client.call("SADD", sets[0], *range(6))
 
@@ -170,10 +150,13 @@ class RenamesTest(ShardsCase):
         members = [int(each) for key in sets for each in self.client.call("SMEMBERS", key)]
         self.assertEqual(sorted(members), list(range(6)))
 
-    def check_rename_to_a_full_shard_keeps_the_source(self):
+    def test_rename_to_a_full_shard_keeps_the_source(self):
         source, target = self.key_at(self.nodes[0]), self.key_at(self.nodes[1])
         self.client.call("SET", source, "x" * 1_900_000)
         self.nodes[0].call("CLUSTER", "SET", "MOVES", "NO")
+        self.addCleanup(self.nodes[0].call, "CLUSTER", "SET", "MOVES", "YES")
+        # The memory limit reduces the shard's share of the slots until all nodes see it lifted.
+        self.addCleanup(wait_for, lambda: all(is_level(node, 3) for node in self.nodes))
         used = int(self.nodes[1].info("used_memory"))
         self.nodes[1].call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", used)
         try:
@@ -194,7 +177,7 @@ class RenamesTest(ShardsCase):
         wait_for(lambda: self.nodes[1].info("rdb_changes_since_last_save") != changes)
         return renamer
 
-    def check_reads_wait_for_a_pending_rename(self):
+    def test_reads_wait_for_a_pending_rename(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
         renamer = self.begin_rename(source, target)
         readers = [self.connect(self.nodes[at]) for at in (0, 1, 1)]
@@ -207,7 +190,7 @@ class RenamesTest(ShardsCase):
         self.nodes[2].server.process.send_signal(signal.SIGCONT)
         self.assertEqual([each.read() for each in (renamer, *readers)], [b"OK", None, None, [None]])
 
-    def check_blmove_waits_for_a_pending_rename(self):
+    def test_blmove_waits_for_a_pending_rename(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
         jobs, blocked = f"{{{source}}}:jobs", self.connect(self.nodes[0])
         blocked.send("BLMOVE", jobs, source, "LEFT", "LEFT", 0)
@@ -217,7 +200,7 @@ class RenamesTest(ShardsCase):
         self.nodes[2].server.process.send_signal(signal.SIGCONT)
         self.assertEqual([renamer.read(), blocked.read()], [b"OK", b"job"])
 
-    def check_rename_stays_atomic_if_the_source_crashes(self):
+    def test_rename_stays_atomic_if_the_source_crashes(self):
         source, target = self.key_at(self.nodes[1]), self.key_at(self.nodes[2])
         self.begin_rename(source, target)
         self.nodes[1].kill()
@@ -227,9 +210,8 @@ class RenamesTest(ShardsCase):
         values = [self.nodes[0].insist("GET", key) for key in (source, target)]
         self.assertIn(values, [[None, None]] if deleted else [[b"cart", None], [None, b"cart"]])
 
-    def check_renames_succeed_during_slot_migration(self):
+    def test_renames_succeed_during_slot_migration(self):
         """Renames without a pause neither keep slots from moving nor get an error."""
-        self.nodes[0].insist("CLUSTER", "SET", "MOVES", "YES")
         is_drained = False
 
         def rename(number):
@@ -240,7 +222,6 @@ class RenamesTest(ShardsCase):
                 if is_drained:
                     return client.call("GET", f"chain:{number}:{step}")
 
-        wait_for(lambda: is_level(self.nodes[0], 3))
         with concurrent.futures.ThreadPoolExecutor(6) as pool:
             chains = [pool.submit(rename, number) for number in range(6)]
             try:

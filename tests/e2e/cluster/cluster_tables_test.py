@@ -19,6 +19,7 @@ from on_disk import info, tool, wait_for
 from resp import Connection, ReplyError
 from slow import slow
 from table_rows import Tables, figures, holder, pages
+from three_shards import ThreeShardsCase
 
 
 class Members(threading.Thread):
@@ -128,24 +129,14 @@ class TablesCase(ShardsCase):
         tables.check_users(alive[-1])
 
 
-class ThreeShardsTest(TablesCase):
-    @slow
-    def test_user_records_and_friendships_work_across_three_shards(self) -> None:
-        self.nodes = self.grow(3, 0)
-        self.clients = [self.connect(node) for node in self.nodes]
-        self.tables = Tables(self.clients[0], "web", 60)
-        for check in (self.check_tables_are_readable_through_any_node,
-                      self.check_race_for_a_unique_value_has_one_winner,
-                      self.check_concurrent_friend_changes_stay_symmetric,
-                      self.check_friend_clear_covers_all_shards,
-                      self.check_tables_work_for_cluster_aware_clients,
-                      self.check_user_delete_ends_sessions_on_all_shards,
-                      self.check_friend_add_reports_a_full_shard,
-                      self.check_deletes_work_when_memory_is_full,
-                      self.check_table_writes_recover_after_a_shard_outage,
-                      self.check_shard_can_be_dedicated_to_friendships):
-            with self.subTest(check.__name__):
-                check(self.clients[0])
+@slow
+class ThreeShardsTest(ThreeShardsCase, TablesCase):
+    def prepare_cluster(self) -> None:
+        type(self).tables = Tables(self.connect(self.nodes[0]), "web", 60)
+        # INFO counts all namespaces, so check it before the tests add rows.
+        for node in self.nodes:
+            self.assertTrue(0 < int(node.info("table_users")) < 60)
+        self.assertEqual((self.total("users"), self.total("friend_lists")), (60, 180))
 
     def ids_at(self, node: Node) -> list[int]:
         """Ids whose slot the node has."""
@@ -164,16 +155,16 @@ class ThreeShardsTest(TablesCase):
             client.close()
         return replies
 
-    def check_tables_are_readable_through_any_node(self, _: Connection) -> None:
+    def test_tables_are_readable_through_any_node(self) -> None:
         for client in self.clients:
             self.tables.check(client)
-            self.assertTrue(0 < figures(client)["users"] < 60)
             found = pages(client, "USER.SCAN", "web", "MATCH", "email", "?7@EX*",
                           "MATCH", "name", "cursor")
             self.assertEqual({int(user[1]) for user in found}, {17, 27, 37, 47, 57})
-        self.assertEqual((self.total("users"), self.total("friend_lists")), (60, 180))
 
-    def check_race_for_a_unique_value_has_one_winner(self, client: Connection) -> None:
+    def test_race_for_a_unique_value_has_one_winner(self) -> None:
+        client = self.client
+        wait_for(lambda: self.total("outbox_entries") == 0)
         before = self.total("unique_index_entries")
         for turn in range(10):
             users = [f"{turn}-{i}" for i in range(9)]
@@ -185,7 +176,8 @@ class ThreeShardsTest(TablesCase):
         # What the losers had claimed is free again.
         wait_for(lambda: self.total("unique_index_entries") == before + 20)
 
-    def check_concurrent_friend_changes_stay_symmetric(self, client: Connection) -> None:
+    def test_concurrent_friend_changes_stay_symmetric(self) -> None:
+        client = self.client
         for a, b in itertools.combinations(range(6), 2):
             asked = self.at_once([("FRIEND.ADD", "race", *pair, "ASK")
                                   for pair in ((a, b), (b, a))])
@@ -195,8 +187,9 @@ class ThreeShardsTest(TablesCase):
             self.assertEqual(client.call("FRIEND.CHECK", "race", a, b),
                              client.call("FRIEND.CHECK", "race", b, a))
 
-    def check_friend_clear_covers_all_shards(self, client: Connection) -> None:
+    def test_friend_clear_covers_all_shards(self) -> None:
         """The user is the home of some pairs, and not of others."""
+        client = self.client
         call_all(client, [("FRIEND.ADD", "star", 550, i) for i in range(1101) if i != 550])
         self.assertEqual(len(pages(client, "FRIEND.LIST", "star", 550)), 1100)
         self.assertEqual([each.call("FRIEND.CLEAR", "star", 550) for each in self.clients],
@@ -204,7 +197,7 @@ class ThreeShardsTest(TablesCase):
         self.assertEqual(pages(client, "FRIEND.SCAN", "star"), [])
         wait_for(lambda: self.total("outbox_entries") == 0)
 
-    def check_tables_work_for_cluster_aware_clients(self, _: Connection) -> None:
+    def test_tables_work_for_cluster_aware_clients(self) -> None:
         client = Connection(self.nodes[0].client_port)
         self.addCleanup(client.close)
         self.tables.check(client, writes=False)
@@ -214,7 +207,8 @@ class ThreeShardsTest(TablesCase):
             self.assertIsNone(client.call("FRIEND.REMOVE", "port", a, b))
             self.assertRegex(client.raw("USER.GET", "web", a), b"^-MOVED")
 
-    def check_user_delete_ends_sessions_on_all_shards(self, client: Connection) -> None:
+    def test_user_delete_ends_sessions_on_all_shards(self) -> None:
+        client = self.client
         for at, asked in enumerate(self.clients):
             tokens = [f"token-of-another-framework-{at}-{i}" for i in range(12)]
             client.call("USER.CREATE", "put", at, "FIELDS", 1, "email", "a@b")
@@ -223,7 +217,8 @@ class ThreeShardsTest(TablesCase):
             self.assertEqual(call_all(client, [("SESSION.GET", token) for token in tokens]),
                              [None] * 12)
 
-    def check_friend_add_reports_a_full_shard(self, client: Connection) -> None:
+    def test_friend_add_reports_a_full_shard(self) -> None:
+        client = self.client
         here, there = self.ids_at(self.nodes[0])[0], self.ids_at(self.nodes[2])[-1]
         self.nodes[2].call("CONFIG", "SET", "maxmemory", 1)
         with self.assertRaisesRegex(ReplyError, "^PARTIAL Another shard is out of memory"):
@@ -232,7 +227,8 @@ class ThreeShardsTest(TablesCase):
         self.assertIsNone(client.call("FRIEND.ADD", "full", here, there))
         self.assertEqual(client.call("FRIEND.REMOVE", "full", there, here), b"friends")
 
-    def check_deletes_work_when_memory_is_full(self, client: Connection) -> None:
+    def test_deletes_work_when_memory_is_full(self) -> None:
+        client = self.client
         tokens = {user: f"token-of-a-user-to-drop-{user}" for user in range(1, 41)}
         for user, token in tokens.items():
             client.call("USER.CREATE", "drop", user, "FIELDS", 2, "email", user, "username", user)
@@ -251,7 +247,8 @@ class ThreeShardsTest(TablesCase):
         for node in self.nodes:
             node.call("CONFIG", "SET", "maxmemory", 0)
 
-    def check_table_writes_recover_after_a_shard_outage(self, client: Connection) -> None:
+    def test_table_writes_recover_after_a_shard_outage(self) -> None:
+        client = self.client
         here, there = self.ids_at(self.nodes[0])[:20], self.ids_at(self.nodes[2])[-1]
         self.nodes[2].kill()
         requests = [("FRIEND.ADD", "away", here[0], there),
@@ -268,14 +265,14 @@ class ThreeShardsTest(TablesCase):
             node.start()
         wait_for(lambda: all(is_whole(node, 3) and node.info("loading") == "0"
                              for node in self.nodes) and self.total("outbox_entries") == 0)
-        self.clients[:] = [self.connect(node) for node in self.nodes]
-        client = self.clients[0]
+        client = self.connect(self.nodes[0])
         self.assertEqual(client.call("FRIEND.CHECK", "away", there, here[0]), [b"friends"])
         for user, each in zip(here, created):
             self.assertEqual(client.call("USER.GET", "away", user) is None, bool(each.exception()))
         call_all(client, requests)
 
-    def check_shard_can_be_dedicated_to_friendships(self, client: Connection) -> None:
+    def test_user_records_and_friendships_can_have_separate_shards(self) -> None:
+        client = self.client
         node = self.nodes[2]
         shard = shard_of(node)
         self.assertNotIn("holds", node.manage("status"))

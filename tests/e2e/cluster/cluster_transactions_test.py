@@ -1,5 +1,6 @@
 """Transactions with keys of several slots, and what a single shard says about them beforehand."""
 
+import contextlib
 import random
 import threading
 import unittest
@@ -9,6 +10,7 @@ from clusters import Node, ShardsCase, is_level, nodes_of
 from on_disk import wait_for
 from resp import Connection, encode
 from slow import slow
+from three_shards import ThreeShardsCase
 
 KEYS = [f"key:{i}" for i in range(16)]
 COUNT_ALL = [("INCR", key) for key in KEYS]
@@ -37,30 +39,25 @@ def draw_command(draw):
         ("EVAL", "return {redis.call('EXISTS', KEYS[1]), ARGV[1]}", 1, key, "x")])
 
 
-class TransactionsTest(ShardsCase):
-    def split(self, nodes):
-        nodes[0].manage("set", "--multi", "split")
-        for client in map(self.connect, nodes):
+def enable_split(nodes):
+    nodes[0].manage("set", "--multi", "split")
+    for node in nodes:
+        with contextlib.closing(node.connect()) as client:
             wait_for(lambda: transact(client, [("EXISTS", *KEYS)]).startswith(b"*"))
 
-    def test_split_transactions_work_across_three_shards(self):
-        self.needs_failover = True
-        nodes = self.grow(3, 0)
-        client = self.connect(nodes[0])
-        self.assertRegex(transact(client, COUNT_ALL), b"CROSSSLOT .* CLUSTER SET MULTI SPLIT")
-        self.split(nodes)
-        for check in (self.check_unsplittable_transactions_are_rejected,
-                      self.check_split_transaction_honors_reply_off_and_publishes_once,
-                      self.check_large_split_transaction_succeeds,
-                      self.check_select_in_a_transaction_applies_to_all_shards,
-                      self.check_split_transaction_replies_match_redis,
-                      self.check_exec_reports_a_full_or_dead_shard):
-            with self.subTest(check.__name__):
-                client.call("FLUSHALL")
-                check(nodes)
 
-    def check_unsplittable_transactions_are_rejected(self, nodes):
-        for node in nodes:
+class TransactionsTest(ThreeShardsCase):
+    def prepare_cluster(self):
+        self.assertRegex(transact(self.connect(self.nodes[0]), COUNT_ALL),
+                         b"CROSSSLOT .* CLUSTER SET MULTI SPLIT")
+        enable_split(self.nodes)
+
+    def setUp(self):
+        super().setUp()
+        self.client.call("FLUSHALL")
+
+    def test_exec_rejects_unsplittable_transactions(self):
+        for node in self.nodes:
             client = self.connect(node)
             client.call("WATCH", KEYS[0])
             self.assertRegex(transact(client, COUNT_ALL), b"CROSSSLOT .* WATCH")
@@ -70,42 +67,42 @@ class TransactionsTest(ShardsCase):
         client.call("ACL", "SETUSER", "some", "on", "nopass", "+@all", "~key:?")
         client.call("AUTH", "some", "")
         self.assertRegex(transact(client, COUNT_ALL), b"^-EXECABORT")
-        aware = Connection(nodes[0].status()["nodes"][0]["cluster_client_port"], nodes[0].host)
+        aware = Connection(self.nodes[0].client_port, self.nodes[0].host)
         self.addCleanup(aware.close)
         own = [key for key in KEYS if not aware.raw("GET", key).startswith(b"-MOVED")]
         self.assertRegex(transact(aware, [("INCR", key) for key in own]), b"CROSSSLOT (?!.*SPLIT)")
-        self.assertEqual(nodes[0].call("DBSIZE"), 0)
+        self.assertEqual(self.nodes[0].call("DBSIZE"), 0)
 
-    def check_split_transaction_honors_reply_off_and_publishes_once(self, nodes):
-        client = self.connect(nodes[0])
+    def test_split_transaction_honors_reply_off_and_publishes_once(self):
+        client = self.client
         client.send("CLIENT", "REPLY", "OFF")
         client.send_bytes(b"".join(map(encode, [("MULTI",), *COUNT_ALL, ("EXEC",)])))
         self.assertEqual(client.call("CLIENT", "REPLY", "ON"), b"OK")
         self.assertEqual(transact(client, COUNT_ALL), counted(2))
-        for node in nodes:
+        for node in self.nodes:
             node.call("CONFIG", "RESETSTAT")
         transact(client, [("PUBLISH", "news", "x"), *COUNT_ALL])
-        self.assertEqual(sorted(node.info("cmdstat_publish")[:8] for node in nodes),
+        self.assertEqual(sorted(node.info("cmdstat_publish")[:8] for node in self.nodes),
                          ["", "", "calls=1,"])
-        self.assertEqual([node.info("cmdstat_exec")[:8] for node in nodes], ["calls=1,"] * 3)
+        self.assertEqual([node.info("cmdstat_exec")[:8] for node in self.nodes], ["calls=1,"] * 3)
 
-    def check_select_in_a_transaction_applies_to_all_shards(self, nodes):
+    def test_select_in_a_transaction_applies_to_all_shards(self):
         """A transaction of one slot goes to one shard, and the next commands to all."""
-        client = self.connect(nodes[0])
+        client = self.client
         for db, key in enumerate(KEYS):
             commands = [("MULTI",), ("GET", key), ("SELECT", db), ("EXEC",), *COUNT_ALL]
             client.send_bytes(b"".join(map(encode, commands)))
             self.assertEqual([client.read() for _ in commands][4:], [1] * len(KEYS))
 
-    def check_large_split_transaction_succeeds(self, nodes):
-        reply = transact(self.connect(nodes[0]), [("SET", i, i) for i in range(20000)])
+    def test_large_split_transaction_succeeds(self):
+        reply = transact(self.client, [("SET", i, i) for i in range(20000)])
         self.assertEqual(reply, b"*20000\r\n" + b"+OK\r\n" * 20000)
 
-    def check_split_transaction_replies_match_redis(self, nodes):
+    def test_split_transaction_replies_match_redis(self):
         servers.need_model()
         draw = random.Random(1)
         with servers.redis() as redis:
-            for node, protocol in zip(nodes, (2, 3, 2)):
+            for node, protocol in zip(self.nodes, (2, 3, 2)):
                 pair = self.connect(node), redis.connect()
                 self.addCleanup(pair[1].close)
                 for each in pair:
@@ -116,17 +113,19 @@ class TransactionsTest(ShardsCase):
                                     for each in pair)
                     self.assertEqual(ours, theirs, commands)
 
-    def check_exec_reports_a_full_or_dead_shard(self, nodes):
-        client = self.connect(nodes[0])
-        nodes[1].call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1)
+    def test_split_transaction_reports_a_full_or_dead_shard(self):
+        client = self.client
+        self.nodes[1].call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1)
         self.assertRegex(transact(client, COUNT_ALL), b"^-PARTIAL .* OOM")
-        nodes[1].call("CONFIG", "SET", "maxmemory", 0)
-        before = nodes[0].info("cmdstat_incr")
-        nodes[2].kill()
-        wait_for(lambda: any(each["silent_ms"] > 1000 for each in nodes[0].status()["nodes"]))
+        self.nodes[1].call("CONFIG", "SET", "maxmemory", 0)
+        before = self.nodes[0].info("cmdstat_incr")
+        self.nodes[2].kill()
+        wait_for(lambda: any(each["silent_ms"] > 1000 for each in self.nodes[0].status()["nodes"]))
         self.assertRegex(transact(client, COUNT_ALL), b"^-CLUSTERDOWN")
-        self.assertEqual(nodes[0].info("cmdstat_incr"), before)
+        self.assertEqual(self.nodes[0].info("cmdstat_incr"), before)
 
+
+class GrowingClusterTest(ShardsCase):
     @slow
     def test_split_transactions_keep_working_while_a_shard_is_added(self):
         nodes = self.form(3)
@@ -138,7 +137,7 @@ class TransactionsTest(ShardsCase):
             self.assertRegex(node.manage("status"), "exec +1 +Use CLUSTER SET MULTI SPLIT")
         replica.call("CONFIG", "RESETSTAT")
         wait_for(lambda: not primary.status()["second_shard_refuses"])
-        self.split(nodes)
+        enable_split(nodes)
         replies, ends = [], threading.Event()
 
         def count():

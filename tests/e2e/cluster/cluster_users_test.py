@@ -5,10 +5,11 @@ import concurrent.futures
 import time
 import unittest
 
-from clusters import ShardsCase, nodes_of, shard_of
+from clusters import nodes_of, shard_of
 from holdings import named
 from on_disk import wait_for
 from resp import Connection, ReplyError
+from three_shards import ThreeShardsCase
 
 
 def token(user: str, number: int) -> str:
@@ -20,25 +21,15 @@ def handles(client: Connection, ns: str, user: str) -> set[bytes]:
     return {named(session)[b"handle"] for session in sessions}
 
 
-class UsersTest(ShardsCase):
-    needs_failover = True
+class UsersTest(ThreeShardsCase):
+    def spread_limited_sessions(self, ns: str) -> None:
+        """Sets a limit of three sessions per user, and logs ana in on several shards."""
+        self.client.call("SESSION.POLICY", ns, "SET", "max", 3)
+        for i in range(12):
+            self.client.call("SESSION.PUT", ns, token(ns, i), "ana")
 
-    def test_session_limits_and_revocations_apply_across_shards(self) -> None:
-        self.nodes = self.grow(3, 0)
-        self.clients = [self.connect(node) for node in self.nodes]
-        for check in (self.check_session_limit_evicts_the_oldest_session,
-                      self.check_session_limit_rejects_further_logins,
-                      self.check_every_login_command_reports_its_evictions,
-                      self.check_concurrent_logins_respect_the_session_limit,
-                      self.check_lowered_session_limit_evicts_all_excess_sessions,
-                      self.check_revocation_rejects_earlier_logins_on_all_shards,
-                      self.check_login_of_an_oversized_session_evicts_nothing,
-                      self.check_transaction_cannot_bypass_the_session_limit,
-                      self.check_session_commands_report_a_dead_shard):
-            with self.subTest(check.__name__):
-                check(self.clients[0])
-
-    def check_session_limit_evicts_the_oldest_session(self, client: Connection) -> None:
+    def test_session_limit_evicts_the_oldest_session(self) -> None:
+        client = self.client
         client.call("SESSION.POLICY", "evict", "SET", "max", 3)
         for i in range(30):
             self.clients[i % 3].call("SESSION.PUT", "evict", token("ana", i), "ana")
@@ -52,7 +43,8 @@ class UsersTest(ShardsCase):
         client.call("SESSION.PUT", "evict", token("ana", 29), "ana", "FIELDS", 1, "cart", 3)
         self.assertEqual(len(handles(client, "evict", "ana")), 3, "a replacement evicts nothing")
 
-    def check_session_limit_rejects_further_logins(self, client: Connection) -> None:
+    def test_session_limit_rejects_further_logins(self) -> None:
+        client = self.client
         client.call("SESSION.POLICY", "reject", "SET", "max", 4, "on-limit", "reject")
         for i in range(4):
             client.call("SESSION.PUT", "reject", token("ben", i), "ben")
@@ -67,8 +59,9 @@ class UsersTest(ShardsCase):
             self.assertIsNotNone(client.call("SESSION.GET", visitor))
         self.assertEqual(handles(client, "reject", "ben"), before)
 
-    def check_every_login_command_reports_its_evictions(self, client: Connection) -> None:
+    def test_every_login_command_reports_its_evictions(self) -> None:
         """Each names the sessions that it has evicted, wherever they were."""
+        client = self.client
         for i in range(12):
             user = f"cy {i}"
             for each in range(6):
@@ -86,7 +79,9 @@ class UsersTest(ShardsCase):
             self.assertIn(made[b"handle"], after)
             self.assertEqual(sorted(made[b"evicted"]), sorted(before - after))
 
-    def check_concurrent_logins_respect_the_session_limit(self, client: Connection) -> None:
+    def test_concurrent_logins_respect_the_session_limit(self) -> None:
+        client = self.client
+
         def logs_in(ns: str, number: int) -> bool:
             try:
                 self.nodes[number % 3].call("SESSION.PUT", ns, token(ns, number), "dora")
@@ -102,16 +97,18 @@ class UsersTest(ShardsCase):
                 self.assertEqual(sum(pool.map(logs_in, [ns] * 24, range(24))), made)
             self.assertEqual(len(handles(client, ns, "dora")), 2)
 
-    def check_lowered_session_limit_evicts_all_excess_sessions(self, client: Connection) -> None:
+    def test_lowered_session_limit_evicts_all_excess_sessions(self) -> None:
         """Each shard has more sessions than it lists at once."""
+        client = self.client
         for i in range(1200):
             client.call("SESSION.PUT", "many", token("bot", i), "bot")
         made = named(client.call("SESSION.CREATE", "many", "bot", "MAX", 5, "EVICT"))
         self.assertEqual(len(made[b"evicted"]), 1000)
         self.assertEqual(len(handles(client, "many", "bot")), 5)
 
-    def check_revocation_rejects_earlier_logins_on_all_shards(self, client: Connection) -> None:
+    def test_revocation_rejects_earlier_logins_on_all_shards(self) -> None:
         """Only the user's shard has heard of it, because the namespace had no sessions."""
+        client = self.client
         checked_at = int(time.time() * 1000) - 5
         client.call("SESSION.REVOKE", "late", "eve", "ALL")
         for i in range(12):
@@ -127,8 +124,9 @@ class UsersTest(ShardsCase):
             client.call("SESSION.PUT", "late", token("eve", i), "eve", "AUTHAT",
                         checked_at + 60_000)
 
-    def check_login_of_an_oversized_session_evicts_nothing(self, client: Connection) -> None:
+    def test_login_of_an_oversized_session_evicts_nothing(self) -> None:
         """A login that cannot reach the user's shard evicts nothing."""
+        client = self.client
         client.call("SESSION.POLICY", "large", "SET", "max", 1, "max-bytes", 4 << 20)
         client.call("SESSION.PUT", "large", token("fay", 0), "fay")
         refused = 0
@@ -141,12 +139,16 @@ class UsersTest(ShardsCase):
                 self.assertIsNotNone(client.call("SESSION.GET", visitor, "NODATA"))
         self.assertEqual(refused, 2)
 
-    def check_transaction_cannot_bypass_the_session_limit(self, client: Connection) -> None:
+    def test_transaction_cannot_bypass_the_session_limit(self) -> None:
+        client = self.client
+        self.spread_limited_sessions("multi")
         client.call("MULTI")
-        client.call("SESSION.CREATE", "evict", "ana")
+        client.call("SESSION.CREATE", "multi", "ana")
         self.assertRegex(str(client.call("EXEC")[0]), "^CROSSSLOT .* the session limit")
 
-    def check_session_commands_report_a_dead_shard(self, client: Connection) -> None:
+    def test_session_commands_report_a_dead_shard(self) -> None:
+        client = self.client
+        self.spread_limited_sessions("dead")
         owners = {slot: primary[1] for first, last, primary in client.call("CLUSTER", "SLOTS")
                   for slot in range(first, last + 1)}
         user = next(name for name in map(str, range(1000))
@@ -155,8 +157,8 @@ class UsersTest(ShardsCase):
         nodes_of(self.nodes, shard)[0].kill()
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
             for asked in [pool.submit(self.nodes[0].call, *words) for words in (
-                    ("SESSION.CREATE", "evict", user), ("SESSION.LIST", "evict", user),
-                    ("SESSION.POLICY", "evict", "SET", "max", 7))]:
+                    ("SESSION.CREATE", "dead", user), ("SESSION.LIST", "dead", user),
+                    ("SESSION.POLICY", "dead", "SET", "max", 7))]:
                 self.assertRegex(str(asked.exception()), f"^PARTIAL .*[Ss]hard {shard} ")
         listener = self.connect(self.nodes[1])
         listener.call("SUBSCRIBE", "news")
@@ -165,9 +167,9 @@ class UsersTest(ShardsCase):
         self.assertEqual(listener.read(), [b"message", b"news", b"the others go on"])
         self.nodes[2].start()
         with self.assertRaisesRegex(ReplyError, f"^PARTIAL max is .*3 in shard {shard}"):
-            client.call("SESSION.POLICY", "evict")
-        self.assertEqual(named(client.call("SESSION.POLICY", "evict", "SET", "max", 7))[b"max"], 7)
-        self.assertEqual(handles(client, "evict", user), set())
+            client.call("SESSION.POLICY", "dead")
+        self.assertEqual(named(client.call("SESSION.POLICY", "dead", "SET", "max", 7))[b"max"], 7)
+        self.assertEqual(handles(client, "dead", user), set())
 
 
 if __name__ == "__main__":
