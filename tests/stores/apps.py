@@ -26,6 +26,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 NAMESPACE = "shop"
 PATIENCE = 30  # seconds
 PYTHON = os.environ.get("CLOAKROOM_PYTHON", "/usr/bin/python3")  # it has Django and Flask
+QUICK_JVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"  # for a JVM that runs only briefly
 
 
 class Unexpected(Exception):

@@ -12,7 +12,7 @@ import unittest
 import zipfile
 
 import servers
-from apps import HERE, NAMESPACE, App, Browser
+from apps import HERE, NAMESPACE, QUICK_JVM, App, Browser
 from released import checkout
 
 GIT_URL = servers.ROOT.as_uri()
@@ -22,7 +22,8 @@ class Install(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.archives = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        subprocess.run([servers.ROOT / "client" / "pack.sh", cls.archives], check=True)
+        subprocess.run([servers.ROOT / "client" / "pack.sh", cls.archives], check=True,
+                       env=os.environ | {"JDK_JAVA_OPTIONS": QUICK_JVM})
 
     def setUp(self) -> None:
         self.project = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

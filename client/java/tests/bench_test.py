@@ -1,5 +1,6 @@
 """Runs the `spring-page` benchmark of ./dev bench with a tiny input."""
 
+import os
 import pathlib
 import subprocess
 import sys
@@ -7,6 +8,7 @@ import tempfile
 import unittest
 
 import servers
+from apps import QUICK_JVM
 
 
 class Bench(unittest.TestCase):
@@ -14,5 +16,5 @@ class Bench(unittest.TestCase):
         report = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "figures.md")
         subprocess.run([sys.executable, "-B", servers.ROOT / "bench" / "rows" / "bench.py",
                         "spring-page", "--runs", "1", "--scale", "0.001", "--out", report],
-                       check=True, timeout=600)
+                       check=True, timeout=600, env=os.environ | {"JDK_JAVA_OPTIONS": QUICK_JVM})
         self.assertEqual(report.read_text("utf-8").count("CPU, us |"), 4)

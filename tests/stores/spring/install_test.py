@@ -14,7 +14,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
 import servers  # noqa: E402
-from apps import NAMESPACE, PATIENCE, App, Browser  # noqa: E402
+from apps import NAMESPACE, PATIENCE, QUICK_JVM, App, Browser  # noqa: E402
 
 PACKAGE = servers.ROOT / "client" / "java"
 # The first block of each language.
@@ -22,7 +22,7 @@ BLOCKS = dict(reversed(re.findall(r"```(\w+)\n(.*?)```", (PACKAGE / "README.md")
                                   re.DOTALL)))
 CONTROLLER = re.search(r"(?s)// Account.java\n(.*?)```",
                        (servers.ROOT / "docs/frameworks/spring.md").read_text("utf-8"))[1]
-QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+QUICK = QUICK_JVM.split()
 BOOT = "<groupId>org.springframework.boot</groupId>"
 POM = f"""<project><modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>a</artifactId>
 <parent>{BOOT}<artifactId>spring-boot-starter-parent</artifactId><version>%s</version></parent>
