@@ -148,7 +148,7 @@ run_all() {
   usual_seconds=$((SECONDS - begun))
   check planted -L '^planted$'
   run_users
-  CLOAKROOM_PAIRS='*' run_stores debian trixie django5 django6 boot3 next
+  CLOAKROOM_MATRIX='*' run_stores debian trixie django5 django6 boot3 next
   on_platform=$(has_frameworks || echo trixie) check release -R '^manual_'
   check release -R '^e2e_bound_owner$'
   check release -L '^chart$'

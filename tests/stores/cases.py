@@ -12,6 +12,7 @@ import unittest
 from collections.abc import Iterator
 
 from apps import NAMESPACE, PATIENCE, App, Browser, NotOffered
+from matrix import basic
 from on_disk import wait_for
 from places import HEAD_STARTS, Place
 
@@ -89,6 +90,7 @@ class Cases(unittest.TestCase):
         if way == "/end-all":  # a login may follow
             self.place.pass_clock_shift()
 
+    @basic
     def test_01_login_keeps_the_cart_and_invalidates_the_old_id(self) -> None:
         for strict in ("no", "yes"):
             self.policy({"strict-login": strict})
@@ -108,6 +110,7 @@ class Cases(unittest.TestCase):
         if self.ours:
             self.assertEqual((len(self.listed()), len(self.listed(other))), (1, 1))
 
+    @basic
     def test_02_concurrent_writes_to_different_keys_are_merged(self) -> None:
         left = self.login()
         left.get("/leave")
@@ -186,6 +189,7 @@ class Cases(unittest.TestCase):
             self.assertAlmostEqual(after[name], before[name], delta=self.place.clock_shift_ms)
         self.assertEqual(len(self.stored()), 1, "renewals have left sessions behind")
 
+    @basic
     def test_07_devices_can_be_listed_and_logged_out(self) -> None:
         bystander = self.login(self.place.new_user())
         for name in (self.name, self.place.new_user(near=True)):
@@ -277,6 +281,7 @@ class Cases(unittest.TestCase):
             self.assertIsNone(browser.user)
             self.assertEqual(self.stored(), {}, "a logout has left a session")
 
+    @basic
     def test_11_read_only_page_sends_a_single_command(self) -> None:
         browsers = [self.visitor(), self.visitor(), self.visitor()]
         names = [None, self.name, self.place.new_user(near=True)]
@@ -389,6 +394,7 @@ class Cases(unittest.TestCase):
         with self.app.tap.calling(lambda _: b"-%s\r\n" % error):
             yield
 
+    @basic
     def test_13_store_failure_returns_an_error_and_keeps_the_user_logged_in(self) -> None:
         browser = self.visitor()
         browser.get("/login", user=self.name)

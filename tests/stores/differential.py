@@ -22,8 +22,9 @@ from collections.abc import Callable
 
 import servers
 from apps import App, Browser
+from matrix import IS_FULL
 
-SEEDS = 8 * int(os.environ.get("CLOAKROOM_TEST_SEEDS", 1))
+SEEDS = (8 if IS_FULL else 4) * int(os.environ.get("CLOAKROOM_TEST_SEEDS", 1))
 REQUESTS = 50  # of each seed
 Calls = list[list[typing.Any]]
 

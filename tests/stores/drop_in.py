@@ -18,6 +18,7 @@ from apps import App, Browser
 from cases import CART, Cases
 from differential import REQUESTS, SEEDS, Calls, with_named_ids
 from faults import Faults
+from matrix import basic
 
 KIND = "drop-in"
 
@@ -45,7 +46,9 @@ class DropInDifferential(unittest.TestCase):
 
     folder: pathlib.Path
     client: str
+    seeds = SEEDS
 
+    @basic
     def test_drop_in_store_matches_the_standard_store_on_random_requests(self) -> None:
         draw = runpy.run_path(str(self.folder / "api.py"))["draw_for_drop_in"]
         stores = {"cloakroom": servers.cloakroom, "usual": servers.redis}
@@ -54,7 +57,7 @@ class DropInDifferential(unittest.TestCase):
             kind=KIND))) for mode, start in stores.items()]
         apps = list(map(self.enterContext, starting))
         only = os.environ.get("CLOAKROOM_SIM_SEED")
-        for seed in [int(only)] if only else range(SEEDS):
+        for seed in [int(only)] if only else range(self.seeds):
             rng, users = random.Random(seed), [f"{name}{seed}" for name in ("ana", "bob", "cy")]
             people = [(list(map(Browser, apps)), []) for _ in range(3)]
             for _ in range(REQUESTS):

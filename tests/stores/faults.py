@@ -12,6 +12,7 @@ from unittest import mock
 
 import servers
 from apps import NAMESPACE, App, Browser
+from matrix import basic
 from on_disk import wait_for
 from places import Place
 from tap import Fault
@@ -130,6 +131,7 @@ class Faults(unittest.TestCase):
         self.assertNotEqual(browser.cookie, cookie, "the browser has not got the newest id")
         self.assertEqual(browser.sees("cart"), (state.user, state.cart))
 
+    @basic
     def test_store_reports_a_clear_error_when_connected_to_redis(self) -> None:
         app, name = self.steady, self.place.new_user()
         user = self.prepared(name, "user").copy(app)
@@ -142,6 +144,7 @@ class Faults(unittest.TestCase):
                 wait_for(lambda: "is not a Cloakroom server" in app.log()[known:])
         self.assertEqual(patiently(user, "/me")["user"], name)
 
+    @basic
     def test_session_read_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/me", {})
 
@@ -151,12 +154,14 @@ class Faults(unittest.TestCase):
     def test_session_write_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/set", {"cart": "full"}, key="cart", value="full")
 
+    @basic
     def test_counter_increment_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/incr", {"count": 1})
 
     def test_login_without_a_session_fails_safely_on_store_faults(self) -> None:
         self.check("stranger", "/login", {"user": ..., "devices": 1})
 
+    @basic
     def test_login_from_an_anonymous_session_fails_safely_on_store_faults(self) -> None:
         self.check("visitor", "/login", {"user": ..., "devices": 1})
 

@@ -16,6 +16,7 @@ import cases  # noqa: E402
 import differential  # noqa: E402
 import drop_in  # noqa: E402
 import faults  # noqa: E402
+import matrix  # noqa: E402
 import places  # noqa: E402
 import released  # noqa: E402
 import servers  # noqa: E402
@@ -56,7 +57,8 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     ours = {"folder": folder, "mode": "cloakroom", "client": "", "place_type": places.Place}
     if not about.get("takeover", True):
         ours[cases.Cases.test_12_sessions_migrate_from_plain_redis_keys.__name__] = None
-    kinds = {f"Single_{client}": ours | {"client": client} for client in about["clients"]}
+    kinds = {f"Single_{client}": ours | members
+             for client, members in matrix.by_client(cases.Cases, about["clients"]).items()}
     kinds["Shards"] = ours | {"place_type": places.Shards}
     kinds["ReplicaReads"] = ours | {"place_type": places.ReadingShards}
     # The page compares the versions that Debian has, and another platform's may behave otherwise.
@@ -65,6 +67,11 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             name: measured(case) for name, case in vars(cases.Cases).items() if name[:4] == "test"}
     is_managed = about.get("managed", True)
     found = {name: (cases.Cases, members) for name, members in kinds.items() if is_managed}
+
+    def add_for_each(base: type, clients: list[str]) -> None:
+        for client, members in matrix.by_client(base, clients).items():
+            found[f"{base.__name__}_{client}"] = base, ours | members
+
     stores = {"": {"kind": "managed"}} if is_managed else {}
     if "drop-in" in about:
         stores["DropIn"] = {"kind": "drop-in", "client": about["drop-in"]["faults"][0]}
@@ -75,15 +82,14 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         found["Declarations"] = declarations.Declarations, {}
     if is_managed and (folder / "api.py").exists():
         found["Differential"] = differential.Differential, ours
-    for release, applications in released.APPLICATIONS.items():
-        if folder.name in applications:
+    releases = list(released.APPLICATIONS)
+    for release in releases if matrix.IS_FULL else releases[-1:]:
+        if folder.name in released.APPLICATIONS[release]:
             found[f"Released_{release}"] = released.Released, ours | {"release": release}
     if is_managed and "package" in about:
-        for client in about.get("worker", {}).get("clients", about["clients"]):
-            found[f"Faults_{client}"] = faults.Faults, ours | {"client": client}
+        add_for_each(faults.Faults, about.get("worker", {}).get("clients", about["clients"]))
     if "sockets" in about:
-        for client in about["sockets"].get("clients", about["clients"]):
-            found[f"Sockets_{client}"] = sockets.Sockets, ours | {"client": client}
+        add_for_each(sockets.Sockets, about["sockets"].get("clients", about["clients"]))
         found["SocketsInShards"] = sockets.SocketsInShards, ours | {"place_type": places.Shards}
     if "drop-in" in about:
         its = ours | {name: case for name, case in vars(cases.Cases).items()
@@ -92,22 +98,24 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             its[drop_in.DropInCases.test_drop_in_and_managed_stores_share_sessions.__name__] = None
         found["DropInSingle"] = drop_in.DropInCases, its
         found["DropInShards"] = drop_in.DropInCases, its | {"place_type": places.Shards}
-        for kind, base in (("differential", drop_in.DropInDifferential),
-                           ("faults", drop_in.DropInFaults)):
-            for client in about["drop-in"][kind]:
-                found[f"{base.__name__}_{client}"] = base, ours | {"client": client}
+        add_for_each(drop_in.DropInDifferential, about["drop-in"]["differential"])
+        add_for_each(drop_in.DropInFaults, about["drop-in"]["faults"])
     return {name: type(name, (base,), members) for name, (base, members) in found.items()}
 
 
 def all_pass(application: str, names: list[str]) -> bool:
-    """The fault tests mostly wait for timeouts, so other processes run them beside the rest."""
+    """The fault tests mostly wait for timeouts, so other processes run them beside the rest.
+    A hosted application is too slow to start for that."""
+    is_hosted = apps.description(apps.HERE / application).get("hosted")
+    aside = [name for name in names if "Faults" in name and not is_hosted]
+
     def run(name: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([sys.executable, "-B", __file__, application, name], text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
 
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        others = pool.map(run, [name for name in names if "Faults" in name])
-        passed = unittest.main(defaultTest=[name for name in names if "Faults" not in name],
+        others = pool.map(run, aside)
+        passed = unittest.main(defaultTest=[name for name in names if name not in aside],
                                verbosity=2, exit=False).result.wasSuccessful()
         for done in others:
             print(done.stdout, end="", flush=True)

@@ -9,6 +9,7 @@ import unittest
 
 from apps import NAMESPACE, App, Browser
 from cases import POLICY, named
+from matrix import basic
 from on_disk import wait_for
 from places import Place, Shards
 from socket_clients import PROTOCOLS, Closed, WebSocket
@@ -112,6 +113,7 @@ class SocketCase(unittest.TestCase):
 
 
 class Sockets(SocketCase):
+    @basic
     def test_logout_closes_only_the_sockets_of_its_device(self) -> None:
         _, others = self.login(self.name)
         for path in ("/logout", "/leave"):
@@ -200,6 +202,7 @@ class Sockets(SocketCase):
         self.assert_open(sockets + self.connect(browser))
         self.assertEqual({each.ask("touch") for each in sockets}, {None})
 
+    @basic
     def test_polling_closes_sockets_when_a_logout_message_is_lost(self) -> None:
         _, others = self.login(self.place.new_user())
         browser, polled = self.login(self.name, self.polling)

@@ -40,7 +40,7 @@ const ioredis = (name, options) => async (port, timeout) => {
   return [client, () => client.disconnect()];
 };
 
-const CLIENTS = {
+const ALL_CLIENTS = {
   'node-redis 4': nodeRedis('redis-4'),
   'node-redis 4 in legacy mode': nodeRedis('redis-4', { legacyMode: true }),
   'node-redis 5': nodeRedis('redis-5'),
@@ -49,6 +49,10 @@ const CLIENTS = {
   ...(parseInt(process.versions.node) >= 20
     && { 'node-redis 6': nodeRedis('redis'), 'ioredis 6': ioredis('ioredis') }),
 };
+
+/** Clients are slow to load, so most tests take one of each library by default. */
+const CLIENTS = process.env.CLOAKROOM_MATRIX === '*' ? ALL_CLIENTS
+  : Object.fromEntries(['node-redis 5', 'ioredis 5'].map((kind) => [kind, ALL_CLIENTS[kind]]));
 
 /** Starts a server. When the test ends, calls `close` and stops the server. */
 async function serve(t, { program = PROGRAM, port, args = [], close } = {}) {
@@ -76,9 +80,10 @@ async function serve(t, { program = PROGRAM, port, args = [], close } = {}) {
 async function connect(t, kind = 'node-redis 5', { proxy, timeout, ...options } = {}) {
   let close = () => {};
   const { port } = await serve(t, { ...options, close: () => close() });
-  const [client, disconnect] = await CLIENTS[kind](await proxy?.listen(t, port) ?? port, timeout);
+  const [client, disconnect] = await ALL_CLIENTS[kind](
+    await proxy?.listen(t, port) ?? port, timeout);
   close = disconnect;
   return client;
 }
 
-module.exports = { CLIENTS, PROGRAM, connect, freePort, serve };
+module.exports = { ALL_CLIENTS, CLIENTS, PROGRAM, connect, freePort, serve };

@@ -6,10 +6,10 @@ const { CloakroomStore } = require('cloakroom-session');
 const { Sessions } = require('cloakroom-session/core');
 const { newId, slotOf } = require('../lib/ids');
 const { record } = require('../lib/link');
-const { CLIENTS, connect } = require('./server');
+const { ALL_CLIENTS, connect } = require('./server');
 const { call, put, read, renew, site, user } = require('./site');
 
-for (const kind of Object.keys(CLIENTS)) {
+for (const kind of Object.keys(ALL_CLIENTS)) {
   test(`login, device listing and logout work with ${kind}`, async (t) => {
     const { store, browser, send } = await site(t, { kind });
     await send('SESSION.POLICY', 'shop', 'SET', 'history', 60, 'anon-abs', 5);
@@ -58,7 +58,7 @@ for (const kind of Object.keys(CLIENTS)) {
 }
 
 test("takeOver respects the client's keyPrefix", async (t) => {
-  for (const kind of ['ioredis 5', 'node-redis 6'].filter((each) => each in CLIENTS)) {
+  for (const kind of ['ioredis 5', 'node-redis 6'].filter((each) => each in ALL_CLIENTS)) {
     const client = (await connect(t, kind)).duplicate({ keyPrefix: 'app:', lazyConnect: true });
     await client.connect();
     const store = new CloakroomStore({ client, namespace: 'shop', takeOver: { since: 1 } });

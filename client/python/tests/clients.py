@@ -15,6 +15,7 @@ import servers
 
 sys.path.append(str(servers.ROOT / "tests" / "stores"))
 
+from matrix import IS_FULL  # noqa: E402, F401
 from places import Shards  # noqa: E402, F401
 from tap import Fault, Plan, Tap  # noqa: E402
 

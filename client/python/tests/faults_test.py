@@ -140,6 +140,8 @@ class DjangoMethods(Spoiling):
 
 
 for kind in clients.KINDS:
+    if kind.hiredis == kind.asynchronous and not clients.IS_FULL:
+        continue  # The other kinds still have each parser, and both ways to wait.
     if kind.decode == (kind.protocol == 2):
         globals()[str(kind)] = type(str(kind), (Calls, unittest.IsolatedAsyncioTestCase),
                                     {"kind": kind})

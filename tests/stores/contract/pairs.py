@@ -1,14 +1,14 @@
 """Runs every pair of overlapping events, in each order and from each state, against one store.
-CLOAKROOM_PAIRS selects cases by patterns for STATE/SLOW/FAST, such as `logged_in/*/renewal`."""
+CLOAKROOM_MATRIX selects cases by patterns for STATE/SLOW/FAST, such as `logged_in/*/renewal`."""
 
 import contextlib
 import fnmatch
-import os
 import pathlib
 import unittest
 
 import servers
 from apps import App
+from matrix import PATTERNS
 from places import HEAD_STARTS
 
 from . import differences
@@ -57,10 +57,9 @@ class Pairs(unittest.TestCase):
     def test_overlapping_requests_follow_the_session_contract(self) -> None:
         store = self.folder.name + (" drop-in" if self.kind == "drop-in" else "")
         permitted = differences.of(store)
-        patterns = os.environ.get("CLOAKROOM_PAIRS", "").split()
         default = [case for case in CASES if case.runs_by_default]
-        cases = default if not patterns else [
-            case for case in CASES if any(fnmatch.fnmatch(str(case), each) for each in patterns)]
+        cases = default if not PATTERNS else [
+            case for case in CASES if any(fnmatch.fnmatch(str(case), each) for each in PATTERNS)]
         observed = self.observe(cases, permitted)
         self.assertTrue(observed, "no case has run")
         failures = [f"{case}: in the state {case.state}, a slow {case.slow} reads before a fast "
