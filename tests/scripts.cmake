@@ -181,8 +181,8 @@ endforeach()
 
 # The longest begin first. Those that compute run beside those that wait, and keep the cores busy.
 set(cost 100)
-foreach(test stores_express stores_php stores_django stores_laravel stores_rack stores_rails
-        stores_spring package_java soak_events
+foreach(test package_node stores_spring package_java stores_php stores_laravel stores_express
+        stores_rails stores_install stores_symfony stores_django stores_rack soak_events
         e2e_bench e2e_cluster_nodes_slow e2e_differential e2e_demo e2e_dump_file_slow e2e_follow
         e2e_table_tool_slow e2e_cluster_cables e2e_cluster_shards_slow e2e_copy_in_slow e2e_install
         e2e_cluster_cli e2e_cluster_nodes e2e_released e2e_cluster_shards e2e_table_tool
