@@ -38,7 +38,7 @@ export interface Login {
 }
 
 export interface Device extends Login {
-  /** Whether this is the session of the request. */
+  /** Whether this device is the one that sent the current request. */
   current: boolean;
   /** When the session expires if it stays idle. */
   deadline: Date;
@@ -111,8 +111,8 @@ export interface OpenOptions {
   /** Device metadata, which is stored whenever the session gets a new id. */
   meta?: Meta | (() => Meta);
   /**
-   * Marks a socket handshake, which neither extends the session, counts as token reuse, nor sets a
-   * cookie.
+   * Set this for a socket handshake. Opening the session then does not extend it or set a cookie,
+   * and a replaced id does not count as token reuse.
    */
   socket?: boolean;
   /**
@@ -140,11 +140,11 @@ export class Sessions {
   updateAllDevices(user: Id, set: Partial<SessionData>, remove?: readonly string[]): Promise<number>;
   /** The user's ended logins, newest first. Needs the policy `history`. */
   endedDevices(user: Id): Promise<EndedLogin[]>;
-  /** Calls `onEnd` once when the session's stream must close. Ignores anonymous sessions. */
+  /** Watches a logged-in session, and calls `onEnd` once when its socket or stream must close. */
   watch(session: Session, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
   /** Closes a socket when the session's login ends. */
   closeWith(socket: Closable, session: Session): Promise<Watch>;
-  /** Keeps Socket.IO from recovering the events of ended sessions. */
+  /** Keeps Socket.IO's connection state recovery from replaying events to ended sessions. */
   guard(io: SocketIoServer): void;
 
   // Aliases for the method names of version 0.3.0.
@@ -181,24 +181,24 @@ export interface Session extends SessionData {
   commit(options?: { extendCookie?: boolean }): Promise<Cookie | undefined>;
   /** Logs in under a new id, and ends all earlier ids. Clears `data` if it is another user's. */
   login(user: Id, options?: { maxAge?: number | null; meta?: Meta }): Promise<void>;
-  /** Like `login` for the present user, but fails with `NOSESSION` if the session has ended. */
+  /** Logs the current user in again. Fails with `NOSESSION` if the session has ended. */
   reauth(): Promise<void>;
   /**
-   * Replaces the session id. If logged in, the old id stays valid for `graceMs`, but does not
-   * expose this request's changes.
+   * Replaces the session id. In a logged-in session, the old id stays valid for `graceMs`, but
+   * requests that use it do not see this request's changes.
    */
   renew(): Promise<void>;
-  /** Ends the session. With `keepData`, it continues anonymously. */
+  /** Logs the user out. With `keepData`, the data remain in an anonymous session. */
   logout(options?: { keepData?: boolean }): Promise<void>;
   /** Adds to an integer in `data` atomically. Resolves to the new value. */
   increment(key: string, by?: number): Promise<number>;
-  /** The user's sessions. An anonymous session has none. */
+  /** Lists the user's sessions. The list is empty if nobody is logged in. */
   devices(): Promise<Device[]>;
   /** Logs out one of the user's devices. Resolves to whether it was logged in. */
   endDevice(handle: string): Promise<boolean>;
   /** Logs out the user's other devices. Resolves to the number of ended sessions. */
   endOtherDevices(): Promise<number>;
-  /** Logs out everywhere, including here. Resolves to the number of ended sessions. */
+  /** Logs the user out on all devices, including this one. Resolves to the session count. */
   endAllDevices(): Promise<number>;
   /**
    * Sets and removes keys in `data` and all of the user's sessions. Resolves to the session count.

@@ -70,7 +70,7 @@ export class CloakroomStore extends Store {
   increment(req: IncomingMessage, key: string, by?: number): Promise<number>;
   /** Replaces the session id and restarts the absolute timeout. Call it after a password check. */
   reauth(req: IncomingMessage): Promise<void>;
-  /** The user's sessions. An anonymous session has none. */
+  /** Lists the user's sessions. The list is empty if nobody is logged in. */
   devices(who: Who): Promise<Device[]>;
   /** Logs out one device. Resolves to whether it was logged in. */
   endDevice(who: Who, handle: string): Promise<boolean>;
@@ -85,14 +85,14 @@ export class CloakroomStore extends Store {
   whyEnded(req: IncomingMessage): Promise<EndedLogin | null>;
   /** The user's ended logins, newest first. Needs the policy `history`. */
   endedDevices(who: Who): Promise<EndedLogin[]>;
-  /** Calls `onEnd` once when the request's stream must close. Ignores anonymous sessions. */
+  /** Watches the request's login, and calls `onEnd` once when its socket or stream must close. */
   watch(req: IncomingMessage, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
   /** Closes a socket when its login ends. A socket of `ws` needs its upgrade request. */
   closeWith(socket: Closable, req?: IncomingMessage): Promise<Watch>;
-  /** Wraps the session middleware for handshakes, which then do not extend the session. */
+  /** Wraps the session middleware so that socket handshakes do not extend the session. */
   forSockets(middleware: (req: any, res: any, next: any) => unknown):
     (req: IncomingMessage, res: any, next: (error?: any) => void) => void;
-  /** Keeps Socket.IO from extending sessions, and from recovering the events of ended ones. */
+  /** Keeps Socket.IO from extending sessions, and from replaying events to ended sessions. */
   guard(io: SocketIoServer): void;
 
   // Aliases for the method names of version 0.3.0.
@@ -117,7 +117,7 @@ export interface DropInOptions {
   disableTTL?: boolean;
   disableTouch?: boolean;
   serializer?: TakeOver['serializer'];
-  /** The default of `takeOver.prefix`. Otherwise it is ignored with a warning, like `scanCount`. */
+  /** The default for `takeOver.prefix`. If unused, it causes a warning, as `scanCount` does. */
   prefix?: string;
   scanCount?: number;
   /** Receives warnings. Default: `console.warn`. */
@@ -218,7 +218,7 @@ export class Friends {
   list(a: Id, options?: { state?: Exclude<FriendState, 'none'>; cursor?: string | null;
     count?: number }): Promise<FriendPage>;
   count(a: Id): Promise<{ friends: number; sent: number; received: number }>;
-  /** Removes all friendships and requests of `a`, however many. */
+  /** Removes all friendships and friend requests of the user `a`. */
   clear(a: Id): Promise<void>;
   /** Iterates over the users who have friends or requests. A user may appear more than once. */
   scan(options?: { count?: number }): AsyncGenerator<string>;

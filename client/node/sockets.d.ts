@@ -1,7 +1,7 @@
 /**
  * - `ended`: the session has ended.
  * - `reauth`: a password check has replaced the cookie. The browser should reconnect.
- * - `unavailable`: the server could not be asked. This is no logout.
+ * - `unavailable`: the server could not be reached. The user may still be logged in.
  */
 export type CloseReason = 'ended' | 'reauth' | 'unavailable';
 
@@ -17,7 +17,7 @@ export interface WatchOptions {
 export interface Watch {
   /** Why the socket must close, or undefined while it may stay open. */
   readonly reason?: CloseReason;
-  /** Restarts the session's idle time, and tells whether that has succeeded. Never rejects. */
+  /** Restarts the session's idle timeout. Resolves to whether it succeeded, and never rejects. */
   touch(): Promise<boolean>;
   /** Stops watching. The socket stays open. */
   stop(): void;

@@ -6,7 +6,7 @@ declare(strict_types=1);
 
 require_once __DIR__ . '/autoload.php';
 
-// session.auto_start runs before this file, with a handler that may have replaced the id.
+// If session.auto_start has already started a session with another handler, abort it and restore the cookie's id.
 if (session_status() === PHP_SESSION_ACTIVE) {
     session_abort();
     if (is_string($_COOKIE[session_name()] ?? null) && preg_match('/^[\w,-]+$/D', $_COOKIE[session_name()])) {

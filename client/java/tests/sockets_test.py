@@ -23,8 +23,8 @@ class Stomp(WebSocket):
 
 
 class Sockets(ShopCase):
-    """Sockets that are held by one process while another handles the logouts. By default the holder
-    polls so rarely that only a Pub/Sub message can close them."""
+    """Tests sockets that one process holds while another handles the logouts. By default, the first
+    process polls so rarely that only a Pub/Sub message can close a socket."""
 
     holder_client = "lettuce"
 

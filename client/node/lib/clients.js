@@ -49,7 +49,8 @@ function sendAtMostOnce(client, command) {
     return toWritable.call(command, socket);
   };
   const reply = client.sendCommand(command);
-  const { reject } = command; // Cluster clients follow redirections in `reject`.
+  // An ioredis cluster client follows redirects in the command's `reject` callback.
+  const { reject } = command;
   command.reject = (/** @type {Error} */ error) => {
     if (isErrorReply(error)) mayWrite = true;
     reject.call(command, error);
@@ -148,7 +149,7 @@ function nodeRedisDriver(client) {
     return {
       send(_, words) {
         if (SAFE_TO_RESEND.test(words[0])) return client.sendCommand(false, words, plain);
-        // A Sentinel client sends a command again if it sees the connection's error.
+        // Hide connection errors from a Sentinel client, which would resend the command.
         return new Promise((resolve, reject) => {
           client._execute(false, (/** @type {any} */ node) => node.sendCommand(words, plain)
             .catch((/** @type {Error} */ error) => {

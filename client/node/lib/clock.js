@@ -16,8 +16,11 @@ const realNow = isDateReal ? Date.now : require('node:vm').runInNewContext('Date
 /** A monotonic clock in milliseconds, for measuring durations. */
 const monotonicNow = performance.now.bind(performance);
 
-/** node-redis writes a command in the global `setImmediate`, and a fake one may never run.
- * @template T @param {() => T} send */
+/**
+ * Runs `send` with the real `setImmediate` installed. node-redis uses that function to write
+ * commands, and a test's fake timer may never fire.
+ * @template T @param {() => T} send
+ */
 function withRealImmediate(send) {
   const installed = globalThis.setImmediate;
   if (installed === setImmediate) return send();

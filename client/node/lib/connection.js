@@ -68,7 +68,8 @@ class Connection {
     if (isRecognized || isLast) deliver();
     else this.#unconfirmed.add(Object.assign(call, { deliver, needsEcho: isRecognized === false }));
     if (!this.#unconfirmed.size) return;
-    // A reply to one of the application's own commands can mask a missing reply.
+    // Suspicious replies still wait for an ECHO, because the reply to one of the application's own
+    // commands can take the place of a missing reply.
     if (isLast) this.#confirm([...this.#unconfirmed].filter((each) => !each.needsEcho));
     if (!this.#echoTimer) this.#echoTimer = setTimeout(() => this.#echo(), ECHO_AFTER_MS);
   }
@@ -84,11 +85,11 @@ class Connection {
     if (!calls.length) return;
     const nonce = randomUUID();
     this.send(undefined, ['ECHO', nonce], (reply) => {
-      // If ECHO is not permitted, the error names the command, which also confirms the order.
+      // A permission error that names ECHO also proves that replies arrive in the right order.
       if (reply === nonce || /'echo'/i.test(reply?.message)) this.#confirm(calls);
       else this.#reset(new Error('a reply from the server is missing'));
       return true;
-    }).catch(() => {}); // #fail has already rejected the calls.
+    }).catch(() => {}); // Ignore the error: #fail has already rejected the pending calls.
   }
 
   /** @param {Call} call @param {any} error */

@@ -95,8 +95,8 @@ function locate({ url, mount, header }, setting) {
   const local = setting.includes(`${base}/`) ? setting : base + setting;
   const forwarded = header('x-forwarded-prefix')?.replace(/\/$/, '') ?? '';
   const prefix = PATH.test(forwarded) && !local.startsWith(`${forwarded}/`) ? forwarded : '';
-  // A proxy may strip a prefix of the configured path. Version 0.4.0 always prepended the mount
-  // path.
+  // Also accept device proofs at the configured path without a prefix that a proxy stripped, and
+  // with the mount path prepended, as version 0.4.0 did.
   const isProof = path === local || path === base + setting || (setting.endsWith(path)
     && Boolean(header('secure-session-response') ?? header('sec-secure-session-id')));
   // Escape the path, because it comes from the client and goes into a quoted header.
@@ -167,7 +167,8 @@ class Binding {
     const reply = /^[\w-]+$/.test(id) && await this.#sessions.inNamespace('PROVE', ...words);
     const format = this.#format;
     const known = http.header('sec-secure-session-id');
-    // A background refresh may overlap a new login, and a 401 would delete the new device key.
+    // Answer a failed background refresh with 503. It may overlap a new login, and a 401 would make
+    // the browser delete that login's device key.
     const isBackground = known !== undefined && format.parse(http.header('cookie'));
     if (!reply) return { status: isBackground ? 503 : 401, headers: {} };
     const { challenge, cookie: value, max_age: maxAge } = record(reply);
@@ -257,8 +258,8 @@ class Binding {
           const { endpoint } = locate({ ...http, mount: () => mount }, this.path);
           headers.set('offer', ['secure-session-registration',
             `(ES256 RS256);path="${endpoint}?id=${id}";challenge="${challenge}"`]);
-          // Without a device cookie the browser would refresh its previous binding, and the 401
-          // for that would remove the new key.
+          // Keep a device cookie set. Without one, the browser would try to refresh its previous
+          // binding, get a 401, and delete the key that it has just registered.
           if (cookie === undefined && !hasFailedRefresh) return;
           setCookie(this.#format, /^[\w-]+$/.test(cookie ?? '') ? cookie : 'none', this.#maxAge);
         } catch (error) {

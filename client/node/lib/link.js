@@ -7,7 +7,7 @@ const { redact } = require('./redact');
 /** @import { Recognize } from './connection' */
 /** @typedef {string | number} Word */
 /** @typedef {(key: Word | undefined, words: Word[], recognize?: Recognize) => Promise<any>} Send
- * `key` selects the shard. */
+ * Sends a command to the shard that owns `key`. */
 
 class CloakroomError extends Error {
   /** @param {string} message @param {{cause?: unknown}} [options] */
@@ -73,7 +73,10 @@ function sender(client) {
   };
 }
 
-/** A missing id must not become the user "undefined". @param {unknown} word */
+/**
+ * Converts an id to a string. Throws for a missing id, which would become the user "undefined".
+ * @param {unknown} word
+ */
 function text(word) {
   if (typeof word === 'string') return word;
   if (Number.isFinite(word) || typeof word === 'bigint') return String(word);

@@ -32,8 +32,8 @@ function withSpare(client, library) {
   const { send, isOpen, duplicate, reconnect, isConnecting, hasOfflineQueue, timeoutMs } = library;
   /** @type {Slot} */
   let current = { client };
-  // An application that can start during an outage does not wait for its client. So its first
-  // requests wait for the outcome of one attempt to connect, at most until their timeout.
+  // An application may accept requests before its client has connected, so that it can start during
+  // an outage. Make these requests wait for the first connection attempt, up to their timeout.
   if (isConnecting && !hasOfflineQueue && timeoutMs) {
     const first = current;
     first.connecting = new Promise((resolve) => {
@@ -41,7 +41,7 @@ function withSpare(client, library) {
     }).then(() => { first.connecting = undefined; });
   }
 
-  /** Stops using the connection of this client, if it is the one in use. */
+  /** Abandons the given client's connection, unless another client has already replaced it. */
   function leave(only = current.client) {
     if (!only || only !== current.client) return;
     current = {};

@@ -322,7 +322,8 @@ const set = (key, value) => ({ session }) => void (session[key] = value);
 
 test('Fastify behaves as with its memory store, even for overlapping requests', async (t) => {
   const client = await connect(t);
-  // By default, the memory store keeps the request's object, with changes that were never saved.
+  // Make the memory store copy sessions. By default it shares the request's object, including
+  // changes that were never saved.
   const copies = Object.assign(new Map(), { set(id, session) {
     return Map.prototype.set.call(this, id, JSON.parse(JSON.stringify(session)));
   } });
@@ -428,7 +429,7 @@ test('Fastify merges concurrent saves and lists devices under strict-login', asy
     [[{ b: 2, a: 1 }], [{}]]);
 });
 
-// A pool of connections calls back in the context of the request that has opened it.
+// A connection pool runs callbacks in the async context of the request that opened it.
 test('Fastify: login and logout work in an earlier request\'s async context', async (t) => {
   const store = dropIn(await connect(t), { user });
   const ana = (await fastifySite(t, store))();

@@ -96,7 +96,7 @@ for (const [name, make] of Object.entries(SITES)) {
       return (await sessions.devices('ana')).length;
     };
     const endAll = () => sessions.endAllDevices('ana');
-    // The request's age excludes network time, so a slow machine needs a longer overlap.
+    // Retry with a longer overlap on a slow machine, because AUTHAGE excludes network delays.
     let ms = 20;
     while (await overlap(ms, { other: endAll })) assert.ok((ms *= 4) < 6000, 'the login stands');
     assert.equal(await overlap(ms, { own: endAll }), 1);

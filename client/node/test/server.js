@@ -50,7 +50,7 @@ const ALL_CLIENTS = {
     && { 'node-redis 6': nodeRedis('redis'), 'ioredis 6': ioredis('ioredis') }),
 };
 
-/** Clients are slow to load, so most tests take one of each library by default. */
+/** The clients to test. They load slowly, so the default is one version of each library. */
 const CLIENTS = process.env.CLOAKROOM_MATRIX === '*' ? ALL_CLIENTS
   : Object.fromEntries(['node-redis 5', 'ioredis 5'].map((kind) => [kind, ALL_CLIENTS[kind]]));
 

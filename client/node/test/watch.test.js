@@ -165,7 +165,7 @@ test('closeWith drops messages from a ws client that ignores the close', async (
   await once(socket, 'close');
 });
 
-/** Ana's browser, connected to a Socket.IO server that echoes on two namespaces. */
+/** Starts a Socket.IO echo server with two namespaces, and connects a logged-in browser. */
 async function socketIo(t, transport, options) {
   const made = await site(t, { graceMs: 0 });
   const sockets = new Server(made.server, options);

@@ -285,7 +285,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /**
      * Whether PHP itself has called write() or updateTimestamp(), so that `$data` is the text of `$_SESSION`.
      *
-     * Saves changes made by destructors. At the end of a script, PHP closes a userland handler before destructors run,
+     * Also schedules a save after the destructors. At the end of a script, PHP closes a userland handler before them,
      * whereas it closes phpredis after them.
      */
     private function isCalledByPhp(string $id, string $data): bool
@@ -307,7 +307,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         $this->awaitsLastWrite = false;
         try {
             $isOpen = session_id() === $id && \is_array($_SESSION ?? null);
-            // Save only if two encodings agree: a __sleep() that modifies its object expects to run just once.
+            // Save only if encoding twice gives the same text. Otherwise a __sleep() method modifies its object, and
+            // running it again may have corrupted the data.
             if ($isOpen && ($text = (string) @session_encode()) !== $written && $text === (string) @session_encode()) {
                 $this->lock?->allowsWrite() === false || $this->request->write($id, $text, $_SESSION);
             }

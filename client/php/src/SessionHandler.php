@@ -349,7 +349,7 @@ final class SessionHandler extends HandlerBase implements
             || (!$wantsStrict && !Input::mayContain($id));
     }
 
-    /** PHP writes only the session that it has read from this handler. */
+    /** Identifies who called the handler. PHP only writes its open session, so other ids come from the application. */
     private function callerFor(string $id): Caller
     {
         $isOpen = $id === $this->request->visit?->phpId && session_status() === PHP_SESSION_ACTIVE;
@@ -368,8 +368,8 @@ final class SessionHandler extends HandlerBase implements
     }
 
     /**
-     * Pages change `$_SESSION` in destructors. PHP closes the handler either before them, or so late that an error
-     * could not change the status. That last call saves only what output callbacks have changed.
+     * Saves the changes that destructors made to `$_SESSION`. PHP itself closes the handler either before destructors
+     * run, or too late for an error to change the HTTP status. That late close only saves changes by output callbacks.
      */
     private function saveAfterDestructors(): void
     {

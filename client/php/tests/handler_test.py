@@ -230,7 +230,8 @@ class Php(Pages):
         self.page(f"{begin} $s->start(); $s->invalidate(); $s->save();")
         self.assertEqual(self.stats()["live"], self.stats()["anonymous"])
         old = self.browser.copy()
-        self.page(f"{begin} $s->set('user', 'bob'); $s->save();")  # Log in without migrate().
+        # Log in without calling Symfony's migrate(), which would renew the id.
+        self.page(f"{begin} $s->set('user', 'bob'); $s->save();")
         self.assertEqual([self.page(f"{begin} return $s->get('user');", each)
                           for each in (old, self.browser)], [None, "bob"])
 

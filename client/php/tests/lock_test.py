@@ -17,7 +17,7 @@ class Locks(Fpm):
         return int(re.search(rb"_set:calls=(\d+)", self.place.call("INFO", "commandstats"))[1])
 
     def use_production_account(self, *more):
-        """Uses the production guide's account, with `more` in place of its key permissions."""
+        """Connects as the ACL user of docs/production.md, with the key permissions in `more`."""
         guide = (ROOT / "docs/production.md").read_text()
         rights = re.search(r"ACL SETUSER shop on >\S+ \S+ (.*)", guide)[1].split()
         self.place.call("ACL", "SETUSER", "shop", "reset", "on", ">for-tests", *rights,

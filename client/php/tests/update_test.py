@@ -56,7 +56,7 @@ class Cases:
                 browser = self.login()
                 with browser.slow("/", **self.words(self.START + code)) as status:
                     self.assertEqual(self.update(), 1)
-                # The drop-in handler's logout keeps only keys that the request has.
+                # A logout through the drop-in handler drops keys that another request added.
                 seen = self.seen(browser) | ({"level": 0} if "unset" in code else {})
                 self.assertEqual((status, seen), ([200], AFTER))
 

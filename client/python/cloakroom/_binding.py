@@ -1,5 +1,5 @@
-"""The options `bind_to_device` and `record_addresses`. The server checks proofs and makes device
-cookies, so this only translates between its commands and HTTP."""
+"""Implements the options `bind_to_device` and `record_addresses`. The server checks device proofs
+and issues device cookies, so this module only translates between its commands and HTTP."""
 
 import dataclasses
 import json
@@ -19,8 +19,9 @@ from ._wire import Plan, Word, option
 
 Headers = list[tuple[str, str]]
 
-GUEST, _WAIT = ".guest", ".wait"  # Suffixes for the session cookie's name.
-_WAIT_MAX_S = 600  # Chrome delays a refresh by up to 9 minutes.
+# The guest and wait cookies are named after the session cookie, plus these suffixes.
+GUEST, _WAIT = ".guest", ".wait"
+_WAIT_MAX_S = 600  # Chrome can delay refreshing the device cookie by up to 9 minutes.
 _REFRESH_FAILED = re.compile(r"(^|,)\s*(unreachable|server_error|quota_exceeded)\b")
 _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 _STATUS_OF_ERROR = {"BADPROOF": 401, "RATELIMIT": 429}
@@ -169,7 +170,9 @@ class DeviceCheck:
             warn("A device's proof cannot be checked", error)
             return _answer(503)  # After a 4xx, the browser would discard its key.
         found, known = named(reply or ()), header("sec-secure-session-id")
-        if not found:  # A background refresh may overlap a new login, whose key a 401 would remove.
+        if not found:
+            # Answer a failed background refresh with 503. It may overlap a new login, and a 401
+            # would make the browser delete that login's device key.
             return _answer(503 if known and self._cookie else 401)
         # All logins at a site use one binding name, so a browser replaces its earlier binding.
         name = re.sub(r"[^\w./-]", "", known or (
@@ -193,8 +196,8 @@ class DeviceCheck:
             return []
         headers = yield from self._offer()
         if headers and (self._cookie or self._has_failed):
-            # Without a device cookie, the browser would refresh its previous binding, and the
-            # resulting 401 would remove the new key.
+            # Keep a device cookie set. Without one, the browser would try to refresh its previous
+            # binding, get a 401, and delete the key that it has just registered.
             headers.append(self._set_cookie(self._cookie if _is_id(self._cookie) else "none",
                                             options.max_age))
         elif core.voids_device_cookie and self._cookie:

@@ -22,7 +22,7 @@ def _paging(cursor: str | None, count: int | None) -> list[Word]:
 
 
 class _Sessions(Sender):
-    _rules = Rules()  # Each session store sets its own update rules.
+    _rules = Rules()  # The rules for `update_all_devices`, which each session store overrides.
 
     @call
     def login(self, user: Id, fields: Fields | None = None, *, meta: Fields | None = None,
@@ -50,7 +50,7 @@ class _Sessions(Sender):
                     delete: Collection[str] = (), if_version: int | None = None) -> Plan[int]:
         """Changes a session and returns its new version. Raises NoSession or VersionConflict."""
         if (fields or delete) and not isinstance(delete, str) and not self._rules.reads_prolong():
-            # The server's timeout applies until the next save.
+            # Delete the stored expiry time, so the server's timeout applies until the next save.
             delete = [*delete, read.VALID_UNTIL]
         return int((yield ["SESSION.SET", token, *option("IFVER", if_version),
                            *listed("DEL", delete), *paired("FIELDS", fields),
@@ -247,4 +247,4 @@ class Cloakroom(_Sessions, _Ids, _Users, _Friends, Blocking):
 
 
 class AsyncCloakroom(_Sessions, _Ids, _Users, _Friends, Awaiting):
-    """The calls of `Cloakroom` as coroutines. A blocking client runs in threads."""
+    """The async version of `Cloakroom`. Calls on a blocking client run in a thread pool."""

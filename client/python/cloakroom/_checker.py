@@ -24,11 +24,12 @@ Audit = Callable[[list[Any]], Coroutine[Any, Any, list[Reason | None]]]
 
 _PAIRS_MAX = 1000  # Sessions per SESSION.CHECK command.
 _UNKNOWN = 0  # SESSION.CHECK's result for a session whose shard has not answered.
-_GATHER_S = 0.005  # Checks that become due within this time share a command.
+_GATHER_S = 0.005  # Session checks that become due within this time are sent as one batch.
 _RETRY_S = 0.5
 _PROBES_PER_OUTAGE = 60
 _DEVICES_MAX = 10_000  # Sessions per SESSION.LIST command.
-_REPLY_S = 10  # A node holds a command for up to 5 s while a shard has no primary.
+# The reply timeout. A node can delay a command by up to 5 s while a shard has no primary.
+_REPLY_S = 10
 
 
 @dataclass(eq=False)
@@ -38,7 +39,8 @@ class Watched:
     mark: int  # A number that changes with each password check.
     on_end: Callable[[Reason], object]
     valid_until: float | None  # Django's own expiry time, which reads do not extend.
-    audit: tuple[Audit, object] | None  # The framework's extra check, and the session to pass it.
+    # The framework's own validity check, and the session object to pass to it.
+    audit: tuple[Audit, object] | None
     batch: object = None  # The latest batch that checked the session. Only that batch may retry.
     outage: asyncio.TimerHandle | None = None  # A timer that runs while a check is unanswered.
 
@@ -67,8 +69,8 @@ async def _private_client(model: Any) -> AsyncIterator[Any]:
 
 
 class Checker:
-    """The watched sessions of one event loop, and their subscription. It stops when it finds none
-    left."""
+    """Checks the watched sessions of one event loop, and owns their Pub/Sub subscription. The
+    checker stops when no watched session is left."""
 
     def __init__(self, room: Awaiting, check_every: float, max_outage: float) -> None:
         self._room, self._check_every, self._max_outage = room, check_every, max_outage
@@ -88,7 +90,7 @@ class Checker:
 
     def add(self, watched: Watched) -> None:
         self._by_handle.setdefault(watched.handle, set()).add(watched)
-        self._check_soon([watched])  # The session's end event may already have arrived.
+        self._check_soon([watched])  # Check at once, in case the session has already ended.
 
     def remove(self, watched: Watched) -> None:
         watched.settle()
@@ -113,7 +115,7 @@ class Checker:
         task.add_done_callback(self._tasks.discard)
 
     def _warn_once(self, command: str, error: Exception) -> None:
-        # While Python exits, the threads of a blocking client refuse work.
+        # Do not warn during interpreter shutdown, when the thread pool rejects all work.
         if command not in self._warned and threading.main_thread().is_alive():
             self._warned.add(command)
             warn(f"{command} for watched sessions has failed, and is retried", error)
@@ -231,8 +233,8 @@ class Checker:
             await asyncio.sleep(pause)
 
     async def _listen(self, client: Any, pubsub: Any) -> None:
-        """Repeats SUBSCRIBE as a heartbeat. A confirmation that nobody has asked for shows that
-        redis-py has reconnected, so messages may be lost."""
+        """Receives session events, and repeats SUBSCRIBE as a heartbeat. An unexpected confirmation
+        means that redis-py has reconnected, so messages may have been lost."""
         asked_at, confirmed = float("-inf"), True
         while self.running:
             if time.monotonic() > asked_at + _REPLY_S:

@@ -36,8 +36,8 @@ def _pickled(value: Any) -> bytes | None:
 
 
 def fingerprints(data: Data) -> Fingerprints:
-    """Fingerprints show a change at any depth. They cost a fraction of what a serializer does,
-    and are only compared, never loaded."""
+    """Returns a fingerprint of each value, to detect changes at any depth. Fingerprints are much
+    cheaper than serializing, and are only compared, never unpickled."""
     return {str(key): value if type(value) in _IMMUTABLE else _pickled(value)
             for key, value in data.items()}
 
@@ -66,13 +66,13 @@ class Codec:
                 values = self.loads_array(f"[{text}]")
                 if values[1::2] == [_BOUNDARY] * len(fields):
                     return dict(zip(fields, values[::2]))
-            except Exception:  # The loop below finds the unreadable field.
+            except Exception:  # Fall back to decoding the fields one by one.
                 pass
         data = {}
         for key, field in list(fields.items()):
             try:
                 data[key] = self.decode(field)
-            except Exception:  # Each serializer has errors of its own.
+            except Exception:  # Serializers have no common exception type.
                 log().warning("The session field %r cannot be read, and is left out", key)
                 del fields[key]
         return data

@@ -28,9 +28,9 @@ class Context:
         _current.set(self)
 
     def age(self, namespace: str, user: str) -> Age:
-        """Returns the time since the request began, or since it last revoked the user. It also
-        checks the current context, which differs if the request opened a second session or opened
-        this one in a thread."""
+        """Returns the time since the request began, or since it last revoked the user's sessions.
+        Revocations in the current context count too. That context is a different object if the
+        request opened a second session, or opened its session in a thread."""
         return Age(max([self._began, *(at for at, whom in self.restarts if whom == user), *(
             at for each in (self, _current.get(self)) for at, whom in each._revocations
             if whom in ([namespace], [namespace, user]))]))

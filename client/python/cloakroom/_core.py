@@ -30,19 +30,19 @@ GRACE_MS = 60_000
 
 
 class RequestSession(Record):
-    """Opens the session of a cookie, and replaces or ends its token. At the end, the framework
-    sends `new_cookie`, if there is one, with any status."""
+    """One request's session, with the operations that load it, replace its token and end it. The
+    framework must send `new_cookie`, if set, even with an error response."""
 
     auth_at: int | None = None  # When the credentials for the next login were fetched.
     is_skipped = False  # Whether the option `skip` excludes this request.
     has_two_ids = False  # Whether the cookie holds two ids, because an earlier reply was lost.
-    # The token and the fields that `read_before_end` last read.
+    # The session's token and fields just before this request revoked it.
     _final: tuple[str, Fields] | None = None
 
     # Device-binding details of the request, filled in by DeviceCheck.
     read_options: Sequence[Word] = ()  # The DEVICE and FROM options of SESSION.GET.
     has_device_cookie = False
-    guest_cookie: str | None = None  # The guest cookie's value, until a login or logout.
+    guest_cookie: str | None = None  # The guest session's cookie. A login or logout clears it.
     # The headers to send while the browser's refresh of its device cookie is pending.
     wait_headers: list[tuple[str, str]] | None = None
     # The state from which DeviceCheck builds the response headers.
@@ -87,7 +87,8 @@ class RequestSession(Record):
                                     "cannot be sent on a WebSocket or after the response's headers")
 
     def end_headers(self) -> None:
-        """Records that the headers are sent. A stream then keeps its token, as a socket does."""
+        """Records that the response headers are sent. From then on, a streaming response accesses
+        its session the way a socket does."""
         self.can_send_cookie = False
         if self.token and not self.hold:
             self.hold = Hold(self.store, self.token)
@@ -123,8 +124,8 @@ class RequestSession(Record):
                 reply = None
                 if checks is self.read_options:
                     self.refused, self.voids_device_cookie = token, True
-            # A reload with a new token must not make it look as if the browser already had that
-            # token.
+            # Remember the browser's cookie, unless this is a reload with the current token, which
+            # the browser may not have received yet.
             if cookie != self.token:
                 self._cookie = cookie
             self.detach()
@@ -181,7 +182,7 @@ class RequestSession(Record):
         try:
             yield from self._login(user, new)
         except SessionLimit:
-            # A bound session whose device key was lost must not lock its owner out.
+            # Do not let the session limit lock out a user whose browser lost its device key.
             if not (token := self.refused):
                 raise
             head = yield from self.store.on("GET", token, "NOTOUCH", "NODATA")
@@ -203,11 +204,11 @@ class RequestSession(Record):
         if self.token is not None and self.user in ("", user):
             terms = self._terms(user, new.lifetime)
             if self.user and self._saved.lifetime and new.lifetime is None:
-                # Reset the idle timeout, or a second login would inherit the first one's.
+                # Restore the policy's idle timeout, or the previous login's would still apply.
                 policy = yield from send("SESSION.POLICY", self.store.namespace)
                 terms += limits(named(policy)["idle"])
-            # A login replaces an ended session, since the password was right. But it may come
-            # without a password check, so it must not replace a bound session with an unbound one.
+            # If the session has ended, fall back to creating a new one. Device-bound sessions are
+            # the exception: a login without a password check must not remove the binding.
             with contextlib.suppress(*[] if self.user and self.has_device_cookie else [NoSession]):
                 yield from self._rotate(user, new, {}, "USER", user, *terms, is_login=True)
                 self.has_logged_in = True
@@ -220,8 +221,8 @@ class RequestSession(Record):
         assert self.token is not None
         with contextlib.suppress(NoSession, Revoked, UserMismatch, VersionConflict):
             if self._replaced:
-                # Any later AUTHAT ends the grace period. Add just 1 ms, because `fit` measures the
-                # absolute timeout from it.
+                # Raising AUTHAT ends the grace period of replaced tokens. Add only 1 ms, because
+                # `fit` measures the absolute timeout from AUTHAT.
                 auth_at = (yield from self._read("NODATA"))["auth_at"] + 1
                 yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "XX",
                                 "AUTHAT", auth_at)
@@ -251,7 +252,7 @@ class RequestSession(Record):
             how += self._idle(self.user, new.lifetime)
             yield from self._rotate(self.user, new, notes, *how)
         except NoSession:
-            if grace:  # A plain save succeeds only if another request renewed the token first.
+            if grace:  # Another request may have renewed the token first, so try a plain save.
                 return (yield from self._set(new))
             if self.user or is_login:
                 raise
@@ -262,14 +263,15 @@ class RequestSession(Record):
             yield from self._fit()
 
     def logout(self, keep: Data | None = None) -> Plan[None]:
-        """Ends the session. With `keep`, it continues anonymously with those data, and NoSession
-        means that the whole session has ended."""
+        """Ends the session, or with `keep` turns it into an anonymous session with those data. In
+        that case, raises NoSession if the session no longer exists."""
         self.require_store()
         # A token that was replaced or failed the device check can still be used to log out.
         for token in filter(None, (self._stale, self.refused)):
             yield from self.destroy(token)
         self.refused = None
-        if self.hold and not self.token:  # A reload may have failed to reach the session.
+        if self.hold and not self.token:
+            # The socket's reload lost its token, so end the session by its handle.
             yield from self.hold.revoke()
         self.guest_cookie = None
         if keep is None or self.is_guest:
@@ -334,7 +336,9 @@ class RequestSession(Record):
             token = self.next_token(user)
             put = functools.partial(send, "SESSION.PUT", namespace, token, user, "NX", *words)
             reply = yield from self._issue(token, user, self._dated(user, put) if user else put())
-        else:  # ANON needs no other shard. If it runs twice, one unused anonymous session expires.
+        else:
+            # SESSION.ANON involves only one shard. Resending it is harmless, because the extra
+            # anonymous session simply expires.
             reply = yield from self._issue(None, "", send("SESSION.ANON", namespace, *words))
             token = text(named(reply)["token"])
         self.detach(self.state)
@@ -358,7 +362,7 @@ class RequestSession(Record):
         """Runs a command that stores a new token."""
         self.require_cookie()
         earlier = self.state, self._unconfirmed
-        if token:  # Set UNKNOWN first, so that it remains if the task is cancelled.
+        if token:  # Mark the outcome as unknown before sending, in case the task is cancelled.
             self.state, self._unconfirmed = UNKNOWN, token
         try:
             reply = yield from command
@@ -367,7 +371,8 @@ class RequestSession(Record):
                 self.state, self._unconfirmed = earlier
             raise
         finally:
-            # The login may have succeeded, and a guest cookie cannot open a user's session.
+            # The login may have succeeded, so stop using the guest cookie, which only works for
+            # anonymous sessions.
             if user and self.state is UNKNOWN:
                 self._was_guest |= self.is_guest
                 self._end_guest()

@@ -111,11 +111,11 @@ class DeviceCalls:
 
     @call
     def end_all_devices(self) -> Plan[int]:
-        """Logs the user out everywhere, including here. Returns the number of ended sessions."""
+        """Ends all of the user's sessions, including this one, and returns their number."""
         own = yield from self._logged_in()
         own.require_store()
         user = own.user
-        # The login may be live although the socket's token no longer opens it.
+        # The socket's user may still be logged in, even though its token is no longer valid.
         if not user and own.hold and (yield from own.hold.is_live()):
             user = own.hold.user
         if not user:

@@ -16,8 +16,8 @@ _REDIS_PY = vars(redis.client)
 
 
 def is_plain(client: Any) -> bool:
-    """Whether a client can do without `execute_command`: no tracer or mock has replaced that, and
-    the client has neither a connection of its own nor a cache."""
+    """Whether it is safe to bypass the client's `execute_command`. It is not if a tracer or mock
+    has replaced that method, or if the client has a dedicated connection or a cache."""
     method = client.execute_command
     return (type(client) is redis.Redis and type(method) is MethodType
             and method.__func__.__globals__ is _REDIS_PY and client.connection is None
@@ -32,7 +32,7 @@ def execute(pool: Any, command: Sequence[Any]) -> Any:
             return connection.read_response(disable_decoding=True)
         except redis.ResponseError:
             raise
-        except BaseException:  # The reply may still come, and must not reach the next caller.
+        except BaseException:  # Disconnect, so that a late reply cannot reach the next caller.
             connection.disconnect()
             raise
 

@@ -145,7 +145,8 @@ class CookieNotSendable(RuntimeError):
     is unchanged."""
 
 
-NoCookie = CookieNotSendable  # The alias that the manual and the other languages use.
+# The name that the manual and the other languages' packages use for this error.
+NoCookie = CookieNotSendable
 
 BY_CODE: dict[str, type[Error]] = {
     "NOSESSION": NoSession, "SESSLIMIT": SessionLimit, "VERCONFLICT": VersionConflict,

@@ -17,7 +17,8 @@ class Hold:
     def __init__(self, store: Store, token: str | None = None) -> None:
         self._store = store
         self.token = token  # The socket's token, set once it has opened the session.
-        self.user = self.handle = ""  # The user and handle let a logout work after any renewal.
+        # The session's user and handle, which let the socket log out after its token is replaced.
+        self.user = self.handle = ""
         # Whether the data hold a login that the server does not know about.
         self.is_unnamed_login = False
         self.is_replaced = False  # Whether the last read found the token replaced.
@@ -32,8 +33,8 @@ class Hold:
         return token == self.token
 
     def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
-        """Sends a command with FOLLOW, except for ROTATE: a watched stream may still rotate its
-        token before the headers are sent."""
+        """Sends a session command with FOLLOW, so that a replaced token still works. ROTATE goes
+        without it: a watched stream may still rotate its token before the headers are sent."""
         if command == "ROTATE":
             return self._store.on(command, token, *words, resend=resend)
         return self._store.for_socket("FOLLOW", command, token, *words, resend=resend)
@@ -73,7 +74,8 @@ class Hold:
         self.is_unnamed_login = False
 
     def revoke(self) -> Plan[None]:
-        """Logs out by handle. Raises NoSession if an anonymous socket cannot reach the login."""
+        """Ends the session by its handle. Raises NoSession if the socket knows no user to log out
+        although the session may still exist."""
         if self.user:
             words: list[Word] = ["SESSION.REVOKE", self._store.namespace, self.user,
                                  "HANDLE", 1, self.handle]
@@ -82,7 +84,7 @@ class Hold:
             raise NoSession("NOSESSION the socket's id no longer reaches the session")
 
     def may_live_on(self) -> Plan[bool]:
-        """Whether the session may still be live after a failed write, which is then lost data."""
+        """Whether the session may still exist, in which case a failed write has lost data."""
         if self.is_unnamed_login or self.is_replaced or (yield from self.is_live()):
             return True
         try:

@@ -44,7 +44,7 @@ def fit(store: Store, lifetime: Lifetime, read: Callable[[str], Plan[Data]],
     if lifetime is None or left <= 0:
         return
     known, is_fixed = (yield from read("NODATA")), isinstance(lifetime, datetime)
-    # The local clock disagrees with the server's.
+    # Use the server's time if the local clock disagrees with it.
     if not known["seen"] / 1000 - 1 < now < known["deadline"] / 1000:
         if is_fixed:  # Setting the idle timeout updates `seen` to the server's time.
             yield from write("SET", "IDLE", math.ceil(left) + 2)
@@ -54,7 +54,8 @@ def fit(store: Store, lifetime: Lifetime, read: Callable[[str], Plan[Data]],
         absolute = timeout(math.ceil(now + left - max(known["created"], known["auth_at"]) / 1000))
         yield from write("SET", "ABS", absolute)
         known = yield from read("NODATA")
-        # ABS counts from the login, and `auth_at` is the start of its request.
+        # Trim any excess from the absolute timeout. The server counts ABS from the login itself,
+        # whereas `auth_at` is the time at which the login's request began.
         if is_fixed and (excess := int(known["abs"] / 1000 - now - left)) > 0:
             yield from write("SET", "ABS", timeout(absolute - excess))
     if (known["deadline"] - known["seen"]) / 1000 < left - SLACK_S and not store.warned:

@@ -72,7 +72,8 @@ class Migration(Record):
         if found and time_left(found.lifetime) > 0 and not (
                 yield from _markers.read(self.store.namespace, token)):
             try:
-                with contextlib.suppress(NoSession, Revoked):  # The session was logged out.
+                # A session that has been logged out is not migrated.
+                with contextlib.suppress(NoSession, Revoked):
                     yield from self._put(found)
             except (Blocked, Quota, SessionLimit, TooBig, UserMismatch) as refusal:
                 warn("An old session cannot migrate", refusal)

@@ -1,4 +1,4 @@
-"""Copies of the application's client, with the same settings and separate connections."""
+"""Copies the application's Redis client, with the same settings but separate connections."""
 
 import asyncio
 import contextlib
@@ -29,8 +29,9 @@ def copy_client(client: Any, **options: Any) -> Any:
 
 
 def client_for_loop(client: Any) -> Any:
-    """The connections of an asyncio client work only in the loop that has opened them, and
-    Starlette's TestClient runs each request in a new one. A copy closes with its loop."""
+    """Returns a client for the running event loop. Async connections only work in the loop that
+    opened them, and Starlette's TestClient uses a new loop per request. A copied client is closed
+    with its loop."""
     loop = asyncio.get_running_loop()
     first, copies = _loops.get(client) or _loops.setdefault(client, (loop, {}))
     if loop is first:

@@ -21,14 +21,15 @@ class Contents(NamedTuple):
 
     headers: Sequence[tuple[str, str]]
     values: Sequence[str]  # The path, the query, and the parsed cookies and form.
-    body: bytes | None  # None if the store cannot see the body, as with a socket's messages.
+    body: bytes | None  # The request body, or None if it is hidden, as socket messages are.
 
     def has(self, token: str) -> bool | None:
         """Whether the request contains the token, or None if the store cannot tell."""
         body = _readable(self.body)
         if any(token in _unescaped(each) for each in (*self._headers(), *self.values, body or "")):
             return True
-        # Applications also remove text from a header, as with `.replace("Bearer ", "")`.
+        # A header may contain the token with extra text inside it, which the application strips, as
+        # with `.replace("Bearer ", "")`.
         is_disguised = any(
             re.search(r"""(?i)charset(?!="?utf-?8\b)""", value) if name.lower() == "content-type"
             else name.lower() != "cookie" and _is_subsequence(token, value)
@@ -43,7 +44,7 @@ class Contents(NamedTuple):
 
 
 def _readable(body: bytes | None) -> str | None:
-    """The text of JSON or of a form, whatever type the request claims."""
+    """Returns a JSON or form body as text, regardless of its Content-Type, or else None."""
     if body is None:
         return None
     with contextlib.suppress(ValueError, RecursionError):

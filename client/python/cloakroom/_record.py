@@ -30,7 +30,8 @@ class Record:
         self.store = store
         self.meta: Mapping[str, str] = {}
         self.can_send_cookie = True
-        # Session access for sockets and watched streams, also used after the headers are sent.
+        # Sends the session's commands for a socket or a watched stream, and for any request once
+        # its response headers are sent.
         self.hold: Hold | None = None
         self._lifetime_of, self._reads_prolong = lifetime, reads_prolong
         self.detach()
@@ -78,10 +79,11 @@ class Record:
         return self.store.user_of(data) not in ("", self._saved.named)
 
     def increment(self, key: str, by: int) -> Plan[int]:
-        """Adds to an integer after a commit. A socket on the wrong device has no stored session."""
+        """Increments an integer in the committed session. Returns `by` if no session is stored, as
+        for a socket that failed the device check."""
         if self.token is None:
             return by
-        # Save first, because INCR cannot extend VALID_UNTIL.
+        # Save the session first, because SESSION.INCR does not update the stored expiry time.
         if self.user and not self._reads_prolong:
             yield from self._set(self._saved)
         value: int = yield from self._on("INCR", key, by, resend=False)
@@ -111,7 +113,8 @@ class Record:
         if self._reads_prolong or noted_at is None:
             end = end_of(lifetime)
         elif noted_at != version:
-            # SESSION.UPDATE must not extend a session. It never changes anonymous ones.
+            # Keep the stored expiry time if the later write may have been a SESSION.UPDATE, which
+            # must not extend a session. That command never changes anonymous sessions.
             is_outdated = not user or isinstance(lifetime, datetime) or (
                 end <= _clock.now() and isinstance(noted_at, float)
                 and (yield from self._was_saved_since(token, fields[VALID_UNTIL], lifetime)))
@@ -221,9 +224,9 @@ class Record:
                                                     *paired("FIELDS", note))
 
     def _valid_until(self, lifetime: Lifetime, version: int) -> Fields:
-        """Builds the VALID_UNTIL field. Workers of 0.3.0 and 0.4.0 respect it only at this session
-        version. They write the version as an integer, so a float shows that `_idle` set the
-        timeout."""
+        """Builds the VALID_UNTIL field from the expiry time and the session version. Workers of
+        0.3.0 and 0.4.0 ignore the field once the version changes. They write an integer version, so
+        a float marks a write whose timeout came from `_idle`."""
         if self._reads_prolong:
             return {}
         end, codec = end_of(lifetime), self.store.codec

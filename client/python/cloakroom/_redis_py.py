@@ -32,7 +32,7 @@ READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GE
 
 
 def library_of(client: object) -> Any:
-    """The package of a client, or of the class from which it derives."""
+    """Returns the module, `redis` or `valkey`, that the client's class derives from."""
     names = (each.__module__.partition(".")[0] for each in type(client).__mro__)
     return next((_LIBRARIES[name] for name in names if name in _LIBRARIES), redis)
 
@@ -43,14 +43,14 @@ def is_pool_full(error: Exception) -> bool:
 
 
 class Resent(Exception):
-    """Ends the retry loop of redis-py, which catches only its own errors."""
+    """Raised to break out of redis-py's retry loop, which catches only its own errors."""
 
 
 class _SentOnce(str):
     """A command name that raises Resent when it is encoded a second time. redis-py cannot turn
     retries off for one command, but each of its clients encodes the name for each attempt."""
 
-    # A cluster client, which may resend after MOVED and counts those redirects.
+    # The cluster client, whose redirect counter shows whether a resend follows a MOVED reply.
     cluster: object = None
     _redirects: int | None = None
 

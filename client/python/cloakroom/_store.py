@@ -29,7 +29,7 @@ _SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(
 def new_token(beside: str) -> str:
     """Generates a random 35-character token in the slot of `beside`, a user or a token."""
     slot = key_slot(beside.encode("utf-8", "surrogateescape"))
-    while True:  # CRC16 is linear, so the suffix that a prefix needs can be looked up.
+    while True:  # CRC16 is linear, so a table gives the suffix that puts a token in the slot.
         prefix = secrets.token_urlsafe(25)[:33]
         if suffix := _SUFFIXES.get(slot ^ key_slot(prefix.encode() + b"\0\0")):
             return prefix + suffix
@@ -62,7 +62,8 @@ def send(*command: Word, resend: bool = True) -> Plan[Any]:
                 raise
             give_up, lost = None, error
         except CLIENT_ERRORS as error:
-            # `with_age` retries without AUTHAGE, even after a lost reply.
+            # Pass an AUTHAGE error on, even after a lost reply, so that `with_age` can retry
+            # without that option.
             if "AUTHAGE" in str(error):
                 raise
             again = isinstance(error, TRY_AGAIN) or str(error).startswith("TRYAGAIN")

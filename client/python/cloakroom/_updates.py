@@ -55,7 +55,8 @@ class Rules:
 
     store: Store | None = None
     reserved: Collection[str] = ()  # The framework's keys for the login and the lifetime.
-    login_key: str | None = None  # The application's user key, if the store ignores it.
+    # The key in which the application keeps its user, if the store does not read that key.
+    login_key: str | None = None
     reads_prolong: Callable[[], bool] = lambda: True
 
 

@@ -19,7 +19,8 @@ from ._store import send
 from ._wire import Awaiting, Blocking, Plan, Sender, call
 
 OnEnd = Callable[[Reason], object]
-_RECONNECT_PAUSE_S = 0.25  # Slows down a client that reconnects at once, with the same cookie.
+# This pause slows down a client that reconnects immediately with the same cookie.
+_RECONNECT_PAUSE_S = 0.25
 _callbacks: set["asyncio.Future[object]"] = set()  # The loop keeps only weak references to tasks.
 
 
@@ -37,7 +38,7 @@ class _Watch(Sender):
                 active[1].valid_until = _clock.now() + self._lifetime_s
 
     def stop(self) -> None:
-        """Ends the watch without the callback. Any thread can call it, any number of times."""
+        """Stops watching the session without calling `on_end`. Thread-safe and idempotent."""
         active, self._active = self._active, None
         if active:
             with contextlib.suppress(RuntimeError):  # The event loop may already be closed.
@@ -112,7 +113,8 @@ class AsyncWatcher(_Watcher):
 
     async def watch(self, session: DeviceCalls, on_end: OnEnd) -> AsyncWatch:
         """Calls `on_end` once with the reason to close, possibly before this method returns."""
-        if isinstance(session, Devices):  # Django loads a session at its first use.
+        if isinstance(session, Devices):
+            # Django loads sessions lazily and with blocking I/O, so load this one in a thread.
             await asyncio.to_thread(session._opened)
         watch = AsyncWatch(session._room.client, session._room.namespace)
         await self._start(watch, session, on_end)

@@ -82,7 +82,7 @@ def _prepare(client: Any, name: Word, *words: Word) -> Callable[[], Any]:
     encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str)
                else word.milliseconds() if isinstance(word, Age) else word for word in words]
     options: dict[str, object] = {}
-    # Old response callbacks fail on extra options.
+    # Skip NEVER_DECODE if the command has a response callback, as old callbacks reject the option.
     if name not in getattr(client, "response_callbacks", ()):
         options["NEVER_DECODE"] = True
     if name in _FOR_ANY_NODE and hasattr(client, "get_random_node"):

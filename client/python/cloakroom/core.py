@@ -156,7 +156,7 @@ class _Session(DeviceCalls):
 
     @call
     def logout(self, *, keep_data: bool = False) -> Plan[None]:
-        """Ends the session. With `keep_data`, it continues anonymously."""
+        """Logs the user out. With `keep_data`, the data remain in an anonymous session."""
         if keep_data and not self._core.refused:
             with contextlib.suppress(NoSession):
                 yield from self._write(self._core.logout, "", self._notes)
@@ -228,7 +228,7 @@ class _Session(DeviceCalls):
         return self._replace_id(self._core.renew, self._core.user, self._notes)
 
     def _save(self, extend: bool = True, create: bool = False) -> Plan[None]:
-        """Saves the session. Only a write extends the cookie, as it proves the id is current."""
+        """Saves the session. Extends the cookie only if a write confirms that its id is current."""
         yield from self._save_user()
         core, dated = self._core, self._dated(self._notes)
         age = dated.get(EXPIRES, 0) - self._notes.get(EXPIRES, float("inf"))
@@ -254,7 +254,7 @@ class _Session(DeviceCalls):
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]], user: str,
                     notes: Data) -> Plan[None]:
-        """Saves under a new id. A failure discards the changes, so the old id never gets them."""
+        """Saves under a new id. On failure, discards the changes to keep them from the old id."""
         try:
             yield from self._write(operation, user, self._dated(notes))
         except BaseException:
@@ -313,7 +313,7 @@ class Sessions(_Sessions):
 
 
 class AsyncSessions(_Sessions):
-    """`Sessions` for asyncio. A blocking client runs in threads."""
+    """The async version of `Sessions`. Calls on a blocking client run in a thread pool."""
 
     cloakroom: AsyncCloakroom
     _calls = AsyncCloakroom

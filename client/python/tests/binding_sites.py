@@ -192,7 +192,7 @@ class FlaskSite(WsgiSite):
         return self.view()
 
     def socket(self, browser, meanwhile):
-        """As in flask-sock, the view of the handshake runs for as long as the socket."""
+        """Simulates a flask-sock WebSocket, whose view runs for as long as the socket is open."""
         self.meanwhile = meanwhile
         return tuple(browser.request("GET", "/socket", {
             "Connection": "Upgrade", "Upgrade": "websocket"}).json)

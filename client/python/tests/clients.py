@@ -77,7 +77,7 @@ class StoreCase:
 
     def setUp(self):
         self.client = redis.from_url(f"redis://127.0.0.1:{self.tap.port}", decode_responses=True)
-        # A watcher's thread may still use a connection, which redis-py cannot close from here.
+        # Close only idle connections: redis-py cannot close one that a watcher thread is using.
         self.addCleanup(self.client.connection_pool.disconnect, inuse_connections=False)
 
     def policy(self, *words):
@@ -85,7 +85,8 @@ class StoreCase:
 
     @contextlib.contextmanager
     def outage(self, spared, executed):
-        """Simulates an outage after `spared` commands. With `executed`, only replies are lost."""
+        """Simulates an outage that begins after `spared` commands. If `executed` is true, later
+        commands still run, but their replies are lost."""
         count = itertools.count()
 
         def hook(_):

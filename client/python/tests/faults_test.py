@@ -141,7 +141,7 @@ class DjangoMethods(Spoiling):
 
 for kind in clients.KINDS:
     if kind.hiredis == kind.asynchronous and not clients.IS_FULL:
-        continue  # The other kinds still have each parser, and both ways to wait.
+        continue  # The remaining clients still cover both parsers, and both sync and async.
     if kind.decode == (kind.protocol == 2):
         globals()[str(kind)] = type(str(kind), (Calls, unittest.IsolatedAsyncioTestCase),
                                     {"kind": kind})

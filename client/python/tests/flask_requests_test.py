@@ -197,7 +197,7 @@ class Failures(FlaskCase):
         old = self.visit(lambda: (log_in(), session.sid))[1]
         socket = sockets.test_client(self.app, headers={"Cookie": f"session={old}"})
         self.visit(confirm_login)
-        # The socket did not read its session when it connected.
+        # The logout fails because the socket did not read its session when it connected.
         for sockets.manage_session in (False, True):
             self.assertRaises(NoSession, socket.emit, "only logout")
         self.assertEqual(self.visit(who), "ana")

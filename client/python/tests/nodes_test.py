@@ -1,4 +1,4 @@
-"""Tests `any_node`, with single servers, which are easier to tell apart than nodes."""
+"""Tests `any_node` with standalone servers, which are easier to tell apart than cluster nodes."""
 
 import unittest
 

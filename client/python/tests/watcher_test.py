@@ -32,7 +32,7 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         self.incoming, self.outgoing = asyncio.Queue(), asyncio.Queue()
 
     async def check_messages_arrive(self, client):
-        """Logs out one by one, so that Pub/Sub rather than the first check must detect it."""
+        """Ends watched sessions one at a time, so that only Pub/Sub can report the later ones."""
         self.addAsyncCleanup(close, client)
         sessions, reasons = AsyncSessions(client, "shop"), asyncio.Queue()
         watcher = AsyncWatcher(check_every=3600, max_outage=36000)

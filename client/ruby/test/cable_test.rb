@@ -4,7 +4,7 @@ require_relative "devise_test"
 
 # Tests a socket that Devise's "remember me" cookie alone has authenticated. tests/stores has the other cases.
 class CableTest < Minitest::Test
-  # The steps in which Action Cable opens a connection.
+  # A stub for the methods that Action Cable calls when it opens a connection.
   Base = Struct.new(:env, :reasons) do
     def handle_open = env["warden"].authenticate(scope: :user) && send_welcome_message
 

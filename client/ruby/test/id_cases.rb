@@ -37,7 +37,7 @@ module IdCases
     assert_equal([0x31c3] * 2, names.map { |name| Cloakroom::Session::Ids.slot(name) })
   end
 
-  # The request may have left the browser just before a login.
+  # The browser may have logged in since it sent the invalid cookie, so the response must not overwrite the cookie.
   def test_read_only_page_does_not_replace_an_invalid_cookie
     assert_equal [nil, nil], [visit("a" * 32) { |session| session[:cart] || session.id }, @sent]
   end

@@ -21,7 +21,8 @@ module ReadCases
     @redis.stub(:call, old) { yield sent }
   end
 
-  # The separator is the lowest byte that the session lacks: a newline, a space, one that is not ASCII, or none.
+  # The server separates values with the lowest byte that they do not contain. The cases cover a newline, a space, a
+  # non-ASCII byte, and data that contain every byte.
   def test_joined_reply_is_parsed_with_any_separator_byte
     @options.update(serializer: Raw, user: :name)
     [0, 10, 32, 92, 200, 256].each do |count|

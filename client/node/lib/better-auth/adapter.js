@@ -110,8 +110,9 @@ class SessionModel {
         const bound = { ...data, [USER_SINCE]: sinceOf(await findUser(data.userId)) };
         const retry = async (/** @type {unknown} */ error) => {
           if (!hasCode(error, 'SESSLIMIT')) throw error;
-          // `find` ends outdated sessions. Remove expired ones too: the server keeps a session past
-          // its `expiresAt` if that was shortened without the token.
+          // Free up the session limit before retrying. `find` ends the sessions of a reused user
+          // id. Expired sessions must be removed too, because the server keeps a session past its
+          // `expiresAt` if that was shortened without the token.
           const found = await find({ where: [{ field: 'userId', value: data.userId }] });
           await remove(found.filter(hasExpired));
           return rows.create(bound);
@@ -164,8 +165,11 @@ class SessionModel {
     return changed.filter(Boolean);
   }
 
-  /** A listed row lacks its token, so a clause such as "all but this token" must compare ids.
-   * @param {Clause[]} where @returns {Promise<Clause[]>} */
+  /**
+   * Rewrites clauses such as "all but this token" to compare row ids, because session listings
+   * contain no tokens.
+   * @param {Clause[]} where @returns {Promise<Clause[]>}
+   */
   #tokensAsIds(where) {
     const idOf = async (/** @type {unknown} */ token) => (
       (await this.#rows.withToken(token))?.id ?? token);

@@ -97,7 +97,7 @@ function exemptFromLimit(context, { path, headers }) {
  */
 function enterRequest(context) {
   const outer = currentScope();
-  // Share the outer request's revocations, because a hook may call another endpoint.
+  // A hook may call another endpoint, so nested requests share one record of revoked users.
   const revoked = outer && (outer.revoked ??= new Map());
   const scope = runningScope() ?? { ...newScope(), revoked };
   const calls = Object.entries(context.internalAdapter);

@@ -45,7 +45,7 @@ function parseReference(value) {
 const secondsUntil = (expiresAt, since) => (
   Math.min(Math.max(Math.ceil((Number(new Date(expiresAt)) - since) / 1000), 1), SECONDS_MAX));
 
-/** @param {any} given a value, or a function that makes it */
+/** @param {any} given a value, or a function that returns the value */
 const valueOf = (given) => (typeof given === 'function' ? given() : given);
 
 /** @param {Row} changes */
@@ -87,7 +87,8 @@ class Rows {
     let token = newId(user);
     const limit = data[UNLIMITED] || data.impersonatedBy ? [0, 'EVICT'] : await this.#limitOf(user);
     const login = data[SCOPE] && { user, scope: data[SCOPE] };
-    if (limit) { // Only CREATE accepts MAX. PUT is preferred otherwise, because it can be retried.
+    // Only SESSION.CREATE accepts a limit. Otherwise use SESSION.PUT, which is safe to retry.
+    if (limit) {
       ({ token } = record(
         await this.#sessions.issue('CREATE', [user, 'MAX', ...limit, ...values], login)));
     } else {
@@ -113,7 +114,8 @@ class Rows {
       if (ownRanks.length === listed.length) return undefined;
       const policy = record(await this.#sessions.inNamespace('POLICY'));
       const max = Number(policy.max);
-      // The server evicts sessions from this position on, including any device over the limit.
+      // The server evicts by position in the list, so find the position of the last ordinary
+      // session that the limit allows.
       const rank = ownRanks[max - 1] ?? max + listed.length - ownRanks.length;
       return max ? [rank, policy['on-limit']] : undefined;
     } catch (error) {
@@ -130,7 +132,7 @@ class Rows {
     const found = await this.#read(token);
     if (!found) return undefined;
     const values = await this.#encodeChanges(changes);
-    // Convert to the application's clock, which produced `expiresAt`.
+    // Convert the creation time to the application's clock, which produced `expiresAt`.
     const created = Date.now() - (realNow() - found.created);
     const end = changes.expiresAt ? ['ABS', secondsUntil(changes.expiresAt, created)] : [];
     try {

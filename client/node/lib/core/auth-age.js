@@ -10,7 +10,8 @@ const { revokedAt } = require('./scope');
 /** @typedef {{user: string, scope: import('./scope').Scope}} Login */
 
 const ASK_AGAIN_MS = 60000; // How often to check whether an old server has been upgraded.
-// Client and server both round to milliseconds, and a revocation wins a tie with a login.
+// A margin for login times. Client and server both round to milliseconds, and the server rejects a
+// login that has the same time as a revocation.
 const ROUNDING_MS = 2;
 
 class AuthAge {
@@ -44,11 +45,12 @@ class AuthAge {
         this.#isUnknownUntil = monotonicNow() + ASK_AGAIN_MS;
       }
     }
-    // Omit AUTHAT after the request's own revocation: TIME may come from another node, so it cannot
-    // order the two.
+    // Omit AUTHAT if this request revoked the user itself. TIME may come from another node's clock,
+    // which could date the login before that revocation.
     if (start > scope.start) return send([]);
     const age = monotonicNow() - start;
-    // If TIME is not allowed, the drop-in store uses the local clock, and others omit AUTHAT.
+    // If the account may not run TIME, the drop-in store uses the local clock, and the other stores
+    // omit AUTHAT.
     const now = await this.#serverTime(key) ?? (words[0] === 'SESSION.SAVE' ? realNow() : null);
     return send(option('AUTHAT', now && Math.floor(now - age) + ROUNDING_MS));
   }

@@ -18,12 +18,12 @@ const { State, liveState } = require('./state');
  * @property {[string, string | null][]} fields the field names and their values before the renewal
  */
 
-// The field with four characters of the session's newest id. Any other id that opens the session is
-// in its grace period.
+// The name of the field that identifies the session's newest id by four of its characters. A
+// request with any other valid id is using a replaced id during its grace period.
 const NEWEST = '.newest';
-// The field with the values that recent renewals overwrote, as Undo[], oldest first. An id in its
-// grace period sees these values, so it gains no privileges from a newer id. Version 0.2.0 would
-// expose a field of any other name to the application.
+// The name of the field that keeps the values overwritten by recent id renewals, as Undo[], oldest
+// first. Requests with a replaced id read these values, so they gain no new privileges. `__proto__`
+// is the only field name that version 0.2.0 hides from the application.
 const UNDO = '__proto__';
 const RESERVED = [NEWEST, UNDO];
 // The field in which the core and its adapters store the cookie's lifetime.
@@ -72,7 +72,8 @@ const liveUndo = (undo) => parseUndo(undo).filter(({ until }) => until > realNow
  * @param {Fields} fields @param {string} id
  */
 function undoLater(fields, id) {
-  // The server still accepts the old id, so hide the last renewal even if it looks expired locally.
+  // The server still accepts the old id, so undo the last renewal's changes even if the local clock
+  // says that the grace period is over.
   const all = parseUndo(fields.get(UNDO));
   const entries = all.at(-1)?.tag === fields.get(NEWEST) ? all : liveUndo(fields.get(UNDO));
   const later = entries.slice(entries.findIndex(({ tag }) => tag === tagOf(id)) + 1);

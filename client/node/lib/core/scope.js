@@ -21,8 +21,11 @@ const SCOPE = Symbol.for('cloakroom-session scope');
 const REVOCATIONS_MAX = 10000; // How many revocations one scope remembers.
 
 const requests = channel('http.server.request.start');
-/** Bundlers and Jest load this file many times, and all copies get the same channel.
- * @type {{context: AsyncLocalStorage<Scope>, outside: Scope, isTracking?: boolean}} */
+/**
+ * The state shared by all copies of this file, which bundlers and Jest load many times. It is
+ * attached to a diagnostics channel, because every copy gets the same channel object.
+ * @type {{context: AsyncLocalStorage<Scope>, outside: Scope, isTracking?: boolean}}
+ */
 const shared = /** @type {any} */ (requests)[SCOPE]
   ??= { context: new AsyncLocalStorage(), outside: { start: 0 } };
 const { context, outside } = shared;
@@ -35,7 +38,7 @@ const scopeOf = (req, res) => (req[SCOPE] ??= { start: monotonicNow(), req, res 
 
 const currentScope = () => context.getStore();
 
-/** Returns the scope of a running request. Pools and timers can keep a finished one alive. */
+/** Returns the running request's context, ignoring one that has outlived its request. */
 function runningScope() {
   const scope = currentScope();
   return scope?.res && !scope.res.headersSent ? scope : undefined;
@@ -65,8 +68,8 @@ function trackRequests() {
 }
 
 /**
- * Records the caller's own revocation, so that it does not reject the caller's later logins. A
- * failed revocation is recorded too, because it may have taken effect.
+ * Records that this request revoked the user, so that the request can still log the user in later.
+ * A failed revocation is recorded too, because it may have taken effect.
  * @template T @param {Promise<T>} revoking @param {string} namespace
  * @param {string} user empty for all @param {Scope} scope
  */

@@ -28,10 +28,10 @@ class Session {
   lacksMeta = false;
   /** An upper bound for the end of the old id's grace period, or 0 if the id was not renewed. */
   graceUntil = 0;
-  /** Whether a socket or stream holds the session, and may keep it past an id renewal. */
+  /** Whether a socket or stream uses this session, possibly even after its id is renewed. */
   isHeld = false;
   /**
-   * The cookie's id, if a newer id has replaced it.
+   * The session id from the request's cookie, set only if that id has been replaced.
    * @type {{id: string, agoMs: number} | undefined}
    */
   replaced;
@@ -82,12 +82,12 @@ class Session {
     return this.stored.state === State.ENDED;
   }
 
-  /** Whether the browser may have a newer cookie, which `id` must not replace. */
+  /** Whether the session was renewed or ended elsewhere, so its cookie must not be resent. */
   get isStale() {
     return this.stored.state === State.SUPERSEDED || this.hasEnded;
   }
 
-  /** Whether the cookie's id was replaced so recently that the new one may be on its way. */
+  /** Whether the id was replaced so recently that the browser may lack the new cookie. */
   get awaitsCookie() {
     return Number(this.replaced?.agoMs) < COOKIE_IN_TRANSIT_MS;
   }
@@ -113,7 +113,7 @@ class Session {
     return this.stored.handle;
   }
 
-  /** Reports a replaced cookie as token reuse, once the request is known not to be a socket. */
+  /** Rereads a replaced session id so that the server detects token reuse. Not for sockets. */
   async reportReuse() {
     const id = this.replaced?.id;
     this.replaced = undefined;
@@ -141,7 +141,7 @@ class Session {
 
   /**
    * Applies changes that are already stored on the server.
-   * @param {Changes} changes @param {...Data} copies of the data, which get them too
+   * @param {Changes} changes @param {...Data} copies other copies of the data to update
    */
   adopt(changes, ...copies) {
     this.stored.fields = withChanges(this.stored.fields, changes);
@@ -168,7 +168,8 @@ class Session {
   /** Stores the changes. Fails with NOSESSION if the session has ended.
    * @param {string} [id] the id to use if the session is new */
   async commit(id) {
-    // A request from the wrong device stores nothing unless it can set the guest cookie.
+    // If the request failed the device check, its data can only go into an anonymous guest session.
+    // Store nothing if that session's cookie cannot be set.
     if (this.isRefused && !this.id && (!this.device || (this.isHeld && !id))) {
       return void (this.stored.fields = encode(this.data));
     }
@@ -186,7 +187,8 @@ class Session {
     try {
       await this.#login(user, id, options);
     } catch (error) {
-      // A bound session whose key was lost must not lock its owner out via the session limit.
+      // If a browser lost its device key, its old session still counts towards the session limit.
+      // End that session and retry, so that the user is not locked out.
       const { refusedId, sessions } = this;
       const mayBeInTheWay = refusedId && hasCode(error, 'SESSLIMIT');
       if (!mayBeInTheWay || await sessions.userOf(refusedId) !== user) throw error;
@@ -197,7 +199,7 @@ class Session {
         this.refusedId = '';
         this.device?.endGuest();
       }
-      // The login may have succeeded despite an error.
+      // Offer device binding even after an error, if the login itself took effect.
       if (this.id === id) await this.device?.offer(id);
     }
   }
@@ -206,12 +208,13 @@ class Session {
   async #login(user, id, options) {
     if (this.id && (!this.user || this.user === user)) {
       const rotation = update(this, user, id, ['USER', user, ...options]);
-      // A login may come without a password check, so never replace a bound session with an unbound
-      // one.
+      // If rotating a device-bound session fails, do not fall back to a new, unbound session: the
+      // application may not have checked a password for this login.
       if (this.user && this.device?.cookie) return void await rotation;
       if (await this.#ifLive(rotation)) return;
       await this.noteMissed();
-      // A superseded id cannot log in. End its session, or it would remain as a second device.
+      // The id was replaced elsewhere, so the login needs a new session. End the old session, or it
+      // would be listed as a second device.
       if (this.user) await this.end();
     }
     // End the previous user's session last, so that a rejected login leaves it intact.
@@ -277,7 +280,7 @@ class Session {
     this.device?.endGuest();
   }
 
-  /** Ends the session, but unlike `destroy` keeps one that failed the device check. */
+  /** Ends the session. Unlike `destroy`, it leaves a session bound to another device intact. */
   async discard() {
     const wasLive = Boolean(this.id) && await this.end();
     this.stored = nothing();
@@ -371,7 +374,7 @@ class Session {
   async #create(user, id) {
     const leftMs = await put(this, user, id, metaOption(this));
     await outlastCookie(this, leftMs);
-    await this.commit(); // Only writes if the id already existed with different data.
+    await this.commit(); // This commit writes only if the session already existed with other data.
   }
 }
 

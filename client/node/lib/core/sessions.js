@@ -32,8 +32,8 @@ const { Session } = require('./session');
  *   rereads its session.
  */
 
-// Reads for sockets omit BRIEF to get the session handle, which lets them log out after any
-// renewal.
+// The SESSION.GET options for each kind of read. Sockets omit BRIEF because they need the session
+// handle to log out after the id has been renewed.
 const READ_OPTIONS = {
   page: ['BRIEF'],
   unknown: ['BRIEF', 'NOREUSE'],
@@ -207,7 +207,7 @@ class Sessions {
   }
 
   /**
-   * Logs out one session by its handle. Unlike `endDevice`, it does not wait for fsync.
+   * Ends a session by its handle. Unlike `endDevice`, this method does not wait for fsync.
    * @param {string} user @param {string} handle
    */
   logOutHandle(user, handle) {
@@ -224,8 +224,8 @@ class Sessions {
    */
   async endAll(user, exceptId, scope) {
     if (!user) return 0;
-    // When a request revokes its own user, record concurrent changes first, because a later login
-    // would copy the request's stale data.
+    // If the request is revoking its own session, fetch concurrent changes first. Otherwise a later
+    // login in this request would copy stale data into the new session.
     const own = scope ? undefined : currentScope()?.session;
     if (own?.user === user) await own.noteMissed();
     const except = option('EXCEPT', exceptId && tokenOf(exceptId));
@@ -310,7 +310,8 @@ class Sessions {
   }
 
   /**
-   * Sends a socket's command with FOLLOW, so that a renewed id works and is not counted as reuse.
+   * Sends a command for a socket. With FOLLOW, the server accepts a replaced session id and does
+   * not treat it as token reuse.
    * @param {string} name @param {string} id @param {...Word} words
    */
   follow(name, id, ...words) {

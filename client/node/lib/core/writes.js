@@ -77,7 +77,7 @@ async function update(session, user, id, options) {
     .catch((error) => (isRotation ? recover(session, id, error) : Promise.reject(error)));
   const { version, deadline = began } = isRotation ? record(reply) : { version: reply };
   const unconfirmedId = isRotation ? undefined : old.unconfirmedId;
-  // A logout ends the grace period.
+  // A logout also invalidates a replaced session id that was still in its grace period.
   const staleState = isLoginOrLogout ? State.ENDED : State.SUPERSEDED;
   session.stored = {
     state: session.isStale && !isRotation ? staleState : liveState(user, unconfirmedId),
@@ -91,8 +91,9 @@ async function update(session, user, id, options) {
 }
 
 /**
- * Writes changes along with UNDO. That field holds copies of values which `updateAllDevices` may
- * change, so the write is conditional on the version, unless it conflicts too often.
+ * Writes the changes together with the UNDO field, which keeps values from before an id renewal.
+ * `updateAllDevices` may change that field too, so the write checks the session version. After too
+ * many conflicts, it writes unconditionally.
  * @param {Session} session @param {Command} command
  * @param {(string | undefined)[][]} changes
  * @param {(base: Stored) => string | undefined} undoAfter
@@ -117,9 +118,9 @@ async function writeWithUndo(session, command, changes, undoAfter) {
 }
 
 /**
- * Sends a write, adding IFVER only on demand. After a logout, the server requires a version and
- * rejects one from before the logout. Other writes omit it, so that changes to different fields do
- * not conflict.
+ * Sends a write without a version, so that changes to different fields do not conflict. After a
+ * logout the server demands a version, so the write is retried with IFVER. That retry fails if the
+ * request read the session before the logout.
  * @param {Session} session @param {Command} command @param {Word[]} words
  */
 function write(session, command, words) {
@@ -150,8 +151,8 @@ async function recover(session, id, error) {
 }
 
 /**
- * Deletes an expired UNDO field. IFVER protects a concurrent renewal's entry, and a later write
- * retries after a conflict.
+ * Deletes the values kept for replaced session ids (UNDO) once their grace period is over. If a
+ * concurrent renewal changes the version, the deletion fails and a later write tries again.
  * @param {Session} session
  */
 async function dropExpiredUndo(session) {
@@ -179,8 +180,8 @@ function secondsOf(session, data = session.data) {
 }
 
 /**
- * Builds the timeout options. A read-only page can extend the cookie but not the absolute timeout,
- * so an anonymous session gets the maximum.
+ * Builds the timeout options. An anonymous session gets the longest absolute timeout, because a
+ * read-only request can extend its cookie but not that timeout.
  * @param {Session} session @param {string} user @param {boolean} withIdle
  */
 function lifetimeOptions(session, user, withIdle) {

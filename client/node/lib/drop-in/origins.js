@@ -6,8 +6,8 @@ const { Request } = require('./request');
 
 /** @import { Read, Records } from './records' */
 
-// @fastify/session copies what `get` returns. Its session keeps the request and all options of the
-// stored cookie under symbols, so a symbol in that cookie leads back to the read.
+// Links a loaded session to the request that read it. @fastify/session copies the result of `get`
+// but keeps the stored cookie's options, so this symbol is set on the cookie.
 const ORIGIN = Symbol('the request that has read the session');
 
 /** @param {any} value */
@@ -23,17 +23,21 @@ const hiddenIn = (session) => Object.getOwnPropertySymbols(session ?? {}).map((a
 const reqOf = (session) => [session?.req, ...hiddenIn(session)].find((value) => value?.headers);
 
 /**
- * Returns the request's scope. Outside of requests, the scope starts when the session was read.
+ * Returns the running request's context. Outside of a request, returns a context whose start time
+ * is when the session was read.
  * @param {Read} [read]
  */
 const scopeFor = (read) => runningScope() ?? (read && { start: read.time, outer: currentScope() });
 
 class Origins {
   #records;
-  /** The read that produced each session object. @type {WeakMap<object, Read>} */
+  /**
+   * Maps each session object to the snapshot from which it was loaded.
+   * @type {WeakMap<object, Read>}
+   */
   #reads = new WeakMap();
   /**
-   * The read that produced each object inside a session, to recognize shallow copies.
+   * Maps each nested object to the snapshot of its session, to recognize shallow copies.
    * @type {WeakMap<object, Read>}
    */
   #parts = new WeakMap();
@@ -66,7 +70,7 @@ class Origins {
   }
 
   /**
-   * Returns the read that produced a session object, or the object that it was copied from.
+   * Returns the snapshot from which a session object was loaded, even for a shallow copy.
    * @param {any} session
    */
   sourceOf(session) {
@@ -120,7 +124,7 @@ class Origins {
   requestOf(session) {
     const req = reqOf(session);
     const running = this.#running.getStore();
-    // Connections and pools can carry the context of a request beyond its end.
+    // Ignore a finished request, whose async context a connection or pool may have kept alive.
     const isRunning = !req && running?.req && !running.req.res?.writableEnded;
     const request = hiddenIn(session).map((options) => options?.[ORIGIN]).find(Boolean)
       ?? (isRunning ? running : this.#requests.get(req))

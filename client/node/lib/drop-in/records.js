@@ -31,7 +31,8 @@ const { counted, option } = require('../link');
  */
 
 const SECONDS_MAX = 315360000;
-// @fastify/session keeps the id at `regenerate`, and replaces the `generation` under this key.
+// The session key for @fastify/session's metadata. Its `regenerate` keeps the session id, and only
+// changes the `generation` in this metadata.
 const METADATA = '__fastifySessionMetadata';
 
 /** @param {any} session */
@@ -51,7 +52,8 @@ function fieldsOf(text) {
 }
 
 /**
- * Maps an id to a token that cannot collide with a short id that was padded with dots.
+ * Converts a session id to a server token. Short ids are padded with dots, so an id that already
+ * ends in a dot gets extra padding to avoid a collision.
  * @param {string} id
  */
 const keyOf = (id) => (id.endsWith('.') ? id + tokenOf('') : tokenOf(id));
@@ -96,8 +98,8 @@ class Records {
   }
 
   /**
-   * Encodes a session. Its first generation equals its id, which SESSION.READ must not reveal, so
-   * that value is omitted. @fastify/session then falls back to the id.
+   * Encodes a session as fields. Omits @fastify/session's initial `generation`, because it equals
+   * the session id, which SESSION.READ must not reveal. A missing `generation` defaults to the id.
    * @param {any} session @param {string} [id]
    */
   encode(session, id) {
@@ -121,7 +123,7 @@ class Records {
   lifetime(session, storedExpires) {
     const { ttl, disableTTL, disableTouch } = this.#options;
     const { expires, originalMaxAge } = session?.cookie ?? {};
-    // Touches extend a session, but not the `expires` in its data.
+    // The stored `cookie.expires` may be stale, because `touch` does not update it.
     const isStale = storedExpires && !disableTouch && originalMaxAge > 0 && !generationOf(session)
       && storedExpires === Number(new Date(expires));
     let seconds;
@@ -166,8 +168,8 @@ class Records {
    * @param {OldKeys} oldKeys @param {string} id @param {Word[]} words
    */
   async #move(oldKeys, id, words) {
-    // A logout deletes the old key first. So if the key still exists, any tombstone for the id
-    // belongs to another namespace.
+    // If a tombstone blocks NX while the old key still exists, retry without NX. That tombstone
+    // belongs to another namespace, because a logout in this one deletes the old key first.
     for (const condition of [['NX'], []]) {
       const idle = Math.min(await oldKeys.secondsLeft(id), SECONDS_MAX);
       if (!idle || await this.save(id, idle, [...condition, ...words])) return;

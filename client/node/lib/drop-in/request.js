@@ -96,7 +96,8 @@ class Request {
     if (restarts && base.user) await this.#hasEnded(base);
     const sent = this.missed.applyTo(user, fields, relabels ? undefined : base.fields);
     /**
-     * RESTART lets strict-login accept a new session, whose id no browser has seen.
+     * With RESTART, the strict-login policy accepts a login on a newly created session. That is
+     * safe because no browser has seen its id.
      * @type {Word[]}
      */
     const label = restarts || (relabels && base.isNew) ? ['RESTART'] : [];
@@ -169,9 +170,9 @@ class Request {
   }
 
   /**
-   * Whether a write would carry a login that someone else ended into a new session, as after
-   * `regenerate`. That includes impersonating another user. Without the option `user`, any key may
-   * hold a login.
+   * Whether a write would undo a concurrent logout by copying the login into a new session, as
+   * after `regenerate` or when impersonating another user. Without the option `user`, any copied
+   * key counts as a login.
    * @param {Read} base @param {string} user @param {Write} write
    */
   async #continuesEndedLogin(base, user, { fields, isOwn }) {

@@ -252,7 +252,7 @@ class DropInStore extends Store {
     return this.#records.sessions.ended((await this.#identify(who)).user);
   }
 
-  /** @param {any} who a request or a user */
+  /** @param {any} who a logged-in request, or a user id */
   async #identify(who) {
     if (!this.#records.hasUser) throw new TypeError('the calls for devices need the option `user`');
     if (!who?.headers) return { user: text(who), request: this.#origins.revoker() };
@@ -287,7 +287,8 @@ class DropInStore extends Store {
     const req = reqOf(session);
     const meta = () => counted('META', /** @type {string[][]} */ (
       Object.entries(req ? (this.#options.meta ?? defaultMeta)(req) : {}).filter(([, v]) => v)));
-    // Keep an id that a 0.4.0 worker stored in the metadata: that worker needs it to merge changes.
+    // Workers of version 0.4.0 need the session id in the metadata to merge changes, so keep the id
+    // if one of them stored it there.
     const keepsId = request.reads.get(id)?.fields.get(METADATA)?.includes(JSON.stringify(id));
     const fields = this.#records.encode(session, keepsId ? undefined : id);
     const write = { fields, idle, meta, isOwn: Boolean(req), isCopy };

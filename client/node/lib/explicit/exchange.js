@@ -98,14 +98,17 @@ function exchangesFor(options) {
         })), response)),
       added,
       setsCookie: () => setCookie !== '',
-      /** Commits once, before the headers are sent. Returns nothing if there is no need to wait.
-       * @param {() => Record<string, unknown>} headers returns the response headers */
+      /**
+       * Commits the session once, before the headers are sent. Returns a promise only if it writes.
+       * @param {() => Record<string, unknown>} headers returns the response headers
+       */
       finish(headers) {
         const saving = !isFinished && session.needsCommit
           ? session.commit({ extendCookie: !isShared(headers()) }) : undefined;
         isFinished = true;
         return saving?.catch((error) => {
-          if (!hasCode(error, 'NOSESSION')) throw error; // Changes to an ended session are dropped.
+          // Drop the changes silently if the session has ended.
+          if (!hasCode(error, 'NOSESSION')) throw error;
         });
       },
     };

@@ -70,7 +70,8 @@ async function cloakroom(app, options) {
     }).catch(done);
   });
   if (binding) {
-    // A Fastify scope's hooks run only for its own routes, so register the path without the prefix.
+    // Fastify runs a plugin's hooks only for routes in its scope, so register the device endpoint
+    // as a route. Fastify prepends the scope's prefix, so also register the path without it.
     const { path } = binding;
     const prefix = app.prefix.replace(/\/$/, '');
     const at = path.indexOf(`${prefix}/`);
@@ -90,7 +91,7 @@ async function cloakroom(app, options) {
       return error ? done(error) : done(null, payload);
     };
     if (!saving) return proceed(null);
-    // A stream that fails before Fastify listens to it would end the process.
+    // Handle stream errors until Fastify adds its listener, or they would crash the process.
     if (payload instanceof Stream) payload.on('error', () => {});
     saving.then(() => proceed(null), proceed).catch((error) => reply.send(error));
   });

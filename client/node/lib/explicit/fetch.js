@@ -60,7 +60,8 @@ function cloakroom(options) {
     try {
       exchange = await open(request, http);
     } catch (error) {
-      // Reply here: the framework's error page would lack the cookie that limits the refresh wait.
+      // Send the 503 directly, because the framework's error page would lack the cookie that limits
+      // how long requests wait for a device refresh.
       if (!hasCode(error, 'REFRESHPENDING')) throw error;
       const headers = { 'cache-control': 'no-store' };
       return withHeaders(new Response(error.message, { status: 503, headers }), added());

@@ -1,4 +1,4 @@
-// The lifetime of a cookie. The session keeps it under a hidden key.
+// Tracks the session cookie's lifetime, which is stored in a hidden session field.
 'use strict';
 const { LIFETIME } = require('../core/fields');
 

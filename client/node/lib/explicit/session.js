@@ -19,7 +19,8 @@ const { LIFETIME, checkMaxAge, cookieAgeOf, isAging, startingNow } = require('./
 /** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device, scope?: Scope}} Options */
 
 /**
- * Reserves the key `user`, because `session.user` is the login and not part of the data.
+ * Describes the session format for `updateAllDevices`. The key `user` is reserved, because
+ * `session.user` holds the login and is not part of the data.
  * @param {UserOf} [userOf]
  */
 const formatOf = (userOf) => ({ userOf, reserved: ['user'] });
@@ -45,7 +46,7 @@ class Session {
    * @type {string | undefined}
    */
   #nextId;
-  /** Whether the user comes from the stored data, so that a data change can be a logout. */
+  /** Whether the stored data identify the user, so that changing the data can log the user out. */
   #isNamedByData;
   /** Whether `regenerate` kept the user. Assigning the same user then counts as a new login. */
   #isRegenerated = false;
@@ -196,8 +197,8 @@ class Session {
         return;
       }
       const isLive = canSetCookie && await this.#core.noteMissed();
-      // Defer the logout if a login may follow. That login must keep the device binding, and must
-      // not end a session that is bound to another device.
+      // Defer the logout, because a login may follow `regenerate`. Such a login must keep the
+      // device binding, and must not end a session that is bound to another device.
       const { isRefused } = this.#core;
       if (isRefused ? canSetCookie || keys.length : isLive && this.#options.device) {
         this.#revert();
@@ -300,7 +301,7 @@ class Session {
   async #asUser(otherwise, call) {
     if (this.#changesUser()) await this.save();
     return this.#enqueue(async () => {
-      // A socket's write can fail while its user is still logged in.
+      // For a socket, use the last known user, who may be logged in even though a write failed.
       const user = this.#core.isHeld ? this.#core.user : this.user;
       return user ? call(user) : otherwise;
     });
@@ -325,13 +326,14 @@ class Session {
       this.#core.isHeld ||= !canSetCookie;
       try {
         const result = await call(canSetCookie);
-        // If the cookie holds two candidate ids, keep the valid one, unless it was renewed since.
+        // After a lost reply, the cookie holds both the old and the new session id. Before reducing
+        // it to the valid id, check that no other request has renewed that id.
         const isSettling = canSetCookie && this.#isCookieOutdated()
           && this.id && idsOf(this.#value).includes(this.#core.cookie);
         if (isSettling) await this.#core.confirmId();
         return result;
       } catch (error) {
-        // Revert, so that a later commit cannot give the old id privileges meant for a new one.
+        // Discard the changes, or a later commit could save new privileges under the old id.
         this.#revert();
         throw error;
       } finally {
@@ -388,7 +390,7 @@ class Session {
   /** @param {string} user @param {number | null} [maxAge] @param {api.Meta} [meta]
    * @param {string} [id] */
   async #login(user, maxAge, meta, id) {
-    // Reset the idle timeout to the policy's, or a second login would inherit the first one's.
+    // Restore the policy's idle timeout, or this login would inherit the previous login's timeout.
     const idle = !maxAge && this.#core.user === user && this.#lifetime?.maxAge
       ? record(await this.#sessions.inNamespace('POLICY')).idle : undefined;
     const staged = this.#stageFor(user, meta);
@@ -439,7 +441,7 @@ class Session {
       await this.#logOut();
     } else {
       if (!canSetCookie) throw noCookie('a login');
-      // Assigning the same user after `regenerate` may be a renewal, which must not undo a logout.
+      // Reassigning the user after `regenerate` must not undo a concurrent logout.
       if (user === this.#loggedOutUser) throw new CloakroomError('NOSESSION the session has ended');
       const isAtHome = id && slotOf(id) === slotOf(user);
       await this.#login(user, this.#options.maxAge, undefined, isAtHome ? id : undefined);
@@ -447,7 +449,10 @@ class Session {
     this.#nextId = undefined;
   }
 
-  /** An id that another request has replaced must not overwrite that request's cookie. */
+  /**
+   * Whether the browser needs a new cookie. False if another request has replaced the session id,
+   * so that its newer cookie is not overwritten.
+   */
   #isCookieOutdated() {
     const { cookie, id, isStale, refusedId } = this.#core;
     if (refusedId !== this.#refusedId) return true;

@@ -1,5 +1,5 @@
-// The ids that this process's sockets hold. The store's calls that take only an id look it up here,
-// so that they reach the socket's session after a renewal, and do not count as token reuse.
+// Maps session ids to the sessions of this process's open sockets. Store methods that receive only
+// an id use this map, so that a socket's outdated id still works and does not count as token reuse.
 'use strict';
 
 /** @import { Session } from '../core/session' */
@@ -8,7 +8,7 @@ class HeldIds {
   /** @type {Map<string, WeakRef<Session>>} */
   #sessions = new Map();
   /**
-   * Keeps each held session alive for as long as a request refers to it.
+   * Keeps a socket's session from being garbage-collected while its request exists.
    * @type {WeakMap<object, Session>}
    */
   #owners = new WeakMap();

@@ -21,7 +21,8 @@ const { isPoll } = require('./sockets');
  */
 
 /**
- * Maps express-session's `sameSite` values. Binding needs HTTPS, where `auto` means None.
+ * Translates express-session's `sameSite` values for the device cookie. `auto` becomes None,
+ * because device binding always uses HTTPS.
  * @type {Record<string, string | undefined>}
  */
 const SAME_SITE = { true: 'strict', auto: 'none' };
@@ -82,7 +83,8 @@ function showingRequests(site, options, sessionOptions, middleware) {
   return function session(req, res, next) {
     const binding = bindingOf(req);
     const http = httpOf(req);
-    // A long poll can end after the browser has received a newer device cookie.
+    // A long poll must not set the device cookie, because the browser may have a newer one by the
+    // time it ends.
     const canRespond = Boolean(res.writeHead) && !req.upgrade && !isPoll(req);
     const answering = canRespond && binding?.answer(http);
     if (answering) {
@@ -108,7 +110,7 @@ function showingRequests(site, options, sessionOptions, middleware) {
     };
     try {
       return middleware(req, res, (/** @type {unknown} */ error) => {
-        restore(); // Without a cookie, the application runs synchronously.
+        restore(); // Restore now: without a cookie, express-session calls back synchronously.
         next(error);
       });
     } finally {

@@ -23,7 +23,8 @@ function onUpgrade(req, socket) {
 }
 
 /**
- * Hooks into upgrades, unless the server has no listener and treats them as plain requests.
+ * Adds an `upgrade` listener to a connection's HTTP server, but only if it already has one. A
+ * server without such a listener treats upgrades as ordinary requests.
  * @param {any} message
  */
 function onConnection({ socket: { server } }) {
@@ -68,7 +69,8 @@ function presents(req, ids) {
   const shown = [req.originalUrl ?? req.url, cookie, body, ...headers, ...credentials]
     .flatMap((part) => [part, unescaped(String(part))]).join();
   if (ids.some((id) => shown.includes(id))) return true;
-  // Applications also remove text from a header, as with `.replace('Bearer ', '')`.
+  // A header may contain the id with extra text inside it, which the application strips, as with
+  // `.replace('Bearer ', '')`.
   const mayHide = headers.some((value) => ids.some((id) => isSubsequence(id, value)));
   return body === undefined || mayHide ? undefined : false;
 }

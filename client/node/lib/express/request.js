@@ -80,8 +80,9 @@ const ACCESSORS = {
       visitOf(this).assigned = { id };
     },
   },
-  // Passport has no event for a login, and the data do not show a second login of the same user.
-  // `req.login` calls this manager, unless it has the option `session: false`.
+  // Intercept Passport's session manager to detect logins. Passport emits no login event, and a
+  // repeated login by the same user leaves the data unchanged. `req.login` calls the manager unless
+  // it is given `session: false`.
   _sessionManager: {
     configurable: true,
     get() {

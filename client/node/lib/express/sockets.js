@@ -31,12 +31,13 @@ function readFor(site, purpose, read) {
 function forSockets(site, middleware) {
   if (typeof middleware !== 'function') throw new TypeError('forSockets needs a middleware');
   return (/** @type {any} */ req, /** @type {any} */ res, /** @type {Function} */ next) => {
-    // Node removes its own error listener at an upgrade, so a reset would end the process.
+    // Node removes its error listener on upgrade, so a connection reset would crash the process.
     if (req.upgrade && !req.socket.listenerCount('error')) req.socket.on('error', () => {});
     let hasProceeded = false;
     const proceed = (/** @type {unknown} */ error) => {
       hasProceeded = true;
-      // A Socket.IO client retries after a middleware error, but not if the application rejects it.
+      // Fail a handshake with an outdated cookie here. A Socket.IO client retries after a
+      // middleware error, but not if the application rejects it.
       const isEarly = req._query && !isPoll(req) && visitOf(req)?.core.awaitsCookie;
       next(error ?? (isEarly ? new CloakroomError('REPLACED the cookie is outdated') : undefined));
     };

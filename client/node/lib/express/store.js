@@ -39,8 +39,8 @@ class CloakroomStore extends expressSession.Store {
   /** @type {Site} */
   #site;
   /**
-   * The result of a failed lookup, set only while `get` reports no session. express-session then
-   * calls `generate`, which is the first to see the request.
+   * Passes the result of a failed lookup from `get` to `generate`, which express-session calls
+   * next. Of the two, only `generate` receives the request.
    * @type {import('../core/session').Session | undefined}
    */
   #missed;
@@ -140,7 +140,7 @@ class CloakroomStore extends expressSession.Store {
     /** @type {import('../core/session').Session | undefined} */
     let missed;
     const { opening } = this.#site;
-    // `session.reload` reads with the purpose 'page' or 'reload'.
+    // The request is reading its own session if the middleware or `session.reload` called `get`.
     const isOwn = opening || purpose === 'page' || purpose === 'reload';
     const found = isOwn ? this.#open(sid, purpose, opening) : this.#openById(sid, purpose);
     const reading = found.then((core) => {
@@ -224,7 +224,7 @@ class CloakroomStore extends expressSession.Store {
 
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   touch(sid, session, callback) {
-    // Loading the request's session has restarted its idle time.
+    // The request's own session needs no touch, because loading it restarted its idle timeout.
     if (this.#site.ending?.req.sessionID === sid) return callback?.();
     const data = { cookie: session?.cookie };
     if (isExpired(data)) return this.destroy(sid, callback);
@@ -339,10 +339,10 @@ class CloakroomStore extends expressSession.Store {
     await visit.saveUser();
     const watching = this.#sockets.watcher.watch(visit.core, onEnd);
     if (visit.core.isHeld) this.#held.add(req, visit.core);
-    // Socket.IO's first polling request ends long before its socket.
+    // Keep watching after a Socket.IO polling response ends, because the socket outlives it.
     const { res, _query: isSocketIo } = /** @type {any} */ (req);
     if (!res?.once || isSocketIo) return watching;
-    // A stalled stream stays open after `res.end`, and a write to it would end the process.
+    // A stalled stream stays open after `res.end`, and writing to it would crash the process.
     res.on('error', () => {});
     return stopOnClose(watching, res, res.destroyed);
   }

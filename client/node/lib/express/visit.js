@@ -37,7 +37,7 @@ class Visit {
   #req;
   #res;
   #isSocket;
-  /** Whether the cookie has two ids. The response replaces them by the valid one. */
+  /** Whether the cookie holds both an old and a new session id, because a reply was lost. */
   #hasTwoIds;
   /** The last queued step, until it completes. @type {Promise<unknown> | undefined} */
   #pending;
@@ -56,8 +56,8 @@ class Visit {
    */
   #draftId;
   /**
-   * The id that express-session reads before the application runs. It sends a cookie if the id
-   * differs later.
+   * The session id that express-session reads before the application runs. express-session sets the
+   * cookie if the id has changed by the time of the response.
    * @type {string | undefined}
    */
   #firstId;
@@ -68,7 +68,7 @@ class Visit {
   #isRegenerated = false;
   /** The most recent logged-in user of this request's session. */
   lastUser = '';
-  /** Whether the request has called Passport's logout, perhaps without a login. */
+  /** Whether the request has called Passport's logout, even if nobody was logged in. */
   #hasLoggedOut = false;
   /** An override for `req.sessionID`. @type {{id: unknown} | undefined} */
   assigned;
@@ -119,11 +119,11 @@ class Visit {
     this.#settleKind();
   }
 
-  /** Treats the request as a socket or a page, once it is known which of the two it is. */
+  /** Finishes opening the session, once it is known whether the request belongs to a socket. */
   #settleKind() {
     const { core } = this;
     const keepsCookie = core.replaced || this.device?.isGuest;
-    // A long poll can end after the browser has received a newer cookie, so it must set none.
+    // A long poll must not set the cookie, because the browser may have a newer one by then.
     if (isPoll(this.#req) || (this.#isSocket && keepsCookie)) this.assigned = { id: undefined };
     else if (this.#isSocket) core.holdHandle().catch(() => {});
     // If fetching the handle fails, a logout fetches it again.
@@ -149,15 +149,15 @@ class Visit {
   }
 
   /**
-   * The id that the cookie has or will have. A new one is chosen as late as possible, because it
-   * should hash to the user's cluster slot.
+   * The session id for the cookie. A new id is generated as late as possible, because it should
+   * hash to the cluster slot of the user who logs in.
    * @returns {string}
    */
   get id() {
     const first = this.#firstId;
     this.#firstId = undefined;
     if (first) return first;
-    // Between `regenerate` and the next save, the new id still holds the old data, so hide it.
+    // Do not expose the id from `regenerate` before the next save: it still opens the old data.
     const isHidden = this.#isRegenerated && ![this.cookieId, this.#sentId].includes(this.core.id);
     if (this.core.id && !this.#req.session && !isHidden) return this.core.id;
     return this.#chooseId(this.#isRegenerated && !this.core.isStale) ?? this.core.id;
@@ -255,7 +255,7 @@ class Visit {
   async #write(wanted, session) {
     const { core } = this;
     const { data, id, isImplicit } = wanted;
-    // A save without changes keeps a socket's session alive, and finds out if a login has ended.
+    // If nothing changed, touch the session to keep a socket's session alive and detect a logout.
     const needsTouch = !isImplicit && !id && (core.user || !this.#canSetCookie())
       && !core.changedKeys(data).length;
     this.#queued.delete(data);
@@ -300,7 +300,10 @@ class Visit {
     if (this.core.id) session.cookie = Object.assign(new Cookie(cookie), { originalMaxAge });
   }
 
-  /** Replaces the id at once. The stored data stay until the next save, which may keep the user. */
+  /**
+   * Replaces the session id immediately. The stored data remain until the next save, because the
+   * application may keep the same user logged in.
+   */
   async regenerate() {
     const isInTime = this.#canSetCookie();
     // If no cookie can be set, `regenerate` is only allowed as a logout: on a socket, or inside
@@ -339,7 +342,10 @@ class Visit {
     if (this.#event) await this.save();
   }
 
-  /** Records a Passport logout. After a failed device check, the data have no user to remove. */
+  /**
+   * Records a call of Passport's logout. If the request failed the device check, its data contain
+   * no user to remove, so the bound session is ended explicitly.
+   */
   announceLogout() {
     this.#hasLoggedOut = true;
     if (this.core.isRefused) this.#enqueue(() => this.core.logOutDevice()).catch(this.failResponse);
@@ -404,7 +410,7 @@ class Visit {
     }
   }
 
-  /** Saves at the end of the response. Returns nothing if there is nothing to wait for. */
+  /** Saves the session when the response ends. Returns a promise only if work is pending. */
   finish() {
     let last;
     if (this.#req.session) last = this.#isUnsaved() && this.save(true);
@@ -425,7 +431,7 @@ class Visit {
 
   /** @param {() => unknown} end express-session's @param {boolean} hasSaved */
   sendEnd(end, hasSaved) {
-    // Only an empty session for `saveUninitialized` can still need saving.
+    // express-session's own save is needed only for an empty session under `saveUninitialized`.
     this.site.ending = { req: this.#req, isSaved: hasSaved || !this.#draftId };
     const { session } = this.#req;
     // Pin the session id, so that changes made after `res.end` cannot replace it.
@@ -469,8 +475,10 @@ class Visit {
     }
   }
 
-  /** express-session touches a session when it sets the cookie. That is the only sign of a cookie
-   * in the WebSocket handshake of Socket.IO. */
+  /**
+   * Records that the session id was sent in a Socket.IO WebSocket handshake. The store can only
+   * tell because express-session calls `touch` when it sets the cookie.
+   */
   touched() {
     if (this.#req.upgrade && this.#draftId && !this.#req.socket?.bytesWritten) {
       this.#sentId = this.id;

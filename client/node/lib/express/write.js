@@ -33,7 +33,7 @@ async function write(session, wanted) {
   }
   if (user !== session.user) await session.logout();
   if (isRegenerated && session.hasEnded) {
-    // What looks like a login here may be only an id renewal, which must not undo a logout.
+    // Refuse to save the user again, or a mere id renewal could undo a concurrent logout.
     if (user) throw new CloakroomError('NOSESSION the session has ended');
     await (session.isRefused ? session.discard() : session.destroy());
   }

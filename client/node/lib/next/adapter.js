@@ -60,11 +60,11 @@ function cloakroom({ client, ...options }) {
   const visits = shared.visits[JSON.stringify(options)] ??= new WeakMap();
 
   async function currentRequest() {
-    // Reading the request stops prerendering, and throws inside a shared cache function.
+    // Reading the headers makes Next.js stop prerendering, and throw in a shared cache function.
     const [headers, jar] = await Promise.all([next.headers(), next.cookies(), io()]);
     const res = shared.responseOf(headers);
     const visit = visits.get(res ?? headers) ?? new Visit(exchanges, res);
-    // Also index by headers, because `after()` runs without the response.
+    // Also key the request's state by its headers, because Next.js's `after()` has no response.
     visits.set(res ?? headers, visit).set(headers, visit);
     return { visit, jar, res, open: () => visit.open(headers, jar, httpOf({ headers })) };
   }

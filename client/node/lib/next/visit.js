@@ -77,7 +77,8 @@ class Visit {
     if (headers.has('x-action-redirect') || headers.has('x-action-forwarded')) return opening;
     return opening.then(async (exchange) => {
       if (res?.headersSent || !exchange.session.needsCommit) return exchange;
-      // Extend the cookie last, or it could replace the cookie of a login during the render.
+      // Extend the cookie just before the headers are sent, so that it cannot overwrite the cookie
+      // of a login made during rendering.
       if (res) beforeHeaders(res, () => this.#finish(exchange));
       else if (this.isInProxy) await exchange.session.commit();
       return exchange;
@@ -93,7 +94,7 @@ class Visit {
       return await call();
     } finally {
       if (isRender) this.#renderCalls--;
-      // In proxy.ts, the cookie jar would replace the cookies of the application's response.
+      // Do not use `cookies()` in proxy.ts, where it would replace the response's own cookies.
       else if (!this.isInProxy) this.#fill(jar);
     }
   }
@@ -109,13 +110,14 @@ class Visit {
       else response.headers.set(name, value);
     }
     if (this.#res || !(added.length || this.isUsed)) return;
-    // The proxy's Cache-Control overrides the page's.
+    // A Cache-Control header set in proxy.ts overrides the page's, so use the strictest value.
     response.headers.set('cache-control', 'no-store');
     makePrivate(response.headers);
   }
 
   /**
-   * Sets cookies through Next.js, so that they reach a redirect's page and clear the router cache.
+   * Sets cookies through the Next.js API, so that the target of a redirect sees them and the router
+   * cache is cleared.
    * @param {Jar} jar
    */
   #fill(jar) {

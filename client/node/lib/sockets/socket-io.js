@@ -13,7 +13,7 @@ const { stopOnClose } = require('./watcher');
 /** @param {any} conn @param {any[]} sockets @param {CloseReason} reason */
 function close(conn, sockets, reason) {
   for (const socket of sockets) socket.emit('session:close', reason);
-  // After `disconnect`, the client does not reconnect. If only the transport closes, it does.
+  // A Socket.IO client reconnects if its transport closes, but not after `disconnect`.
   if (reason === 'ended') sockets[0]?.disconnect(true);
   conn.close();
 }
@@ -49,7 +49,10 @@ class SocketIo {
     this.#forSockets = forSockets;
   }
 
-  /** Keeps a server from extending sessions, and from recovering ended ones. @param {any} io */
+  /**
+   * Keeps a Socket.IO server from extending sessions, and from recovering ended sessions.
+   * @param {any} io
+   */
   guard(io) {
     if (typeof io?.of !== 'function') throw new TypeError('guard needs a server of Socket.IO');
     const middlewares = (this.#forSockets && io.engine?.middlewares) ?? [];
@@ -68,7 +71,8 @@ class SocketIo {
   closeWith(socket, session) {
     const { conn, data, nsp } = socket;
     this.guard(nsp.server);
-    this.#guardRecovery(nsp); // The Socket.IO adapter may have been replaced.
+    // Guard recovery again, in case the application has replaced the Socket.IO adapter.
+    this.#guardRecovery(nsp);
     // Connection state recovery restores a socket's rooms and data, whatever cookie it brings.
     if (socket.pid && session) {
       data.cloakroomUser ||= session.user;
@@ -123,8 +127,8 @@ class SocketIo {
       const { cloakroomUser, cloakroomLogin: login } = state?.data ?? {};
       if (!cloakroomUser) return state;
       if (!login || !await this.#watcher.confirms(login)) return null;
-      // Restore again to include events sent during the check. Some adapters return the state only
-      // once.
+      // Fetch the recovery state again, to include events sent during the session check. Fall back
+      // to the first result, because some Socket.IO adapters return the state only once.
       return await restore().catch(() => {}) ?? state;
     };
   }

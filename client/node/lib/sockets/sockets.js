@@ -10,7 +10,7 @@ const { Watcher, stopOnClose } = require('./watcher');
 /** @import { Options } from '../core/sessions' */
 
 const CLOSE_CODES = { ended: 4401, reauth: 4409, unavailable: 4503 };
-// To a client of graphql-ws, 4409 is a fatal protocol error. After 4403 it reconnects.
+// graphql-ws clients treat the close code 4409 as fatal, but reconnect after 4403.
 const GRAPHQL_CLOSE_CODES = { ...CLOSE_CODES, reauth: 4403 };
 const CLOSE_HANDSHAKE_MS = 1000;
 const POLL_STATE_MS = 10000;

@@ -119,7 +119,7 @@ class Watcher {
           onOpen?.({ user: entry.user, handle: entry.handle, mark: entry.mark });
           resolve(watch);
         });
-      } else { // The pause slows down a client that reconnects at once.
+      } else { // Delay the close, to slow down a client that reconnects immediately.
         setTimeout(() => this.#end(entry, 'reauth'), TICK_MS);
       }
     });
@@ -228,7 +228,8 @@ class Watcher {
     try {
       message = JSON.parse(text);
     } catch { /* Ignore messages that the server did not publish. */ }
-    // Defer to the next tick, which merges all shards' messages and staggers the web processes.
+    // Postpone a full check until the next timer tick, so that messages from all shards cause only
+    // one check, and the web processes do not all check at once.
     if (message?.event === 'check') this.#scheduleAll();
     else this.#byHandle.get(message?.handle)?.forEach((entry) => this.#prompt(entry));
   }

@@ -24,7 +24,8 @@ function launch() {
   const server = spawn(program,
     ['--test-mode', 'yes', '--port', '0', '--parent-pid', String(process.pid)]);
   if (server.pid && !workerData.endsWithProcess) {
-    // Vitest terminates a thread after each file. No handler runs then, but its pipes close.
+    // Vitest terminates its thread after each file without running exit handlers. So a watchdog
+    // shell kills the server when the thread's pipe closes.
     const watchdog = spawn('/bin/sh', ['-c', `read line; kill ${server.pid}`]);
     // Without a shell there is no watchdog, and the server only exits with the process.
     watchdog.on('error', () => {});

@@ -18,9 +18,12 @@ use Cloakroom\Symfony\Bags;
 final class Fields
 {
     private const PREFIX = '_cloakroom_';
-    /** The field that stores `#`, a digest of the other fields, and the whole text. The managed handler skips it. */
+    /**
+     * The name of the field that holds the whole serialized session, after a `#` and a digest of the other fields. The
+     * managed handler ignores this field.
+     */
     private const WHOLE = '_cloakroom_text';
-    /** The field which marks that the managed handler has split Symfony's bags. */
+    /** The name of the field which shows that Symfony's attributes are stored as separate fields. */
     private const SPLIT_BAGS = '_cloakroom_format';
     private const KEPT = [self::WHOLE => true, self::SPLIT_BAGS => true];
     /** Matches a serialized reference. A false match inside a string only costs time. */

@@ -105,7 +105,7 @@ final class Lock
         try {
             $connection->callWithRetry(['DELIFEQ', $this->key, $this->owner], static fn ($count) => $count === 1);
         } catch (StoreException $e) {
-            // An account that may take a lock must be able to release it, even if not atomically.
+            // If the account may not run the atomic release, fall back to expiring the lock with SET.
             $e->is('NOPERM', 'ERR') || throw $e;
             $this->claim();
             $this->isHeld && $connection->call(['SET', $this->key, $this->owner, 'XX', 'PXAT', 1]);

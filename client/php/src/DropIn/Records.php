@@ -55,7 +55,7 @@ final class Records
 
     /**
      * @param list<string|int> $options
-     * @return string|null the session's handle, or null if a condition does not hold
+     * @return string|null the session's handle, or null if a precondition in `$options` fails
      */
     public function save(#[\SensitiveParameter] string $id, array $options, ?int $idle = null): ?string
     {
@@ -151,8 +151,8 @@ final class Records
             $words = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
             array_push($words, ...(new Read($id))->changesTo($fields));
             $isSettled = $this->save($id, ['NX', ...$words], $idle) || $this->find($id)->handle;
-            // A logout deletes the old key first. So if the key still exists, any tombstone for the id belongs to
-            // another namespace.
+            // If a tombstone blocks the write while the old key still exists, that tombstone belongs to another
+            // namespace, because a logout in this one deletes the old key first.
             $isSettled || !$old->read($id) || $this->save($id, $words, $idle);
         } catch (\Throwable $e) {
             $old->giveUp($e);

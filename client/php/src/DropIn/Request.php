@@ -14,7 +14,7 @@ use Cloakroom\Symfony\Bags;
 /** @internal Tracks a request's session reads and writes. A write never affects a later session that reuses the id. */
 final class Request
 {
-    /** How many reads are remembered. A process that never starts a session counts as one endless request. */
+    /** The limit on remembered reads. A process that never starts a session would otherwise collect them forever. */
     private const MAX_READS = 10000;
     /** The shortest idle timeout that any preset imposes, in seconds. */
     private const SHORTEST_PRESET = 900;
@@ -136,7 +136,7 @@ final class Request
         if ($replaces) {
             $records->oldKeys?->delete($id);
         }
-        // A copy or a logout writes all keys, so merge in what other requests have changed meanwhile.
+        // Copying a session to a new id or logging out rewrites all keys, so merge in concurrent changes first.
         $source = $read?->handle === null && $user === $this->login?->user && $id === session_id()
             ? $this->login
             : null;
@@ -182,7 +182,7 @@ final class Request
     public function update(string $user, Update $update): int
     {
         $read = $this->reads[session_id()] ?? null;
-        // A session without readable keys has no user, so no listing would find it.
+        // Throw for an opaque (such as encrypted) session: its user is unknown, so the update would miss it.
         Fields::isOpaque($read->fields ?? []) && throw Update::storedWhole("this request's has no readable keys");
         $userOf = fn (array $data): string => $this->records->userOf([], Bags::join($data));
         $own = $read && $user !== '' && $userOf($_SESSION ?? []) === $user;
@@ -231,8 +231,8 @@ final class Request
     }
 
     /**
-     * Whether a write would carry a login that someone else ended over to `$id`, as after session_regenerate_id(). That
-     * includes impersonating another user. Without the option `user`, any key may hold a login.
+     * Whether a write would undo a concurrent logout by copying the login to `$id`, as after session_regenerate_id() or
+     * when impersonating another user. Without the option `user`, any copied key counts as a login.
      *
      * @param array<string> $fields
      */

@@ -51,7 +51,8 @@ final class Connection
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
             $reply = $client->send($words, $age);
-            // If the previous nil answered an application command, this reply may be an earlier request's session.
+            // If the last nil reply really belonged to an application command, replies are off by one, and this reply
+            // may contain another request's session.
             $suspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
             $accepted = $expected && ($expected($reply) ?? !$suspect);
             self::$afterNil[$redis] = $accepted && $reply === null;

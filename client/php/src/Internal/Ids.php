@@ -16,8 +16,8 @@ final class Ids
     }
 
     /**
-     * Returns a temporary id in the slot of `$owner` that embeds `$successor`. The browser uses it until the session
-     * moves to the successor, and afterwards it resolves to that id.
+     * Returns a temporary session id in the cluster slot of `$owner`, which embeds the final id `$successor`. Once the
+     * session has moved to the final id, a cookie with the temporary id still finds it.
      */
     public static function interim(string $successor, string $owner): string
     {

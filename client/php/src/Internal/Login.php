@@ -9,7 +9,7 @@ use Cloakroom\StoreException;
 /** @internal Saves a request's logins, unless that would undo a concurrent logout. */
 final class Login
 {
-    /** Whether the caller ends another of the user's sessions afterwards, so that the session limit does not apply. */
+    /** Whether this login replaces another of the user's sessions, and is therefore exempt from the session limit. */
     public bool $replacesDevice = false;
     /** When the password was checked, in Unix milliseconds, if that was in an earlier request. */
     public ?int $authAt = null;
@@ -36,7 +36,7 @@ final class Login
     {
         $session = $this->session;
         ($session->state === State::Ended || $this->hasEnded()) && throw Session::ended();
-        // Only ROTATE can bypass the session limit, so a login that replaces a device starts anonymously.
+        // Create an anonymous session first, because only SESSION.ROTATE can log in past the session limit.
         if ($this->replacesDevice && $session->state === State::New) {
             $session->create(Ids::make($id), '', []);
         }
@@ -59,7 +59,7 @@ final class Login
             if ($old !== null && $session->id === $id) {
                 $session->site->destroy($old);
             } elseif (!in_array($session->user, ['', $user, $session->userRead], true)) {
-                // End the session, so that the browser does not stay logged in as a temporary user.
+                // End the session, or the browser would stay logged in as a user that the page only set temporarily.
                 $session->destroy();
             }
         }
@@ -74,7 +74,7 @@ final class Login
     public function claim(string $user, array $data, int $authAt): void
     {
         $session = $this->session;
-        // The server refuses this write if the session has been logged out.
+        // Write the metadata first, because SESSION.SET fails if the session has been logged out.
         $session->site->call('SET', $session->id, $session->site->meta());
         try {
             $session->put($session->id, $user, $data, 'XX', $authAt);
@@ -115,7 +115,7 @@ final class Login
             $this->ended = $this->ended ?: null;
             return true;
         }
-        // Another request's logout may have left an anonymous session, which stays.
+        // If another request's logout left an anonymous session, keep that session on the server.
         $this->beforeOwnEnd();
         $left ? $session->reset() : $session->destroy();
         return false;

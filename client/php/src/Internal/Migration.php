@@ -36,7 +36,8 @@ final class Migration
     {
         $site = $session->site;
         if (($user = $site->userOf($data)) === '') {
-            // Anonymous data may hold a login that the store cannot see. Only SAVE rejects it after SESSION.REVOKEALL.
+            // A session that looks anonymous may contain an undetected login. Migrate it with SESSION.SAVE, the only
+            // command that rejects such a session after SESSION.REVOKEALL.
             $words = ['SESSION.SAVE', $site->namespace, $id, 'NX', 'IDLE', $session->lifetime(), ...$site->meta()];
             $fields = $session->draft($id, '', $data)->changesFrom(new Record(), $site->codec);
             try {

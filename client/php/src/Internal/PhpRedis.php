@@ -46,13 +46,14 @@ final class PhpRedis
         try {
             return $this->exchangeWithoutReconnect($words, $age);
         } catch (\RedisException $e) {
-            // Reconnect, as the server may have closed an idle connection. Do not retry an ECHO: it checks the old one.
+            // Reconnect and retry, as the server may have closed an idle connection. An ECHO is not retried, because
+            // its purpose is to check the old connection.
             $this->isConnected() || $words[0] === 'ECHO' ? throw $e : $this->restore();
             return $this->exchangeWithoutReconnect($words, $age);
         }
     }
 
-    /** Whether a command of the application may have timed out before the last send(), or in an earlier request. */
+    /** Whether the connection may hold an unread reply, because one of the application's commands timed out. */
     public function isSuspect(): bool
     {
         $checksPool = ini_get('redis.pconnect.pooling_enabled') && ini_get('redis.pconnect.echo_check_liveness');

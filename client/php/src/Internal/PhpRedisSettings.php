@@ -7,7 +7,7 @@ namespace Cloakroom\Internal;
 /** @internal The settings needed to reconnect a phpredis client, which no longer reports them once disconnected. */
 final class PhpRedisSettings
 {
-    /** The connection was closed, and has yet to be restored. */
+    /** Whether the connection was closed and still has to be restored. */
     public bool $pending = false;
     public readonly int $database;
     /** Whether all settings are known. phpredis hides its TLS options, so a reconnect could fall back to plain text. */

@@ -24,7 +24,7 @@ final class Predis
     public function send(array $words, ?\Closure $age = null): mixed
     {
         $client = $this->client;
-        // A connection for replication or Sentinel resends a command whose reply is lost.
+        // Use the primary's connection directly, as Predis's replication and Sentinel layers resend commands.
         $sendsOnce = $age || in_array($words[0], self::NOT_IDEMPOTENT, true);
         if ($sendsOnce && method_exists($client->getConnection(), 'getMaster')) {
             $client->getConnection()->switchToMaster();

@@ -14,7 +14,10 @@ final class Record
     public const DIGEST = '_cloakroom_id';
     /** The prefix of the fields that hold grace-period data. */
     public const GRACE = '_cloakroom_old';
-    /** A field that makes version 0.2.0 throw before it writes, because it would mistake split bags for a logout. */
+    /**
+     * A field that version 0.2.0 cannot unserialize, so that it throws before writing. That version would mistake
+     * Symfony attributes in separate fields for a logout.
+     */
     private const FORMAT_GUARD = ['_cloakroom_format' => 'O:7:"Closure":0:{}'];
 
     /** Whether a field was left out because this process cannot decode it. */

@@ -75,8 +75,8 @@ final class Renewal
     }
 
     /**
-     * Continues with a copy of an anonymous session under `$id`. Returns false, and does nothing, if this request or
-     * another has changed the session: that may be a logout, which the other copy would miss.
+     * Copies an anonymous session to `$id`, and switches to the copy. Returns false without copying if any request has
+     * changed the session, because that change may be a logout, which would then apply to only one of the two sessions.
      *
      * @param array<mixed> $data
      */

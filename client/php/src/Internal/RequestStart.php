@@ -46,7 +46,10 @@ final class RequestStart
         return $began === null || self::$current[1] === $ofProcess ? null : self::$current[1];
     }
 
-    /** Lets this process log a user in after its own "log out everywhere", as in a password reset, with any handler. */
+    /**
+     * Records this process's own "log out everywhere", so that any handler in it can still log the user in afterwards,
+     * as in a password reset.
+     */
     public static function restartFor(string $user): void
     {
         if (count(self::$revocations) >= self::MAX_REVOCATIONS) {
@@ -70,7 +73,7 @@ final class RequestStart
         } catch (StoreException $e) {
             ($e->is('ERR') && preg_match('/AUTHAGE|unknown option/', $e->getMessage())) || throw $e;
         }
-        // AUTHAT is too coarse to tell a login from the revocation just before it.
+        // Omit AUTHAT after this request's own revocation: it is too imprecise to date the login after that.
         $authAt = $start > $this->time ? [] : ['AUTHAT', self::timeBefore($age(), $connection)];
         return $connection->callWithRetry([...$words, ...$authAt], $expected);
     }

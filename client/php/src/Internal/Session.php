@@ -242,7 +242,7 @@ final class Session
     {
         return match ($this->state) {
             State::LoggedIn, State::Anonymous => true,
-            // Prefer a new id: it may still be valid, unlike the one that this request has already replaced.
+            // After a lost reply, send the id only if it is new, because the browser's id is then already invalid.
             State::Unknown => $this->id !== $this->origin,
             State::New, State::Superseded, State::Ended => false,
         };
@@ -254,7 +254,7 @@ final class Session
         return $this->state !== State::New;
     }
 
-    /** Continues as a new anonymous session, and leaves the stored one alone. */
+    /** Switches to a new anonymous session, without changing the session on the server. */
     public function reset(): void
     {
         $this->adopt(Ids::make(), '', 0, new Record());
@@ -355,7 +355,7 @@ final class Session
         } catch (StoreException $e) {
             $this->state = $e->is('NOSESSION', 'VERCONFLICT') ? State::Ended : throw $e;
             if ($logout && $e->is('NOSESSION')) {
-                // Another request may have renewed the id. Only DESTROY reaches the session from the old one.
+                // Another request may have renewed the id, and only SESSION.DESTROY still accepts the old id.
                 $this->site->destroy($this->id);
             }
         }
@@ -381,7 +381,7 @@ final class Session
         }
     }
 
-    /** Extends the session to last as long as its cookie. The local clock only decides whether to check. */
+    /** Extends the session to last as long as its cookie. Skips the server call if `$deadline` is late enough. */
     public function prolong(int $deadline = 0): void
     {
         $this->times = null;

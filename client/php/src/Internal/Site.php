@@ -217,14 +217,14 @@ final class Site
         return [(int) ceil(($seen - max($login, $created)) / 1000), (int) ceil(($end - $seen) / 1000)];
     }
 
-    /** @param array<mixed> $row an array, or the properties of an object, where a NUL precedes private names */
+    /** @param array<mixed> $row a user as an array, in which private property names follow a NUL byte */
     private static function idIn(array $row): mixed
     {
         $keys = preg_grep('/(^|\0)(id|uid|user_?id)$/iD', array_keys($row));
         return $row['id'] ?? ($keys ? $row[reset($keys)] : null);
     }
 
-    /** Logs once a day that a preset shortened the lifetime. A key tracks this, as PHP keeps no state. */
+    /** Logs once a day that a preset shortened the lifetime. The limit uses a server key, as PHP keeps no state. */
     private function logCut(int $wanted, int $granted): void
     {
         try {

@@ -102,7 +102,8 @@ final class Update
     }
 
     /**
-     * Decoding runs the application's code, so if the user's key is known, the other keys only get a placeholder.
+     * Decodes a session's fields. If the user's key is known, all other keys only get a placeholder, because decoding
+     * can run the application's code.
      *
      * @param array<string> $fields
      * @param array<mixed> $login

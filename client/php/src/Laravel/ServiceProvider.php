@@ -21,7 +21,7 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         $this->app->extend('session', static fn ($old, Container $app) => new SessionManager($app, $guard));
         $this->app->extend(
             LaravelStartSession::class,
-            // The application may have bound a middleware of its own.
+            // Replace only Laravel's default middleware, not one that the application has bound.
             static fn (object $old, Container $app) => $old::class === LaravelStartSession::class
                 ? new StartSession($app['session'], static fn () => $app['cache'])
                 : $old,

@@ -171,7 +171,7 @@ final class Store extends \Illuminate\Session\Store
         if ($visit?->answered !== false || $this->id !== $visit->session->id) {
             return $this->id;
         }
-        // A middleware may make the cookie from this id before it saves the session.
+        // Return the pending login's id, because a middleware may build the cookie before saving the session.
         if ($this->hasNewLogin($visit)) {
             $visit->nextId ??= $visit->session->makeId($this->site->userOf($this->attributes));
         }
@@ -240,7 +240,8 @@ final class Store extends \Illuminate\Session\Store
             // Long-lived workers call flush() and regenerate() between requests.
             $this->detach();
         } elseif ($visit->logins && $visit->session->login()->hasEnded()) {
-            // Only the guard's Login event distinguishes a new login from a copy of the ended one. See afterLogin().
+            // Leave the login to afterLogin(). Only the guard's Login event shows that the user authenticated again,
+            // rather than being copied from the ended session.
             return false;
         } else {
             $logins = array_intersect_key($this->attributes, $this->changedLogins($visit));

@@ -15,9 +15,9 @@ final class Visit
 
     private const NO_FLASH = ['old' => [], 'new' => []];
 
-    /** The response is complete, so it cannot get another cookie. */
+    /** Whether the response is complete, so that no more cookies can be set. */
     public bool $answered = false;
-    /** The application has seen the id or the CSRF token, and may expect them at the next request. */
+    /** Whether the application has read the session id or CSRF token, so the next request may depend on them. */
     public bool $exposed = false;
     /** Whether a shared cache may store the response, in which case the cookie is not extended. */
     public bool $public = false;

@@ -26,7 +26,7 @@ final class ById
             return '';
         }
         [$data, $format] = [Bags::join($fields), ini_get('session.serialize_handler')];
-        // The `php` format ends a name with `|`, so the rest of a name that contains one would be read as data.
+        // Omit keys that contain `|`. The `php` format uses it as a separator, and would parse the rest as a value.
         $unfit = $format === 'php' ? preg_grep('/\|/', array_keys($data)) : [];
         return Format::serialize(array_diff_key($data, array_flip($unfit)), $format);
     }

@@ -25,7 +25,7 @@ enum Caller
     case CreateId;
     case Destroy;
     case Close;
-    /** The script has ended. */
+    /** PHP called the handler at the end of the script. */
     case Shutdown;
     case Application;
 

@@ -49,7 +49,10 @@ final class Cookie
         return [urldecode($id[1]), preg_match('/; Max-Age=(\d+)/i', $line, $age) ? (int) $age[1] : 0];
     }
 
-    /** Sets the cookie. If the response already does, keeps its attributes, and without `$lifetime` its expiry too. */
+    /**
+     * Sets the session cookie. If the response already has that cookie, its attributes are kept, and so is its expiry
+     * unless `$lifetime` is given.
+     */
     public function send(#[\SensitiveParameter] string $id, ?int $lifetime): void
     {
         if (!$lines = $this->lines()) {
@@ -72,7 +75,7 @@ final class Cookie
     }
 
     /**
-     * Reverts the session cookie headers to those in `$headers` that repeat the request's id.
+     * Removes the response's session cookies, and restores those in `$headers` that carry the request's own id.
      *
      * @param list<string> $headers
      */

@@ -42,12 +42,12 @@ final class Request
 
     public function isOver(): bool
     {
-        // Between the requests of a worker, Symfony resets the id.
+        // An empty session id marks a new request, because Symfony resets the id between a worker's requests.
         return ($this->bySymfony && PHP_SAPI === 'cli' && session_id() === '')
             || $this->time !== ($_SERVER['REQUEST_TIME_FLOAT'] ?? null);
     }
 
-    /** Forgets earlier sessions. A CLI worker may not mark request boundaries, so any start may be a new browser. */
+    /** Forgets earlier sessions, because in a CLI worker each session_start() may serve a different browser. */
     public function forgetVisits(): void
     {
         $this->start = $this->visit ? null : $this->start;
@@ -81,7 +81,7 @@ final class Request
         if (($ours['name'] ?? '') !== self::HANDLER) {
             return;
         }
-        // Keep our buffer if the page has printed into it: it may rely on it instead of starting its own.
+        // Keep the handler's output buffer if it holds output, because the page may be relying on that buffering.
         if ($this->usualBuffer === 0 && $ours['buffer_used'] && !headers_sent()) {
             return;
         }
@@ -101,7 +101,7 @@ final class Request
         }
     }
 
-    /** The output handler. It also works if the application has replaced the header callback. */
+    /** The output buffer's callback. It runs beforeHeaders() even if the application replaced the header callback. */
     public function passOutput(string $output, int $phase): string
     {
         if ($output !== '' && !($phase & PHP_OUTPUT_HANDLER_CLEAN)) {

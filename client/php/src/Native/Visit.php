@@ -35,7 +35,7 @@ final class Visit
     public bool $hasOldKey = false;
     /** A deferred error, which could not be thrown where it occurred. */
     public ?\Throwable $failure = null;
-    /** The id that Symfony's getId() has shown to the application. A login keeps it if it is new. */
+    /** The session id that Symfony's getId() returned. A login keeps this id if the current request generated it. */
     public ?string $shownId = null;
 
     /** The id from session_regenerate_id(), until it is stored. */
@@ -103,7 +103,7 @@ final class Visit
         $this->open = true;
     }
 
-    /** The first half of session_regenerate_id(). A logout is stored at once, because a login may follow. */
+    /** Gives up the old id in session_regenerate_id(). Saves a logout at once, because a login may follow. */
     public function leaveId(bool $delete): void
     {
         $this->endsOldId = $this->endsOldId || $delete || $this->session->user !== '';
@@ -240,7 +240,7 @@ final class Visit
         $this->cookie->keepFromSharedCaches();
     }
 
-    /** Stores the session under the id for the outgoing cookie. Returns false if that has to wait for a login. */
+    /** Stores the session under the id that the cookie will carry. Returns false if a login must be saved first. */
     private function storeId(): bool
     {
         [$session, $user] = [$this->session, $this->user()];
@@ -255,7 +255,8 @@ final class Visit
             $session->renewal()->move($interim = Ids::interim($successor = Ids::make($user), $session->id));
             [$this->successor, $this->nextId] = [$session->id === $interim ? $successor : null, null];
         }
-        // Create the session now: the page may still write to it, and no existing cookie can be overwritten.
+        // The page may write to the session after the headers are sent, so create it now. The browser has no session
+        // cookie that this could overwrite.
         if (!$session->isStored() && $this->cookie->received === null) {
             $session->commit([]);
             $this->cookie->send($session->id, $session->chosenLifetime());
@@ -328,7 +329,7 @@ final class Visit
         if ($user !== $session->user) {
             $session->logout($data);
         }
-        // A login at another firewall, or with a second factor, also ends the old session id.
+        // A login at another Symfony firewall, or with a second factor, also invalidates the old session id.
         $logins = $session->isStored() && isset($_SESSION[Bags::ATTRIBUTES]) ? Tokens::logins($data) : [];
         if ($logins && array_filter(array_diff_assoc($logins, Tokens::logins($this->stored)))) {
             $this->requireDelivery($this->nextId ??= $session->makeId($user));
@@ -358,7 +359,7 @@ final class Visit
             $session->state === State::Ended || throw new StoreException('NOSESSION the session has ended');
             return;
         }
-        // Other firewalls' logins carry over to the new owner's session only if the old session is still live.
+        // Copy the logins of other Symfony firewalls into the new session only if the old session has not ended.
         $inherits = $session->isStored()
             && array_intersect_assoc(Tokens::logins($data), Tokens::logins($this->stored));
         if ($inherits && !$session->site->call('GET', $session->id, ['NODATA'])) {
@@ -387,7 +388,7 @@ final class Visit
                 return;
             }
         }
-        // End the session, so that the browser does not stay logged in as a temporary user.
+        // End the session, or the browser would stay logged in as a user that the page only set temporarily.
         if ($this->undo !== null && $this->cookie->isTooLate() && $session->user !== $this->userOf($this->undo)) {
             $session->destroy();
         }
@@ -405,7 +406,10 @@ final class Visit
         }
     }
 
-    /** A framework that sets the cookie itself does so only when session_id() has changed. */
+    /**
+     * Whether the handler may set the cookie. A framework that manages the cookie sets it only when session_id()
+     * changes, so the handler may still set it while the id is unchanged.
+     */
     private function maySendCookie(): bool
     {
         return $this->cookie->canSend()

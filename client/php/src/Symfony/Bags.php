@@ -19,7 +19,7 @@ final class Bags
 {
     public const ATTRIBUTES = '_sf2_attributes';
     public const METADATA = '_sf2_meta';
-    /** The key which marks that a session lasts as long as a `remember_me` cookie. The session cookie does not. */
+    /** The key which marks that the stored session, unlike its cookie, lasts as long as a `remember_me` cookie. */
     public const REMEMBERED = '_cloakroom_remembered';
     private const SPLIT = [self::ATTRIBUTES, '_symfony_flashes'];
     private const ENTRY = '~^(_sf2_attributes|_symfony_flashes)/~';
@@ -46,7 +46,7 @@ final class Bags
         }
         [$old, $new] = [$stored[self::METADATA] ?? null, $data[self::METADATA]];
         $isRecent = isset($old['u'], $new['u']) && $new['u'] - $old['u'] < self::LAST_USED_SECONDS;
-        // The entry is a reference into Symfony's bag, which an assignment would change.
+        // Unset the metadata first: it is a reference into Symfony's bag, so assigning to it would change the bag.
         unset($data[self::METADATA]);
         return $data && $new ? $data + [self::METADATA => $isRecent && $old['c'] === $new['c'] ? $old : $new] : $data;
     }
@@ -72,7 +72,7 @@ final class Bags
     }
 
     /**
-     * Splits the bags of a session that version 0.2.0 has stored, and tells the server the user of its token.
+     * Upgrades a session of version 0.2.0: splits Symfony's bags into fields, and records the user on the server.
      *
      * @param array<mixed> $old
      * @return array<mixed> the session's fields after splitting

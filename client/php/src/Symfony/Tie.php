@@ -78,7 +78,10 @@ final class Tie
         return "remember:$this->cookieName";
     }
 
-    /** The digest includes the handle, because a logout that keeps the session changes it but keeps the metadata. */
+    /**
+     * Hashes the cookie's identifier with the session handle. A logout that keeps the session's metadata still changes
+     * the handle, and so invalidates the digest.
+     */
     private function digest(string $handle): string
     {
         return substr(hash('sha256', $this->mark . $handle), 0, 32);

@@ -11,7 +11,7 @@ use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
 final class Tokens
 {
     private const PREFIX = Bags::ATTRIBUTES . '/_security_';
-    /** The firewall's listener is about 20 frames away from the handler. */
+    /** How many stack frames to search for the firewall's listener, which is usually about 20 frames up. */
     private const SEARCHED_FRAMES = 64;
 
     /**
@@ -28,7 +28,7 @@ final class Tokens
     }
 
     /**
-     * The class of a token is part of a login, because it changes with a password check or a second factor.
+     * Returns each firewall's login. Includes the token's class, which changes after a password check or second factor.
      *
      * @param array<mixed> $fields
      * @return array<string, string> "<class> <user>" for each field with a token, or '' if it is unreadable
@@ -44,7 +44,7 @@ final class Tokens
         return $logins;
     }
 
-    /** A firewall that could not load its token would remove it from the session when the error page is sent. */
+    /** Stops the firewall from deleting its token during the error response, after the session failed to load. */
     public static function keepAfterFailedRead(): void
     {
         foreach (debug_backtrace(0, self::SEARCHED_FRAMES) as $frame) {

@@ -38,9 +38,9 @@ def _is_https(scope: Scope) -> bool:
 
 
 class CookieFormat:
-    """A mounted application, such as SQLAdmin, may have a session middleware of its own with the
-    same cookie name. The browser keeps that cookie under another name, so neither replaces the
-    other."""
+    """Reads and formats the session cookie. A mounted application, such as SQLAdmin, may have its
+    own session middleware with the same cookie name. That cookie is renamed for the browser, so
+    that neither replaces the other."""
 
     def __init__(self, name: str, path: str, domain: str | None, same_site: str,
                  https_only: bool | None, partitioned: bool) -> None:

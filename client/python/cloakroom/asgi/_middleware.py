@@ -105,7 +105,8 @@ class SessionMiddleware:
             await self.app(scope, receive if before_headers else log_out_and_receive,
                            commit_and_send)
         except Exception:
-            # An outer middleware builds the framework's error page, which would lack the new id.
+            # Send the error response here, because the framework's error page comes from an outer
+            # middleware and would lack the new session cookie.
             if before_headers and (cookie := session.cookie) and cookie.value:
                 headers = [("content-type", "text/plain"),
                            self._cookie.line(scope, cookie, session._core.is_guest)]

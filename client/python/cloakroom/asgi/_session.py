@@ -9,7 +9,8 @@ from .._errors import NoSession
 from .._wire import Plan, T
 from ..core import AsyncSession, AsyncSessions, Cookie
 
-# The key that Starlette's guides set at login. It names a user only with the option `user`.
+# The session key that Starlette's guides set at login. The store only takes the user from this key
+# if the option `user` says so.
 LOGIN_KEY = "user"
 
 
@@ -42,7 +43,8 @@ class Session(AsyncSession, dict[str, Any]):
         """Marks the session as used. Starlette calls this method from version 1 on."""
         self.accessed = True
 
-    mark_modified = mark_accessed  # No flag is needed: changes are detected at any depth.
+    # The session needs no modified flag, because even nested changes are detected.
+    mark_modified = mark_accessed
 
     def clear(self) -> None:
         """Logs out by clearing the data, as in Starlette. The stored session ends at the next
@@ -51,19 +53,21 @@ class Session(AsyncSession, dict[str, Any]):
         self._cleared = True
 
     def pop(self, key: str, *default: Any) -> Any:
-        """A request from the wrong device finds no user to remove, but it can still log out."""
+        """Removes a key. Removing the user's key logs out even if the request failed the device
+        check, and so sees no such key."""
         naming = self._sessions._store.naming
         self._cleared |= bool(self._core.refused and naming and key == naming.user)
         return super().pop(key, *default)
 
     async def logout(self, *, keep_data: bool = False) -> None:  # type: ignore[override]
         if keep_data and not self._core.user and not self._sessions._store.naming:
-            self.pop(LOGIN_KEY, None)  # This login exists only in the data, not on the server.
+            # The server does not know this user, so removing the key is the whole logout.
+            self.pop(LOGIN_KEY, None)
             await self._store_user()
         await super().logout(keep_data=keep_data)
 
     async def _store_user(self) -> None:
-        """Saves a logout that was made by changing the data. A login made that way raises."""
+        """Saves a logout that was made by changing the data. Raises if the change is a login."""
         if (self._cleared or self._sessions._user_in(self) != self._named
                 or self._changes_login_key()):
             await self._run(self._save_user())
@@ -78,8 +82,8 @@ class Session(AsyncSession, dict[str, Any]):
                 and self._core.changes_key(LOGIN_KEY, self))
 
     def _save_user(self) -> Plan[bool]:
-        """Replaces the id at login, so that an earlier cookie stays logged out, as a signed cookie
-        would."""
+        """Saves a login or logout made through the data. A login replaces the session id, so that
+        an earlier cookie stays anonymous, as with Starlette's signed cookies."""
         if not self._changes_login_key():
             return (yield from super()._save_user())
         is_logout = not self.get(LOGIN_KEY)

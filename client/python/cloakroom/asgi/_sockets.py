@@ -17,7 +17,7 @@ Send = Callable[[Message], Awaitable[None]]
 App = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 _CODES = {"ended": 4401, "reauth": 4409, "unavailable": 4503}
-# To a client of graphql-ws, 4409 is a fatal protocol error. After 4403 it reconnects.
+# graphql-ws clients treat the close code 4409 as fatal, but reconnect after 4403.
 _GRAPHQL_CODES = _CODES | {"reauth": 4403}
 SOCKET = "cloakroom.socket"
 _CLEANUP_S = 5  # How long an application may ignore a disconnect before it is cancelled.
@@ -28,8 +28,8 @@ class _Refused(Exception):
 
 
 async def watch_session(scope: Scope) -> None:
-    """Starts the watch of an outer CloakroomSocketMiddleware. The session middleware calls this, so
-    that the watched session is the one that the application sees."""
+    """Starts watching the socket's session, if a CloakroomSocketMiddleware wraps the session
+    middleware. The latter calls this function, so that the application's own session is watched."""
     socket, session = scope.get(SOCKET), scope.get("session")
     if socket and not socket.watch and isinstance(session, DeviceCalls):
         socket.watch = await socket.watcher.watch(session, socket.ended.set_result)
@@ -66,7 +66,8 @@ class _Socket:
         return message
 
     async def send(self, message: Message) -> None:
-        if self.ended.done():  # An error would make Channels skip the consumer's `disconnect`.
+        if self.ended.done():
+            # Drop the message silently, or Channels would skip the consumer's `disconnect`.
             return await asyncio.sleep(0)
         if message["type"] == "websocket.accept":
             self.accepted, self._subprotocol = True, message.get("subprotocol")
@@ -76,7 +77,8 @@ class _Socket:
         await asyncio.wait([other, self.ended], return_when=asyncio.FIRST_COMPLETED)
 
     async def close(self) -> None:
-        with contextlib.suppress(Exception):  # Each server has its own error for a closed socket.
+        # ASGI servers raise different exceptions for a socket that is already closed.
+        with contextlib.suppress(Exception):
             # Accept first, because a rejected handshake cannot give the browser a reason.
             if not self.accepted:
                 chosen = {"subprotocol": self._subprotocol} if self._subprotocol else {}

@@ -48,7 +48,8 @@ def _follow_requests(application: Any) -> None:
 
 
 def _with_guest_cookie(start: Message, token: str | None) -> Message:
-    """Renames the cookie that Channels sets or deletes. An inner Django has its own session."""
+    """Renames the session cookie that Channels sets or deletes to the guest cookie. Cookies from a
+    nested Django application are left alone, because it has its own session object."""
     name = settings.SESSION_COOKIE_NAME
     own = f"{name}={token};", f'{name}="";'
     return {**start, "headers": encoded([

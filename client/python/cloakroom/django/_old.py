@@ -104,7 +104,8 @@ class OldEngines:
         if not cookie.isalnum():
             return
         if row := self._row(cookie):
-            if connections[self._table.db].in_atomic_block:  # A rollback would restore the row.
+            if connections[self._table.db].in_atomic_block:
+                # Mark the session as migrated, because a rollback would restore its deleted row.
                 self.mark(cookie, ((row.expire_date - timezone.now()).days + 2) * 86400)
             row.delete()
         self._cache.delete((cached_db if row else cache).KEY_PREFIX + cookie)

@@ -24,7 +24,8 @@ def _end_other_devices(user: str) -> None:
     own = next((each for each in _own_sessions(user) if each._core.can_send_cookie), None)
     try:
         cloakroom().end_all_devices(user, keep=None if own is None else own._core.token)
-    except _STORE_ERRORS as error:  # Django still rejects the other devices' cookies.
+    except _STORE_ERRORS as error:
+        # A warning is enough, because Django itself rejects sessions with the old password hash.
         warn("Cannot end a user's other sessions after a password change", error)
 
 

@@ -66,7 +66,8 @@ def _get_response(self: Any, request: Any) -> Any:
     (context, presented), response = _begin(request), None
     try:
         response = _django_get_response(self, request)
-    except RefreshPending as error:  # The error page raised too, because it uses the session.
+    except RefreshPending as error:
+        # Django's error page can raise RefreshPending too, if it uses the session.
         response = response_with(unavailable(error))
     finally:
         _end(context, presented, response)

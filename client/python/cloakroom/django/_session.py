@@ -69,7 +69,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     _session_cache: Data
 
     def __init__(self, session_key: str | None = None) -> None:
-        if type(self) is SessionStore:  # The base class would import the serializer each time.
+        if type(self) is SessionStore:
+            # Bypass the base constructor, which imports the serializer on each call.
             self._session_key, self.accessed, self.modified = session_key, False, False
         else:
             super().__init__(session_key)
@@ -108,7 +109,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         data = _native(self._room._run(core.open(key)))
         if core.token != key:
             self._session_key = core.token
-        if user not in ("", core.user):  # Saving the cached data would undo the logout.
+        if user not in ("", core.user):
+            # Replace the cached data, because saving them would undo the logout.
             self._session_cache = data
         elif user and (cache := self._users_data()):
             _refresh(cache, before, data)
@@ -124,7 +126,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._core.require_cookie()
         self._admit()
         self._get_session(no_load=True)
-        # The cookie's original session stays valid.
+        # As in Django, `create` leaves the session of the request's cookie valid.
         if self._session_key and self._session_key == self._cookie:
             self._fallback = {}
         self._session_key = None
@@ -142,7 +144,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._write(functools.partial(self._core.commit, force=True))
         except NoSession as error:
             raise UpdateError from error
-        # Raise, or a middleware would set the replaced cookie again.
+        # Raise if the key was replaced elsewhere, or a middleware would resend the old cookie.
         if self._core.state is SUPERSEDED:
             raise UpdateError
 
@@ -230,7 +232,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _own_lifetime(self, data: Data) -> Lifetime:
         if isinstance(data.get(EXPIRY), str):
             return _usual_lifetime(data)
-        probe = copy.copy(self)  # A subclass may read the session to choose its age.
+        # Use a copy of the session, since a subclass may read the data to choose the expiry age.
+        probe = copy.copy(self)
         probe._session_cache = data
         return int(probe.get_expiry_age())
 
@@ -269,7 +272,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         if self._session_key is None and self._core.token is not None:
             self._core.fork()
         elif self._session_key not in (self._core.token, self._deleted):
-            self.load()  # `clear` fills the cache without a load.
+            self.load()  # The session may not be loaded yet, as `clear` only sets the cache.
         return self._core
 
     def _store_login(self) -> None:

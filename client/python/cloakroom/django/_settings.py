@@ -88,7 +88,7 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
     dumps = (json.JSONEncoder(separators=(",", ":")).encode if type(serializer) is JSONSerializer
              else serializer.dumps)
     codec = Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
-    # Without the installed app, `manage.py check` has not shown the warning.
+    # Log the warnings here, since `manage.py check` shows them only if the app is installed.
     if apps.ready and not apps.is_installed("cloakroom.django"):
         for warning in _check_namespace():
             if not warning.is_silenced():

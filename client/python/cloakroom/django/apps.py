@@ -1,4 +1,5 @@
-"""`manage.py check` imports no session engine, so it finds our check only by INSTALLED_APPS."""
+"""The app for INSTALLED_APPS. `manage.py check` does not import the session engine, so it only
+finds this package's system check if the app is installed."""
 
 from django.apps import AppConfig
 

@@ -34,7 +34,8 @@ _RESERVED = "_user_id", "_id", "_permanent", "_remember", REMEMBER
 
 
 def _reads_prolong() -> bool:
-    """Whether reads extend sessions. False without an app context, so updates check each one."""
+    """Whether reading a session extends it. Returns False without an app context, so that
+    `update_all_devices` checks each session's expiry."""
     return flask.has_app_context() and flask.current_app.config["SESSION_REFRESH_EACH_REQUEST"]
 
 
@@ -96,7 +97,8 @@ class CloakroomInterface(SessionInterface):
             core.hold = request.environ.setdefault(_HOLD, Hold(self._store))
             core.can_send_cookie = False
         elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
-            core.hold = Hold(self._store)  # An EventSource reconnects by itself.
+            # Treat an EventSource like a socket, because its reconnects are not user activity.
+            core.hold = Hold(self._store)
         try:
             session = CloakroomSession(app, request, self.cloakroom, core, cookie)
         except RefreshPending as error:
@@ -124,7 +126,8 @@ class CloakroomInterface(SessionInterface):
         return datetime.now(timezone.utc) + timedelta(seconds=lifetime(app, session))
 
     def save_session(self, app: Flask, session: SessionMixin, response: Response) -> None:
-        if not isinstance(session, CloakroomSession):  # open_session has failed.
+        if not isinstance(session, CloakroomSession):
+            # There is nothing to save if open_session failed.
             return
         if session.accessed or session.modified:
             _vary_by_cookie(response)
@@ -140,7 +143,7 @@ class CloakroomInterface(SessionInterface):
         except NoSession:  # A concurrent logout or login has ended the session.
             if core.hold and self.cloakroom._run(core.hold.may_live_on()):
                 raise
-        finally:  # An error page needs the new id too.
+        finally:  # Set the cookie even after an error, because the session id may have changed.
             if core.state is not SUPERSEDED:
                 self._send_cookies(app, session, response)
         core.end_headers()

@@ -18,7 +18,8 @@ from .._errors import Blocked, Revoked, SessionLimit
 from .._state import ENDED
 from ._session import REMEMBER, CloakroomSession, seconds
 
-# The request's attribute with a socket's session. By default, Flask-SocketIO shows only a copy.
+# The request attribute that holds a socket's real session. By default, Flask-SocketIO gives event
+# handlers only a copy.
 SOCKET_SESSION = "_cloakroom_session"
 
 

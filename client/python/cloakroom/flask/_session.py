@@ -61,13 +61,14 @@ class CloakroomSession(Devices, SecureCookieSession):
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
         self._loaded.pop(key, None)
-        # Flask-Login sets `_id` just before its signal, whose receivers run in any order.
+        # Detect a login by Flask-Login's assignment of `_id`, which precedes its login signal. The
+        # signal would be too late, because its receivers run in any order.
         self._logging_in |= key == "_id" and self._remember_me is not None
 
     def pop(self, key: str, *default: Any) -> Any:
-        """Treats removing the user as a logout, even if the session looks empty to an outdated
-        socket or the wrong device. The wrong device's `_user_id` is exempt, because Flask-Login
-        also pops it from sessions that it distrusts."""
+        """Removes a key. Removing the user's key logs out even if the session looks empty, as it
+        does with a socket's outdated token or after a failed device check. In the latter case
+        `_user_id` does not log out, because Flask-Login also pops it from suspicious sessions."""
         core = self._core
         if key == core.store.user and (core.hold and core.hold.token and not core.token
                                        or core.refused and key != "_user_id"):
@@ -95,7 +96,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._write(self._core.renew, new_cookie=True, revert_on=(Exception,))
 
     def clear(self) -> None:
-        """Ends the session. If no cookie can be sent, keeps the id as an empty anonymous one."""
+        """Ends the session. If no cookie can be set, empties it instead and keeps its id."""
         core = self._opened()
         if core.can_send_cookie or core.token is None or core.refused:
             self._room._run(core.logout())
@@ -104,7 +105,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._replace({})
             try:
                 self.save()
-            except NoSession:  # A logout may still work after a write is rejected.
+            except NoSession:  # The save was rejected, but the session may exist under a newer id.
                 self._room._run(core.logout())
                 self._drop()
 

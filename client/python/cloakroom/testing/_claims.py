@@ -14,7 +14,7 @@ TIMEOUT_S = 30
 
 
 class InUse(RuntimeError):
-    """The server has been claimed already."""
+    """Raised when another worker has already claimed the test server."""
 
 
 def configured_urls(workers: int) -> list[str]:

@@ -38,7 +38,8 @@ class Server:
     def __init__(self, worker: int = 0) -> None:
         self._worker = worker
         self._url = ""
-        self._lock = threading.RLock()  # A live server's threads share this object.
+        # The threads of a live test server use this object concurrently.
+        self._lock = threading.RLock()
         self._cleanup = contextlib.ExitStack()
         self._clients: dict[tuple[bool, bool], Any] = {}
         self._setups = Setups()
@@ -128,7 +129,8 @@ class Server:
                 claims.enter_context(_claims.claim(url))
 
     def _client_like(self, model: Any) -> Any:
-        """Returns a test client of the same kind as `model`, which applications may also use."""
+        """Returns a client for the test server with the async and decoding settings of `model`,
+        because application code may use the client too."""
         options = getattr(getattr(model, "connection_pool", None), "connection_kwargs", {})
         is_asyncio = model is not None and _wire.is_asyncio(model)
         kind = is_asyncio, bool(options.get("decode_responses"))

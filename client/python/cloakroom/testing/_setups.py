@@ -92,7 +92,7 @@ class Setups:
         for step in (step for steps in self._steps.values() for step in steps):
             command = _renamed(step.command, self._current)
             if index := _value_index(command, "AUTHAGE"):
-                # Use an age of 0, as earlier revocations were only just replayed.
+                # Replay with AUTHAGE 0, or a just-replayed revocation would reject the login.
                 command[index] = 0
             if index := _value_index(command, "AUTHAT"):
                 # Shift AUTHAT to keep its age, but never to before an earlier revocation.

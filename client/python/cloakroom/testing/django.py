@@ -16,14 +16,15 @@ __all__ = ["Runner"]
 
 class _Suite(unittest.TestSuite):
     def addTest(self, test: unittest.TestCase | unittest.TestSuite) -> None:
-        """Flattens nested suites, which Django 3.2 does only if they are of this class."""
+        """Adds a test, and flattens nested suites. Django 3.2 only flattens suites of one class."""
         if isinstance(test, unittest.TestSuite):
             self.addTests(test)
         else:
             super().addTest(test)
 
     def _handleClassSetUp(self, test: unittest.TestCase, result: Any) -> None:
-        """unittest calls this before each test, after the previous class is torn down."""
+        """Resets the server. unittest calls this hook before each test, after tearing down the
+        previous test class."""
         try:
             server().reset()
         except Exception as error:  # Fail the test's setUp instead: raising here would end the run.
@@ -34,7 +35,8 @@ class _Suite(unittest.TestSuite):
 
 
 def _init_worker(*args: Any, **kwargs: Any) -> None:
-    """Sets up a worker. Its server starts later, or the pool would respawn failures forever."""
+    """Sets up a test worker. Its server starts lazily, because the pool would keep respawning a
+    worker whose initializer fails."""
     runner.ParallelTestSuite.init_worker(*args, **kwargs)
     own = Server(runner._worker_id - 1)._activate()
     multiprocessing.util.Finalize(None, own.close, exitpriority=0)

@@ -11,7 +11,7 @@ module Cloakroom
 
       def cloakroom_exchange = env[Exchange::KEY]
 
-      # Watches the same session record from which the application takes its user.
+      # Starts watching the session when the socket opens, using the same read that gives the application its user.
       def handle_open
         start_watch do |watcher, on_end|
           record = cloakroom_exchange.core.record

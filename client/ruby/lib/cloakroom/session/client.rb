@@ -118,7 +118,7 @@ module Cloakroom
       # Sends any command, at most once.
       def call(*words) = connection.once(*words)
 
-      # Named values are a flat array in RESP2, and a hash in RESP3.
+      # Converts a map reply to a Hash. RESP2 sends a map as a flat array.
       def self.pairs(reply)
         return reply if reply.is_a?(Hash)
 
@@ -141,8 +141,8 @@ module Cloakroom
       # Maps a request's pending id, which the server does not know yet, to the stored token.
       def stored(token) = request&.stored_token(token.to_s) || token
 
-      # Revokes all "remember me" cookies that are not tied to a session, if the device may hold one of them. The server
-      # remembers the time of the revocation.
+      # If the device's session has no linked "remember me" cookie, the device may hold an unlinked one. So this method
+      # revokes all of the user's unlinked cookies, by recording a revocation time on the server.
       def revoke_untied_cookies(user, handle)
         meta = meta_by_handle(user)[handle]
         return unless meta && meta[REMEMBER].to_s.empty?

@@ -4,7 +4,8 @@ module Cloakroom
   module Session
     # Turns the top-level keys of a session into fields and back. Integers are stored in decimal, for SESSION.INCR.
     class Codec
-      # Unlike Marshal, another serializer may return text, and may change or keep the strings that pass through it.
+      # Wraps a custom serializer so that it works on binary copies. Unlike Marshal, it may return text, or modify or
+      # keep the strings that it handles.
       Copying = Struct.new(:serializer) do
         def dump(value) = serializer.dump(value).b
 
@@ -20,7 +21,8 @@ module Cloakroom
         fields.transform_values { |bytes| decode(bytes) }
       end
 
-      # A value that equals the one in +stored+ keeps its bytes, though Marshal may write it differently after a load.
+      # Encodes the data as fields. An unchanged value reuses its bytes from +stored+, because Marshal may encode the
+      # same value differently after loading it.
       def dump(data, stored = {})
         fields = {}
         data.each do |name, value|

@@ -40,7 +40,8 @@ module Cloakroom
         Client.pairs(client.connection.call("SESSION.POLICY", client.namespace))[user ? "idle" : "anon-idle"]
       end
 
-      # Extends a session to +seconds+, or warns once that it cannot. Errors only warn, so a new cookie is still sent.
+      # Extends a session to +seconds+, or warns once if a preset forbids that. Errors are only logged, so that the
+      # response still sets its cookie.
       def cover(record, seconds, browser)
         return if seconds.nil? || record.last_for(seconds) || @reported
 

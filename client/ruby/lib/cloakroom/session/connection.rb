@@ -6,16 +6,16 @@ require_relative "low_level_client"
 
 module Cloakroom
   module Session
-    # The user has as many sessions as the policy allows, and the policy rejects another login.
+    # Raised when a login would exceed the user's session limit.
     class LimitReached < Redis::CommandError; end
 
-    # The user is blocked, and cannot log in.
+    # Raised when a blocked user tries to log in.
     class Blocked < Redis::CommandError; end
 
-    # The session has ended, or its user was logged out, since the request began.
+    # Raised when the session has ended, or its user was logged out, since the request began.
     class Gone < Redis::CommandError; end
 
-    # The session's token has been replaced by a newer one.
+    # Raised when the session's token has been replaced by a newer one.
     class Replaced < Gone
       def seconds_ago = message[/\d+/].to_i / 1000.0
     end
@@ -65,7 +65,7 @@ module Cloakroom
         retry
       end
 
-      # A client with the same settings and a connection of its own.
+      # Returns a client with the same settings and a separate connection.
       def new_redis = borrow(&:dup)
 
       private
@@ -86,7 +86,7 @@ module Cloakroom
         bytes = binary(words)
         borrow { |redis| closing_on_failure(redis) { yield redis, bytes } }
       rescue Redis::BaseError => e
-        # For an error reply, the cause is redis-client's error, which holds the whole command.
+        # Drop the cause of an error reply: redis-client's error holds the whole command, including its token.
         raise unless e.is_a?(Redis::CommandError) || e.cause.respond_to?(:command)
 
         code = (reply = e.message.b)[/\A\w+/]
@@ -112,12 +112,13 @@ module Cloakroom
         @redis.with { |redis| exclusively(redis, &block) }
       end
 
-      # Holds the client's own lock, which +close+ and redis-rb 5's +without_reconnect+ do not take.
+      # Runs the block under the client's lock, which +close+ and redis-rb 5's +without_reconnect+ do not take.
       def exclusively(redis)
         redis.is_a?(Redis) ? redis.send(:synchronize) { yield redis } : yield(LowLevelClient.adapt(redis))
       end
 
-      # An unread reply would answer the next command. Timeout and Thread#kill skip +rescue+, so this uses +ensure+.
+      # Closes the connection if a command is interrupted, or the next command would get its reply. This needs +ensure+,
+      # because Timeout and Thread#kill skip +rescue+.
       def closing_on_failure(redis)
         answered = false
         reply = yield

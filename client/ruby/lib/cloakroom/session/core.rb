@@ -39,7 +39,7 @@ module Cloakroom
         @loaded_mark = mark
       end
 
-      # Returns a copy of this object, or nil if the session's id is still unsent, since #close may then delete it.
+      # Returns a copy of this object. Returns nil if no browser has the id yet, because #close may end that session.
       def copy(config, browser) = (Core.new(config, record.dup, browser) unless @storage.undelivered?)
 
       def inspect = "#<#{self.class}>"
@@ -105,14 +105,15 @@ module Cloakroom
       def logout(keys, partly: false)
         return @storage.destroy if parked?
 
-        @ids[nil] = @ids.delete(user) unless partly # A renewal keeps the id that the application has seen.
+        # The application may already have seen the next session id, so reuse it for the anonymous session.
+        @ids[nil] = @ids.delete(user) unless partly
         @storage.log_out(keys, partly: partly)
       rescue Gone
         destroy
       end
 
-      # Invalidates the id and drops the data. A logged-in session moves to a secret id, so that #renew or #login can
-      # keep the device. Without either call, it ends with the request.
+      # Invalidates the session id and drops the data. A logged-in session moves to an id that no browser knows, so that
+      # #renew or #login can continue it as the same device. Otherwise that session ends with the request.
       def reset
         user ? settle { @storage.park } : destroy
       rescue Redis::CommandError
@@ -182,7 +183,8 @@ module Cloakroom
         false
       end
 
-      # Extends the cookie. A possibly replaced token is never resent, so a new lifetime may require a renewal.
+      # Extends the cookie's lifetime. If another request may have replaced the token, the cookie cannot be resent, so a
+      # newly chosen lifetime is delivered with a new session id.
       def prolong(fields, chosen)
         wanted = chosen || lifetime.due?
         current = @storage.prolong(fields)

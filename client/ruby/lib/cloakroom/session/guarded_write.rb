@@ -37,7 +37,8 @@ module Cloakroom
         end
       end
 
-      # The Revision after the write. After a concurrent write, returns the old one, so that the next write rereads.
+      # Returns the Revision after the write. If another write intervened, returns the earlier Revision, so that the
+      # next write conflicts and rereads the session.
       def result(version) = version > base.version + 1 ? base : Revision.new(version, base.fields.merge(@sent).compact)
 
       private

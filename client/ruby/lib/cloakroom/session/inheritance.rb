@@ -24,9 +24,9 @@ module Cloakroom
 
       def changed(wanted) = wanted.reject { |name, bytes| @record.fields[name] == bytes }
 
-      # Chooses the fields to copy from a logged-in session. Keys that the login assigned stay, as the user may differ,
-      # and so do Warden's, which its hooks change in place. An invalid token must not learn new values, so it loses the
-      # keys that have changed.
+      # Chooses the fields that a login copies from a logged-in session. The request's values win for keys that the
+      # login assigned (the user may differ) and for Warden's keys (its hooks change them in place). If the request's
+      # token is invalid, keys that changed on the server are dropped, so that their new values do not leak.
       def from_user(wanted, login)
         names = (wanted.keys - changed(wanted).keys - login.written).reject { |name| name.start_with?("warden.") }
         return wanted if names.empty?
@@ -39,7 +39,7 @@ module Cloakroom
         stored = @client.reader.by_handle(@record.user, @record.handle)&.fields or return []
         names.reject { |name| stored[name] == @record.fields[name] }
       rescue Redis::CommandError => e
-        # Without SESSION.READ, update_all_devices cannot have changed anything.
+        # If SESSION.READ is unavailable, update_all_devices is too, so there are no updates to merge.
         e.message.match?(/\A(?:ERR|NOPERM)|needs version/) ? [] : raise
       end
     end

@@ -48,7 +48,8 @@ module Cloakroom
         seconds && Time.now.to_i >= @due.to_i
       end
 
-      # The lifetime field for a cookie sent now. It is not resent during +grace+, when requests may have the old id.
+      # Returns the lifetime field for a cookie that is sent now. The next resend is scheduled after +grace+, because
+      # until then requests may still use the old session id.
       def stamp(grace = 0)
         return {} unless seconds || @chosen || grace.positive?
 

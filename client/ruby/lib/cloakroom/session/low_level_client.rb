@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # Gives a RedisClient the methods and errors of a Redis, by which the store notices that a session has ended.
+    # Adapts a RedisClient to the methods and error classes of redis-rb, which the store needs to detect ended sessions.
     class LowLevelClient
       def self.adapt(client) = defined?(::RedisClient) && client.is_a?(::RedisClient) ? new(client) : client
 

@@ -2,14 +2,15 @@
 
 module Cloakroom
   module Session
-    # The store's own connections. Unlike with one Redis or a ConnectionPool, no command waits for another one, so
-    # timeouts do not add up while the server hangs, and a burst exhausts nothing.
+    # The store's default connection pool, which grows on demand. No command waits for a free connection, so timeouts do
+    # not add up while the server hangs, and a burst of requests cannot exhaust the pool.
     class Pool
       IDLE_MAX = 32
 
       def initialize(options)
         @connect = -> { Redis.new(options) }
-        @connect.call # Only validates the URL. A forked test worker may still set its own REDIS_URL.
+        # Validate the URL, but discard the client, because a forked test worker may still set its own REDIS_URL.
+        @connect.call
         @idle = []
         @lock = Mutex.new
       end

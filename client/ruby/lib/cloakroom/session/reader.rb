@@ -13,9 +13,9 @@ module Cloakroom
         @namespace = namespace
       end
 
-      # Returns nil, or binary strings: the user, the version, the handle, the number of pairs in the meta, these
-      # pairs, and the names and values of the fields. +for_socket+ is NOREUSE or FOLLOW, and extends no session.
-      # The session records the address +from+, unless the server is older.
+      # Reads a session. Returns nil, or these binary strings: user, version, handle, number of metadata pairs, the
+      # pairs, and the fields' names and values. A socket passes NOREUSE or FOLLOW as +for_socket+, and its read does
+      # not extend the session. +from+ is the client address to record, if the server supports that.
       def read(token, for_socket = nil, from: nil)
         options = for_socket ? ["NOTOUCH"] : []
         return read_named(token, options) if older_server?
@@ -47,7 +47,8 @@ module Cloakroom
         reply.is_a?(String) ? split(reply.force_encoding(Encoding::BINARY)) : reply&.map(&:b)
       end
 
-      # The first byte is the separator. String#split takes " " for any run of whitespace.
+      # Splits a JOINED reply, whose first byte is the separator. A space needs a regexp, because String#split treats "
+      # " as any run of whitespace.
       def split(joined) = joined.split(joined.start_with?(" ") ? / / : joined[0], -1).drop(1)
 
       # Reads a session without JOINED, for servers before version 0.4.0.

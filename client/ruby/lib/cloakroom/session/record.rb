@@ -111,7 +111,7 @@ module Cloakroom
 
       def read(from) = @client.reader.read(token, from: from)
 
-      # The id that determines which grace-period values this record sees, or nil.
+      # The session id used to look up values that were preserved from before an id renewal, or nil.
       def viewer = token
 
       def adopt(revision)

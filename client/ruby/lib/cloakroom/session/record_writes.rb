@@ -33,8 +33,8 @@ module Cloakroom
         @revision = write.result(@version)
       end
 
-      # Saves the changes. Returns false if another request changed the lifetime field meanwhile. A request that tried
-      # to renew an old id passes its +grace+, because that id must not see the changes.
+      # Saves the changes. Returns false if another request changed the lifetime field meanwhile. A request that lost a
+      # race to renew the id passes +grace+, to hide its changes from requests that use the old id.
       def update(fields, *options, grace: nil)
         changes = changes(fields)
         if grace || @revision.grace.views? || options.any? || changes.key?(Lifetime::FIELD)
@@ -78,8 +78,8 @@ module Cloakroom
 
       def without_grace(wanted) = Record.changing(@revision.with_grace(changes(wanted), Grace::NONE))
 
-      # Builds a write that is hidden from requests with a replaced session id. They still see Warden scope logouts, and
-      # ordinary saves made with their own id.
+      # Builds a write whose changes are hidden from requests that use a replaced session id. Those requests still see
+      # the logout of a Warden scope, and ordinary changes saved under their own id.
       def guarded(changes, seconds)
         logouts = changes.select { |name, value| value.nil? && @client.users.key?(name) }
         writer = viewer unless seconds
@@ -90,7 +90,8 @@ module Cloakroom
         end
       end
 
-      # The values that this request has already overwritten, without user keys, so that logouts stay in effect.
+      # Returns the previous values of the keys that this request overwrote. Omits user keys, so that requests with the
+      # old session id still see a logout.
       def replaced_values = @earlier.to_h.reject { |name, _| name == Lifetime::FIELD || @client.users.key?(name) }
 
       # Preserves a counter's value for replaced session ids before an increment. If this request uses such an id,

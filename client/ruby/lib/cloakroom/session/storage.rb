@@ -28,8 +28,8 @@ module Cloakroom
 
       def parked? = !@parked.nil? && @parked == record.token
 
-      # Reads the session again, and returns whether it did. If the session continues under another id, keeps the old
-      # record so that a logout still works, or raises Gone with +insist+.
+      # Rereads the session, and returns whether it was refreshed. If the session now has another id, keeps the old
+      # record so that a logout still works, and raises Gone if +insist+ is true.
       def refresh(insist:)
         return false if record.token.nil? || parked?
 
@@ -102,8 +102,8 @@ module Cloakroom
         record.log_out(stamped(fields.except(*keys)), *terms.options(nil))
       end
 
-      # Moves a logged-in session to a secret id. The request sees it as empty, but the server keeps the fields until
-      # the commit, because others may have changed those that the request puts back.
+      # Resets a logged-in session by moving it to an id that no browser knows. The request sees empty data. The server
+      # keeps the fields until the commit, so that concurrent changes survive if the request restores its old values.
       def park
         end_predecessors
         @before_reset = baseline
@@ -111,8 +111,8 @@ module Cloakroom
         record.fields = {}
       end
 
-      # Prepares the write that follows a reset. It also deletes the keys that others have added, unless the request
-      # has put every key back without a login, which is only a renewal.
+      # Prepares the first write after a session reset, so that it also deletes keys that other requests added. Those
+      # keys are kept if the request restored all of its data without logging in, which only renews the id.
       def unpark(wanted, login)
         record.reload if login || baseline.except(Lifetime::FIELD, *wanted.keys).any?
         record.fields = record.fields.merge(baseline)

@@ -16,7 +16,7 @@ module Cloakroom
       USER_BYTES_MAX = 1024
       private_constant :ID, :MARGIN, :REFUSALS, :DATA_ERRORS, :USER_BYTES_MAX
 
-      # The old session's data cannot be stored.
+      # Raised when a migrating session's data cannot be stored.
       class Unreadable < StandardError; end
 
       # Runs a serializer call, and replaces its errors, because their messages may quote session data.
@@ -54,7 +54,7 @@ module Cloakroom
 
       private
 
-      # Returns false if the session cannot migrate. Its browser then begins a new one.
+      # Runs a migration, and returns false if the session cannot migrate. The browser then starts a new session.
       def unless_refused(browser)
         yield
         true
@@ -85,7 +85,8 @@ module Cloakroom
         put(token, user, *options, "AUTHAT", @auth_at)
       end
 
-      # Anonymous data may hold a login that the store cannot see. Only SAVE rejects it after SESSION.REVOKEALL.
+      # A session that looks anonymous may contain an undetected login. Migrate it with SESSION.SAVE, the only command
+      # that rejects such a session after SESSION.REVOKEALL.
       def store_anonymous(token, options)
         @connection.call("SESSION.SAVE", @client.namespace, token, "NX", *options, "AUTHAT", @auth_at)
       rescue Redis::CommandError => e

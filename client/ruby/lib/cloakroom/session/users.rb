@@ -72,7 +72,7 @@ module Cloakroom
         end
       end
 
-      # Serializers also store a class, a time or a flag beside the id.
+      # Converts one element of a serialized user to a string. Besides the id, it may be a class, a time or a flag.
       def part(value)
         case value
         when Module, Numeric, Time, true, false, nil then value.to_s

@@ -57,12 +57,12 @@ module Cloakroom
       # Whether a nested middleware uses a different session while this one is still open.
       def surrounds?(browser) = @stage == :open && !@browser.same?(browser)
 
-      # Copies the session state for a second middleware with the same cookie. That must not read the session again:
-      # after a concurrent logout, the data that it inherits would look like a login.
+      # Copies the session state for a second middleware that uses the same cookie. If that middleware reread the
+      # session after a concurrent logout, it would mistake the data it inherits for a new login.
       def core_for(config, browser) = (@core&.copy(config, browser) if @browser.same?(browser))
 
-      # Runs Rack's load, which returns the id and the data. A repeated load, or one on a socket, asks the server again.
-      # The exception is the load with which Rails ends a reset.
+      # Wraps Rack's session load, which returns the id and the data. Rereads the session from the server on a socket
+      # and on a repeated load, except for the load that Rails makes at the end of a session reset.
       def load
         synchronize do
           again = opened? && (@loaded || sent?) && core.refresh(insist: @loaded)

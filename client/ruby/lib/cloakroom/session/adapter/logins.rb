@@ -120,7 +120,7 @@ module Cloakroom
       def log_out(keys)
         @logged_out = @users.names(data).none?(core.user)
         core.logout(keys, partly: !@logged_out)
-        # Log out the other scopes too, because keeping them would need a new id.
+        # Log out the other Warden scopes too, because keeping them would need a new session cookie.
         @contents.restore(@users.strip(data)) if @logged_out && @exchange.sent?
       end
 

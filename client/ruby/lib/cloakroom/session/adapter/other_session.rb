@@ -7,7 +7,7 @@ module Cloakroom
     class OtherSession
       KEY = "cloakroom.other_sessions"
 
-      # A request keeps each session that it has read, so that its write sends only what it has changed since.
+      # Returns the session with this id. It is cached per request, so that a write sends only that request's changes.
       def self.of(config, request, id)
         known = request ? request.env[KEY] ||= {} : {}
         known[[config.object_id, Digest::SHA256.hexdigest(id.to_s)]] ||= new(config, id)
@@ -60,7 +60,8 @@ module Cloakroom
         @seen &&= @core.record.fields
       end
 
-      # Logs out all scopes, since keeping one would need a new id. Returns the remaining data, if the session is live.
+      # Logs out all Warden scopes, because keeping one would need a new session id. Returns the remaining data, which
+      # are empty if the session has ended.
       def log_out(data)
         rest = @users.strip(data)
         @core.logout(@core.data.keys - rest.keys)

@@ -12,12 +12,12 @@ module Cloakroom
     class RememberMe
       KEY = "cloakroom.remember_me"
 
-      # Prepended to Devise's strategy.
+      # Overrides methods of Devise's "remember me" strategy.
       module Strategy
         # Where no cookie can be set, as on a WebSocket, the user is authenticated for this request only.
         def store? = super && (!env[KEY] || env[KEY].storable?)
 
-        # With +extend_remember_period+, Devise writes the cookie anew.
+        # Links the cookie to the session again, because Devise rewrites it under +extend_remember_period+.
         def remember_me(resource)
           super.tap { env[KEY]&.tie(mapping, remember_cookie[3]) }
         end

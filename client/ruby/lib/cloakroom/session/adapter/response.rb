@@ -14,7 +14,7 @@ module Cloakroom
 
       def initialize(request)
         @request = request
-        # Rack 3 leaves no trace of a hijack in the environment.
+        # Wrap rack.hijack to detect its use, because Rack 3 does not record a hijack in the environment.
         hijack = request.get_header("rack.hijack")
         request.set_header("rack.hijack", -> { hijack.call.tap { @over = true } }) if hijack
       end
@@ -22,8 +22,8 @@ module Cloakroom
       # Whether the headers have been sent, or the application has taken over the connection.
       def over? = @over || !@request.get_header("rack.hijack_io").nil?
 
-      # Whether an error page is rendering. That happens outside the session middleware, after the commit, where Rails
-      # may also raise.
+      # Whether an error page is being rendered. Rails does that outside the session middleware, and may also raise
+      # there after the session has been committed.
       def error? = @status.to_i >= 400 || @request.has_header?("action_dispatch.exception")
 
       # Records that the store has set a cookie, so the response must be private.

@@ -36,7 +36,7 @@ module Cloakroom
         as_user(0) do
           record = core.record
           handle = record.handle if record.held? && !client.reader.older_server?
-          # If this device's token has been replaced, the server would end this session along with the others.
+          # Raise if the current token was replaced, or the server would end the current session along with the others.
           raise Gone, "the session has ended, or has another id" unless handle || record.live?
 
           client.end_all_devices(user, except: record.token, handle: handle)

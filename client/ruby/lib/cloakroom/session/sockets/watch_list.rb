@@ -12,7 +12,7 @@ module Cloakroom
     class WatchList
       include MonitorMixin
 
-      # A watched login. It holds no token, because renewals replace that. +mark+ changes with each password check.
+      # A watched login. It holds no token, since tokens get replaced. +mark+ changes whenever the user reauthenticates.
       Watch = Struct.new(:user, :handle, :mark, :on_end)
       PAIRS_MAX = 1000
 

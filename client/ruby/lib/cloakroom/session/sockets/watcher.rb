@@ -85,7 +85,7 @@ module Cloakroom
         end
       end
 
-      # Messages may have been lost before a subscription begins, and before its end is noticed.
+      # Subscribes to session events. Checks all sessions when the subscription starts or ends, as events may be lost.
       def listen(redis)
         subscribed = false
         redis.subscribe_with_timeout(SILENCE, "__sessions__:#{@client.namespace}") do |on|
@@ -108,7 +108,8 @@ module Cloakroom
         nil # Ignore messages that the server did not publish.
       end
 
-      # The pause after a sweep spaces out retries, and merges the requests of several shards to check everything.
+      # Checks one batch of sessions. Pauses after a periodic check, to space out retries and so that messages from
+      # several shards cause only one full check.
       def work(queue, connection)
         batch = @list.take(queue)
         pause = check(connection, batch).all?(0) || batch.size < WatchList::PAIRS_MAX

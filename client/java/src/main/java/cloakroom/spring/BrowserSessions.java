@@ -51,7 +51,8 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository)
     var session = new CloakroomSession(backend, visit, stored);
     visit.own = visit.own == null ? session : visit.own;
     if (stored.fields().containsKey(Stored.PENDING)) {
-      session.save(); // Save now, or the session's pending deadline could pass during this request.
+      // Apply the pending logout or timeout change now, before its deadline can pass.
+      session.save();
     }
     return session;
   }

@@ -36,7 +36,10 @@ final class CloakroomSession implements Session {
   private Duration interval;
   private Instant accessed;
 
-  /** The fallback for {@code PRINCIPAL_NAME_INDEX_NAME}, which stub sessions also report. */
+  /**
+   * The user name to report if the attribute {@code PRINCIPAL_NAME_INDEX_NAME} is missing, as it is
+   * when a listing cannot read attributes.
+   */
   private String shownName;
 
   /** Whether the session id was generated here, which rules out session fixation. */
@@ -72,7 +75,8 @@ final class CloakroomSession implements Session {
     Assert.state(!isListed(), "A listed session cannot get a new id: only its browser can");
     id = backend.settings().ids().generate();
     hasFreshId = true;
-    if (state == State.REVOKED) { // The request revoked its own session, as a password change does.
+    // The request revoked its own session, as after a password change, so start a new one.
+    if (state == State.REVOKED) {
       stored = Stored.unsaved(id, stored.fields());
       state = State.LIVE;
     }
@@ -293,7 +297,7 @@ final class CloakroomSession implements Session {
     }
     String user = user(changes.keySet());
     if (!user.isEmpty() && stored.isExpiredLogin() && !hasFreshId) {
-      changeSessionId(); // The expired id must never log in again.
+      changeSessionId(); // An id that expireNow has ended must not be reused for a login.
     }
     boolean isNew = stored.handle() == null;
     boolean relabels = isNew || !user.equals(stored.user());

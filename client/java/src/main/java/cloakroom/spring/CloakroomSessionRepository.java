@@ -259,7 +259,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     Visit.current().revokedUsers.add(userOf(user));
     String ownId = Visit.current().own == null ? null : Visit.current().own.stored().id();
     backend.oldKeys().idsOf(user).stream().filter(id -> !id.equals(ownId))
-        .forEach(backend.oldKeys()::delete); // Old workers still read the old keys.
+        .forEach(backend.oldKeys()::delete); // Workers on Spring's store still read these keys.
     return count;
   }
 

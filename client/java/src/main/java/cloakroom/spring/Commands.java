@@ -43,12 +43,12 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     return connection.getNativeConnection().getClass().getName().contains(".jedis.");
   }
 
-  /** Sends {@code SESSION.name token words NS namespace}. */
+  /** Sends a session command whose first argument is a token, and appends the namespace. */
   Reply onToken(String name, String token, Object... words) {
     return send(name, 0, List.of(token, Arrays.asList(words), "NS", namespace));
   }
 
-  /** Sends {@code SESSION.name namespace key words}. */
+  /** Sends a session command whose first argument is the namespace, routed by {@code key}. */
   Reply inNamespace(String name, String key, Object... words) {
     return send(name, 1, List.of(namespace, key, Arrays.asList(words)));
   }

@@ -79,8 +79,9 @@ record LettuceCommand(String name) implements ProtocolKeyword {
   }
 
   /**
-   * Builds a reply of any shape. If a connection breaks within a reply, Lettuce repeats the command
-   * with the same output. The unfinished lists then stay at the bottom of the stack.
+   * Collects a reply of any shape, using a stack for nested lists. If the connection breaks during
+   * a reply, Lettuce resends the command and reuses this object, so unfinished lists may remain at
+   * the bottom of the stack.
    */
   private static final class Output extends CommandOutput<byte[], byte[], Object> {
     private final Deque<List<Object>> lists = new ArrayDeque<>();

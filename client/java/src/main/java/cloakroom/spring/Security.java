@@ -53,8 +53,8 @@ final class Security {
   }
 
   /**
-   * Finds the filters that handle expired sessions. Such a session has lost its login, but their
-   * logout handlers need it, for example to delete the tokens of "remember me".
+   * Hooks into the filters that handle expired sessions, to give their logout handlers the
+   * session's former login. They need it, for example, to delete "remember me" tokens.
    */
   static void connect(ApplicationContext context, ExpiredSessions expired) {
     for (Filter each : filters(context).toList()) {

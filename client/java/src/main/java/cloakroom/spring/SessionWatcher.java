@@ -118,7 +118,7 @@ public class SessionWatcher implements SmartLifecycle {
     if (count > 0 || watch != null) {
       publish(new SessionDeletedEvent(this, session));
     } else if (isFirst) {
-      // The next check finds out whether the session has ended or was renewed.
+      // Keep tracking the session, so that the next check finds out if it ended or was renewed.
       known.restore(handle, last);
     }
   }
@@ -191,7 +191,7 @@ public class SessionWatcher implements SmartLifecycle {
     }
   }
 
-  /** Until a session has a user, it can only be looked up by its id. */
+  /** Looks up a watched session by its id, which is the only way until its user is known. */
   private void lookUp(String id, Watch watch) {
     if (watch.user.isEmpty()) {
       Stored stored = records.peek(id);

@@ -40,7 +40,7 @@ final class Visit {
   /** Whether the session was already logged out elsewhere when this request tried to end it. */
   boolean hasLostLogin;
 
-  /** Whether servlet filters, such as Spring Security's, have not yet passed the request on. */
+  /** Whether the request is still in the servlet filters, such as Spring Security's. */
   boolean isInFilters;
 
   private AuthAge age;
