@@ -2,6 +2,7 @@
 """Measures cloakroom-server side by side with Valkey and Redis, for docs/performance.md."""
 
 import argparse
+import fcntl
 import os
 import pathlib
 import platform
@@ -209,10 +210,22 @@ def measure(row, context):
     return measure(row, context.only(others))
 
 
+def lock_results(folder: pathlib.Path) -> int:
+    """Keeps other runs out of the folder until the returned descriptor is closed."""
+    folder.mkdir(parents=True, exist_ok=True)
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        sys.exit(f"another benchmark is writing to {folder}: two at once distort each other")
+    return descriptor
+
+
 def main(arguments):
     # Also when it is told to end, no server must be left behind.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     options = parse_arguments(arguments)
+    lock_results(options.raw)
     if peers.SERVER_CORE is None:
         print("one core, or no taskset: nothing is pinned", file=sys.stderr)
     context = Context(options.peers, options.runs, options.scale, options.quiet)

@@ -479,6 +479,13 @@ class Orchestrator(unittest.TestCase):
             for published in (report, report.parent / "login-flow.svg"):
                 self.assertNotIn("baseline", published.read_text("utf-8"))
 
+    def test_bench_refuses_to_run_beside_another_run(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.addCleanup(os.close, bench.lock_results(folder))
+        done = self.run_bench("get-p16", "--scale", 0.001, "--out", folder / "figures.md")
+        self.assertIn("another benchmark is writing", done.stderr)
+        self.assertEqual((done.returncode, os.listdir(folder)), (1, []))
+
     def test_reads_that_miss_are_not_measured(self):
         context = Context([peers.Peer(peers.OURS, servers.BUILD / "cloakroom-server")], 1, 0.001)
         with context.stack:
