@@ -109,7 +109,10 @@ Result<void> ServerProcess::Shutdown(ShutdownSave save, bool force) {
   if (wanted && parts_.persistence != nullptr && !parts_.persistence->log_counts() &&
       !shard_.loading()) {
     const Result<void> saved = parts_.persistence->SaveNow();
-    if (!saved && !force) return Fail(Code::kUnavailable, "Errors trying to SHUTDOWN. Check logs.");
+    // A replica whose log is not usable yet stops anyway, and gets a full resync at its next start.
+    const bool can_resync = options.log && shard_.following();
+    if (!saved && !force && !can_resync)
+      return Fail(Code::kUnavailable, "Errors trying to SHUTDOWN. Check logs.");
   }
   stop_();
   return {};

@@ -16,22 +16,31 @@ from slow import slow
 
 
 class ReplicationTest(ReplicaCase):
-    def test_shutdown_saves_a_full_resync_that_has_no_snapshot_yet(self):
+    def resync_without_snapshot(self):
+        """Returns a replica whose file size limit has made its first snapshot fail."""
         source, primary = self.start()
-        value = os.urandom(8 << 20)
-        primary.call("SET", "large", value)
+        primary.call("SET", "large", os.urandom(8 << 20))
         server, replica = self.start()
-        # Make the snapshot fail, so that only the shutdown can save the data.
-        limits = resource.getrlimit(resource.RLIMIT_FSIZE)
-        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (len(value) // 2, limits[1]))
+        _, hard_limit = resource.getrlimit(resource.RLIMIT_FSIZE)
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (4 << 20, hard_limit))
         self.follow(replica, source.port)
         self.wait_level(primary, replica)
         wait_for(lambda: b"rdb_last_bgsave_status:err" in replica.call("INFO", "persistence"))
+        return server, replica
+
+    def test_shutdown_saves_a_full_resync_that_has_no_snapshot_yet(self):
+        server, replica = self.resync_without_snapshot()
         replica.call("REPLICAOF", "NO", "ONE")
-        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, limits)
+        self.assertRaisesRegex(ReplyError, "Errors trying to SHUTDOWN", replica.call, "SHUTDOWN")
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE,
+                         resource.getrlimit(resource.RLIMIT_FSIZE))
         self.assertEqual(server.stop(), 0)
         _, restarted = self.start(folder=server.folder)
-        self.assertEqual(restarted.call("STRLEN", "large"), len(value))
+        self.assertEqual(restarted.call("STRLEN", "large"), 8 << 20)
+
+    def test_shutdown_stops_a_replica_that_cannot_save_its_full_resync(self):
+        server, _ = self.resync_without_snapshot()
+        self.assertEqual(server.stop(), 0)
 
     def test_a_replica_gets_all_and_follows(self):
         _, primary = self.start()
