@@ -151,6 +151,7 @@ class Faults(unittest.TestCase):
     def test_session_creation_fails_safely_on_store_faults(self) -> None:
         self.check("stranger", "/set", {"cart": "full"}, key="cart", value="full")
 
+    @basic
     def test_session_write_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/set", {"cart": "full"}, key="cart", value="full")
 
@@ -171,6 +172,7 @@ class Faults(unittest.TestCase):
     def test_session_id_renewal_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/renew", {})
 
+    @basic
     def test_logout_fails_safely_on_store_faults(self) -> None:
         self.check("user", "/logout", {"user": None, "cart": None, "devices": 1})
 
