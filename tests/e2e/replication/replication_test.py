@@ -17,12 +17,13 @@ from slow import slow
 
 class ReplicationTest(ReplicaCase):
     def resync_without_snapshot(self):
-        """Returns a replica whose file size limit has made its first snapshot fail."""
+        """Returns a replica whose file size limit has made its first snapshot fail. The limit
+        leaves room for the log's preallocation: a replica with a full log does not sync."""
         source, primary = self.start()
-        primary.call("SET", "large", os.urandom(8 << 20))
+        primary.call("SET", "large", os.urandom(20 << 20))
         server, replica = self.start()
         _, hard_limit = resource.getrlimit(resource.RLIMIT_FSIZE)
-        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (4 << 20, hard_limit))
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (16 << 20, hard_limit))
         self.follow(replica, source.port)
         self.wait_level(primary, replica)
         wait_for(lambda: b"rdb_last_bgsave_status:err" in replica.call("INFO", "persistence"))
@@ -36,7 +37,7 @@ class ReplicationTest(ReplicaCase):
                          resource.getrlimit(resource.RLIMIT_FSIZE))
         self.assertEqual(server.stop(), 0)
         _, restarted = self.start(folder=server.folder)
-        self.assertEqual(restarted.call("STRLEN", "large"), 8 << 20)
+        self.assertEqual(restarted.call("STRLEN", "large"), 20 << 20)
 
     def test_shutdown_stops_a_replica_that_cannot_save_its_full_resync(self):
         server, _ = self.resync_without_snapshot()
