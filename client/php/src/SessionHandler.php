@@ -41,7 +41,7 @@ require_once __DIR__ . '/Native/Request.php';
 require_once __DIR__ . '/Native/Visit.php';
 require_once __DIR__ . '/Symfony/Bags.php';
 require_once __DIR__ . '/Symfony/HandlerBase.php';
-// The prepend file of another copy of the package may have loaded RequestStart.
+// RequestStart may already have been loaded by the prepend.php of another copy of this package.
 \class_exists(RequestStart::class, false) || require __DIR__ . '/Internal/RequestStart.php';
 
 /**
@@ -344,7 +344,7 @@ final class SessionHandler extends HandlerBase implements
     private function isOwnId(#[\SensitiveParameter] string $id): bool
     {
         $wantsStrict = self::isStrict() && (!self::$forcedStrict || $this->request->bySymfony);
-        // PHP adds the prefix of session_create_id() after it has asked the handler.
+        // Compare only the end of the id, because session_create_id() adds its prefix after calling the handler.
         return ($this->request->createdId !== null && str_ends_with($id, $this->request->createdId))
             || (!$wantsStrict && !Input::mayContain($id));
     }
@@ -356,7 +356,7 @@ final class SessionHandler extends HandlerBase implements
         return $isOpen ? Caller::find() : Caller::Application;
     }
 
-    /** At the end of the script, the session stays open for destructors. */
+    /** Saves and closes the session. At the end of the script, it stays open so that destructors can change it. */
     private function finish(Caller $caller): void
     {
         $visit = $this->request->visit;

@@ -17,7 +17,7 @@ final class StoreException extends \RuntimeException
     {
         parent::__construct($message, 0, $previous);
         $this->reason = preg_match('/^(?!SSL )[A-Z]{2,}(?= |$)/', $message, $word) ? $word[0] : '';
-        // The arguments in a stack trace include session ids, also in the frames of the Redis client.
+        // Remove the arguments from all stack traces, including the Redis client's, because they contain session ids.
         for ($error = $this; $error !== null; $error = $error->getPrevious()) {
             $frames = array_map(static fn (array $frame) => array_diff_key($frame, ['args' => 0]), $error->getTrace());
             $base = $error instanceof \Exception ? \Exception::class : \Error::class;

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Tests sessions that the application names by their id.
+# Tests access to sessions by id.
 module ByIdCases
   include Browsing
 

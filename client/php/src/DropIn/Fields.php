@@ -115,6 +115,8 @@ final class Fields
     }
 
     /**
+     * Selects the fields that contain application data.
+     *
      * @param array<string> $fields
      * @return array<string> the fields that hold the session's keys
      */
@@ -125,6 +127,8 @@ final class Fields
     }
 
     /**
+     * Selects the fields that the session handlers use internally.
+     *
      * @param array<string> $fields
      * @return array<string> the fields whose names the handlers have reserved
      */

@@ -25,7 +25,7 @@ final class Lock
         $this->key = "cloakroom:lock:$records->namespace:" . hash('sha256', "lock:$id");
         $this->owner = bin2hex(random_bytes(16));
         $seconds = (int) Settings::get('lock_expire') ?: (int) ini_get('max_execution_time');
-        // Without an expiry, the lock of a killed worker would stay forever.
+        // Always give the lock an expiry, so that a killed worker cannot hold it forever.
         $this->seconds = $seconds > 0 ? $seconds : Records::lifetime();
     }
 

@@ -58,6 +58,8 @@ final class Read
     }
 
     /**
+     * Builds the command options that save the request's changes.
+     *
      * @param array<string> $fields
      * @return list<string|int> the options of SESSION.SAVE that write the fields to this session only
      */

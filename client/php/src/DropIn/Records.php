@@ -151,8 +151,8 @@ final class Records
             $words = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
             array_push($words, ...(new Read($id))->changesTo($fields));
             $isSettled = $this->save($id, ['NX', ...$words], $idle) || $this->find($id)->handle;
-            // If a tombstone blocks the write while the old key still exists, that tombstone belongs to another
-            // namespace, because a logout in this one deletes the old key first.
+            // If a tombstone blocked the write but the old key still exists, write unconditionally. The tombstone must
+            // belong to another namespace, because a logout in this namespace deletes the old key first.
             $isSettled || !$old->read($id) || $this->save($id, $words, $idle);
         } catch (\Throwable $e) {
             $old->giveUp($e);

@@ -130,7 +130,8 @@ final class Request
         $replaces = $read === null || ($relabels && $read->user !== '');
         $options = $isCopy && !$relabels ? Users::meta($records->meta) : [];
         if ($relabels) {
-            // No browser has had the id of a new session, so strict-login need not refuse this login.
+            // A session created by this request may keep its id under the strict-login policy, because no browser has
+            // seen that id.
             $options = $read?->isNew ? ['RESTART'] : [];
         }
         if ($replaces) {
@@ -224,7 +225,7 @@ final class Request
         }
     }
 
-    /** Whether somebody else has ended the session. */
+    /** Whether the session was ended by someone other than the current request. */
     private function isLost(Read $read): bool
     {
         return !$read->isRevoked && $this->records->hasEnded($read);

@@ -63,7 +63,7 @@ final class SavePath
             array_filter(['auth' => $given['auth'] ?? null, 'stream' => $given['stream'] ?? null]),
         );
         $isConnected || throw new \RedisException('Cannot connect to the server of session.save_path');
-        // The database number only matters for old keys and locks.
+        // Select the database only for migration or locking, because sessions do not depend on it.
         if (($given['database'] ?? -1) >= 0 && ($this->takeOver || (int) Settings::get('locking_enabled'))) {
             $redis->select((int) $given['database']) || throw self::invalid("database: {$redis->getLastError()}");
         }
@@ -88,7 +88,11 @@ final class SavePath
         return array_map(static fn ($name) => "$name in session.save_path", [...$names, ...array_keys($unused)]);
     }
 
-    /** @param string|array<mixed> $keys the user's key, or the keys that lead to it */
+    /**
+     * Builds the handler's `user` option from a session key or a path of nested keys.
+     *
+     * @param string|array<mixed> $keys the user's key, or the keys that lead to it
+     */
     private static function userOf(string|array $keys): string|\Closure
     {
         foreach ((array) $keys as $key) {

@@ -34,6 +34,8 @@ final class Changes
     }
 
     /**
+     * Converts field changes to command options.
+     *
      * @param array<?string> $changes
      * @return list<string|int> the options DEL and FIELDS
      */

@@ -20,7 +20,7 @@ final class Codec
     }
 
     /**
-     * Integers are stored as digits, so that SESSION.INCR can add to them.
+     * Encodes session data as fields. Integers are stored as digits, so that SESSION.INCR can increment them.
      *
      * @param array<mixed> $data
      * @return array<string>

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-/** @internal Ids of 40 letters and digits, which is what both PHP and Laravel accept. */
+/** @internal Generates session ids of 40 letters and digits, a format that both PHP and Laravel accept. */
 final class Ids
 {
     private const POLYNOMIAL = 0x1021;
@@ -39,8 +39,8 @@ final class Ids
     /** Appends `$length` random characters to `$start`, and two that choose the slot. */
     private static function inSlotOf(string $owner, string $start, int $length): string
     {
-        // The last two bytes can produce any CRC16, and running the CRC backwards finds them. They are alphanumeric for
-        // one in 17 prefixes.
+        // Run the CRC16 backwards to find the two final bytes that put the id in the wanted cluster slot. Retry until
+        // both bytes are alphanumeric, which happens for one in 17 random prefixes.
         $wanted = self::slot($owner);
         for ($bit = 0; $bit < 16; $bit++) {
             $wanted = $wanted & 1 ? ($wanted ^ self::POLYNOMIAL) >> 1 | 0x8000 : $wanted >> 1;

@@ -38,7 +38,7 @@ final class Predis
         return $failed ? new StoreException($reply) : $reply;
     }
 
-    /** Predis closes its connection after every failure. */
+    /** Always false: Predis closes its connection after every failure, so a timeout leaves no unread reply. */
     public function isSuspect(): bool
     {
         return false;

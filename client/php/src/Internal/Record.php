@@ -68,7 +68,11 @@ final class Record
             || array_diff_assoc($this->fields, $old->fields) || array_diff_key($old->fields, $this->fields);
     }
 
-    /** @return list<string|int> the options DEL and FIELDS that turn `$old` into this record */
+    /**
+     * Builds the command options that save the changed fields.
+     *
+     * @return list<string|int> the options DEL and FIELDS that turn `$old` into this record
+     */
     public function changesFrom(self $old, Codec $codec): array
     {
         [$before, $after] = [$old->all(), $this->all()];

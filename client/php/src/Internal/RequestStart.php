@@ -9,7 +9,7 @@ use Cloakroom\StoreException;
 /** @internal A request's start time. The server rejects a login if all of the user's sessions were revoked after it. */
 final class RequestStart
 {
-    /** If a request seems older than this at the store's first use, the wall clock is assumed to have jumped. */
+    /** The maximum plausible request age when the store is first used. A greater age indicates a wall-clock jump. */
     private const MAX_LEAD_SECONDS = 30;
     private const MAX_REVOCATIONS = 1000;
 
@@ -73,7 +73,8 @@ final class RequestStart
         } catch (StoreException $e) {
             ($e->is('ERR') && preg_match('/AUTHAGE|unknown option/', $e->getMessage())) || throw $e;
         }
-        // Omit AUTHAT after this request's own revocation: it is too imprecise to date the login after that.
+        // Omit AUTHAT if this request revoked the user's sessions, because the timestamp is too imprecise to show that
+        // the login came after the revocation.
         $authAt = $start > $this->time ? [] : ['AUTHAT', self::timeBefore($age(), $connection)];
         return $connection->callWithRetry([...$words, ...$authAt], $expected);
     }

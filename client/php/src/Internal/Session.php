@@ -242,7 +242,8 @@ final class Session
     {
         return match ($this->state) {
             State::LoggedIn, State::Anonymous => true,
-            // After a lost reply, send the id only if it is new, because the browser's id is then already invalid.
+            // If the server's reply was lost, send the cookie only if the session id had already changed, because the
+            // browser's old id is invalid in that case.
             State::Unknown => $this->id !== $this->origin,
             State::New, State::Superseded, State::Ended => false,
         };
@@ -264,7 +265,7 @@ final class Session
     /** @param array<string> $fields */
     public function differsFrom(array $fields): bool
     {
-        // Loose comparison ignores key order. It is safe, because no two different values are numerically equal.
+        // Compare with != to ignore key order. This is safe, because distinct encoded values never compare equal.
         return $fields != $this->record->fields || $this->chosenLifetime() !== $this->record->lifetime;
     }
 
@@ -301,7 +302,7 @@ final class Session
         if ($this->put($id, $user, $data, 'NX', $since)) {
             return;
         }
-        // The command was sent twice, or two requests have chosen the same id.
+        // The session id already exists: either the command was resent, or another request chose the same id.
         $twin = new self($this->site);
         if (!$twin->open($id) || $twin->user !== $user) {
             throw new StoreException('EXISTS another session has this id');

@@ -124,7 +124,7 @@ final class Site
     }
 
     /**
-     * Throws an UnexpectedValueException if the data has a user without an id.
+     * Returns the user id in the session data. Throws an UnexpectedValueException if the user has no id.
      *
      * @param array<mixed> $data
      */
@@ -137,7 +137,7 @@ final class Site
             is_object($user) => $user->id ?? self::idIn((array) $user),
             default => $user,
         };
-        // The id itself may be an object, such as a UUID.
+        // Accept Stringable objects too, because a user id may be an object such as a UUID.
         if (!\is_string($id) && !\is_int($id) && !$id instanceof \Stringable) {
             throw new \UnexpectedValueException('The user of the session has no id: set the option "user"');
         }
@@ -209,7 +209,11 @@ final class Site
         }
     }
 
-    /** @return array{int, int} the seconds from the login to the last use, and from there to the deadline */
+    /**
+     * Fetches the session's age and remaining lifetime from the server.
+     *
+     * @return array{int, int} the seconds from the login to the last use, and from there to the deadline
+     */
     private function times(string $id): array
     {
         $reply = $this->call('GET', $id, ['NODATA']) ?: throw new StoreException('NOSESSION the session has ended');
@@ -224,7 +228,10 @@ final class Site
         return $row['id'] ?? ($keys ? $row[reset($keys)] : null);
     }
 
-    /** Logs once a day that a preset shortened the lifetime. The limit uses a server key, as PHP keeps no state. */
+    /**
+     * Logs that a preset shortened the session lifetime, at most once a day. A key on the server enforces this rate
+     * limit, because PHP keeps no state between requests.
+     */
     private function logCut(int $wanted, int $granted): void
     {
         try {

@@ -75,7 +75,8 @@ final class Update
     }
 
     /**
-     * Tries the changes on one session, the only way to learn whether they affect the `user` closure's result.
+     * Applies the changes to a copy of one session's data, to check that the `user` closure still returns the same
+     * user. There is no other way to know which keys the closure reads.
      *
      * @param array<mixed> $data
      * @return array<?string> the changes by field

@@ -88,6 +88,8 @@ final class Users
     }
 
     /**
+     * Extracts the device details from a server reply.
+     *
      * @param array<mixed> $row a listed or ended session
      * @return array{array<string, string>, bool, list<RecentAddress>} the session's `meta`, `bound` and `addresses`
      */

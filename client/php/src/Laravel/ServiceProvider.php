@@ -15,7 +15,7 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
 {
     public function register(): void
     {
-        // A request can change the default guard, so it is read now.
+        // Read the default guard at registration, because a request can change it later.
         $config = $this->app['config'];
         $guard = $config['session.cloakroom.guard'] ?? $config['auth.defaults.guard'] ?? 'web';
         $this->app->extend('session', static fn ($old, Container $app) => new SessionManager($app, $guard));

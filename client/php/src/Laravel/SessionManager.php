@@ -30,7 +30,8 @@ final class SessionManager extends \Illuminate\Session\SessionManager
     {
         $config = $this->config['session'];
         $options = $config['cloakroom'] ?? [];
-        $takeOver = $options['take_over'] ?? $options['takeover'] ?? null; // `takeover` is the name in 0.3.0.
+        // Also accept `takeover`, which was this option's name in version 0.3.0.
+        $takeOver = $options['take_over'] ?? $options['takeover'] ?? null;
         $encrypted = $config['encrypt'] ?? false;
         $json = $this->usesJson();
         $rememberMe = new RememberMe($this->guard);
@@ -91,8 +92,8 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $takeover = new Takeover((int) $options['since'], (bool) ($options['keep'] ?? false), $prefix);
         $connection = $this->connection($this->config['session.connection']);
         return new OldKeys($takeover, $connection, function (string $value) use ($redis): ?array {
-            // The client, the cache and the session each serialize the data. Newer caches skip it if the client does
-            // it.
+            // Undo up to three layers of serialization: the Redis client's, the cache's and the session's. Newer
+            // Laravel caches omit their layer if the client serializes.
             $text = $redis instanceof \Redis ? $redis->_unpack($value) : $value;
             $text = is_string($text) && str_starts_with($text, 's:') ? @unserialize($text) : $text;
             $text = is_string($text) && $this->config['session.encrypt'] ? $this->decrypt($text, true) : $text;
@@ -101,7 +102,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             }
             $json = $this->usesJson();
             $data = $json ? json_decode($text, true) : @unserialize($text);
-            // JSON cannot restore the object that holds a form's validation errors.
+            // Drop form validation errors from a JSON session, because JSON cannot restore their object.
             return is_array($data) ? array_diff_key($data, ['_previous' => 0] + ($json ? ['errors' => 0] : [])) : null;
         }, $store, $namespace, $log);
     }

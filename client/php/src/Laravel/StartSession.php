@@ -29,7 +29,7 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
             try {
                 $response = parent::handleStatefulRequest($request, $session, $next);
             } catch (\Throwable $e) {
-                // If the id has changed, the error page must carry the cookie.
+                // If the session id has changed, render the error page here so that it carries the new cookie.
                 $errors = $session->needsCookie() ? app(ExceptionHandler::class) : throw $e;
                 $errors->report($e);
                 $response = $errors->render($request, $e);

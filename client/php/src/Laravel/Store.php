@@ -74,7 +74,7 @@ final class Store extends \Illuminate\Session\Store
             return $middleware();
         }
         $id = $this->id;
-        // Feature tests fill the session before their request exists.
+        // Discard an earlier request's state, but keep session data that a feature test set up before its request.
         if ($this->visit?->answered || ($this->isOfEarlierRequest() && !app()->runningUnitTests())) {
             $this->detach();
         } elseif ($id === $this->visit?->session->id) {
@@ -184,7 +184,7 @@ final class Store extends \Illuminate\Session\Store
         return parent::get($key, $default);
     }
 
-    /** A guard logs in by setting its key and then calling migrate(). */
+    /** Sets session values and detects logins: an auth guard logs in by setting its key and then calling migrate(). */
     public function put($key, $value = null): void
     {
         $visit = $this->visit();
@@ -364,7 +364,7 @@ final class Store extends \Illuminate\Session\Store
         }
     }
 
-    /** A user who was put into the attributes without migrate() also needs a new id. */
+    /** Returns the session after saving any pending login, which gets a new id even if migrate() was not called. */
     private function current(): Session
     {
         $visit = $this->visit();
@@ -378,7 +378,7 @@ final class Store extends \Illuminate\Session\Store
         return $visit->session;
     }
 
-    /** Ignore an attempt to restore a user whose session has already been logged out. */
+    /** Whether the attributes contain an unsaved login. Restoring a user who was already logged out does not count. */
     private function hasNewLogin(Visit $visit): bool
     {
         $user = $this->site->userOf($this->attributes);

@@ -10,7 +10,7 @@ use Cloakroom\Internal\State;
 /** @internal The store's per-request state, apart from the session attributes. */
 final class Visit
 {
-    /** The field for the time at which the browser last got its cookie. */
+    /** The name of the field that records when the session cookie was last sent. */
     public const COOKIE_SENT = '_cloakroom_cookie';
 
     private const NO_FLASH = ['old' => [], 'new' => []];

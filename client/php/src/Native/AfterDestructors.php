@@ -13,7 +13,7 @@ final class AfterDestructors
     {
     }
 
-    /** An object that is created during the final destructors goes to the end of their queue. */
+    /** Defers the callback to a new object, because PHP destroys objects created during shutdown after all others. */
     public function __destruct()
     {
         $this->last ? ($this->callback)() : $this->successor = new self($this->callback, true);

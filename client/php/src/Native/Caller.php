@@ -69,7 +69,8 @@ enum Caller
     }
 
     /**
-     * Symfony's invalidate() calls migrate(), which calls the storage, which calls PHP.
+     * Whether the stack frame is Symfony's Session::invalidate(), which calls session_regenerate_id() through migrate()
+     * and the session storage.
      *
      * @param array<string, mixed> $frame
      */

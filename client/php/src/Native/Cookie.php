@@ -88,7 +88,7 @@ final class Cookie
         }
     }
 
-    /** A shared cache would give the cookie to everybody, so it must not keep a response that sets it. */
+    /** Prevents shared caches from storing a response that sets the session cookie and serving it to other users. */
     public function keepFromSharedCaches(): void
     {
         if (!$this->lines()) {

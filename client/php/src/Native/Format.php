@@ -111,7 +111,7 @@ final class Format
         return $format === 'php_serialize' ? 'a:' . \count($values) . ":{{$text}}" : $text;
     }
 
-    /** Returns the serialized value that starts at `$at`, and moves `$at` behind it. */
+    /** Returns the serialized value that starts at offset `$at`, and advances `$at` past it. */
     private static function take(string $text, int &$at, int $shift): ?string
     {
         [$value, $depth, $size] = ['', 0, \strlen($text)];

@@ -24,7 +24,7 @@ final class Input
         if (strlen($body) > self::SEARCHED_BODY_BYTES) {
             return true;
         }
-        // JSON may escape any character.
+        // Also search an unescaped copy of the body, because JSON may escape any character of the session id.
         $text = $body . ' ' . stripcslashes(str_replace('\u00', '\x', $body));
         $input = [$_COOKIE, $_GET, $_POST, $_SERVER];
         array_walk_recursive($input, static function (mixed $value) use (&$text): void {

@@ -73,7 +73,7 @@ final class Request
         }
     }
 
-    /** Lets a page stream once it has closed its session: the buffer gets its usual size again. */
+    /** Restores the output buffer's original size, so that a page can stream after closing its session. */
     public function releaseOutput(): void
     {
         $buffers = $this->usualBuffer === null ? [] : ob_get_status(true);

@@ -8,7 +8,10 @@ use Cloakroom\Internal\Keys;
 use Cloakroom\Internal\Update;
 use Cloakroom\Symfony\Bags;
 
-/** @internal The keys of `$_SESSION`. In a Symfony session, a key names an attribute unless `$_SESSION` has it. */
+/**
+ * @internal Maps the keys of an update to `$_SESSION`. In a Symfony session, a key refers to a Symfony attribute unless
+ * it exists at the top level of `$_SESSION`.
+ */
 final class SessionKeys implements Keys
 {
     public function __construct(private readonly string|\Closure $user, private readonly bool $splitBags)

@@ -103,7 +103,10 @@ final class Visit
         $this->open = true;
     }
 
-    /** Gives up the old id in session_regenerate_id(). Saves a logout at once, because a login may follow. */
+    /**
+     * Handles the first half of session_regenerate_id(), which closes the old session id. A pending logout is saved
+     * immediately, because a login may follow.
+     */
     public function leaveId(bool $delete): void
     {
         $this->endsOldId = $this->endsOldId || $delete || $this->session->user !== '';

@@ -19,7 +19,10 @@ final class Bags
 {
     public const ATTRIBUTES = '_sf2_attributes';
     public const METADATA = '_sf2_meta';
-    /** The key which marks that the stored session, unlike its cookie, lasts as long as a `remember_me` cookie. */
+    /**
+     * The key that marks a session as extended to the lifetime of a `remember_me` cookie. The session cookie itself is
+     * not extended.
+     */
     public const REMEMBERED = '_cloakroom_remembered';
     private const SPLIT = [self::ATTRIBUTES, '_symfony_flashes'];
     private const ENTRY = '~^(_sf2_attributes|_symfony_flashes)/~';

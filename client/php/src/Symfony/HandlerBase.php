@@ -59,7 +59,8 @@ if (class_exists(SessionHandlerProxy::class)) {
         /** Sets safe cookie defaults. Symfony applies the application's options afterwards. */
         private static function setCookieDefaults(): void
         {
-            // Forwarding headers need no trusted proxy: a forged one only restricts the sender's own cookie.
+            // Accept forwarding headers from any client, because forging one only marks the sender's own cookie as
+            // Secure.
             $isHttps = !in_array(strtolower($_SERVER['HTTPS'] ?? ''), ['', 'off'], true)
                 || preg_match('/^https\b/i', $_SERVER['HTTP_X_FORWARDED_PROTO'] ?? '')
                 || preg_match('/^[^,]*\bproto="?https\b/i', $_SERVER['HTTP_FORWARDED'] ?? '');

@@ -46,7 +46,7 @@ final class SecurityListener implements EventSubscriberInterface
         $store->beforeDeviceCall = $this->storeLogin(...);
     }
 
-    /** Symfony saves the session at the priority -1000. */
+    /** Lists the event listeners. Response priorities are relative to Symfony's session save, which runs at -1000. */
     public static function getSubscribedEvents(): array
     {
         return [
@@ -158,7 +158,10 @@ final class SecurityListener implements EventSubscriberInterface
         }
     }
 
-    /** A lazy firewall may not have started the session, and writes a new token only when the response is ready. */
+    /**
+     * Copies the current security token into the session. A lazy firewall may not have started the session yet, and
+     * only writes a new token when the response is ready.
+     */
     private function storeLogin(): void
     {
         $request = $this->requests->getMainRequest();

@@ -64,7 +64,8 @@ final class Tie
         if ($old = array_diff($this->replaced, [$handle])) {
             $words = ['SESSION.REVOKE', $site->namespace, $this->owner, 'HANDLE', count($old), ...$old];
             try {
-                $site->connection->call([...$words, 'NOSYNC']); // An ordinary login does not wait for fsync.
+                // Pass NOSYNC, because an ordinary login should not wait for fsync.
+                $site->connection->call([...$words, 'NOSYNC']);
             } catch (StoreException $e) {
                 // Servers before 0.4.0 lack NOSYNC.
                 str_contains($e->getMessage(), "'NOSYNC'") ? $site->connection->call($words) : throw $e;

@@ -6,7 +6,7 @@ module Cloakroom
     class AuthAge
       # The real clock. Timecop and stubs replace only the singleton method Process.clock_gettime.
       CLOCK = Process.instance_method(:clock_gettime).bind(Process)
-      # Milliseconds until a server that has refused AUTHAGE is asked again, because it may have been upgraded.
+      # How many milliseconds to wait before retrying AUTHAGE on a server that rejected it, in case of an upgrade.
       PAUSE = 60_000
       private_constant :CLOCK, :PAUSE
 
@@ -29,13 +29,13 @@ module Cloakroom
 
       private
 
-      # A revocation in the request's first millisecond counts as earlier than the request.
+      # Builds the AUTHAT option. A revocation in the request's first millisecond counts as preceding the request.
       def auth_at(redis, began)
         age = (AuthAge.now - began).floor
         ["AUTHAT", server_time(redis) - age + 1]
       end
 
-      # Falls back to this machine's clock if the account may not run TIME.
+      # Returns the server's time in milliseconds, or the local time if the account may not run TIME.
       def server_time(redis)
         seconds, microseconds = redis.call("TIME").map(&:to_i)
         (seconds * 1000) + (microseconds / 1000)

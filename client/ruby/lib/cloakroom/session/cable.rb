@@ -4,7 +4,8 @@ module Cloakroom
   module Session
     # Include this module in an Action Cable connection to close it when the user's session ends.
     module Cable
-      # Restarts the session's idle timeout, which an open socket does not. Returns whether the server confirmed it.
+      # Restarts the session's idle timeout, and returns whether the server confirmed it. An open socket alone does not
+      # keep a session alive.
       def touch_session = !@cloakroom_watch.nil? && cloakroom_exchange.watcher.touch(@cloakroom_watch)
 
       private
@@ -22,7 +23,7 @@ module Cloakroom
         websocket.alive? ? super : unwatch_session
       end
 
-      # Runs after +connect+, in which Devise may have accepted a "remember me" cookie in place of a session.
+      # Watches the session linked to a "remember me" cookie, if Devise accepted such a cookie during +connect+.
       def send_welcome_message
         device = env[RememberMe::KEY]&.device if defined?(Session::RememberMe) && !@cloakroom_watch
         start_watch { |watcher, on_end| watcher.watch_device(*device, &on_end) } if device

@@ -19,7 +19,7 @@ module Cloakroom
     # An ended session, as recorded by the +history+ policy.
     Ending = Struct.new(:user, :handle, :reason, :by, :created, :seen, :ended, :meta, :bound, :addresses)
 
-    # The sessions of one namespace. It needs no request, so jobs and admin pages can use it.
+    # Manages the sessions of one namespace. It works without a request, so jobs and admin pages can use it.
     class Client
       # The metadata key that ties "remember me" cookies to a session. It holds their identifier and lifetime.
       REMEMBER = "cloakroom.remember"

@@ -35,13 +35,14 @@ module Cloakroom
 
       private
 
-      # Compares decoded values too, because an encrypting serializer never writes the same bytes twice.
+      # Whether two encoded values are equal. They are also compared after decoding, because an encrypting serializer
+      # never writes the same bytes twice.
       def same_value?(old, bytes)
         value = decode(old)
         again = encode(value)
         again == bytes || (again != old && Marshal.dump(value) == Marshal.dump(decode(bytes)))
       rescue TypeError
-        false # Marshal cannot dump every value.
+        false # Treat a value that Marshal cannot dump as changed.
       end
 
       def encode(value) = value.is_a?(Integer) ? value.to_s.b : @serializer.dump(value)

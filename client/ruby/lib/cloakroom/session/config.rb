@@ -74,7 +74,8 @@ module Cloakroom
         record
       end
 
-      # Converts an old session. A key that outlives the default cookie means "remember me", and keeps its TTL.
+      # Converts a session from the old store. If its key outlives the default cookie, it is treated as a "remember me"
+      # session and keeps its TTL.
       def import(data, seconds)
         cookie = Lifetime.new(lifetime)
         stamp = lifetime.positive? && cookie.choose(seconds) ? cookie.stamp : {}

@@ -43,7 +43,7 @@ module Cloakroom
       # Sends an idempotent command, which the Redis client may resend.
       def call(*words) = deliver(words) { |redis, bytes| redis.call(*bytes) }
 
-      # Sends a command that must not run twice. The PING replaces a connection that has died while it was idle.
+      # Sends a command without retries. A PING goes first, so that the client reconnects if its idle connection died.
       def once(*words)
         deliver(words) do |redis, bytes|
           ping(redis)

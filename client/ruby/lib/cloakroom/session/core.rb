@@ -87,7 +87,7 @@ module Cloakroom
         @login = Login.new(user, began, fresh, capped, written)
       end
 
-      # Replaces the id. The old one works for +grace+ more seconds.
+      # Schedules a session id renewal. The old id stays valid for +grace+ more seconds.
       def renew(grace = @config.grace) = @grace = grace
 
       # Withdraws a login or renewal that is not stored yet.

@@ -17,7 +17,8 @@ module Cloakroom
         end & 0x3fff
       end
 
-      # The CRC is linear, so each suffix flips the same bits of the slot in every id.
+      # Two-character id suffixes, indexed by the bits of the cluster slot that they flip. The CRC is linear, so a
+      # suffix flips the same bits for every id.
       SUFFIXES = [*"0".."9", *"A".."Z", *"a".."z"].repeated_permutation(2).to_h { |two| [slot(two.join), two.join] }
       private_constant :CRC, :SUFFIXES
 

@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # Decides what a login copies from the request's session into a new one, so that no outdated value comes back.
+    # Selects the data that a login copies into a new session, without restoring outdated values.
     class Inheritance
       def initialize(client, record)
         @client = client

@@ -14,7 +14,7 @@ module Cloakroom
       FIELD = "cloakroom.cookie"
       LONGEST = 315_360_000
 
-      # Unix seconds that agree with the server's clock, even where a test has replaced Time.now.
+      # Returns the real Unix time in seconds, to match the server's clock even if a test has stubbed Time.now.
       def self.real_time = Process.clock_gettime(Process::CLOCK_REALTIME)
 
       # Computes a cookie's expiry from the later of the real and the mocked clock, since a test may use either.

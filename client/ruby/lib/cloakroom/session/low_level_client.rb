@@ -27,7 +27,7 @@ module Cloakroom
 
       def close = @client.close
 
-      # A copy of a RedisClient would share its connection.
+      # Always raises, because a copy of a RedisClient would share the original's connection.
       def dup = raise(ArgumentError, "to watch sockets, the client must be a Redis or a pool of them")
     end
   end

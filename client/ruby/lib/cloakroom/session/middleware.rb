@@ -31,7 +31,7 @@ module Cloakroom
         @setup = [self.class, options.dup]
       end
 
-      # A request may pass the middleware several times: in mounted applications, or in those of a cascade.
+      # Handles a request. With mounted applications or Rack::Cascade, the same request may arrive here several times.
       def context(env, app = @app)
         browser = Browser.new(make_request(env), self, @meta)
         earlier = env[Exchange::KEY]

@@ -4,7 +4,7 @@ module Cloakroom
   module Session
     # Fetches sessions with SESSION.GET JOINED: redis-rb parses an array many times slower than Ruby splits a string.
     class Reader
-      # Seconds until a server that has refused JOINED is asked again, because it may have been upgraded.
+      # How many seconds to wait before retrying JOINED on a server that rejected it, in case of an upgrade.
       PAUSE = 60
       private_constant :PAUSE
 

@@ -123,7 +123,7 @@ module Cloakroom
         self
       end
 
-      # Seconds from the login to the last use.
+      # Returns the number of seconds between the session's login and its last use.
       def age(times)
         ((times["seen"] - times.values_at("created", "auth_at").max) / 1000.0).ceil
       end

@@ -51,7 +51,7 @@ module Cloakroom
         begin
           @version = call("SET", "LOGOUT", *options, *without_grace(fields))
         rescue Redis::CommandError => e
-          # An earlier attempt or another request has logged out already.
+          # A version conflict means that an earlier attempt or another request has already logged the user out.
           @version = Integer(e.message[/\AVERCONFLICT (\d+)/, 1] || raise)
         end
         @revision = Revision.new(@version, @fields = fields)

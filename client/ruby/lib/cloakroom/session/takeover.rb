@@ -108,7 +108,7 @@ module Cloakroom
           @connection.call("SESSION.GET", mark_id(token), "NODATA", "NS", @client.namespace)
       end
 
-      # Before version 2.1, redis-rack had the id itself in the key.
+      # Returns the possible Redis keys of an old session. Before version 2.1, redis-rack did not hash the id.
       def keys(token)
         [Rack::Session::SessionId.new(token).private_id, token].map { |id| [*@prefix, id].join(":") }
       end

@@ -13,7 +13,8 @@ module Cloakroom
         @users = client.users
         @user = user
         values = set.to_hash.transform_keys { |key| name(key) }
-        @fields = client.codec.dump(values.compact) # Rack does not store nil.
+        # Setting a key to nil removes it, because Rack does not store nil values.
+        @fields = client.codec.dump(values.compact)
         @removed = Array(remove).map { |key| name(key) } | (values.keys - @fields.keys)
       end
 
@@ -63,7 +64,8 @@ module Cloakroom
         false
       end
 
-      # Tries the update on each session. Only real data reveal which keys +user+ reads, or a wrong serializer.
+      # Validates the update against each stored session. Only real data reveal which keys the +user+ option reads, and
+      # whether the serializer is the right one.
       def check_sessions(devices)
         devices.each do |owner, handle|
           fields = @client.reader.by_handle(owner, handle)&.fields.to_h.except(Lifetime::FIELD)
@@ -76,7 +78,7 @@ module Cloakroom
         return if same_users?(data, after)
 
         refuse(keys.reject { |key| same_users?(data, data.except(key).merge(after.slice(key))) })
-        refuse(keys) # No single key changes the user, but their combination does.
+        refuse(keys) # Reject all keys, because together they change the session's user, although none does alone.
       end
 
       def same_users?(before, after)

@@ -84,7 +84,8 @@ module Cloakroom
         raise
       end
 
-      # Ignores a new CSRF token without a session: Rails creates one even in a streamed layout, and expects no error.
+      # Whether a late change needs to be saved. A new CSRF token alone is ignored if no session is stored, because
+      # Rails creates a token even while streaming a layout, and does not expect an error there.
       def worth_saving?(data, before)
         core = @exchange.core
         return false if error_page? && @logins.declare(data).then { core.needs_cookie?(data) }

@@ -48,7 +48,7 @@ module Cloakroom
 
       def cookie_possible? = @stage == :open && !response.over? && browser.takes_cookie?
 
-      # Whether the commit has found that the response must set the cookie.
+      # Whether the response must set the session cookie, as determined when the session was committed.
       def cookie? = @cookie
 
       # Whether a nested middleware can share this middleware's session.
@@ -127,7 +127,7 @@ module Cloakroom
         end
       end
 
-      # Runs Rack's commit, which calls #write unless the session is skipped. A socket may commit again and again.
+      # Runs Rack's session commit, which calls #write unless the session is skipped. A socket may commit many times.
       def commit(rack_response, &block)
         synchronize do
           previous = @stage

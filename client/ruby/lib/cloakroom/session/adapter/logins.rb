@@ -69,7 +69,7 @@ module Cloakroom
         declare(data)
       end
 
-      # Removes the logins that are not stored from the session object.
+      # Removes unsaved logins from the Rack session object.
       def withdraw
         known = core.data
         @contents.restore(@users.strip(data).merge(known.except(*@users.strip(known).keys)))

@@ -144,7 +144,8 @@ module Cloakroom
         @client.meta_by_handle(user).select { |_, meta| meta[Client::REMEMBER]&.start_with?("#{mark} ") }.keys
       end
 
-      # Ends the sessions that a remembered login replaces. If several tabs log in at once, the last one stays.
+      # Ends the sessions that a "remember me" login replaces. If several tabs log in at once, the most recently used
+      # session is kept.
       def end_predecessors(old, current)
         handles = remembered(*old).drop(old == current ? 1 : 0)
         return if handles.empty?

@@ -29,7 +29,8 @@ module Cloakroom
       # Records that the store has set a cookie, so the response must be private.
       def personal! = @personal = true
 
-      # Runs the commit. By convention, the status -1 says that the application answers on the socket itself.
+      # Commits the session and finalizes the headers. By convention, the status -1 means that the application has taken
+      # over the socket.
       def finish(response)
         @status ||= response.status.to_i
         @over = true if @status.negative?

@@ -19,7 +19,7 @@ module Cloakroom
       def initialize
         super
         @by_handle = {}
-        @unanswered = {}.compare_by_identity # When each unanswered check began.
+        @unanswered = {}.compare_by_identity # The start time of each session check that still awaits a reply.
         @queues = %i[prompt sweep].to_h { |name| [name, Set.new.compare_by_identity] }
         @queued = new_cond
       end

@@ -86,7 +86,10 @@ final class Attributes {
     return changes;
   }
 
-  /** Deserializing alone can change an object's bytes, such as the capacity of a HashMap. */
+  /**
+   * Whether an attribute is unchanged. The old value is serialized again for the comparison,
+   * because deserializing alone can change an object's bytes, such as the capacity of a HashMap.
+   */
   boolean isSame(byte[] bytes, byte[] old) {
     try {
       return Arrays.equals(bytes, old) || (bytes != null && old != null

@@ -120,7 +120,8 @@ final class CloakroomSession implements Session {
   public void setLastAccessedTime(Instant time) {
     accessed = time;
     isBackdated = !interval.isZero() && isExpired();
-    needsTouch = visit.own != this; // Reading the browser's own session has already extended it.
+    // The request's own session needs no touch, because reading it already extended it.
+    needsTouch = visit.own != this;
     flush();
   }
 
@@ -384,8 +385,8 @@ final class CloakroomSession implements Session {
     if (!renews || endsLogin) {
       options.add(isNew ? List.of() : List.of("IFHANDLE", handle));
       options.add(replaces ? "REPLACE" : List.of());
-      // With RESTART, the strict-login policy accepts a login under a new id that was already
-      // saved.
+      // RESTART lets the strict-login policy accept a login to a stored session. That is safe here,
+      // because this request generated the session id.
       options.add(relabels && !isNew && hasFreshId ? "RESTART" : List.of());
       handle = backend.records().save(id, options);
     }

@@ -95,7 +95,9 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       Supplier<Session> stub = () -> records.list(listed.user(), listed.handle()).stream()
           .filter(Device::current).findAny().map(device -> stub(id, listed.user(), device))
           .orElse(null);
-      // A filter may be authenticating the request by an id that the client has sent.
+      // Give servlet filters only a stub session, unless the request has listed this user's
+      // sessions: a filter might otherwise authenticate the request by a public id that the client
+      // sent.
       return visit.isInFilters && !visit.listedUsers.contains(listed.user())
           ? stub.get() : orStubs(() -> read(listed, id, listed.user()), stub);
     }
@@ -259,18 +261,19 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     Visit.current().revokedUsers.add(userOf(user));
     String ownId = Visit.current().own == null ? null : Visit.current().own.stored().id();
     backend.oldKeys().idsOf(user).stream().filter(id -> !id.equals(ownId))
-        .forEach(backend.oldKeys()::delete); // Workers on Spring's store still read these keys.
+        // Delete the old Redis keys too, because workers that use Spring's store still read them.
+        .forEach(backend.oldKeys()::delete);
     return count;
   }
 
-  /** Lists the user's ended sessions, newest first. The namespace needs a history. */
+  /** Lists the user's ended sessions, newest first. Requires the {@code history} policy. */
   public List<EndedDevice> endedDevices(String user) {
     Reply reply = records.commands().inNamespace("ENDED", userOf(user));
     return reply.list().stream().map(EndedDevice::of).toList();
   }
 
   /**
-   * Tells why a user's session has ended. The namespace needs a history.
+   * Returns why a user's session ended. Requires the {@code history} policy.
    *
    * @param id usually {@code request.getRequestedSessionId()}, which may be null
    */

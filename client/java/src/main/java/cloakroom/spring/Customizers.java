@@ -29,7 +29,10 @@ import org.springframework.util.ClassUtils;
 record Customizers(ApplicationContext context, RedisConnectionFactory factory) {
   private static final Log LOG = LogFactory.getLog(Customizers.class);
 
-  /** Without a {@code repository-type}, the customizers' own types choose the repository. */
+  /**
+   * Returns the settings after applying the customizers. If {@code repository-type} is not set, the
+   * repository type is inferred from the customizers.
+   */
   Settings applyTo(Settings settings, String repositoryType) {
     var unused = new TreeSet<>(
         List.of(context.getBeanNamesForType(SessionRepositoryCustomizer.class, true, false)));

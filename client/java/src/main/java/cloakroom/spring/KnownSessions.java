@@ -33,7 +33,7 @@ final class KnownSessions {
       return stored.seen().toEpochMilli() + idleMs - nowMs;
     }
 
-    /** The server may expire a session up to 5% early. */
+    /** Whether the session may have expired, given that the server can expire it up to 5% early. */
     boolean mayHaveExpired() {
       return leftMs(System.currentTimeMillis()) <= idleMs / 20;
     }
@@ -65,7 +65,10 @@ final class KnownSessions {
             && beans.getBeanNamesForType(HttpSessionListener.class, true, false).length > 0);
   }
 
-  /** Whether a listener wants end events. Skips Spring's own, as many accept every event. */
+  /**
+   * Whether a listener handles session end events. Spring's built-in listeners are ignored, because
+   * many of them accept every event.
+   */
   private static boolean hearsEnds(ApplicationListener<?> listener) {
     boolean isApplications = listener instanceof ApplicationListenerMethodAdapter
         || !listener.getClass().getName().matches("(org\\.springframework|cloakroom)\\..*");

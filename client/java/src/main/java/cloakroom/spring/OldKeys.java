@@ -182,7 +182,7 @@ record OldKeys(
     return ((Number) serializer.deserialize(bytes)).longValue();
   }
 
-  /** An id from a cookie must not name the indexed repository's other keys. */
+  /** Returns a session's old Redis key, ensuring that a forged id cannot select an expiry key. */
   private String keyOf(String id) {
     return prefix + "sessions:" + (id.startsWith("expires:") ? "" : id);
   }
@@ -191,7 +191,10 @@ record OldKeys(
     return prefix + "index:" + PRINCIPAL_NAME_INDEX_NAME + ":" + user;
   }
 
-  /** The migration marker has its own key, as old workers can rewrite a logged-out session. */
+  /**
+   * Returns the key that marks a session as migrated. It is separate from the session's key,
+   * because old workers can rewrite that key after a logout.
+   */
   private String markOf(String id) {
     return prefix + "moved:" + HexFormat.of().formatHex(Records.sha256(id));
   }

@@ -44,7 +44,10 @@ record Records(Commands commands) {
     }
   }
 
-  /** Maps a principal name to a user, hashing a long one: it can be any {@code toString}. */
+  /**
+   * Converts a principal name to a user id. Long names are hashed, because a name can be the result
+   * of any object's {@code toString}.
+   */
   static String userOf(String name) {
     return name.getBytes(UTF_8).length <= USER_BYTES_MAX
         ? name : "sha256:" + HexFormat.of().formatHex(sha256(name));

@@ -146,8 +146,8 @@ public class SessionWatcher implements SmartLifecycle {
   }
 
   /**
-   * Publishes an event for an ended session, unless its id now belongs to the session {@code next}.
-   * Spring has no event for a logout that keeps the session.
+   * Publishes an event for an ended session. No event is published if the session {@code next}
+   * continues under the same id, because Spring has no event for a logout that keeps the session.
    */
   private void end(Stored stored, Stored next, boolean hasExpired) {
     if (!known.end(stored.handle())) {

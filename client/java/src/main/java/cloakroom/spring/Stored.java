@@ -18,7 +18,7 @@ import java.util.Set;
  */
 record Stored(
     String id, String handle, String user, long version, Instant seen, Map<String, byte[]> fields) {
-  /** The field with the creation time, in Unix milliseconds. */
+  /** The name of the field that stores the session's creation time, in Unix milliseconds. */
   static final String CREATED = ".created";
 
   /** The field with the maximum inactive interval, in seconds. */
