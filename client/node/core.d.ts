@@ -116,8 +116,8 @@ export interface OpenOptions {
    */
   socket?: boolean;
   /**
-   * The request's device cookie. With an adapter's `bindToDevice`, a bound session is refused
-   * without it.
+   * The request's device cookie. If an adapter has `bindToDevice` set, a device-bound session
+   * cannot be opened without this cookie.
    */
   deviceCookie?: string | null;
   /** Whether a cookie can still be set. If not, calls that need one fail with `NOCOOKIE`. */

@@ -174,7 +174,7 @@ export interface User {
 }
 
 export interface FoundUser extends User {
-  /** The server's time of the read, in Unix milliseconds. */
+  /** When the user was read, in Unix milliseconds on the server's clock. */
   at: number;
 }
 

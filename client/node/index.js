@@ -3,7 +3,7 @@ const { DropInStore } = require('./lib/drop-in/store');
 const { CloakroomError } = require('./lib/link');
 const { Friends, Ids, Users } = require('./lib/tables');
 
-// express-session is an optional peer, and the other classes work without it.
+// express-session is an optional peer dependency that only CloakroomStore requires.
 let CloakroomStore;
 try {
   ({ CloakroomStore } = require('./lib/express/store'));

@@ -1,6 +1,6 @@
 // The real clock and timers. An application's tests may fake the global ones, but the server and
-// the network stay in real time. Only a time that the application has made, such as a cookie's
-// `expires`, is compared with the global `Date`.
+// the network still run in real time. The global `Date` is used only for comparisons with
+// timestamps that the application produced, such as a cookie's `expires`.
 'use strict';
 const { performance } = require('node:perf_hooks');
 const { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } =

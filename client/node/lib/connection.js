@@ -3,7 +3,7 @@
 // passed on only when it is known to be the right one:
 //   - the caller recognizes it, or
 //   - all commands have been answered, or
-//   - a later ECHO has come back in its place.
+//   - the reply to a later ECHO has arrived at the expected position.
 'use strict';
 const { randomUUID } = require('node:crypto');
 const { isErrorReply } = require('./clients');
@@ -68,8 +68,8 @@ class Connection {
     if (isRecognized || isLast) deliver();
     else this.#unconfirmed.add(Object.assign(call, { deliver, needsEcho: isRecognized === false }));
     if (!this.#unconfirmed.size) return;
-    // Suspicious replies still wait for an ECHO, because the reply to one of the application's own
-    // commands can take the place of a missing reply.
+    // A reply that does not seem to match its command is held until an ECHO verifies the order. If
+    // a reply was lost, this one may belong to a command that the application sent itself.
     if (isLast) this.#confirm([...this.#unconfirmed].filter((each) => !each.needsEcho));
     if (!this.#echoTimer) this.#echoTimer = setTimeout(() => this.#echo(), ECHO_AFTER_MS);
   }

@@ -25,7 +25,8 @@ const PATH = /^(\/\.?[\w~-][\w.~-]*)+$/;
 // The host patterns that Chromium accepts. It drops a registration with any other.
 const HOST_PATTERN = /^(\*|(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*|\[[0-9a-f:]+\])$/;
 const FAILED_REFRESH = /(^|,)\s*(unreachable|server_error|quota_exceeded)\b/;
-const WAIT_SECONDS_MAX = 600; // Chromium retries a failed refresh within this time.
+// Chromium retries a failed device cookie refresh within this many seconds.
+const WAIT_SECONDS_MAX = 600;
 const WAIT_COOKIE_SECONDS = 86400;
 
 /** @param {api.DeviceOptions} options */
@@ -95,8 +96,8 @@ function locate({ url, mount, header }, setting) {
   const local = setting.includes(`${base}/`) ? setting : base + setting;
   const forwarded = header('x-forwarded-prefix')?.replace(/\/$/, '') ?? '';
   const prefix = PATH.test(forwarded) && !local.startsWith(`${forwarded}/`) ? forwarded : '';
-  // Also accept device proofs at the configured path without a prefix that a proxy stripped, and
-  // with the mount path prepended, as version 0.4.0 did.
+  // Accept device proofs at two more paths: the configured path minus a prefix that a proxy
+  // stripped, and the mount path plus the configured path, which version 0.4.0 used.
   const isProof = path === local || path === base + setting || (setting.endsWith(path)
     && Boolean(header('secure-session-response') ?? header('sec-secure-session-id')));
   // Escape the path, because it comes from the client and goes into a quoted header.
@@ -155,7 +156,8 @@ class Binding {
       if (hasCode(error, 'BADPROOF')) return { status: 401, headers: {} };
       if (hasCode(error, 'RATELIMIT')) return { status: 429, headers: {} };
       this.#warn(`cloakroom-session: a device's proof could not be checked: ${error}`);
-      return { status: 503, headers: {} }; // After a 4xx status, the browser would discard its key.
+      // Avoid a 4xx status, which would make the browser discard its device key.
+      return { status: 503, headers: {} };
     }).then((made) => ({ ...made, headers: { ...made.headers, 'cache-control': 'no-store' } }));
   }
 

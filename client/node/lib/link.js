@@ -83,7 +83,8 @@ function text(word) {
   throw new TypeError(`expected a string or a number, got ${word === null ? null : typeof word}`);
 }
 
-/** @param {any} reply a map, or names and values in turn @returns {Record<string, any>} */
+/** @param {any} reply a map, or a flat array of alternating names and values
+ * @returns {Record<string, any>} */
 function record(reply) {
   if (!Array.isArray(reply)) return { ...reply };
   const pairs = [];

@@ -1,5 +1,5 @@
-// A connection that has timed out is not used again. Closing the application's connection would
-// fail or repeat its own commands, so the package goes on with a duplicate of the client.
+// Switches to a duplicate of the application's Redis client after its connection times out. Closing
+// that connection instead would make the application's own commands fail or run twice.
 'use strict';
 const { setImmediate, sleep } = require('./clock');
 

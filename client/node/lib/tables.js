@@ -45,7 +45,8 @@ function userOf(reply) {
 }
 
 /**
- * Parses `TAKEN field holder`. Both parts may contain spaces, so it matches the written fields.
+ * Adds `field` and `holder` to a TAKEN error. Both may contain spaces, so the message is split by
+ * matching it against the names of the written fields.
  * @param {object} written
  */
 const nameHolder = (written) => (/** @type {unknown} */ error) => {

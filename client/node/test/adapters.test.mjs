@@ -15,7 +15,8 @@ import { connect } from './server.js';
 
 const host = '127.0.0.1';
 
-// Each framework serves `route(session, context)`, which returns a Response.
+// One test server per framework. Each handles requests with `route(session, context)`, which
+// returns a Response.
 const fastify = (name) => async (options, route) => {
   const app = (await import(name)).default().register(plugin, options);
   app.setErrorHandler(async (error) => error.code ?? error.name);

@@ -1,4 +1,4 @@
-// The same site in each framework, and a browser that binds its sessions to a key.
+// Fixtures for device binding tests: the same site in each framework, and a simulated browser.
 import { generateKeyPairSync, sign } from 'node:crypto';
 import { once } from 'node:events';
 import { request } from 'node:http';

@@ -1,4 +1,4 @@
-// Routes and plugins that were written for @fastify/session give the same results with the adapter.
+// Tests that routes and plugins written for @fastify/session behave the same with our adapter.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import cloakroom from 'cloakroom-session/fastify';

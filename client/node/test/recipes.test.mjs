@@ -1,4 +1,4 @@
-// Runs the recipes of docs/sockets.md as they stand. An uncaught exception fails the test.
+// Runs the code examples of docs/sockets.md unmodified. An uncaught exception fails the test.
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -51,7 +51,10 @@ function stalled(t, server, path, cookie, headers = UPGRADE) {
   return Object.assign(link, { started: once(link, 'readable').catch(() => {}) });
 }
 
-/** One client resets while its session is being read. Others send an invalid frame and URL. */
+/**
+ * Simulates misbehaving clients: one resets its connection while its session is being read, and
+ * others send an invalid frame and an invalid URL.
+ */
 async function misbehave(t, { server, proxy }, path, cookie) {
   const first = stalled(t, server, path, cookie);
   const closed = once(server, 'upgrade').then(([, tcp]) => {

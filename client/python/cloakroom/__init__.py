@@ -1,4 +1,4 @@
-"""Typed calls for Cloakroom over redis-py. The session stores are `cloakroom.django`,
+"""A typed Cloakroom client using redis-py. The session stores are `cloakroom.django`,
 `cloakroom.flask` and `cloakroom.asgi`. Other frameworks use `cloakroom.core`."""
 
 from . import asgi

@@ -168,7 +168,8 @@ class DeviceCheck:
             if status := _STATUS_OF_ERROR.get(str(error).partition(" ")[0]):
                 return _answer(status)
             warn("A device's proof cannot be checked", error)
-            return _answer(503)  # After a 4xx, the browser would discard its key.
+            # Avoid a 4xx status, which would make the browser discard its device key.
+            return _answer(503)
         found, known = named(reply or ()), header("sec-secure-session-id")
         if not found:
             # Answer a failed background refresh with 503. It may overlap a new login, and a 401

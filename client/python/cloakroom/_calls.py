@@ -58,7 +58,7 @@ class _Sessions(Sender):
 
     @call
     def logout(self, token: str) -> Plan[bool]:
-        """Ends a session. False if there was none."""
+        """Ends a session, and returns whether it existed."""
         return bool((yield ["SESSION.DESTROY", token, "NS", self.namespace]))
 
     @call
@@ -104,7 +104,7 @@ class _Sessions(Sender):
 
     @call
     def ended_devices(self, user: Id) -> Plan[list[Ended]]:
-        """The ended sessions of a user that the policy's `history` remembers, newest first."""
+        """Returns a user's ended sessions, newest first. Requires the `history` policy."""
         replies = yield ["SESSION.ENDED", self.namespace, user]
         return [read.ended(reply) for reply in replies]
 
@@ -118,7 +118,7 @@ class _Ids(Sender):
 
     @call
     def id_block(self, count: int, sequence: str | None = None) -> Plan[range]:
-        """The next `count` numbers of a sequence."""
+        """Allocates and returns the next `count` numbers of a sequence."""
         first, last = yield ["ID.BLOCK", self.namespace if sequence is None else sequence, count]
         return range(first, last + 1)
 
@@ -243,7 +243,7 @@ class SessionPlans(_Sessions, Planning):
 
 
 class Cloakroom(_Sessions, _Ids, _Users, _Friends, Blocking):
-    """The sessions and tables of a namespace, over a `redis.Redis`."""
+    """A typed client for one namespace's sessions and tables, built on `redis.Redis`."""
 
 
 class AsyncCloakroom(_Sessions, _Ids, _Users, _Friends, Awaiting):

@@ -41,7 +41,8 @@ class Watched:
     valid_until: float | None  # Django's own expiry time, which reads do not extend.
     # The framework's own validity check, and the session object to pass to it.
     audit: tuple[Audit, object] | None
-    batch: object = None  # The latest batch that checked the session. Only that batch may retry.
+    # The latest batch of checks that included this session. Earlier batches must not retry it.
+    batch: object = None
     outage: asyncio.TimerHandle | None = None  # A timer that runs while a check is unanswered.
 
     def settle(self) -> None:

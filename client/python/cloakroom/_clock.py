@@ -1,4 +1,4 @@
-"""The clocks for the timeouts that the stores count themselves, and for the age of a request."""
+"""The clocks used for client-side timeouts and for measuring the age of a request."""
 
 import functools
 import time

@@ -59,7 +59,8 @@ class Codec:
         return int(field) if _INTEGER.fullmatch(field) else self.loads(field)
 
     def data(self, fields: Fields) -> Data:
-        """Unreadable fields are removed from `fields`, so that no commit deletes them."""
+        """Decodes the fields. Drops unreadable ones from `fields`, so that a later commit does not
+        delete them from the server."""
         if self.loads_array:
             try:
                 text = _SEPARATOR.join([*fields.values(), b"0"]).decode(self.encoding)

@@ -1,6 +1,8 @@
-"""The session of one request, without a framework and without I/O. Each operation is a plan: a
-generator of commands, which a blocking or an asyncio client runs. When the plan has returned, the
-server has the change."""
+"""The session logic for one request, independent of frameworks and I/O.
+
+Each operation returns a Plan: a generator of commands that a blocking or asyncio client executes.
+Once the generator finishes, the change is stored on the server.
+"""
 
 import contextlib
 import functools
@@ -161,10 +163,12 @@ class RequestSession(Record):
 
     def commit(self, data: Data, *, force: bool = False,
                unassigned: Iterable[str] = ()) -> Plan[None]:
-        """Saves the changes; with `force` it always writes. A changed or removed user in the data
-        is a login or logout. Raises NoSession if the session or its login has ended. An in-place
-        change to an `unassigned` key loses to a concurrent change of that key, because some
-        libraries modify a value whenever they read it."""
+        """Saves the changes, or writes unconditionally with `force`. Changing or removing the user
+        in `data` logs in or out. Raises NoSession if the session or its login has ended.
+
+        For the keys in `unassigned`, another request's write takes precedence over an in-place
+        change, because some libraries modify a value whenever they read it.
+        """
         user = self.store.user_of(data)
         if user != self._saved.named:
             return (yield from self.login(user, data) if user else self.logout(data))
@@ -216,8 +220,8 @@ class RequestSession(Record):
         yield from self._create(user, new)
 
     def login_again(self, data: Data) -> Plan[None]:
-        """Logs the session's user in under the same token, and ends the grace period of earlier
-        ones. If the token is no longer valid, this is an ordinary login."""
+        """Logs the current user in again without changing the token, and ends the grace period of
+        earlier tokens. Falls back to an ordinary login if the token is no longer valid."""
         assert self.token is not None
         with contextlib.suppress(NoSession, Revoked, UserMismatch, VersionConflict):
             if self._replaced:
@@ -271,7 +275,7 @@ class RequestSession(Record):
             yield from self.destroy(token)
         self.refused = None
         if self.hold and not self.token:
-            # The socket's reload lost its token, so end the session by its handle.
+            # The socket no longer has a valid token, so end the session by its handle.
             yield from self.hold.revoke()
         self.guest_cookie = None
         if keep is None or self.is_guest:
@@ -287,7 +291,9 @@ class RequestSession(Record):
             except VersionConflict as logged_out:
                 # Another request, or an earlier attempt, has already logged out.
                 version = yield from self._on("SET", "IFVER", logged_out.version, *words)
-            except NoSession:  # Only DESTROY accepts a replaced token that has no grace period.
+            # The token may have been replaced without a grace period. SESSION.DESTROY is the only
+            # command that still accepts such a token.
+            except NoSession:
                 yield from self.destroy(self.token)
                 raise
             self.voids_device_cookie = True
@@ -353,7 +359,8 @@ class RequestSession(Record):
             yield from self._fit()
 
     def _dated(self, user: str, login: Callable[..., Plan[Any]]) -> Plan[Any]:
-        """Sends a login with its start time, so that the server can reject it if revoked since."""
+        """Sends a login with its start time, so that the server can reject the login if the user's
+        sessions have been revoked since then."""
         if self.auth_at is not None:
             return login("AUTHAT", self.auth_at)
         return self.store.with_age(login, self.context.age(self.store.namespace, user))

@@ -88,7 +88,7 @@ class DeviceCalls:
 
     @call
     def end_device(self, handle: str) -> Plan[bool]:
-        """Logs out one device. False if the user has none with that handle."""
+        """Logs out the user's device with this handle, and returns whether it was logged in."""
         own = yield from self._identified()
         own.require_store()
         if not (own.user and own.token and (yield from self._plans.end_device(own.user, handle))):

@@ -1,5 +1,5 @@
-"""Sends Cloakroom's commands on a connection from the pool of a blocking client. That saves the
-general layers of `execute_command`, which are up to a seventh of the CPU time of a small page."""
+"""Sends commands directly on a pooled connection of a blocking client. This avoids the overhead of
+`execute_command`, which takes up to a seventh of a small page's CPU time."""
 
 from collections.abc import Sequence
 from types import MethodType

@@ -24,8 +24,8 @@ def warn(message: str, error: Exception) -> None:
 
 
 def reword(error: BaseException | None, arguments: Iterable[object]) -> None:
-    """Explains the error of a plain Redis. Servers and clients quote a command's arguments, so this
-    also removes those that may be tokens from the error and its causes."""
+    """Rewrites an error and its causes to remove quoted arguments that may be tokens. If the server
+    is a plain Redis rather than Cloakroom, the new message says so."""
     secrets = [each if isinstance(each, str) else each.decode("latin-1") for each in arguments
                if isinstance(each, str | bytes) and len(each) >= _TOKEN_LENGTH_MIN]
 
@@ -129,7 +129,7 @@ class NoUser(Error):
 
 
 class TooBig(Error):
-    """The fields would be too large."""
+    """The write would make the stored fields exceed their size limit."""
 
 
 class Quota(Error):
@@ -141,8 +141,8 @@ class Partial(Error):
 
 
 class CookieNotSendable(RuntimeError):
-    """A call needs a new cookie on a WebSocket, or after the response's headers. The stored session
-    is unchanged."""
+    """Raised if an operation needs to set a cookie on a WebSocket, or after the response headers
+    were sent. The stored session is unchanged."""
 
 
 # The name that the manual and the other languages' packages use for this error.

@@ -1,5 +1,5 @@
-"""The link between a socket and its session. The socket keeps the token of its handshake, which a
-renewal may replace, so none of these commands counts as token reuse."""
+"""Gives a socket access to its session. A socket keeps using the token from its handshake even
+after a renewal, so its commands are sent in a way that does not trigger token reuse detection."""
 
 import contextlib
 import itertools
@@ -19,7 +19,8 @@ class Hold:
         self.token = token  # The socket's token, set once it has opened the session.
         # The session's user and handle, which let the socket log out after its token is replaced.
         self.user = self.handle = ""
-        # Whether the data hold a login that the server does not know about.
+        # Whether the session data identify a user although the server considers the session
+        # anonymous.
         self.is_unnamed_login = False
         self.is_replaced = False  # Whether the last read found the token replaced.
         self.awaits_cookie = False  # Whether the handshake was sent before a new cookie arrived.
@@ -33,8 +34,8 @@ class Hold:
         return token == self.token
 
     def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
-        """Sends a session command with FOLLOW, so that a replaced token still works. ROTATE goes
-        without it: a watched stream may still rotate its token before the headers are sent."""
+        """Sends a session command with FOLLOW, so that a replaced token still works. ROTATE is sent
+        without FOLLOW, because a stream may rotate its token before sending its headers."""
         if command == "ROTATE":
             return self._store.on(command, token, *words, resend=resend)
         return self._store.for_socket("FOLLOW", command, token, *words, resend=resend)
@@ -74,8 +75,8 @@ class Hold:
         self.is_unnamed_login = False
 
     def revoke(self) -> Plan[None]:
-        """Ends the session by its handle. Raises NoSession if the socket knows no user to log out
-        although the session may still exist."""
+        """Ends the session by its handle, which requires the user id. Raises NoSession if the user
+        is unknown but the session may still exist."""
         if self.user:
             words: list[Word] = ["SESSION.REVOKE", self._store.namespace, self.user,
                                  "HANDLE", 1, self.handle]

@@ -58,7 +58,8 @@ def switch_options(take_over: Mapping[str, Any] | None, since: datetime | None,
 
 
 class Migration(Record):
-    """Migrates one session. If it can never migrate, the browser starts a new one."""
+    """Migrates one session from the previous store. If that is permanently impossible, the browser
+    gets a new session."""
 
     def __init__(self, request: Record, switch: Switch, token: str) -> None:
         super().__init__(request.store, request._lifetime_of, request._reads_prolong)

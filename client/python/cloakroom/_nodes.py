@@ -1,4 +1,4 @@
-"""A client of redis-py that knows several nodes of a cluster."""
+"""Creates a redis-py client that can connect to any of several cluster nodes."""
 
 import collections
 import contextlib

@@ -9,7 +9,7 @@ from typing import Any
 
 from ._redis_py import library_of
 
-# For each asyncio client: the loop that has used it first, and its copies for other loops.
+# Maps each asyncio client to the event loop that first used it, and to its copies for other loops.
 _loops: "weakref.WeakKeyDictionary[Any, tuple[object, dict[object, tuple[Any, object]]]]" = (
     weakref.WeakKeyDictionary())
 

@@ -28,7 +28,7 @@ class Contents(NamedTuple):
         body = _readable(self.body)
         if any(token in _unescaped(each) for each in (*self._headers(), *self.values, body or "")):
             return True
-        # A header may contain the token with extra text inside it, which the application strips, as
+        # The token may be split by text that the application removes from a header, for example
         # with `.replace("Bearer ", "")`.
         is_disguised = any(
             re.search(r"""(?i)charset(?!="?utf-?8\b)""", value) if name.lower() == "content-type"

@@ -113,8 +113,9 @@ class Record:
         if self._reads_prolong or noted_at is None:
             end = end_of(lifetime)
         elif noted_at != version:
-            # Keep the stored expiry time if the later write may have been a SESSION.UPDATE, which
-            # must not extend a session. That command never changes anonymous sessions.
+            # The session was written after its expiry time was stored. Keep that time if the write
+            # may have been a SESSION.UPDATE, which must not extend a session. SESSION.UPDATE never
+            # changes anonymous sessions.
             is_outdated = not user or isinstance(lifetime, datetime) or (
                 end <= _clock.now() and isinstance(noted_at, float)
                 and (yield from self._was_saved_since(token, fields[VALID_UNTIL], lifetime)))
@@ -134,10 +135,12 @@ class Record:
         return data
 
     def _was_saved_since(self, token: str, note: bytes, lifetime: Lifetime) -> Plan[bool]:
-        """Whether the VALID_UNTIL value `note` is outdated, because the session was later saved by
-        a worker that does not maintain it (version 0.2.0, or one whose reads extend sessions). Such
-        a save removes the extra second that `_idle` adds to the idle timeout. Returns False if the
-        absolute timeout or a preset masks that second."""
+        """Whether the session was saved without updating its VALID_UNTIL field (`note`).
+
+        Workers save that way if they run version 0.2.0, or extend sessions on every read. Their
+        saves are detectable because they drop the extra second that `_idle` adds to the idle
+        timeout. Returns False if the absolute timeout or a preset hides that difference.
+        """
         try:
             reply = yield from (self.hold or self.store).on(
                 "GET", token, "NOTOUCH", "FIELDS", 1, VALID_UNTIL)
@@ -213,20 +216,22 @@ class Record:
                 self._version = conflict.version
 
     def _wrote(self, token: str, user: str, new: Snapshot, version: int) -> Plan[None]:
-        """Records a successful write, and corrects VALID_UNTIL after a concurrent one."""
+        """Records a successful write. Rewrites VALID_UNTIL if another request wrote meanwhile."""
         expected = self._version + 1
         self.token, self.user, self._version, self._saved = token, user, version, new
         self.valid_until = None if self._reads_prolong else end_of(new.lifetime)
         if version != expected and (note := self._valid_until(new.lifetime, version + 1)):
-            # On a conflict, the last writer corrects VALID_UNTIL.
+            # Ignore a version conflict: the request that wrote last will correct VALID_UNTIL.
             with contextlib.suppress(VersionConflict):
                 self._version = yield from self._on("SET", "IFVER", version,
                                                     *paired("FIELDS", note))
 
     def _valid_until(self, lifetime: Lifetime, version: int) -> Fields:
-        """Builds the VALID_UNTIL field from the expiry time and the session version. Workers of
-        0.3.0 and 0.4.0 ignore the field once the version changes. They write an integer version, so
-        a float marks a write whose timeout came from `_idle`."""
+        """Builds the VALID_UNTIL field from the expiry time and the session version.
+
+        Releases 0.3.0 and 0.4.0 ignore the field once the session version changes. They store that
+        version as an integer. It is stored as a float here, to show that `_idle` set the timeout.
+        """
         if self._reads_prolong:
             return {}
         end, codec = end_of(lifetime), self.store.codec
@@ -255,7 +260,8 @@ class Record:
         return named(reply)
 
     def _write(self, command: str, *words: Word) -> Plan[Any]:
-        """Sends a write. After a logout, the server requires IFVER as proof of a later read."""
+        """Sends a write. If the session was logged out, the server requires its version (IFVER) as
+        proof that this request read the session after the logout."""
         try:
             return (yield from self._on(command, *words))
         except VersionConflict:

@@ -1,5 +1,5 @@
-"""The errors of redis-py and of its fork valkey-py, and two corrections: writes are not resent, and
-NEVER_DECODE works with hiredis."""
+"""Collects the exception types of redis-py and its fork valkey-py. Also keeps both libraries from
+resending writes, and makes NEVER_DECODE work with hiredis."""
 
 import functools
 import importlib

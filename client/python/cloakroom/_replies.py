@@ -7,9 +7,9 @@ from typing import Any, Callable, Generic, Literal, TypeVar, cast
 T = TypeVar("T")
 FriendState = Literal["none", "sent", "received", "friends"]
 
-# If reads do not extend a session, this field holds its expiry time in Unix seconds and the version
-# of the write that set it. A save by a client that does not know the field invalidates it. A
-# login's metadata has the expiry time too, because a socket has no token to read fields with.
+# The field that holds a session's expiry time (Unix seconds) and version when reads do not extend
+# the session. The value becomes invalid if a client saves without updating it. Logged-in sessions
+# also keep the expiry time in their metadata, because a socket has no token for reading fields.
 VALID_UNTIL = "_valid_until"
 
 

@@ -27,7 +27,8 @@ _SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(
 
 
 def new_token(beside: str) -> str:
-    """Generates a random 35-character token in the slot of `beside`, a user or a token."""
+    """Generates a random 35-character token in the same cluster slot as `beside`, which is a user
+    id or another token."""
     slot = key_slot(beside.encode("utf-8", "surrogateescape"))
     while True:  # CRC16 is linear, so a table gives the suffix that puts a token in the slot.
         prefix = secrets.token_urlsafe(25)[:33]
@@ -101,7 +102,8 @@ class Store:
         return (yield from fallback)
 
     def with_age(self, login: Callable[..., Plan[T]], age: Age) -> Plan[T]:
-        """Calls `login` with AUTHAGE. A server before 0.5.0 gets AUTHAT by its own clock."""
+        """Calls `login` with the AUTHAGE option. For servers older than 0.5.0, falls back to an
+        AUTHAT timestamp computed from the server's clock."""
         if monotonic() >= self.lacks_age_until:
             try:
                 return (yield from login("AUTHAGE", age))
@@ -109,7 +111,7 @@ class Store:
                 if "AUTHAGE" not in str(error):
                     raise
                 self.lacks_age_until = monotonic() + _ASK_AGAIN_S
-        # Measure the age before TIME, so that AUTHAT is never too early.
+        # Measure the request's age before sending TIME, so that AUTHAT is never too early.
         elapsed = age.milliseconds()
         try:
             seconds, microseconds = map(int, (yield from send("TIME")))

@@ -55,7 +55,7 @@ class Rules:
 
     store: Store | None = None
     reserved: Collection[str] = ()  # The framework's keys for the login and the lifetime.
-    # The key in which the application keeps its user, if the store does not read that key.
+    # The session key that holds the application's user, if the store is not configured to read it.
     login_key: str | None = None
     reads_prolong: Callable[[], bool] = lambda: True
 

@@ -1,5 +1,8 @@
-"""Sends commands, blocking or with asyncio. A call is written once, as a plan: a generator that
-yields commands, is sent their replies or thrown their errors, and returns the result."""
+"""Sends commands through blocking and asyncio clients.
+
+To support both, each operation is written as a Plan: a generator that yields commands, receives
+their replies or exceptions, and returns the result.
+"""
 
 import asyncio
 import contextvars
@@ -70,7 +73,7 @@ def is_asyncio(client: Client) -> bool:
 
 
 async def without_blocking(client: Client, function: Callable[..., Any], *args: Any) -> Any:
-    """Calls a function that uses `client`: in a thread, unless that is an asyncio client."""
+    """Calls `function` directly if `client` is an asyncio client, and in a thread otherwise."""
     context = contextvars.copy_context()
     result = function(*args) if is_asyncio(client) else await asyncio.wrap_future(
         _threads(os.getpid()).submit(lambda: context.run(function, *args)))

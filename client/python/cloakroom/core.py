@@ -136,8 +136,9 @@ class _Session(DeviceCalls):
     @call
     def login(self, user: str | int, *, max_age: int | None = None,
               auth_at: int | None = None) -> Plan[None]:
-        """Logs in under a new id; the old one ends at once. The data stay, unless another user was
-        logged in. `auth_at` is the `at` of a User. Raises SessionLimit, Blocked or Revoked."""
+        """Logs in under a new session id, and invalidates the old id at once. Keeps the data unless
+        another user was logged in. For `auth_at`, pass `User.at`. Raises SessionLimit, Blocked or
+        Revoked."""
         if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
             raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
         core, name = self._core, str(user)
@@ -243,7 +244,7 @@ class _Session(DeviceCalls):
             yield from self._write(core.commit, core.user, self._notes)
 
     def _dated(self, notes: Data) -> Data:
-        """Adds the expiry time of a cookie that is sent now to the hidden fields."""
+        """Returns the hidden fields plus the cookie's expiry time, counted from now."""
         max_age = notes.get(MAX_AGE, self._sessions._max_age)
         return notes | {EXPIRES: int(time.time()) + max_age} if max_age else notes
 
@@ -254,7 +255,8 @@ class _Session(DeviceCalls):
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]], user: str,
                     notes: Data) -> Plan[None]:
-        """Saves under a new id. On failure, discards the changes to keep them from the old id."""
+        """Saves the session under a new id. On failure, discards the changes so that they cannot be
+        saved under the old id later."""
         try:
             yield from self._write(operation, user, self._dated(notes))
         except BaseException:
@@ -298,7 +300,7 @@ class AsyncSession(_Session, Awaits):
 
 
 class Sessions(_Sessions):
-    """The sessions of a namespace, over a `redis.Redis`. One object serves all requests."""
+    """Opens a namespace's sessions through a `redis.Redis`. One instance serves all requests."""
 
     cloakroom: Cloakroom
     _calls = Cloakroom

@@ -1,4 +1,4 @@
-"""One small site in each framework, and a scripted browser that speaks device binding."""
+"""Fixtures for device binding tests: a small site in each framework, and a simulated browser."""
 
 import asyncio
 import dataclasses

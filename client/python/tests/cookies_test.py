@@ -1,5 +1,4 @@
-"""Tests what Flask and Starlette have in common: caches, the rules of browsers, and skipped
-routes."""
+"""Tests cache headers, cookie attribute rules and skipped routes in both Flask and Starlette."""
 
 import unittest
 

@@ -200,7 +200,7 @@ class Lifetimes(DjangoCase):
 
     @override_settings(SESSION_SAVE_EVERY_REQUEST=True)
     def test_save_every_request_leaves_the_idle_timeout_to_the_server(self):
-        """Version 0.2.0 saves an unchanged session by reading it."""
+        """Version 0.2.0 sends only a read when it is asked to save an unchanged session."""
         self.log_in()
         commands = []
         with later(15 * 86400), self.tap.calling(commands.append):

@@ -110,9 +110,9 @@ class SessionModel {
         const bound = { ...data, [USER_SINCE]: sinceOf(await findUser(data.userId)) };
         const retry = async (/** @type {unknown} */ error) => {
           if (!hasCode(error, 'SESSLIMIT')) throw error;
-          // Free up the session limit before retrying. `find` ends the sessions of a reused user
-          // id. Expired sessions must be removed too, because the server keeps a session past its
-          // `expiresAt` if that was shortened without the token.
+          // Remove stale sessions that count towards the session limit, then retry. `find` ends
+          // those left by an earlier user with the same id. Expired sessions must be removed too:
+          // if `expiresAt` was shortened without the token, the server still has the old timeout.
           const found = await find({ where: [{ field: 'userId', value: data.userId }] });
           await remove(found.filter(hasExpired));
           return rows.create(bound);

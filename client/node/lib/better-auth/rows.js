@@ -100,8 +100,8 @@ class Rows {
   }
 
   /**
-   * Returns a session limit that leaves out a user's impersonation sessions. Returns undefined, so
-   * that the policy applies, if there are none or the server refuses the query.
+   * Returns the user's session limit, raised so that impersonation sessions do not count. Returns
+   * undefined, so that the policy applies, if there are no such sessions or the query is refused.
    * @param {string} user
    */
   async #limitOf(user) {
@@ -146,7 +146,7 @@ class Rows {
   }
 
   /**
-   * Updates a row from a listing, which has no token, provided that it still `matches`.
+   * Updates a session by its public id, provided that its row still satisfies `matches`.
    * @param {Row} listed @param {Row} changes @param {(row: Row) => boolean} matches
    */
   async updateListed({ id }, changes, matches) {

@@ -18,8 +18,8 @@ const { State, liveState } = require('./state');
  * @property {[string, string | null][]} fields the field names and their values before the renewal
  */
 
-// The name of the field that identifies the session's newest id by four of its characters. A
-// request with any other valid id is using a replaced id during its grace period.
+// The name of the field that holds four characters of the session's newest id. If a request's id is
+// valid but does not match them, that id has been replaced and is in its grace period.
 const NEWEST = '.newest';
 // The name of the field that keeps the values overwritten by recent id renewals, as Undo[], oldest
 // first. Requests with a replaced id read these values, so they gain no new privileges. `__proto__`

@@ -71,7 +71,7 @@ function trackRequests() {
  * Records that this request revoked the user, so that the request can still log the user in later.
  * A failed revocation is recorded too, because it may have taken effect.
  * @template T @param {Promise<T>} revoking @param {string} namespace
- * @param {string} user empty for all @param {Scope} scope
+ * @param {string} user the user id, or empty if all users are revoked @param {Scope} scope
  */
 function asOwnRevocation(revoking, namespace, user, scope = currentScope() ?? outside) {
   return revoking.finally(() => {

@@ -26,7 +26,7 @@ class Session {
   meta = () => ({});
   /** Whether the next commit must write the device metadata. */
   lacksMeta = false;
-  /** An upper bound for the end of the old id's grace period, or 0 if the id was not renewed. */
+  /** The latest time until which the previous session id may work, or 0 without a renewal. */
   graceUntil = 0;
   /** Whether a socket or stream uses this session, possibly even after its id is renewed. */
   isHeld = false;
@@ -213,8 +213,8 @@ class Session {
       if (this.user && this.device?.cookie) return void await rotation;
       if (await this.#ifLive(rotation)) return;
       await this.noteMissed();
-      // The id was replaced elsewhere, so the login needs a new session. End the old session, or it
-      // would be listed as a second device.
+      // Another request replaced the session id, so this login needs a new session. End the old
+      // session, or it would be listed as a second device.
       if (this.user) await this.end();
     }
     // End the previous user's session last, so that a rejected login leaves it intact.
@@ -266,7 +266,7 @@ class Session {
     }
   }
 
-  /** Ends the session, and resolves to whether it was live. A later commit begins another one. */
+  /** Ends the session, and resolves to whether it existed. A later commit creates a new session. */
   async destroy() {
     if (this.device || this.isRefused) await this.logOutDevice();
     return this.discard();
@@ -318,7 +318,7 @@ class Session {
     return value;
   }
 
-  /** Checks that the id is still the newest. If the check fails, no cookie is sent. */
+  /** Checks that no other request has replaced the session id. On failure, no cookie is sent. */
   confirmId() {
     return checkNewest(this).catch(() => { this.stored.state = State.SUPERSEDED; });
   }
@@ -355,7 +355,7 @@ class Session {
     const { id, user, isHeld } = this;
     if (await this.sessions.destroy(id, isHeld)) return true;
     if (!isHeld) return false;
-    // Fetching the handle throws if the session has a new id that this socket cannot access.
+    // `hold` fetches the session handle. It throws if the socket's id no longer opens the session.
     if (!this.stored.handle) await this.hold(id);
     const { handle } = this.stored;
     return handle && user ? this.sessions.logOutHandle(user, handle) : false;

@@ -1,4 +1,4 @@
-// The sessions of one namespace, without a framework. It keeps no per-request state.
+// Framework-independent access to the sessions of one namespace, with no per-request state.
 'use strict';
 const { monotonicNow, sleep } = require('../clock');
 const { idsOf, tokenOf } = require('../ids');
@@ -280,7 +280,7 @@ class Sessions {
   /**
    * Sends a command that may log a user in.
    * @param {'CREATE' | 'PUT' | 'ROTATE'} name
-   * @param {Word[]} words without the namespace @param {Login} [login]
+   * @param {Word[]} words the command's arguments, without the namespace @param {Login} [login]
    */
   issue(name, words, login) {
     const all = name === 'ROTATE' ? [...words, 'NS', this.#namespace] : [this.#namespace, ...words];

@@ -78,7 +78,8 @@ async function* sessionsOf(sessions, user) {
 /**
  * Encodes the new values, and throws if they cannot be applied to the session.
  * @param {Format} format @param {string} user @param {Map<string, unknown>} values
- * @param {Fields} [fields] missing if the user has no session @returns {Promise<Changes>}
+ * @param {Fields} [fields] the session's stored fields, if the user has a session
+ * @returns {Promise<Changes>}
  */
 async function changesFor({ userOf, codec = { encode, decode } }, user, values, fields) {
   if (fields?.has(WHOLE)) throw storedWhole();

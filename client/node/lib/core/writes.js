@@ -191,7 +191,7 @@ function lifetimeOptions(session, user, withIdle) {
 }
 
 /**
- * Extends a login's absolute timeout if it would expire before the cookie.
+ * Extends a logged-in session's absolute timeout if the session would expire before its cookie.
  * @param {Session} session
  * @param {number} leftMs the remaining lifetime by the local clock, if known. If it seems too
  *   short, the server is asked.

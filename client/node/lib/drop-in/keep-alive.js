@@ -1,5 +1,5 @@
-// Keeps a session from expiring while a request prepares its response. With plain keys, the
-// request's write would create the session again, but Cloakroom drops writes to an ended session.
+// Keeps a session from expiring while a request prepares its response. With plain Redis keys,
+// saving would recreate an expired session, but Cloakroom drops writes to an ended session.
 'use strict';
 const { clearTimeout, monotonicNow, realNow, setTimeout } = require('../clock');
 const { record } = require('../link');
@@ -29,8 +29,8 @@ function keepAlive({ sessions, followsCookie }, read, res, touches) {
       Math.max(ms, QUICK_REQUEST_MS)).unref();
   };
 
-  // Extends the session, so that a quick request needs no touch. Errors are ignored, because the
-  // request's own commands report an outage.
+  // Extends the session now, so that a short request can skip its final `touch`. Errors are
+  // ignored, because the request's own commands will report an outage.
   function extend() {
     read.quietUntil = monotonicNow() + Math.min(idleMs / 20, QUIET_MS_MAX);
     sessions.onId('SAVE', keyOf(id), ['IFHANDLE', String(handle)])

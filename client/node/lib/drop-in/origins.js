@@ -1,4 +1,5 @@
-// Traces a store call back to its request and its earlier read. The store API passes neither.
+// Finds the request that made a store call, and the session snapshot that the request loaded. The
+// frameworks pass neither of them to the store.
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
 const { currentScope, newScope, runningScope, scopeOf } = require('../core/scope');

@@ -93,7 +93,7 @@ class Records {
     this.oldKeys = takeOver
       && new OldKeys({ serializer, prefix, ...takeOver }, this.sessions, options);
     this.hasUser = options.user !== undefined;
-    /** Whether a write makes a session last until its cookie's `expires`. */
+    /** Whether saving a session sets its TTL from the cookie's `expires`. */
     this.followsCookie = typeof options.ttl !== 'function';
   }
 
@@ -157,14 +157,14 @@ class Records {
       const label = labelOf(await this.userOf(fields));
       return [...label, 'AUTHAT', oldKeys.since, ...changesTo(nothing(id), fields)];
     }, (words) => this.#move(oldKeys, id, words));
-    // Read again even without an old key, because another worker may have migrated it.
+    // Reread the session even if it had no connect-redis key: another worker may have migrated it.
     const moved = await this.find(id);
     if (hadKey && !moved.handle) await oldKeys.delete(id);
     return moved;
   }
 
   /**
-   * Migrates an old key with its remaining TTL.
+   * Migrates a session from its connect-redis key, keeping the remaining TTL.
    * @param {OldKeys} oldKeys @param {string} id @param {Word[]} words
    */
   async #move(oldKeys, id, words) {

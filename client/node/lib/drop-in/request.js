@@ -1,4 +1,4 @@
-// Performs a request's session writes. They never affect a later session that reuses the id.
+// Performs one request's session writes, without affecting a later session that reuses the same id.
 'use strict';
 const { MissedChanges } = require('../core/missed');
 const { hasCode } = require('../link');
@@ -164,7 +164,7 @@ class Request {
     return current.handle !== read.handle;
   }
 
-  /** Whether somebody else has ended the session. @param {Read} read */
+  /** Whether the session was ended outside of this request. @param {Read} read */
   async #isLost(read) {
     return this.#lost.includes(read) || (!read.isRevoked && this.#hasEnded(read));
   }

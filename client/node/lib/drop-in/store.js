@@ -287,8 +287,8 @@ class DropInStore extends Store {
     const req = reqOf(session);
     const meta = () => counted('META', /** @type {string[][]} */ (
       Object.entries(req ? (this.#options.meta ?? defaultMeta)(req) : {}).filter(([, v]) => v)));
-    // Workers of version 0.4.0 need the session id in the metadata to merge changes, so keep the id
-    // if one of them stored it there.
+    // Workers running version 0.4.0 need the session id in @fastify/session's metadata to merge
+    // changes, so keep the id if the stored metadata already contain it.
     const keepsId = request.reads.get(id)?.fields.get(METADATA)?.includes(JSON.stringify(id));
     const fields = this.#records.encode(session, keepsId ? undefined : id);
     const write = { fields, idle, meta, isOwn: Boolean(req), isCopy };

@@ -65,8 +65,8 @@ function exchangesFor(options) {
       canSetCookie: () => !isFinished && !isWebSocket && !raw?.headersSent
         && (http.canSetCookie?.() ?? true),
       onCookie(cookie) {
-        // Forwarding headers need no trusted proxy: a forged one only restricts the sender's own
-        // cookie.
+        // Forwarding headers are safe to trust here: forging one can only add the Secure attribute
+        // to the sender's own cookie.
         const isProxiedHttps = /^https\b/i.test(header('x-forwarded-proto') ?? '')
           || /^[^,]*\bproto="?https\b/i.test(header('forwarded') ?? '');
         setCookie = (device?.isGuest ? guestFormat : format)

@@ -1,5 +1,5 @@
-// Gives a session the shape of @fastify/session's: its data are properties, and its calls also take
-// callbacks. An assignment that cannot be stored throws, also in code without 'use strict'.
+// Wraps a session in the interface of @fastify/session: data are exposed as properties, and methods
+// also accept callbacks. Assignments that cannot be stored throw, even outside of strict mode.
 'use strict';
 const { answer } = require('../answer');
 const { Session } = require('./session');

@@ -9,8 +9,8 @@ const { exchangesFor } = require('./exchange');
 /** @import { Options } from '../../fastify' */
 
 /**
- * Makes a reply count as sent while it waits for the store. Otherwise, after an async hook that
- * sends a refusal without `return reply`, Fastify would go on to the route.
+ * Makes a reply appear sent while the session is being saved. Otherwise Fastify would run the route
+ * handler after an async hook that rejects the request without `return reply`.
  * @param {FastifyReply} reply @param {Promise<unknown>} saving @returns {() => void} releases the
  *     reply
  */

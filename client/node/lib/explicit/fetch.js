@@ -86,13 +86,14 @@ function cloakroom(options) {
         if (thrown instanceof Response) return respond(thrown);
         const meant = responseFor(thrown);
         const response = meant && await respond(meant);
-        // The framework's own response would lack the session's headers.
+        // Respond directly, because the framework's own response would lack the session headers.
         if (response && added().length) return response;
         if (session.id) await finish(() => ({}))?.catch(() => {});
         throw thrown;
       });
     } catch (error) {
-      // The framework's error page would lack the cookie, and the browser would lose its session.
+      // If the session id has changed, send the error response here. The framework's error page
+      // would lack the new cookie, so the browser would lose its session.
       if (!setsCookie() || !session.id || session.id === id) throw error;
       warn(`cloakroom-session: request failed after a session id change: ${Object(error).stack}`);
       return withHeaders(new Response('Internal Server Error', { status: 500 }), added());

@@ -1,5 +1,5 @@
-// The session that applications use. It runs their calls on the core's session one at a time, and
-// decides when the browser needs a cookie. core.d.ts describes the calls.
+// The session object that applications use, documented in core.d.ts. It forwards method calls to
+// the underlying session one at a time, and decides when to send a cookie.
 'use strict';
 const { updateAll } = require('../core/update');
 const { keysOfOtherUser } = require('../core/users');

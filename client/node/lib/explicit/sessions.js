@@ -1,4 +1,4 @@
-// The class `Sessions` of cloakroom-session/core. core.d.ts describes its calls.
+// Implements the `Sessions` class of cloakroom-session/core, documented in core.d.ts.
 'use strict';
 const { callerScope } = require('../core/scope');
 const core = require('../core/sessions');

@@ -66,7 +66,8 @@ const httpOf = (req) => ({
 });
 
 /** @param {Site} site @param {api.StoreOptions} options @param {any} sessionOptions
- * @param {Function} middleware express-session's, made with `sessionOptions` @returns {any} */
+ * @param {Function} middleware the express-session middleware, created with `sessionOptions`
+ * @returns {any} */
 function showingRequests(site, options, sessionOptions, middleware) {
   const check = deviceCheck(options);
   const { secret } = sessionOptions;
@@ -110,7 +111,9 @@ function showingRequests(site, options, sessionOptions, middleware) {
     };
     try {
       return middleware(req, res, (/** @type {unknown} */ error) => {
-        restore(); // Restore now: without a cookie, express-session calls back synchronously.
+        // Restore the request before `next`: express-session calls back synchronously if there is
+        // no cookie.
+        restore();
         next(error);
       });
     } finally {

@@ -20,9 +20,10 @@ const isFinal = (error) => (
   || (hasCode(error, 'ERR') && /^ERR (user has|FIELDS)/.test(error.message)));
 
 /**
- * Returns the name of a key's migration marker. It is never deleted, because old workers can
- * rewrite the key, even after a logout. It is stored twice: an empty session survives FLUSHDB and
- * key eviction, while a plain key survives session eviction and is read by version 0.4.0.
+ * Returns the name of the marker which records that a connect-redis key was migrated. The marker is
+ * never deleted, because old workers can rewrite the key, even after a logout. The marker is stored
+ * both as an empty session, which survives FLUSHDB and key eviction, and as a plain key, which
+ * survives session eviction and is read by version 0.4.0.
  * @param {string} key
  */
 const markOf = (key) => `cloakroom:moved:${createHash('sha256').update(key).digest('hex')}`;
@@ -78,8 +79,8 @@ class OldKeys {
         data = await this.#serializer.parse(String(text));
         converted = await convert(data);
       } catch (error) {
-        // Keep the old key, since the options may be wrong. Hide parser errors, which quote the
-        // data.
+        // Keep the unreadable connect-redis key, since the store may be misconfigured. Do not log
+        // parser errors, because they quote session data.
         this.#giveUp(data === undefined ? 'it cannot be decoded' : error);
         return false;
       }

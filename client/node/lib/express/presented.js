@@ -69,8 +69,8 @@ function presents(req, ids) {
   const shown = [req.originalUrl ?? req.url, cookie, body, ...headers, ...credentials]
     .flatMap((part) => [part, unescaped(String(part))]).join();
   if (ids.some((id) => shown.includes(id))) return true;
-  // A header may contain the id with extra text inside it, which the application strips, as with
-  // `.replace('Bearer ', '')`.
+  // The session id may be split by text that the application removes from a header, for example
+  // with `.replace('Bearer ', '')`.
   const mayHide = headers.some((value) => ids.some((id) => isSubsequence(id, value)));
   return body === undefined || mayHide ? undefined : false;
 }

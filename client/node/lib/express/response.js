@@ -42,8 +42,8 @@ function override(object, values) {
 }
 
 /**
- * Express closes the socket if a route throws after its response, as with a second `res.send`. The
- * response and its cookie must be sent before that.
+ * Delays closing the socket until the response and its cookie are sent. Express closes the socket
+ * if a route throws after responding, for example by calling `res.send` twice.
  * @param {any} res
  */
 function postponeClose(res) {

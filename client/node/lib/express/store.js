@@ -194,7 +194,7 @@ class CloakroomStore extends expressSession.Store {
       const moving = Object.assign(this.#sessions.blank(), { data });
       if (!isExpired(data)) await moving.takeOver(user, id, oldKeys.since);
     });
-    // Read again even without an old key, because another worker may have migrated it.
+    // Reread the session even if it had no connect-redis key: another worker may have migrated it.
     const core = await this.#sessions.open(id, 'page', check);
     if (core.id) core.lacksMeta = hadKey;
     else if (hadKey) await oldKeys.delete(id);
@@ -246,8 +246,8 @@ class CloakroomStore extends expressSession.Store {
     unset?.device?.endGuest();
     const destroying = unset?.core.isRefused ? unset.destroy()
       : this.#held.get(sid)?.end() ?? this.#sessions.destroy(sid);
-    // With `unset: 'destroy'`, express-session writes the response without waiting. It stays in the
-    // socket's buffer until `res.end`, so that a failed logout cannot look like a success.
+    // With `unset: 'destroy'`, express-session writes the response before the logout completes.
+    // Cork the socket until `res.end`, so that a failed logout cannot look like a success.
     const socket = unset && req.httpVersionMajor === 1 ? req.socket : undefined;
     socket?.cork();
     destroying.catch(() => socket?.destroy());

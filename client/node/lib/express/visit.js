@@ -1,4 +1,4 @@
-// The state of one request or WebSocket: its core session, and which id the browser gets.
+// Tracks the session of one request or WebSocket, and decides which session id the browser gets.
 'use strict';
 const { promisify } = require('node:util');
 const { Cookie } = /** @type {any} */ (require('express-session'));
@@ -123,7 +123,7 @@ class Visit {
   #settleKind() {
     const { core } = this;
     const keepsCookie = core.replaced || this.device?.isGuest;
-    // A long poll must not set the cookie, because the browser may have a newer one by then.
+    // A long poll must not set the cookie: the browser may get a newer one before the poll ends.
     if (isPoll(this.#req) || (this.#isSocket && keepsCookie)) this.assigned = { id: undefined };
     else if (this.#isSocket) core.holdHandle().catch(() => {});
     // If fetching the handle fails, a logout fetches it again.
@@ -157,7 +157,7 @@ class Visit {
     const first = this.#firstId;
     this.#firstId = undefined;
     if (first) return first;
-    // Do not expose the id from `regenerate` before the next save: it still opens the old data.
+    // Hide the id created by `regenerate` until the next save, because it still opens the old data.
     const isHidden = this.#isRegenerated && ![this.cookieId, this.#sentId].includes(this.core.id);
     if (this.core.id && !this.#req.session && !isHidden) return this.core.id;
     return this.#chooseId(this.#isRegenerated && !this.core.isStale) ?? this.core.id;
@@ -183,7 +183,7 @@ class Visit {
     try {
       return this.site.userOf(snapshot(session));
     } catch {
-      return this.core.user; // Saving the session will report the error.
+      return this.core.user; // Ignore the error here, because saving the session will report it.
     }
   }
 
@@ -406,7 +406,7 @@ class Visit {
       return core.changedKeys(storable(session)).some((key) => key !== 'cookie'
         || core.id !== this.cookieId || secondsOf(session) !== secondsOf(core.storedData()));
     } catch {
-      return true; // Saving the session will report the error.
+      return true; // Ignore the error here, because saving the session will report it.
     }
   }
 
@@ -429,7 +429,7 @@ class Visit {
       });
   }
 
-  /** @param {() => unknown} end express-session's @param {boolean} hasSaved */
+  /** @param {() => unknown} end express-session's `res.end` @param {boolean} hasSaved */
   sendEnd(end, hasSaved) {
     // express-session's own save is needed only for an empty session under `saveUninitialized`.
     this.site.ending = { req: this.#req, isSaved: hasSaved || !this.#draftId };

@@ -33,7 +33,7 @@ async function write(session, wanted) {
   }
   if (user !== session.user) await session.logout();
   if (isRegenerated && session.hasEnded) {
-    // Refuse to save the user again, or a mere id renewal could undo a concurrent logout.
+    // The session has ended, so saving its user under a new id would undo a concurrent logout.
     if (user) throw new CloakroomError('NOSESSION the session has ended');
     await (session.isRefused ? session.discard() : session.destroy());
   }

@@ -1,4 +1,4 @@
-// The adapter for the App Router of Next.js. next.d.ts describes its calls.
+// The adapter for the Next.js App Router. next.d.ts documents its API.
 'use strict';
 const { io } = require('next/cache');
 const next = require('next/headers');
@@ -51,7 +51,8 @@ function cloakroom({ client, ...options }) {
   }
   const settings = options.bindToDevice === true ? {} : options.bindToDevice;
   if (HAS_TRAILING_SLASH && settings && typeof settings === 'object') {
-    // Next.js would redirect a path without an extension before proxy.ts can answer the proof.
+    // With `trailingSlash`, Next.js redirects paths without a file extension before proxy.ts runs,
+    // so the device endpoint needs an extension.
     options.bindToDevice = { path: '/.cloakroom/device.json', ...settings };
   }
   const exchanges = shared.exchangesFor({

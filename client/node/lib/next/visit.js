@@ -1,4 +1,4 @@
-// One request's session, which proxy.ts, an action or route, and the render share.
+// Holds one request's session, shared by proxy.ts, Server Actions, route handlers and rendering.
 'use strict';
 const { callerScope } = require('../core/scope');
 const { addAtWriteHead, headersOf, makePrivate } = require('../headers');
@@ -47,7 +47,7 @@ class Visit {
   #renderCalls = 0;
   /** Whether the headers are being held back while the cookie's lifetime is extended. */
   #isSending = false;
-  /** Whether the application has seen the session, so that no shared cache may keep the page. */
+  /** Whether the application has read the session. If so, shared caches must not store the page. */
   isUsed = false;
   isInProxy = false;
 

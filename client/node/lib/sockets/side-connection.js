@@ -14,7 +14,7 @@ class SideConnection {
    */
   #current = {};
 
-  /** @param {unknown} client the application's @param {number} timeoutMs */
+  /** @param {unknown} client the application's client @param {number} timeoutMs */
   constructor(client, timeoutMs) {
     this.#given = client;
     this.#timeoutMs = timeoutMs;

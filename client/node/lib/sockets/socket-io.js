@@ -73,7 +73,8 @@ class SocketIo {
     this.guard(nsp.server);
     // Guard recovery again, in case the application has replaced the Socket.IO adapter.
     this.#guardRecovery(nsp);
-    // Connection state recovery restores a socket's rooms and data, whatever cookie it brings.
+    // Verify the user, because Socket.IO's connection state recovery restores a socket's rooms and
+    // data regardless of its cookie.
     if (socket.pid && session) {
       data.cloakroomUser ||= session.user;
       if (data.cloakroomUser !== session.user) {

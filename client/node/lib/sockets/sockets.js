@@ -1,5 +1,5 @@
-// Closes sockets when their sessions end. A client may ignore the close, so its later messages are
-// kept from the application.
+// Closes sockets when their sessions end. A client may ignore the close frame, so any messages that
+// it sends afterwards are dropped.
 'use strict';
 const { clearInterval, setInterval, setTimeout } = require('../clock');
 const { SocketIo } = require('./socket-io');

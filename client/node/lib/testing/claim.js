@@ -1,5 +1,5 @@
-// Reserves a server in test mode for one worker. The claim is a connection with a certain name, so
-// it ends with its worker, and the testing module for Python sees it too.
+// Reserves a test server for one worker by opening a named connection to it. The reservation
+// therefore ends when the worker exits, and is also visible to the Python testing module.
 'use strict';
 const { sleep } = require('../clock');
 const { Control } = require('./control');

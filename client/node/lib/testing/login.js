@@ -13,7 +13,7 @@ const { text } = require('../link');
  *   session data identify the user.
  */
 
-/** @param {any} session of express-session or @fastify/session @param {Login} login */
+/** @param {any} session from express-session or @fastify/session @param {Login} login */
 function save(session, { id, data }) {
   if (id !== undefined) {
     throw new TypeError('login needs the data that your login route puts into the session, such as '

@@ -1,5 +1,6 @@
-// A test worker's server. A thread owns it, so that `start` can wait synchronously, and so that no
-// fake timer or mocked module reaches the connection. testing.d.ts describes the calls.
+// Manages a test worker's server, as documented in testing.d.ts. A separate thread controls the
+// server, so that `start` can block, and fake timers or mocked modules cannot affect the
+// connection.
 'use strict';
 const { once } = require('node:events');
 const { join } = require('node:path');

@@ -1,4 +1,4 @@
-"""The session cookie in the headers of an ASGI request and its response."""
+"""Reads the session cookie from ASGI requests, and sets it on responses."""
 
 import re
 from typing import Any
@@ -31,7 +31,7 @@ def encoded(headers: Headers) -> list[tuple[bytes, bytes]]:
 
 
 def _is_https(scope: Scope) -> bool:
-    """Detects HTTPS. A forged forwarding header only restricts the sender's own cookie."""
+    """Detects HTTPS. Forging a forwarding header can only mark the sender's own cookie Secure."""
     return bool(scope.get("scheme") == "https"
                 or re.match(r"(?i)https\b", header(scope, b"x-forwarded-proto"))
                 or re.match(r'(?i)[^,]*\bproto="?https\b', header(scope, b"forwarded")))

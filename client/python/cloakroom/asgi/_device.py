@@ -21,7 +21,8 @@ def header_finder(scope: Scope) -> Callable[[str], str]:
 
 
 def contents(scope: Scope) -> Contents:
-    """Returns the visible parts of a request. Only the application sees bodies and messages."""
+    """Returns a request's headers, URL and cookies. Its body and WebSocket messages are available
+    only to the application."""
     length = header(scope, b"content-length")
     is_empty = scope["type"] == "http" and not header(scope, b"transfer-encoding") and (
         length == "0" or (not length and scope.get("method") in ("GET", "HEAD")))

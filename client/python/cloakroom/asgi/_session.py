@@ -9,8 +9,8 @@ from .._errors import NoSession
 from .._wire import Plan, T
 from ..core import AsyncSession, AsyncSessions, Cookie
 
-# The session key that Starlette's guides set at login. The store only takes the user from this key
-# if the option `user` says so.
+# The session key in which Starlette's guides store the logged-in user. The store reads the user
+# from this key only if the `user` option selects it.
 LOGIN_KEY = "user"
 
 
@@ -53,15 +53,15 @@ class Session(AsyncSession, dict[str, Any]):
         self._cleared = True
 
     def pop(self, key: str, *default: Any) -> Any:
-        """Removes a key. Removing the user's key logs out even if the request failed the device
-        check, and so sees no such key."""
+        """Removes a key. Removing the user's key logs out, even if that key is hidden because the
+        request failed the device check."""
         naming = self._sessions._store.naming
         self._cleared |= bool(self._core.refused and naming and key == naming.user)
         return super().pop(key, *default)
 
     async def logout(self, *, keep_data: bool = False) -> None:  # type: ignore[override]
         if keep_data and not self._core.user and not self._sessions._store.naming:
-            # The server does not know this user, so removing the key is the whole logout.
+            # The session is anonymous on the server, so removing the key is enough to log out.
             self.pop(LOGIN_KEY, None)
             await self._store_user()
         await super().logout(keep_data=keep_data)
@@ -106,7 +106,7 @@ class Session(AsyncSession, dict[str, Any]):
         return self._replace_id(renew, core.user, self._notes)
 
     async def _finish(self, extend_cookie: bool = False) -> Cookie | None:
-        """The middleware's commit, which drops the changes to a session that has ended."""
+        """Commits the session for the middleware. Discards the changes if the session has ended."""
         try:
             await self.commit(extend_cookie=extend_cookie)
         except NoSession:

@@ -28,8 +28,8 @@ class _Refused(Exception):
 
 
 async def watch_session(scope: Scope) -> None:
-    """Starts watching the socket's session, if a CloakroomSocketMiddleware wraps the session
-    middleware. The latter calls this function, so that the application's own session is watched."""
+    """Starts watching the socket's session, if CloakroomSocketMiddleware is an outer layer. The
+    session middleware calls this function, so that the application's own session is watched."""
     socket, session = scope.get(SOCKET), scope.get("session")
     if socket and not socket.watch and isinstance(session, DeviceCalls):
         socket.watch = await socket.watcher.watch(session, socket.ended.set_result)

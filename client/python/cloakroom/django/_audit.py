@@ -1,5 +1,5 @@
-"""Django notices a new password or a deleted user only at a session's next request, which a socket
-never makes. So a watcher checks its sessions against the database."""
+"""Checks the sessions of open sockets against the user database. Django itself notices a changed
+password or a deleted user only on the next HTTP request, which a socket never makes."""
 
 import asyncio
 from typing import Any
@@ -50,7 +50,8 @@ def _outdated(sessions: list[SessionBase]) -> dict[int, set[str]]:
 
 
 def _settle(session: SessionBase, valid: set[str]) -> Reason:
-    """Ends the session, unless its own request has stored the new password hash."""
+    """Ends the session after a password change, unless it already has the new password hash or a
+    new token. Returns the reason for closing the socket."""
     core, current = session._core, session._new_core()
     current.hold = core.hold
     data = session._room._run(current.open(core.token)) if core.token else {}

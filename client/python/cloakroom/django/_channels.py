@@ -33,7 +33,7 @@ def _follow_requests(application: Any) -> None:
         if _FOLLOWED in scope or "headers" not in scope:
             return await call(self, scope, receive, send)
         context, options = Context(), device_settings()
-        # Sockets do not share the request's start time, since they may log in days later.
+        # Only HTTP logins use the request's start time, since a socket may log in days later.
         context.is_shared = scope.get("type") == "http"
         with contextlib.ExitStack() as end:
             end.callback(setattr, context, "is_shared", False)

@@ -30,7 +30,8 @@ def storable(data: Data) -> Data:
 
 
 def _also_in_async_views(method: Callable[P, T]) -> Callable[P, T]:
-    """The `cache` engine lets an async view use the blocking methods, but the ORM does not."""
+    """Retries `method` in a thread if the ORM refuses to run in an async view. Such views may call
+    blocking session methods, because Django's `cache` engine allows that."""
     def call(*args: P.args, **kwargs: P.kwargs) -> T:
         try:
             return method(*args, **kwargs)

@@ -46,7 +46,8 @@ def _usual_lifetime(data: Data) -> Lifetime:
 
 
 def _refresh(cache: Data, before: Data, now: Data) -> None:
-    """Updates cached keys that only other requests changed, so that a save cannot revert them."""
+    """Copies other requests' changes into the cached data, so that a save cannot revert them. Keys
+    that this request changed are left alone."""
     for key in before.keys() | now.keys():
         if cache.get(key, ...) == before.get(key, ...) != now.get(key, ...):
             if key in now:
@@ -110,7 +111,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         if core.token != key:
             self._session_key = core.token
         if user not in ("", core.user):
-            # Replace the cached data, because saving them would undo the logout.
+            # The user was logged out, and saving the old cached data would log them in again.
             self._session_cache = data
         elif user and (cache := self._users_data()):
             _refresh(cache, before, data)
@@ -172,8 +173,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self.modified = True
 
     def is_empty(self) -> bool:
-        # Whether Django should delete the cookie. An ended session keeps it: `why_ended` needs it,
-        # and another request may have sent the browser a newer one.
+        # Whether Django should delete the cookie. The cookie of an ended session is kept, because
+        # `why_ended` needs it, and because another request may have set a newer cookie.
         return bool(super().is_empty() and (
             self.modified or settings.SESSION_SAVE_EVERY_REQUEST or not self._cookie))
 
@@ -251,7 +252,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._session_key, self._session_cache = self._core.token, _native(self._fallback)
 
     def _write(self, operation: Callable[[Data], Plan[None]], revert: bool = False) -> None:
-        """Runs a write. With `revert`, a failure discards changes meant for the new key."""
+        """Runs a write. With `revert`, any failure discards the unsaved changes, so that they are
+        not stored under the old session key."""
         core, data = self._opened(), storable(self._session)
         token, user = core.token, core.user
         anonymous = core.stored() if not user and core.names_new_user(data) else {}

@@ -1,4 +1,4 @@
-"""Device binding in Flask's requests."""
+"""Implements device binding for Flask requests."""
 
 import functools
 from typing import Any

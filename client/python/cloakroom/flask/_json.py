@@ -1,5 +1,5 @@
-"""Flask's session serializer, without the detour through the application's JSON provider where
-that cannot change the result."""
+"""A faster version of Flask's session serializer. It bypasses the application's JSON provider
+whenever the result would be the same."""
 
 import json
 import math

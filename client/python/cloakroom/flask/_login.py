@@ -1,5 +1,5 @@
-"""Flask-Login: its signals, and "remember me" as a long session that can be ended like any other.
-Flask-Login's own cookie for that would log a device in again after any logout from elsewhere."""
+"""Integrates Flask-Login: handles its signals, and implements "remember me" as a long-lived,
+revocable session. Flask-Login's own remember cookie would log a revoked device in again."""
 
 import contextlib
 import functools
@@ -29,11 +29,12 @@ def _needs_proof(data: Mapping[str, Any]) -> bool:
 
 
 class RememberMe:
-    """One request's "remember me" state. It controls Flask-Login through the key `_remember`:
-    "clear" makes it ignore and delete its cookie, and None leaves the cookie alone.
+    """One request's "remember me" state. Setting the session key `_remember` to "clear" makes
+    Flask-Login ignore and delete its cookie, while None leaves the cookie alone.
 
-    A remembered login is fresh only until the browser closes. The proof is the cookie `proof_name`,
-    which has no expiry."""
+    A remembered login counts as fresh only until the browser closes. This is detected with the
+    cookie `proof_name`, which the browser discards on closing.
+    """
 
     def __init__(self, session: CloakroomSession, proof_name: str, own_cookie: bool,
                  switched_at: datetime | None) -> None:
@@ -75,7 +76,8 @@ class RememberMe:
             self._claim_at, self._reopened = None, False
 
     def storable(self, data: Data) -> Data:
-        """Keeps `_fresh` as stored after a browser restart, so read-only pages do not write."""
+        """Restores the stored `_fresh` flag, which is cleared in memory after a browser restart, so
+        that read-only pages do not cause a write."""
         return data | {"_fresh": True} if self._reopened and _needs_proof(data) else data
 
     def new_proof(self) -> str | None:
@@ -115,8 +117,8 @@ class RememberMe:
         self._session._logout()
 
     def claim(self) -> None:
-        """Logs in with a remember cookie from before the migration. All of a user's devices share
-        its value, so it becomes invalid once any device that had it is logged out."""
+        """Logs in with a "remember me" cookie issued before the migration. That cookie is the same
+        on all of a user's devices, so it is rejected once any device that had it is logged out."""
         session = self._session
         if not self._claim_at or "_user_id" in session or not self._may_resume():
             return

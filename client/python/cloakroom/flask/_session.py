@@ -66,9 +66,9 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._logging_in |= key == "_id" and self._remember_me is not None
 
     def pop(self, key: str, *default: Any) -> Any:
-        """Removes a key. Removing the user's key logs out even if the session looks empty, as it
-        does with a socket's outdated token or after a failed device check. In the latter case
-        `_user_id` does not log out, because Flask-Login also pops it from suspicious sessions."""
+        """Removes a key. Removing the user's key logs out, even if the session looks empty because
+        of a socket's outdated token or a failed device check. The exception is `_user_id` after a
+        failed device check, because Flask-Login also removes that key from suspicious sessions."""
         core = self._core
         if key == core.store.user and (core.hold and core.hold.token and not core.token
                                        or core.refused and key != "_user_id"):
@@ -88,7 +88,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         return core.token
 
     def renew(self) -> None:
-        """Saves the session under a new id. A login does that by itself."""
+        """Saves the session under a new id. Logging in renews the id automatically."""
         self._core.require_store()
         if self._core.token is None:
             self._core.detach(ENDED if self._core.state is ENDED else NEW)
@@ -150,7 +150,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         return self._core.token is not None or bool(self._data().keys() - {"_permanent"})
 
     def _data(self) -> Data:
-        """The keys to store. Flask-Login sets `_fresh` and `_remember` while pages only read."""
+        """Returns the data to store, without the flags that Flask-Login sets on read-only pages."""
         data = dict(self)
         data.pop("_remember", None)
         for flag in ("_fresh", "_permanent"):
@@ -160,9 +160,9 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _write(self, operation: Callable[[Data], Plan[None]], new_cookie: bool = False,
                revert_on: tuple[type[Exception], ...] = ()) -> None:
-        """Runs a write. The errors in `revert_on` discard the unsaved changes. Flask also saves
-        after an error, and the old id must not get what was meant for a new one."""
-        # A cookie is extended only after a write, which shows that its token is still the newest.
+        """Runs a write, and discards the unsaved changes on any error in `revert_on`. Flask saves
+        even after an error, which would store data meant for a new session id under the old id."""
+        # Extend the cookie only after a write has confirmed that its token has not been replaced.
         app, core, expires = self._app, self._opened(), self._expires
         if core.can_send_cookie:
             end = app.session_interface.get_expiration_time(app, self)

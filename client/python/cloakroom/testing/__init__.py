@@ -1,5 +1,5 @@
-"""Tests an application with a real server in test mode. `pytest --cloakroom` and the runner
-`cloakroom.testing.django.Runner` give each worker one, and empty it before each test."""
+"""Helpers for testing an application against a real server. `pytest --cloakroom` and
+`cloakroom.testing.django.Runner` give each worker its own server, and empty it before each test."""
 
 from ._login import login
 from ._server import Server, advance, server

@@ -1,5 +1,5 @@
-"""Keeps two workers from sharing a server. A worker claims its server with a named connection, as
-those of the Node package do."""
+"""Keeps two test workers from sharing a server. As in the Node package, a worker reserves its
+server by opening a named connection."""
 
 import contextlib
 import os

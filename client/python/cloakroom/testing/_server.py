@@ -103,7 +103,8 @@ class Server:
                 cleanup.callback(process.wait)
                 cleanup.callback(process.kill)
                 urls = [url]
-            # The replacement of a crashed worker has a higher number, and takes a free server.
+            # A worker that replaces a crashed one has no URL of its own, so it takes any free
+            # server.
             candidates = urls[self._worker:self._worker + 1] or urls
             for url in candidates:
                 with contextlib.suppress(*[] if url == candidates[-1] else [_claims.InUse]):

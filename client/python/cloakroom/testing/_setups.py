@@ -95,7 +95,8 @@ class Setups:
                 # Replay with AUTHAGE 0, or a just-replayed revocation would reject the login.
                 command[index] = 0
             if index := _value_index(command, "AUTHAT"):
-                # Shift AUTHAT to keep its age, but never to before an earlier revocation.
+                # Shift AUTHAT by the time since recording, keeping it after any revocation that
+                # originally preceded it.
                 auth_at = int(command[index])
                 command[index] = max([auth_at + _now_ms(send) - step.at_ms,
                                       *(new + 1 for old, new in revoked.items() if old <= auth_at)])

@@ -1,4 +1,4 @@
-"""Tests the clients of the README in a burst, and with a server that is down or hangs."""
+"""Tests the README's client setups under a burst of requests, and with a stopped or hung server."""
 
 import asyncio
 import pathlib

@@ -1,4 +1,4 @@
-"""Tests the calls of `cloakroom.testing`, and the stores under clocks that a test has set."""
+"""Tests the `cloakroom.testing` API, and the session stores with mocked clocks."""
 
 import asyncio
 import functools
