@@ -123,7 +123,7 @@ class Repository(ShopCase):
         wait_for(lambda: calls(admin, ["Count", self.name]) == [0])
         self.assertIsNone(browser.user)
 
-    def test_update_all_devices_is_not_undone_by_running_requests(self) -> None:
+    def test_update_all_devices_is_not_undone_by_concurrent_requests(self) -> None:
         for late in ([["assignAgain", "cart"], ["assignAgain", "lang"], ["set", "count", 1]],
                      [["renew"]], [["login", self.name]], [["migrate"]], [["remove", CONTEXT]],
                      [["EndAll", self.name], ["renew"]]):

@@ -32,7 +32,7 @@ class Security(ShopCase):
         second.status("/sign-out")
         self.assertEqual(sign_in(third, self.name), "/")
 
-    def test_expire_now_ends_the_login_whatever_a_running_request_saves(self) -> None:
+    def test_expire_now_is_not_undone_by_a_concurrent_request(self) -> None:
         browser = self.login()
         # Version 0.4.0 stores sessions without a digest.
         self.place.call("SESSION.SET", id_of(browser), "DEL", 1, ".digest")

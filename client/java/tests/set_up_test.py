@@ -146,7 +146,7 @@ class Resets(ShopCase):
             self.login()
         self.assertGreater(ages[1], ages[0] + 5)
 
-    def test_login_needs_neither_authage_nor_time(self) -> None:
+    def test_login_works_without_the_authage_option_and_the_time_command(self) -> None:
         def as_old_server(name: bytes) -> bytes | None:
             if b"AUTHAGE" in self.app.tap.last[name]:
                 return b"-ERR unknown option 'AUTHAGE'\r\n"
@@ -245,7 +245,7 @@ class KeptKeys(ShopCase):
             self.assertEqual(browser.status("/me"), 500)
         self.assertEqual(browser.user, self.name)
 
-    def test_flushdb_does_not_let_a_key_migrate_twice(self) -> None:
+    def test_migration_is_not_repeated_after_flushdb(self) -> None:
         self.policy("tombstone", 0)
         browser, key = self.old_login()
         fields = self.place.call("HGETALL", key)
@@ -254,7 +254,7 @@ class KeptKeys(ShopCase):
         self.place.call("HSET", key, *fields)  # Simulate a late write by an old worker.
         self.assertIsNone(browser.user)
 
-    def test_end_other_devices_also_applies_to_old_workers(self) -> None:
+    def test_end_other_devices_also_ends_sessions_in_the_previous_store(self) -> None:
         old, app = self.old, self.app
         browser, other = self.login(old), self.login(old)
         browser.copy(app).get("/end-others")

@@ -283,10 +283,10 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /**
-     * Whether PHP itself has called write() or updateTimestamp(), so that `$data` is the text of `$_SESSION`.
+     * Whether PHP itself called write() or updateTimestamp(), in which case `$data` is the serialized `$_SESSION`.
      *
-     * Also schedules a save after the destructors. At the end of a script, PHP closes a userland handler before them,
-     * whereas it closes phpredis after them.
+     * Also schedules a final save for changes made by destructors. At the end of a script, PHP closes a userland
+     * handler before destructors run, whereas it closes phpredis afterwards.
      */
     private function isCalledByPhp(string $id, string $data): bool
     {

@@ -306,7 +306,7 @@ final class SessionHandler extends HandlerBase implements
         return 0;
     }
 
-    /** Reads the session of an id that came from the client or from the application. */
+    /** Loads the session for an id that the client or the application supplied. */
     private function find(#[\SensitiveParameter] string $id): Visit
     {
         $request = $this->request;
@@ -321,7 +321,7 @@ final class SessionHandler extends HandlerBase implements
                     return $request->visits[$id] = $this->find($successor);
                 }
                 $visit->hasOldKey = $old?->exists($id) ?? false;
-                // Another request may just have migrated the old key.
+                // Read the session again, because another request may just have migrated it from phpredis.
                 if (!$visit->hasOldKey && !($old && $session->open($id)) && $this->isOwnId($id)) {
                     $visit = $this->newVisit(null);
                     $visit->session->id = $id;

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
-/** Options for migrating sessions from plain keys: where the old keys are, and whether to keep them. */
+/** Options for migrating sessions from the plain Redis keys of a previous store (the "old keys"). */
 final class Takeover
 {
     /**

@@ -108,7 +108,7 @@ class Cookies(Pages):
                 f"{code} echo str_pad('', 8192); exit(json_encode((int) ob_get_length()));"),
                 0, code)
 
-    def test_output_is_held_again_when_the_session_is_reopened(self) -> None:
+    def test_output_is_buffered_again_when_the_session_is_reopened(self) -> None:
         self.assertEqual(self.page("""ob_start(null, 4096); start(); echo '[1,'; session_commit();
             session_start(); echo str_pad('', 8192), json_encode(headers_sent()), ']';"""),
                          [1, False])

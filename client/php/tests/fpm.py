@@ -41,7 +41,7 @@ class Fpm(unittest.TestCase):
         wait_for(lambda: any("ready" in each.read_text() for each in home.glob("fpm.log")), 60)
 
     def send(self, code):
-        """Returns a function that waits for the page's body."""
+        """Requests a page that runs `code`. Returns a function that waits for the response body."""
         page = self.folder / f"{time.time_ns()}.php"
         page.write_text(f"<?php {code}")
         variables = {"SCRIPT_FILENAME": str(page), "REQUEST_METHOD": "GET",

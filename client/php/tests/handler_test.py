@@ -43,7 +43,7 @@ class Php(Pages):
                 f"start({name}: new Cloakroom\\Takeover(10 ** 12)); return $_SESSION;"),
                 {"cart": 3})
 
-    def test_migration_ignores_a_corrupt_old_key(self) -> None:
+    def test_migration_ignores_a_corrupt_phpredis_session(self) -> None:
         for text in ('user|s:99:"ana";', "user|a:1:{", "user", 'a:1:{s:4:"user"', "user|}"):
             self.browser.cookie = "PHPSESSID=" + "a" * 26
             self.place.call("SET", "PHPREDIS_SESSION:" + "a" * 26, text)
@@ -57,7 +57,7 @@ class Php(Pages):
             self.assertRegex(self.id(), "^[A-Za-z0-9]{40}$")
             self.assertEqual(self.session(), {"cart": 3})
 
-    def test_ids_are_in_the_slot_of_the_user(self) -> None:
+    def test_session_ids_hash_to_the_cluster_slot_of_the_user(self) -> None:
         for user in ("ana", "0", "a{b}c", "{}{x}", "{{x}}", "é\n{"):
             mine = self.page("return Cloakroom\\Internal\\Ids::make($_GET['user']);", user=user)
             servers = named(self.place.call("SESSION.CREATE", NAMESPACE, user))["token"]
@@ -145,7 +145,7 @@ class Php(Pages):
         self.assertEqual(session["deadline"] - session["seen"], 900_000)
         self.assertEqual(session["abs"] - session["created"], 30 * DAY * 1000)
 
-    def test_reauth_restarts_the_login(self) -> None:
+    def test_reauth_replaces_the_id_and_restarts_the_absolute_timeout(self) -> None:
         self.check_reauth(self.LOGIN, "$store->reauth();",
                           "start(); return $_SESSION['user'] ?? null;")
 

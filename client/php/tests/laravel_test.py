@@ -55,7 +55,7 @@ class Laravel(Pages):
         self.assertEqual((self.browser.cookie, self.stats()["live"]), ("", 0))
         self.assertEqual(self.page("return csrf_token();"), self.page("return csrf_token();"))
 
-    def test_reauth_restarts_the_login(self) -> None:
+    def test_reauth_replaces_the_id_and_restarts_the_absolute_timeout(self) -> None:
         self.check_reauth("Auth::loginUsingId('ana');", "session()->reauth();",
                           "return Auth::id();")
 
@@ -249,7 +249,7 @@ class Laravel(Pages):
         self.assertNotIn(b"123456", fields["pin"])
         self.assertEqual(self.page("return session()->increment('pin');", config=config), 123457)
 
-    def test_migration_reads_encrypted_and_serialized_old_keys(self) -> None:
+    def test_migration_reads_encrypted_and_serialized_redis_sessions(self) -> None:
         for packing, name in (({}, "take_over"), ({}, "takeover"),
                               ({"database.redis.options.serializer": 1}, "take_over")):
             self.browser = Browser(self.app)
@@ -260,7 +260,7 @@ class Laravel(Pages):
             self.assertEqual(self.page("return Auth::id();", config=config), "ana")
             self.assertEqual(self.place.call("KEYS", "*"), [])
 
-    def test_revoked_migration_also_drops_the_remember_me_cookie(self) -> None:
+    def test_migration_of_a_revoked_session_drops_the_remember_me_cookie(self) -> None:
         config = json.dumps({"session.cloakroom.take_over.since": 10**12})
         self.page(self.REMEMBER, config=json.dumps({"session.driver": "redis"}))
         self.place.call("SESSION.REVOKEALL", NAMESPACE)

@@ -46,7 +46,7 @@ class Locks(Fpm):
         self.assertEqual(self.session(), "n|i:1;")
         self.assertRegex(self.log(), "locking_enabled is ignored.* ~cloakroom:lock:shop:")
 
-    def test_lock_that_stays_busy_fails_the_start_or_the_write(self):
+    def test_lock_timeout_fails_session_start_or_makes_the_session_read_only(self):
         for read_only in ("0", "1"):
             self.serve(LOCKING, "redis.session.lock_retries=3",
                        f"redis.session.lock_failure_readonly={read_only}")
@@ -57,7 +57,7 @@ class Locks(Fpm):
             self.assertEqual(self.session(), "")
             self.assertIn("Failed to acquire session lock", self.log())
 
-    def test_lock_expiry_prevents_the_write_and_spares_the_next_holder(self):
+    def test_lock_expiry_prevents_the_write_and_keeps_the_lock_of_another_request(self):
         self.serve(LOCKING, "redis.session.lock_expire=900")
         with self.slow(ADD):
             key, = self.locks()
@@ -87,7 +87,7 @@ class Locks(Fpm):
         self.page("session_start(); session_destroy();")
         self.assertIsNone(self.place.call("SESSION.LOAD", "shop", ID))
 
-    def test_lock_setting_is_a_warning_with_the_managed_handler(self):
+    def test_managed_handler_warns_that_locking_is_ignored(self):
         self.serve(LOCKING)
         self.page(f"""$redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});
             session_set_save_handler(new Cloakroom\\SessionHandler($redis, 'shop'));

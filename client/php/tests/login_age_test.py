@@ -38,7 +38,7 @@ class LoginAge(Pages):
             self.assertFalse(self.logs_in(f"{EARLIER} {REVOKE} {start}();"), (kind, start))
             self.assertTrue(self.logs_in(f"{start}();"), (kind, start))
 
-    def test_login_is_exempt_only_from_its_own_revocation_of_the_same_user(self):
+    def test_login_after_a_mid_request_revocation_works_only_in_the_revoking_request(self):
         for kind, start in self.servers():
             for code, wanted in ((f"store()->endAllDevices('ana'); {start}();", True),
                                  (f"{start}()->endAllDevices('ana');", True),

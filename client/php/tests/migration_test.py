@@ -1,4 +1,4 @@
-"""Tests old keys that cannot or must not migrate, with both handlers."""
+"""Tests phpredis sessions that cannot or must not be migrated, with both handlers."""
 
 import itertools
 import secrets
@@ -37,7 +37,7 @@ class Migration(Pages):
                 self.assertEqual(self.status(start), 500)
             self.assertEqual(self.page(f"{start} return $_SESSION;"), {"user": "ana"})
 
-    def test_flushdb_does_not_let_a_kept_key_migrate_twice(self):
+    def test_migration_is_not_repeated_after_flushdb(self):
         self.policy("tombstone", 0)
         for start in STARTS[:2]:
             key = self.old_key(ANA)

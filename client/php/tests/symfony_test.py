@@ -149,7 +149,7 @@ class Symfony(unittest.TestCase):
                 self.assertEqual(len(self.handles()), int(bool(user)))
                 self.assertNotIn(b"_sf2_attributes", self.fields(browser))
 
-    def test_remember_me_replaces_its_device_even_at_the_session_limit(self) -> None:
+    def test_remember_me_login_replaces_its_previous_session_at_the_session_limit(self) -> None:
         self.policy("max", 2)
         other, browser = self.login(), self.login(_remember_me=1)
         self.assertLess(browser.cookie_end, time.time() + 15 * DAY)
@@ -180,7 +180,7 @@ class Symfony(unittest.TestCase):
             browser.get("/login", user="ana", _remember_me=1)
             return browser.other_cookies
 
-    def test_legacy_remember_me_cookie_is_tied_to_a_device_at_login(self) -> None:
+    def test_legacy_remember_me_cookie_is_linked_to_the_session_at_login(self) -> None:
         browser = Browser(self.app)
         browser.get("/set", key="cart", value="3")
         browser.other_cookies = self.remembered_before_the_listener()

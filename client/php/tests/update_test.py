@@ -1,4 +1,4 @@
-"""Tests updateAllDevices() in each store, and the requests that run meanwhile."""
+"""Tests updateAllDevices() in each store, including its effect on concurrent requests."""
 
 import json
 import unittest
@@ -49,7 +49,7 @@ class Cases:
             self.assertEqual([self.seen(own), self.seen(other)], [AFTER] * 2)
         self.assertEqual([self.update(), self.update("[]")], [4, 4])
 
-    def test_update_is_not_undone_by_a_running_request(self):
+    def test_update_is_not_undone_by_a_concurrent_request(self):
         for code in self.WRITES:
             with self.subTest(code):
                 self.setUp()
@@ -116,7 +116,7 @@ class Managed(HandlerCases, Pages):
     WRITES = [*Cases.WRITES, f"{WAIT} $store->reauth();", f"{WAIT} $store->rememberFor(9999);",
               f"{WAIT} {RENEW} session_abort();"]
 
-    def test_update_shows_a_superseded_id_only_the_updated_keys(self):
+    def test_update_is_visible_to_an_old_session_id_but_other_changes_stay_hidden(self):
         old = (browser := self.login()).copy()
         self.seen(browser, f"{RENEW} $_SESSION['role'] = $_SESSION['teams'] = $_SESSION['a'] = 1;")
         self.update()

@@ -33,7 +33,7 @@ class Users(Pages):
                 self.assertEqual(self.session(), {"user": "ana"})
             self.assertEqual(self.session(), {"user": "ana"})
 
-    def test_login_stored_after_the_headers_works_with_the_sent_cookie(self) -> None:
+    def test_login_persists_when_headers_are_sent_before_the_session_is_saved(self) -> None:
         self.policy("strict-login", "yes")
         self.addCleanup(self.policy, "strict-login", "no")
         for first in (self.LOGIN, CART, ""):
@@ -45,14 +45,14 @@ class Users(Pages):
                              ["bob", self.id()])
             self.assertEqual((self.stored()["user"], self.session(old)), (b"bob", []))
 
-    def test_session_fixation_with_a_fake_interim_id_fails(self) -> None:
+    def test_session_fixation_with_a_forged_temporary_id_fails(self) -> None:
         self.page(CART)
         planted = self.browser.copy()
         self.browser.cookie += "-abcdef"
         self.page(self.LOGIN)
         self.assertEqual((self.session()["user"], self.session(planted)), ("ana", []))
 
-    def test_login_saved_early_is_undone_if_the_page_reverts_it(self) -> None:
+    def test_login_saved_at_an_output_flush_is_undone_if_the_page_reverts_it(self) -> None:
         for first, end in ((CART, "session_abort();"), (self.LOGIN, "session_abort();"),
                            (self.LOGIN, "$_SESSION['user'] = 'ana';")):
             self.browser = Browser(self.app)
@@ -126,7 +126,7 @@ class Users(Pages):
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
         self.assertEqual((status, self.session(), self.stats()["live"]), ([500], [], 0))
 
-    def test_login_after_the_headers_works_following_a_logout_and_renewal(self) -> None:
+    def test_login_works_after_logout_id_renewal_and_flushed_output(self) -> None:
         logout = "unset($_SESSION['user']);"
         for earlier, now in ((logout, ""), ("", logout)):
             self.page(f"{self.LOGIN} $_SESSION['cart'] = 3;")

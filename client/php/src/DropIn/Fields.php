@@ -26,7 +26,7 @@ final class Fields
     /** The name of the field which shows that Symfony's attributes are stored as separate fields. */
     private const SPLIT_BAGS = '_cloakroom_format';
     private const KEPT = [self::WHOLE => true, self::SPLIT_BAGS => true];
-    /** Matches a serialized reference. A false match inside a string only costs time. */
+    /** Matches a reference in PHP's serialize() output. A false match inside a string only causes slower parsing. */
     private const REFERENCE = '/[rR]:\d+;/';
 
     /**

@@ -7,9 +7,9 @@ namespace Cloakroom\DropIn;
 use Cloakroom\StoreException;
 
 /**
- * @internal The lock of one session under `redis.session.locking_enabled`.
+ * @internal The per-session lock that `redis.session.locking_enabled` turns on.
  *
- * Applications look for phpredis's warnings, so those about a busy or expired lock have the same words and levels.
+ * Warnings about a busy or expired lock use phpredis's text and error levels, because applications match on them.
  */
 final class Lock
 {

@@ -45,7 +45,7 @@ final class Records
         if ($fields = $this->oldKeys->read($id)) {
             $this->move($this->oldKeys, $id, $fields);
         }
-        // Read again even without an old key, because another request may just have migrated it.
+        // Read the session again even if no phpredis key was found: another request may just have migrated it.
         $read = $this->find($id);
         if ($fields && $read->handle === null) {
             $this->oldKeys->delete($id);
@@ -139,7 +139,7 @@ final class Records
     }
 
     /**
-     * Migrates an old key with its remaining TTL, unless its login has ended.
+     * Migrates a session from its phpredis key and keeps the remaining TTL, unless its login has ended.
      *
      * @param array<string> $fields
      */
@@ -151,8 +151,8 @@ final class Records
             $words = [...$this->label($this->userOf($fields)), 'AUTHAT', $old->takeover->since];
             array_push($words, ...(new Read($id))->changesTo($fields));
             $isSettled = $this->save($id, ['NX', ...$words], $idle) || $this->find($id)->handle;
-            // If a tombstone blocked the write but the old key still exists, write unconditionally. The tombstone must
-            // belong to another namespace, because a logout in this namespace deletes the old key first.
+            // The server rejects an NX write to a recently ended id. If the phpredis key still exists, retry without
+            // NX: the id must have ended in another namespace, because a logout in this one deletes that key first.
             $isSettled || !$old->read($id) || $this->save($id, $words, $idle);
         } catch (\Throwable $e) {
             $old->giveUp($e);

@@ -16,7 +16,7 @@ final class Request
 {
     /** The limit on remembered reads. A process that never starts a session would otherwise collect them forever. */
     private const MAX_READS = 10000;
-    /** The shortest idle timeout that any preset imposes, in seconds. */
+    /** The shortest idle timeout in any of the server's security policy presets, in seconds. */
     private const SHORTEST_PRESET = 900;
 
     /** @var array<string, Read> The sessions that this request has read, by id. */
@@ -70,7 +70,7 @@ final class Request
         }
     }
 
-    /** Deletes the copy under a new id that PHP never wrote, as after session_abort(). */
+    /** Deletes the session that copyLogin() saved in advance if PHP never wrote it, as after session_abort(). */
     public function discardCopy(): void
     {
         $this->copy && $this->destroy($this->copy->id);

@@ -7,7 +7,7 @@ namespace Cloakroom\DropIn;
 /** @internal The settings `redis.session.*` of phpredis. */
 final class Settings
 {
-    /** The ignored settings with their default values, which cause no warning. */
+    /** The phpredis settings that this handler ignores, with their defaults. Any other value logs a warning. */
     private const IGNORED = ['compression' => 'none', 'compression_level' => '3', 'lock_release_cmd' => 'eval'];
 
     /** Reads a `redis.session.*` setting from php.ini, even if phpredis is missing or does not know it. */

@@ -11,7 +11,10 @@ final class Connection
 {
     private const TOKEN_BYTES_MIN = 22;
 
-    /** @var \WeakMap<object, bool> Whether each client's last reply was a nil that no ECHO has confirmed. */
+    /**
+     * @var \WeakMap<object, bool> For each client, whether its last reply was a nil that was accepted without checking
+     *     that replies and commands are still in sync.
+     */
     private static \WeakMap $afterNil;
 
     /**

@@ -24,7 +24,7 @@ final class Ids
         return self::inSlotOf($owner, "$successor-", 4);
     }
 
-    /** Returns the successor that an interim id embeds, or null for any other id. */
+    /** Extracts the final session id from a temporary id made by interim(). Returns null for any other id. */
     public static function successor(string $id): ?string
     {
         return preg_match('/^([A-Za-z0-9]{40})-[A-Za-z0-9]{6}$/D', $id, $parts) ? $parts[1] : null;
@@ -36,7 +36,7 @@ final class Ids
         return '#' . substr(base64_encode(hash('sha256', $id, true)), 0, 11);
     }
 
-    /** Appends `$length` random characters to `$start`, and two that choose the slot. */
+    /** Appends `$length` random characters to `$start`, then two that put the id in the cluster slot of `$owner`. */
     private static function inSlotOf(string $owner, string $start, int $length): string
     {
         // Run the CRC16 backwards to find the two final bytes that put the id in the wanted cluster slot. Retry until

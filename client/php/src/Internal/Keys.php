@@ -13,12 +13,12 @@ interface Keys
     public function whyRefused(string|int $key): ?string;
 
     /**
-     * The field that stores the key. Throws if the session is stored whole.
+     * Returns the name of the field that stores a session key. Throws if the keys are not stored as separate fields.
      *
      * @param array<mixed> $data the decoded fields of a user's session
      */
     public function field(string|int $key, array $data): string|int;
 
-    /** @return array<mixed> sample session data in which `$user` is logged in, if their structure is known */
+    /** @return array<mixed> sample session data in which `$user` is logged in, or [] if the structure is unknown */
     public function login(string $user): array;
 }

@@ -66,8 +66,8 @@ final class Login
     }
 
     /**
-     * Assigns an anonymous session to a user whose login at `$authAt` the store did not record. The session keeps its
-     * id, except under the strict-login policy.
+     * Assigns a session to `$user`, who logged in at `$authAt` although the server still has the session as anonymous.
+     * The session keeps its id, except under the strict-login policy.
      *
      * @param array<mixed> $data
      */
@@ -95,7 +95,7 @@ final class Login
         return $this->ended || $session->first?->login()->hasEnded();
     }
 
-    /** Records whether the login has already ended, before the request itself may end it. */
+    /** Checks for a concurrent logout before this request ends the session, after which the check is impossible. */
     public function beforeOwnEnd(): void
     {
         try {

@@ -9,7 +9,7 @@ use Cloakroom\StoreException;
 /** @internal Migrates a session from a plain Redis key into a managed store. */
 final class Migration
 {
-    /** Migrates an old key after open() found no session. Returns false if its login has been revoked. */
+    /** Migrates a session from the previous store after open() found none. Returns false if its login was revoked. */
     public static function run(Session $session, #[\SensitiveParameter] string $id): bool
     {
         [$old, $refusal] = [$session->site->oldKeys, null];
@@ -24,7 +24,7 @@ final class Migration
                 $old->giveUp($refusal);
             }
         }
-        // Read again even without an old key, because another request may just have migrated it.
+        // Read the session again even if the previous store had none: another request may just have migrated it.
         if (!$session->open($id)) {
             $old->delete($id);
         }

@@ -8,18 +8,21 @@ use Cloakroom\StoreException;
 use Cloakroom\Takeover;
 
 /**
- * @internal The plain keys of the application's previous session store.
+ * @internal The plain Redis keys of the application's previous session store ("old keys").
  *
- * A kept key must not migrate twice, so it gets two markers. One is an empty session, which outlasts FLUSHDB and the
- * eviction of keys. The other is a key, which outlasts the eviction of sessions, and which version 0.4.0 reads.
+ * If a key is kept after migration, two markers prevent it from being migrated again. One is an empty session, which
+ * survives FLUSHDB and key eviction. The other is a key, which survives session eviction and is read by version 0.4.0.
  */
 final class OldKeys
 {
-    /** How long a migration marker outlives the old key, which old workers may keep extending. */
+    /**
+     * How much longer than the session lifetime to remember that a session was migrated. Workers that still use the
+     * previous store may keep extending the original Redis key.
+     */
     private const STAGE_SECONDS = 30 * 86400;
 
     /**
-     * @param Connection $connection the connection to the server with the old keys
+     * @param Connection $connection the connection to the previous store's server
      * @param \Closure(string): ?array<mixed> $decode
      * @param Connection $store the connection to the Cloakroom server
      * @param \Closure(string): mixed $log
@@ -40,7 +43,7 @@ final class OldKeys
     }
 
     /**
-     * Returns the data of an old key, unless it has already migrated.
+     * Reads a session's data from the previous store. Returns an empty array if it was already migrated.
      *
      * @return array<mixed>
      */
@@ -70,7 +73,7 @@ final class OldKeys
             . $error->getMessage());
     }
 
-    /** Returns the old key's TTL in seconds, or a negative number if it has none. */
+    /** Returns the session's TTL in the previous store, in seconds, or a negative number if it has none. */
     public function secondsLeft(string $id): int
     {
         return $this->connection->call(['TTL', $this->takeover->prefix . $id]);
@@ -103,7 +106,10 @@ final class OldKeys
             || $this->store->call(['SESSION.GET', $this->markId($id), 'NODATA', 'NS', $this->namespace]);
     }
 
-    /** Returns the marker session's id. PHP and Laravel reject ids with a space, so no browser can end it. */
+    /**
+     * Returns the id of the empty session that marks `$id` as migrated. It contains a space, which PHP and Laravel
+     * reject in ids, so no browser can end that session.
+     */
     private function markId(string $id): string
     {
         return "$this->namespace {$this->mark($id)}";

@@ -10,7 +10,7 @@ use Cloakroom\Symfony\Bags;
 final class Record
 {
     public const LIFETIME = '_cloakroom_lifetime';
-    /** The field with the session id's digest, which shows that a reply belongs to its command. */
+    /** The field that stores a digest of the session id, used to verify that a reply is for the requested session. */
     public const DIGEST = '_cloakroom_id';
     /** The prefix of the fields that hold grace-period data. */
     public const GRACE = '_cloakroom_old';

@@ -9,8 +9,8 @@ use Cloakroom\StoreException;
 /**
  * @internal The framework-independent session of one request.
  *
- * Each call has had its effect on the server when it returns. The caller owns the data, and passes them in; only the
- * difference is sent. After an exception, `$id` and `$user` still describe the session.
+ * Methods finish their server writes before they return. The caller owns the session data and passes it in; only
+ * changed fields are sent. After an exception, `$id` and `$user` still describe the session.
  *
  * The Login, Renewal and Migration classes build on this one. Requests that only read and save do not load them.
  */
@@ -127,7 +127,7 @@ final class Session
         $this->version++;
     }
 
-    /** Generates an id in the slot of `$user`, or for an anonymous session in its current slot. */
+    /** Generates an id in the cluster slot of `$user`. A stored anonymous session stays in its current slot. */
     public function makeId(string $user): string
     {
         return Ids::make($user !== '' || $this->state === State::New ? $user : $this->id);
@@ -161,7 +161,7 @@ final class Session
             return false;
         }
         try {
-            // A preset may grant a shorter idle timeout than requested.
+            // The namespace's security policy may grant a shorter idle timeout than requested.
             $isLater = $this->site->call('TOUCH', $this->id, ['IDLE', $seconds]) >= $deadline - $seen + 1000;
             if ($isLater && $seconds * 1000 > $end - max($times['created'], $times['auth_at'])) {
                 $this->prolong();
@@ -198,7 +198,7 @@ final class Session
         $this->reset();
     }
 
-    /** Adds to an integer on the server. Returns null if the server does not have `$value` under this key. */
+    /** Atomically increments a field. Returns null if it cannot, as when `$value` differs from the stored value. */
     public function increment(string $key, mixed $value, int $amount): ?int
     {
         $same = (\is_int($value) ? "$value" : $value) === ($this->record->fields[$key] ?? null) && !\is_string($value);

@@ -91,8 +91,9 @@ final class Site
     }
 
     /**
-     * Replaces the data of any session. It neither creates a session nor logs in, because both need a new cookie.
-     * In a user's session, it keeps what others have changed since read().
+     * Saves `$data` to the existing session with the given id. Throws if that would create a session or log a user in,
+     * because both need a new cookie. For a logged-in session, changes that concurrent requests made since read() are
+     * preserved, unless the caller changed the same keys.
      *
      * @param array<mixed> $data
      */

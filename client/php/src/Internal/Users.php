@@ -8,7 +8,7 @@ use Cloakroom\Device;
 use Cloakroom\Ended;
 use Cloakroom\RecentAddress;
 
-/** @internal The commands for all sessions of a user. An empty user has no sessions. */
+/** @internal The commands that act on all of a user's sessions. An empty user id matches no sessions. */
 final class Users
 {
     /** The page size is large, because a listing can miss a session that is used between two pages. */

@@ -10,7 +10,7 @@ use Illuminate\Contracts\Auth\Authenticatable;
 use Illuminate\Contracts\Auth\UserProvider;
 use Illuminate\Support\Str;
 
-/** @internal Keeps the cookie of `Auth::login($user, remember: true)` from logging an ended device in again. */
+/** @internal Prevents a "remember me" cookie from logging a device back in after its session was revoked. */
 final class RememberMe
 {
     public function __construct(private readonly string $guard)
@@ -61,7 +61,7 @@ final class RememberMe
         foreach (array_unique(array_column(array_column($devices, 'meta'), 'guards')) as $guards) {
             foreach ((array) json_decode($guards, true) as $guard => $id) {
                 $other = new self("$guard");
-                // Guards with the same provider share the token of a user.
+                // Skip the same user under a guard with the same provider, because both share one remember token.
                 if ($other->provider() !== $this->provider() || "$id" !== "{$user?->getAuthIdentifier()}") {
                     $other->forget($other->find("$id"), [], $keepThisDevice);
                 }

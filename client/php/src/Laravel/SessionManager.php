@@ -62,8 +62,8 @@ final class SessionManager extends \Illuminate\Session\SessionManager
     }
 
     /**
-     * Bypasses Laravel's wrapper, which may send a command twice. A long-lived worker needs a new client after a
-     * failure, because phpredis gives up for good.
+     * Uses the Redis client directly, because Laravel's wrapper may send a command twice. The client is replaced after
+     * a failure, because phpredis never reconnects it, which would break a long-lived worker.
      */
     private function connection(?string $name): Connection
     {

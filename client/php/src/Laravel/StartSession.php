@@ -58,7 +58,10 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
         }
     }
 
-    /** Max-Age is computed from the real time, so a Carbon clock in the past would delete the cookie. */
+    /**
+     * Computes the cookie's expiry from the system clock, as Max-Age is. Laravel uses Carbon, whose clock an
+     * application can set to the past, which would delete the cookie.
+     */
     protected function getCookieExpirationDate(): \DateTimeInterface|int
     {
         $session = $this->manager->driver();

@@ -291,7 +291,7 @@ final class Store extends \Illuminate\Session\Store
         return array_intersect_assoc($fields, $own);
     }
 
-    /** Stores a login or a renewal. A login that fails is taken out of the attributes. */
+    /** Saves a login or renewal under a new session id. A failed login is removed from the session attributes. */
     private function changeId(Visit $visit, #[\SensitiveParameter] ?string $id = null, bool $reauth = false): bool
     {
         [$session, $logins, $visit->logins, $visit->nextId] = [$visit->session, $visit->logins, [], null];

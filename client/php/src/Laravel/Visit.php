@@ -65,7 +65,8 @@ final class Visit
     }
 
     /**
-     * Saves the session. Extends the cookie only occasionally, along with a write that proves its id is current.
+     * Saves the session. The cookie's expiry is refreshed only occasionally, and only after a write has confirmed that
+     * no concurrent request replaced the session id.
      *
      * @param array<mixed> $attributes
      */

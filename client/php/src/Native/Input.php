@@ -7,7 +7,8 @@ namespace Cloakroom\Native;
 /**
  * @internal Distinguishes session ids that the application generated from ids that the client may have supplied.
  *
- * PHP does not involve the handler in `session_id(session_create_id())`, so only the request can tell.
+ * PHP does not call the handler for `session_id(session_create_id())`, so the only way to tell them apart is to search
+ * the HTTP request for the id.
  */
 final class Input
 {

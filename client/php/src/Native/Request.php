@@ -15,7 +15,7 @@ final class Request
 
     /** The session that was started last. */
     public ?Visit $visit = null;
-    /** @var array<string, Visit> the sessions of this request, by each id that PHP has had for them */
+    /** @var array<string, Visit> this request's sessions, indexed by every id under which PHP has used them */
     public array $visits = [];
     /** The first session in this request that had a user. */
     public ?Session $firstLogin = null;

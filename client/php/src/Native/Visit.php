@@ -14,13 +14,14 @@ use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\Tokens;
 
 /**
- * @internal Keeps `$_SESSION` and the cookie in line with one session, for one request.
+ * @internal Keeps `$_SESSION` and the cookie in sync with one stored session during one request.
  *
- * PHP has no call for a login, and pages set the user before or after session_regenerate_id(). So the new id is
- * stored together with the data: when the session is closed, or before the headers leave.
+ * PHP has no login function, and pages may set the user before or after session_regenerate_id(). The new id is
+ * therefore saved together with the data, when the session is closed or just before the headers are sent.
  *
- * A page may also act as another user for a moment. So unless it has renewed the id, a change of the user counts only
- * when the session is closed. If the headers leave before that, the cookie gets an interim id, see Ids::interim().
+ * A page may also impersonate another user temporarily. So unless it has renewed the id, a change of user takes effect
+ * only when the session is closed. If the headers are sent before that, the cookie gets a temporary id from
+ * Ids::interim().
  */
 final class Visit
 {
@@ -31,7 +32,7 @@ final class Visit
     public bool $open = false;
     /** A snapshot of the session data and lifetime that were saved at the end of the script. */
     public ?string $stateAtShutdown = null;
-    /** Whether an old key is waiting to be migrated. PHP cannot decode it before start(). */
+    /** Whether the session still has to be migrated from phpredis. PHP cannot decode its data before start(). */
     public bool $hasOldKey = false;
     /** A deferred error, which could not be thrown where it occurred. */
     public ?\Throwable $failure = null;
@@ -42,7 +43,7 @@ final class Visit
     private ?string $nextId = null;
     /** Whether the session was anonymous, or its user had changed, when the page called session_regenerate_id(). */
     private bool $announcesLogin = false;
-    /** The final session id that the cookie's interim id resolves to. */
+    /** The session id to use once the login is saved. It is embedded in the temporary id that the cookie carries. */
     private ?string $successor = null;
     private bool $endsOldId = false;
     private bool $retimed = false;
@@ -338,7 +339,8 @@ final class Visit
             $this->requireDelivery($this->nextId ??= $session->makeId($user));
             $reauth = true;
         }
-        // SimpleSAMLphp regenerates the id to reject a foreign request, and expects the old session to survive.
+        // SimpleSAMLphp regenerates the id to keep a request out of an existing session, and expects that session to
+        // remain valid under the old id.
         $keepOld = $this->chooseIds && !$this->endsOldId && !$reauth;
         if ($this->nextId !== null && !($keepOld && $session->renewal()->fork($data, $this->nextId))) {
             $renewal = $session->renewal();
@@ -350,7 +352,7 @@ final class Visit
     }
 
     /**
-     * Stores a login. Keeps the id that the page has seen, if this request generated it.
+     * Saves a login. If this request generated the session id and the application has read it, the id is kept.
      *
      * @param array<mixed> $data
      */

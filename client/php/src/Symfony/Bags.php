@@ -26,7 +26,10 @@ final class Bags
     public const REMEMBERED = '_cloakroom_remembered';
     private const SPLIT = [self::ATTRIBUTES, '_symfony_flashes'];
     private const ENTRY = '~^(_sf2_attributes|_symfony_flashes)/~';
-    /** How often the last-used time is stored. Symfony changes it every second, which would make each page write. */
+    /**
+     * The minimum interval between saves of the session's last-used time. Symfony updates that time every second, which
+     * would otherwise cause a write on nearly every request.
+     */
     private const LAST_USED_SECONDS = 60;
 
     /**

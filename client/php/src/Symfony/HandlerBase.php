@@ -12,10 +12,11 @@ use Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy;
 // phpcs:disable PSR1.Classes.ClassDeclaration.MultipleClasses
 if (class_exists(SessionHandlerProxy::class)) {
     /**
-     * @internal Lets the handler choose ids under Symfony.
+     * @internal Lets the handler generate session ids under Symfony.
      *
-     * Symfony wraps any other handler in a proxy that hides create_sid(). It also stores the user only after it has
-     * renewed the id, so a login's id can move to the user's slot as late as the save. The cookie comes from getId().
+     * Unless a handler extends SessionHandlerProxy, Symfony wraps it in a proxy that hides create_sid(). Symfony also
+     * stores the user only after renewing the id, so the id may change again during the save, to one in the user's
+     * cluster slot. Symfony takes the cookie's value from getId().
      */
     abstract class HandlerBase extends SessionHandlerProxy
     {

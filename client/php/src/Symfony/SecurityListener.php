@@ -28,9 +28,9 @@ use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 /** Reports firewall logins to the handler, and invalidates a `remember_me` cookie when its device is logged out. */
 final class SecurityListener implements EventSubscriberInterface
 {
-    /** The request attribute that maps each received `remember_me` cookie to its session link (a Tie). */
+    /** The name of the request attribute that records which session each incoming `remember_me` cookie belongs to. */
     private const RECEIVED = '_cloakroom_received';
-    /** The request attribute with the session link (a Tie) of the `remember_me` cookie that was used or set. */
+    /** The name of the request attribute that links the `remember_me` cookie being used or set to its session. */
     private const TIE = '_cloakroom_tie';
 
     private readonly Cipher $cipher;
@@ -94,9 +94,10 @@ final class SecurityListener implements EventSubscriberInterface
     }
 
     /**
-     * Blocking a user ends their sessions, which invalidates the `remember_me` cookies linked to them. A login with an
-     * unlinked cookie is saved before the firewall accepts it, so that the server can reject it. During a migration,
-     * such a login is dated before the migration.
+     * Rejects a `remember_me` login by a blocked user. A cookie that is linked to a session needs no check, because
+     * blocking ends that session. For any other cookie, the login is saved before the firewall accepts it, so that the
+     * server can reject it. During a migration, the login is backdated to the migration's start, so that later
+     * revocations apply to it.
      */
     public function refuseBlockedUser(AuthenticationSuccessEvent $event): void
     {

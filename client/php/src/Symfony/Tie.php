@@ -11,7 +11,7 @@ use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 
 /**
- * @internal Ties a `remember_me` cookie to a device.
+ * @internal Links a `remember_me` cookie to the session of one device.
  *
  * The cookie holds the session's user and a random identifier, whose digest is in the session's metadata. The cookie is
  * valid only while that session exists, and logging in with it replaces the session.
@@ -23,7 +23,7 @@ final class Tie
     /** @var list<string> The handles of the sessions to end after the save. */
     private array $replaced = [];
 
-    /** @param string $owner the session's user, or empty if the cookie is not tied to a session yet */
+    /** @param string $owner the session's user, or empty if the cookie is not linked to a session yet */
     public function __construct(public readonly string $cookieName, public string $owner, public readonly string $mark)
     {
     }
@@ -34,7 +34,7 @@ final class Tie
     }
 
     /**
-     * Returns the handles of the sessions tied to the cookie. Concurrent logins can leave several.
+     * Returns the handles of the sessions linked to the `remember_me` cookie. Concurrent logins can create several.
      *
      * @return list<string>
      */
@@ -44,7 +44,10 @@ final class Tie
         return array_column(array_filter($store->storedDevices($this->owner), $isTied), 'handle');
     }
 
-    /** Finds the sessions to replace, before the save. Throws if the device was logged out during the request. */
+    /**
+     * Before a `remember_me` login is saved, finds the earlier sessions that it replaces. Throws if the device was
+     * logged out during the request.
+     */
     public function prepare(SessionHandler $store, Session $session, string $newOwner): void
     {
         $this->replaced = $this->handles($store);
@@ -52,7 +55,7 @@ final class Tie
         [$this->newOwner, $session->login()->replacesDevice] = [$newOwner, $newOwner === $this->owner];
     }
 
-    /** Ties the cookie to the session, if its login has been saved. */
+    /** Once the login is saved, links the `remember_me` cookie to the session and ends the sessions it replaces. */
     public function store(Session $session): void
     {
         $site = $session->site;

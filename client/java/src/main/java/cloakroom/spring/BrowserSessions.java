@@ -51,7 +51,8 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository)
     var session = new CloakroomSession(backend, visit, stored);
     visit.own = visit.own == null ? session : visit.own;
     if (stored.fields().containsKey(Stored.PENDING)) {
-      // Apply the pending logout or timeout change now, before its deadline can pass.
+      // A logout or timeout change was saved through a session listing. Apply it now, before its
+      // deadline can pass.
       session.save();
     }
     return session;

@@ -157,7 +157,10 @@ final class CloakroomSession implements Session {
     return visit.own != this && ListedId.parse(stored.id()) != null;
   }
 
-  /** Whether the session was logged out by handle, but is still listed under its user. */
+  /**
+   * Whether a logout was saved through a session listing and has not been applied yet. Until it is,
+   * the server still lists the session under its user.
+   */
   boolean hasPendingLogout() {
     return stored.fields().containsKey(Stored.PENDING) && resolveUser().isEmpty();
   }

@@ -35,7 +35,10 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   private static final String COOKIE_LOOKUP = "org.springframework.session.web.http."
       + "SessionRepositoryFilter$SessionRepositoryRequestWrapper.getRequestedSession";
 
-  /** Spring Security's session limit, which needs the real id to recognize a repeated login. */
+  /**
+   * The Spring Security method that enforces the session limit. It needs the current session's real
+   * id to recognize a repeated login from the same browser.
+   */
   private static final String SESSION_LIMIT = "org.springframework.security.web.authentication."
       + "session.ConcurrentSessionControlAuthenticationStrategy.onAuthentication";
 
@@ -168,8 +171,9 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   }
 
   /**
-   * Falls back to stub sessions if SESSION.READ is unavailable. Each call tries the command again,
-   * so that a server upgrade or a new permission needs no restart.
+   * Falls back to stub sessions, which hold only the user name and timestamps, if SESSION.READ is
+   * unavailable. Each call tries the command again, so that a server upgrade or a new permission
+   * needs no restart.
    */
   private <T> T orStubs(Supplier<T> sessions, Supplier<T> stubs) {
     try {

@@ -4,7 +4,7 @@ import java.time.Instant;
 import java.util.Map;
 
 /**
- * A session of a user. The client has chosen {@code agent}, so escape it in a page.
+ * One of a user's sessions. {@code agent} is untrusted client input, so escape it in HTML.
  *
  * @param handle the session's public name, which stays the same when its id changes
  * @param current whether this is the current request's session

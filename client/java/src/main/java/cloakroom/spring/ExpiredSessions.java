@@ -13,9 +13,10 @@ import org.springframework.dao.DataAccessException;
 import org.springframework.data.redis.serializer.RedisSerializer;
 
 /**
- * Tells a browser that {@code expireNow} has ended its session. The caller does not know the id, so
- * each login stores a digest of it, and the caller leaves a notice under that digest. The browser's
- * next request turns the notice into an anonymous session that Spring Security sees as expired.
+ * Tells a browser that {@code expireNow} has ended its session. The caller does not know the
+ * session id, so each login stores a digest of the id, and the caller stores a small record (an
+ * "expiry notice") under that digest. The browser's next request turns that record into an
+ * anonymous session that Spring Security sees as expired.
  */
 final class ExpiredSessions {
   /** The attribute by which Spring Security's session registry expires a session. */
@@ -33,7 +34,7 @@ final class ExpiredSessions {
     this.serializer = serializer;
   }
 
-  /** Enables expiry notices, which only applications that handle expired sessions need. */
+  /** Starts tracking expired sessions. Only applications that handle them need this. */
   void enable() {
     isEnabled = true;
   }
@@ -42,7 +43,7 @@ final class ExpiredSessions {
     return Records.privateId("expired:" + id);
   }
 
-  /** Returns the field with the id's digest, if expiry notices are enabled. */
+  /** Returns a field with the session id's digest, or nothing until {@link #enable} is called. */
   Map<String, byte[]> fieldsFor(String id) {
     return isEnabled ? Map.of(Stored.DIGEST, digestOf(id).getBytes(UTF_8)) : Map.of();
   }
@@ -57,8 +58,9 @@ final class ExpiredSessions {
   }
 
   /**
-   * Stores an expiry notice. It omits the attributes, since any of them might authenticate, except
-   * for the CSRF token, because the CSRF filter runs first.
+   * Stores a record that tells the browser's next request that its session was expired. Session
+   * attributes are omitted, since any of them might authenticate the request. Only the CSRF token
+   * is kept, because the CSRF filter runs before the expiry check.
    */
   void leaveNotice(Stored session, Duration life) {
     byte[] digest = session.fields().get(Stored.DIGEST);
@@ -73,7 +75,10 @@ final class ExpiredSessions {
     }
   }
 
-  /** Turns the expiry notice for an unknown id into a session. Returns null if there is none. */
+  /**
+   * If {@code expireNow} ended the session with this id, creates an anonymous replacement that is
+   * marked as expired, and deletes the record of the expiry. Otherwise returns null.
+   */
   Stored takeNotice(String id) {
     Reply notice = isEnabled ? records.commands().inNamespace("LOAD", digestOf(id)) : null;
     if (notice == null || notice.isNil()) {

@@ -85,7 +85,10 @@ final class KnownSessions {
     return backend != null;
   }
 
-  /** Caches a session. Above the memory limit, keeps only logged-in ones, without attributes. */
+  /**
+   * Caches a session. Once the cache is full, anonymous sessions are skipped, and logged-in
+   * sessions are cached without their attributes.
+   */
   void remember(Stored stored) {
     if (!isEnabled() || stored.isExpiredLogin()) {
       return;

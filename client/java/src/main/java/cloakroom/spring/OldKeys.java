@@ -34,7 +34,10 @@ record OldKeys(
   private static final Log LOG = LogFactory.getLog(OldKeys.class);
   private static final String ATTRIBUTE = "sessionAttr:";
 
-  /** How long a migration marker outlives the old key, which old workers may keep extending. */
+  /**
+   * How much longer than the session timeout to remember that a session was migrated. Workers that
+   * still use Spring's store may keep extending the original Redis key.
+   */
   private static final Duration STAGE_MAX = Duration.ofDays(30);
 
   /** The codes of permanent errors, for which retrying a migration is pointless. */
@@ -46,8 +49,9 @@ record OldKeys(
   }
 
   /**
-   * Migrates an old key, unless it has migrated before or its login has ended. Returns the id's
-   * current session, which another worker may have migrated.
+   * Migrates a session from Spring's Redis store to Cloakroom, unless it was already migrated or
+   * its login has ended. Returns the session that Cloakroom now has under this id, if any, which
+   * another worker may have migrated.
    */
   Stored move(Records records, String id, List<Object> meta) {
     try {
@@ -105,7 +109,10 @@ record OldKeys(
         || !records.commands().inNamespace("LOAD", Records.privateId("moved:" + id)).isNil();
   }
 
-  /** Stores an old session, unless its user was logged out everywhere since its creation. */
+  /**
+   * Copies a session from Spring's Redis store to Cloakroom. The server rejects it if its user was
+   * logged out everywhere after the session was created.
+   */
   private void put(Records records, Session old, Map<String, byte[]> hash, List<Object> meta) {
     long createdMs = old.getCreationTime().toEpochMilli();
     Map<String, byte[]> fields = new HashMap<>(Map.of(Stored.CREATED, Stored.digits(createdMs),
@@ -144,8 +151,8 @@ record OldKeys(
   }
 
   /**
-   * Decodes an old session. Returns null if the hash is missing, unreadable, or a fragment left by
-   * an old worker's late write.
+   * Decodes a session hash from Spring's Redis store. Returns null if the hash is missing,
+   * unreadable or incomplete, as when a worker wrote to it after it was deleted.
    */
   private Session sessionOf(String id, Map<String, byte[]> hash) {
     if (!hash.keySet().containsAll(
@@ -182,7 +189,10 @@ record OldKeys(
     return ((Number) serializer.deserialize(bytes)).longValue();
   }
 
-  /** Returns a session's old Redis key, ensuring that a forged id cannot select an expiry key. */
+  /**
+   * Returns a session's key in Spring's Redis store. A forged id must not select one of Spring's
+   * {@code sessions:expires:} keys, which share the prefix.
+   */
   private String keyOf(String id) {
     return prefix + "sessions:" + (id.startsWith("expires:") ? "" : id);
   }

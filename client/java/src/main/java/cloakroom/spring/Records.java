@@ -152,9 +152,9 @@ record Records(Commands commands) {
   }
 
   /**
-   * Moves the session that was read to a new id, and returns whether it was live. A later session
-   * under the same id must not move. ROTATE takes no handle, so the handle is checked after each
-   * version conflict.
+   * Gives a session a new id, and returns false if it has ended. A newer session that reuses the
+   * old id must not be affected. SESSION.ROTATE can check only the version, so after each version
+   * conflict the session is read again and its handle is compared.
    */
   boolean rotate(Stored read, String id, List<Object> options) {
     for (int attempt = 1; read != null; attempt++) {

@@ -46,8 +46,9 @@ record SessionChannel(
   }
 
   /**
-   * After a refused SUBSCRIBE, Spring's wrapper of Jedis sends UNSUBSCRIBE and leaves the reply on
-   * the pooled connection. Each later request would then get the reply of the one before it.
+   * Subscribes with Jedis directly. After a rejected SUBSCRIBE, Spring's wrapper sends UNSUBSCRIBE
+   * and leaves the reply unread on the pooled connection. Each later command would then receive the
+   * previous command's reply.
    */
   private static final class WithJedis extends JedisPubSub {
     private final SessionChannel channel;

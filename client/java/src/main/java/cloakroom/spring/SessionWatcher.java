@@ -45,7 +45,10 @@ public class SessionWatcher implements SmartLifecycle {
     THREADS.setDaemon(true);
   }
 
-  /** Matches an end event. Quotes in a user name are escaped, so it cannot fake a JSON key. */
+  /**
+   * Matches the JSON message that reports an ended session. Quotes in a user name are escaped, so a
+   * name cannot be mistaken for a JSON key.
+   */
   private static final Pattern END = Pattern.compile(
       "\"event\":\"end\".*?\"user\":\"((?:[^\"\\\\]++|\\\\.)*+)\""
       + ".*\"handle\":\"([\\w-]+)\".*\"reason\":\"(\\w+)\"", Pattern.DOTALL);

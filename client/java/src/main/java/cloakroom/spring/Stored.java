@@ -25,9 +25,9 @@ record Stored(
   static final String INTERVAL = ".interval";
 
   /**
-   * The field that marks a pending logout or timeout change. Such a change was saved by handle, so
-   * only the browser's next request can apply it on the server. Its value is the deadline for that
-   * request, in Unix milliseconds.
+   * The field that marks a logout or timeout change made through a session listing. Applying the
+   * change needs the real session id, so it waits for the browser's next request. The value is the
+   * deadline for that request, in Unix milliseconds.
    */
   static final String PENDING = ".pending";
 
