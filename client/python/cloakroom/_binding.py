@@ -19,7 +19,9 @@ from ._wire import Plan, Word, option
 
 Headers = list[tuple[str, str]]
 
-# The guest and wait cookies are named after the session cookie, plus these suffixes.
+# Two more cookies are named after the session cookie, plus these suffixes. The guest cookie holds
+# an anonymous session for a browser that failed the device check. The wait cookie holds the time at
+# which the browser first failed to refresh its device cookie.
 GUEST, _WAIT = ".guest", ".wait"
 _WAIT_MAX_S = 600  # Chrome can delay refreshing the device cookie by up to 9 minutes.
 _REFRESH_FAILED = re.compile(r"(^|,)\s*(unreachable|server_error|quota_exceeded)\b")
@@ -147,7 +149,8 @@ class DeviceCheck:
             core.wait_headers = []
 
     def is_proof(self, method: str | None, path: str, header: Callable[[str], str | None]) -> bool:
-        """Whether the request is a device proof. A proxy may have removed a prefix of `path`."""
+        """Whether the request is for the endpoint at which a browser proves that it has the device
+        key. A proxy may have removed a prefix of `path`."""
         own = self._options.path
         return method == "POST" and self._options.binds and bool(
             self._mounted(path) == self._mounted(own)

@@ -24,7 +24,7 @@ Audit = Callable[[list[Any]], Coroutine[Any, Any, list[Reason | None]]]
 
 _PAIRS_MAX = 1000  # Sessions per SESSION.CHECK command.
 _UNKNOWN = 0  # SESSION.CHECK's result for a session whose shard has not answered.
-_GATHER_S = 0.005  # Session checks that become due within this time are sent as one batch.
+_GATHER_S = 0.005  # Session checks requested within this time are sent as one batch.
 _RETRY_S = 0.5
 _PROBES_PER_OUTAGE = 60
 _DEVICES_MAX = 10_000  # Sessions per SESSION.LIST command.
@@ -36,7 +36,7 @@ _REPLY_S = 10
 class Watched:
     user: bytes
     handle: bytes
-    mark: int  # A number that changes with each password check.
+    mark: int  # A number from the server that changes when the user reauthenticates.
     on_end: Callable[[Reason], object]
     valid_until: float | None  # Django's own expiry time, which reads do not extend.
     # The framework's own validity check, and the session object to pass to it.
@@ -132,7 +132,8 @@ class Checker:
                 task.cancel()
 
     async def _probe(self) -> None:
-        """Checks one session, so that a frozen store is noticed before the next periodic check."""
+        """Frequently checks a single session, to detect an unresponsive server before the next
+        periodic check of all sessions."""
         probed: Watched | None = None
         misses = 0
         while self.running:

@@ -45,7 +45,8 @@ class RequestSession(Record):
     read_options: Sequence[Word] = ()  # The DEVICE and FROM options of SESSION.GET.
     has_device_cookie = False
     guest_cookie: str | None = None  # The guest session's cookie. A login or logout clears it.
-    # The headers to send while the browser's refresh of its device cookie is pending.
+    # Set if the browser could not refresh its device cookie and still has time to retry. Holds the
+    # headers for the error response.
     wait_headers: list[tuple[str, str]] | None = None
     # The state from which DeviceCheck builds the response headers.
     refused: str | None = None  # The cookie's token, if it is bound to another device.
@@ -147,8 +148,8 @@ class RequestSession(Record):
         return (yield from self.open(self.guest_cookie, touch=touch)) if self.guest_cookie else {}
 
     def settle_cookie(self) -> Plan[None]:
-        """Resolves a cookie with two candidate ids to the valid one, just before the response. Does
-        nothing if another request has already sent the browser a newer id."""
+        """After a lost reply, the cookie holds both the old and the new session id. This makes the
+        response set only the valid one, unless another request has replaced that id meanwhile."""
         if self.token and self.token == self._cookie and self.can_send_cookie:
             fields = yield from self._peek(self.token)
             if fields is not None and digest(self.token) not in fields.get(REPLACED, b"").split():
@@ -166,8 +167,9 @@ class RequestSession(Record):
         """Saves the changes, or writes unconditionally with `force`. Changing or removing the user
         in `data` logs in or out. Raises NoSession if the session or its login has ended.
 
-        For the keys in `unassigned`, another request's write takes precedence over an in-place
-        change, because some libraries modify a value whenever they read it.
+        `unassigned` lists the keys that the application has not assigned. If such a value was
+        mutated in place, a concurrent request's write takes precedence, because some libraries
+        modify a value whenever they read it.
         """
         user = self.store.user_of(data)
         if user != self._saved.named:
@@ -238,10 +240,11 @@ class RequestSession(Record):
 
     def renew(self, data: Data, *, has_grace: bool = True, is_reauth: bool = False,
               is_login: bool = False) -> Plan[None]:
-        """Commits under a new token. Raises NoSession if the user's login has ended meanwhile.
+        """Saves the session under a new token. Raises NoSession if the user was logged out.
 
-        is_reauth  a password was checked, so there is no grace and the session's sockets close
-        is_login   an anonymous session counts as a login too
+        is_reauth  the user has reauthenticated, so the old token gets no grace period and the
+                   session's sockets close
+        is_login   the data holds a login, even if the server considers the session anonymous
         """
         if self.names_new_user(data):
             return (yield from self.login(self.store.user_of(data), data))
@@ -267,8 +270,8 @@ class RequestSession(Record):
             yield from self._fit()
 
     def logout(self, keep: Data | None = None) -> Plan[None]:
-        """Ends the session, or with `keep` turns it into an anonymous session with those data. In
-        that case, raises NoSession if the session no longer exists."""
+        """Ends the session. If `keep` is given, the session instead becomes anonymous with `keep`
+        as its data, and NoSession is raised if it no longer exists."""
         self.require_store()
         # A token that was replaced or failed the device check can still be used to log out.
         for token in filter(None, (self._stale, self.refused)):

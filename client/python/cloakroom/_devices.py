@@ -68,7 +68,7 @@ class DeviceCalls:
         return None
 
     def _users_data(self) -> Data | None:
-        """Returns the session data, or None if they contain an unsaved login or logout."""
+        """Returns the session data, or None if it contains an unsaved login or logout."""
         raise NotImplementedError
 
     def _drop(self) -> None:

@@ -19,7 +19,7 @@ class Hold:
         self.token = token  # The socket's token, set once it has opened the session.
         # The session's user and handle, which let the socket log out after its token is replaced.
         self.user = self.handle = ""
-        # Whether the session data identify a user although the server considers the session
+        # Whether the session data identifies a user although the server considers the session
         # anonymous.
         self.is_unnamed_login = False
         self.is_replaced = False  # Whether the last read found the token replaced.

@@ -15,7 +15,9 @@ from ._wire import Plan, Word, option
 Lifetime = int | datetime | None  # Seconds, a fixed expiry time, or None for the policy's default.
 
 LONGEST_S = 315_360_000  # The longest lifetime that the server accepts.
-SLACK_S = 120  # The tolerance for expiry times, due to clock skew and the policy's quantum.
+# How far a session's expiry time may be from the requested one. Clocks differ, and the server
+# records activity only at intervals (the policy's `quantum-ms`).
+SLACK_S = 120
 
 
 def time_left(lifetime: Lifetime) -> float:
@@ -39,7 +41,8 @@ def limits(lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
 
 def fit(store: Store, lifetime: Lifetime, read: Callable[[str], Plan[Data]],
         write: Callable[[str, str, int], Plan[Any]]) -> Plan[None]:
-    """Sets the absolute timeout to a fixed expiry time, or extends it to cover the cookie."""
+    """Adjusts the session's absolute timeout. If `lifetime` is a datetime, the session ends then.
+    Otherwise the timeout is extended if the session would end before its cookie."""
     now, left = time.time(), min(time_left(lifetime), LONGEST_S - SLACK_S)
     if lifetime is None or left <= 0:
         return

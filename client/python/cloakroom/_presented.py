@@ -21,7 +21,7 @@ class Contents(NamedTuple):
 
     headers: Sequence[tuple[str, str]]
     values: Sequence[str]  # The path, the query, and the parsed cookies and form.
-    body: bytes | None  # The request body, or None if it is hidden, as socket messages are.
+    body: bytes | None  # The request body, or None if the store cannot read it, as on a WebSocket.
 
     def has(self, token: str) -> bool | None:
         """Whether the request contains the token, or None if the store cannot tell."""

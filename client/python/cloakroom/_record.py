@@ -1,4 +1,4 @@
-"""A request's view of its stored session, and the writes that do not change the token."""
+"""Holds one request's copy of a stored session, and makes the writes that keep its token."""
 
 import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -19,10 +19,11 @@ _NOTHING = Snapshot({}, {}, "", 0)  # A read-only empty snapshot, shared by all 
 
 
 class Record:
-    """One request's view of a stored session. The framework owns the data, and passes them in.
+    """One request's copy of a stored session. The web framework owns the session dict, and passes
+    it to the methods that need it.
 
-    lifetime       gives the lifetime of a session with these data
-    reads_prolong  if False, the lifetime counts from the last write
+    lifetime       a function that computes the session's lifetime from its data
+    reads_prolong  whether reading extends the session. If False, only writing does
     """
 
     def __init__(self, store: Store, lifetime: Callable[[Data], Lifetime],
@@ -30,20 +31,22 @@ class Record:
         self.store = store
         self.meta: Mapping[str, str] = {}
         self.can_send_cookie = True
-        # Sends the session's commands for a socket or a watched stream, and for any request once
-        # its response headers are sent.
+        # When set, commands go through this object, so that they still work after another request
+        # renews the token. It is set for sockets, for streams, and once the response headers are
+        # sent.
         self.hold: Hold | None = None
         self._lifetime_of, self._reads_prolong = lifetime, reads_prolong
         self.detach()
 
     def detach(self, state: State = NEW) -> None:
-        """Detaches from the stored session, and leaves it unchanged."""
+        """Resets this object to have no session. The session on the server is not changed."""
         self.state = state
         self.token: str | None = None
         self.user = ""
         self.valid_until: float | None = None  # The expiry time from the VALID_UNTIL field.
         self._unconfirmed: str | None = None  # The new token of a command whose reply was lost.
-        self._stale: str | None = None  # The cookie's token, if it was replaced before the read.
+        # The cookie's token, if another request had already replaced it when the session was read.
+        self._stale: str | None = None
         self._reserved: dict[str, str] = {}  # The next token to issue for each user.
         self._version = 0
         self._replaced: list[bytes] = []
@@ -66,7 +69,8 @@ class Record:
         return fields.get(key) != saved.fields.get(key)
 
     def adopt(self, data: Data, fields: Fields, removed: Iterable[str]) -> None:
-        """Applies an already stored change locally, without marking the session as modified."""
+        """Copies a change that the server already has into `data`, so that the next save does not
+        write it again."""
         for key in (*fields, *removed):
             dict.pop(data, key, None)
             self._saved.fields.pop(key, None)
@@ -79,8 +83,8 @@ class Record:
         return self.store.user_of(data) not in ("", self._saved.named)
 
     def increment(self, key: str, by: int) -> Plan[int]:
-        """Increments an integer in the committed session. Returns `by` if no session is stored, as
-        for a socket that failed the device check."""
+        """Increments an integer in the stored session, and returns the new value. Returns `by` if
+        no session is stored, which happens when a socket fails the device binding check."""
         if self.token is None:
             return by
         # Save the session first, because SESSION.INCR does not update the stored expiry time.
@@ -101,7 +105,8 @@ class Record:
         return fit(self.store, self._saved.lifetime, self._read, self._write)
 
     def _accept(self, token: str, reply: Any) -> Plan[Data | None]:
-        """Loads a GET BRIEF reply, unless its hidden fields show that the token is invalid."""
+        """Decodes a SESSION.GET BRIEF reply, and returns the session data. Returns None if the
+        store's internal fields show that the token was replaced or the session has expired."""
         user, version, fields = text(reply[0]), reply[1], named(reply[2:])
         replaced = fields.pop(REPLACED, b"").split()
         if replaced and digest(token) in replaced and not (self.hold and self.hold.follows(token)):
@@ -113,9 +118,9 @@ class Record:
         if self._reads_prolong or noted_at is None:
             end = end_of(lifetime)
         elif noted_at != version:
-            # The session was written after its expiry time was stored. Keep that time if the write
-            # may have been a SESSION.UPDATE, which must not extend a session. SESSION.UPDATE never
-            # changes anonymous sessions.
+            # A later write did not update the stored expiry time. If it was an ordinary save, the
+            # expiry time is recomputed. If it may have been SESSION.UPDATE, which must not extend a
+            # session, the stored time still applies. That command never changes anonymous sessions.
             is_outdated = not user or isinstance(lifetime, datetime) or (
                 end <= _clock.now() and isinstance(noted_at, float)
                 and (yield from self._was_saved_since(token, fields[VALID_UNTIL], lifetime)))
@@ -135,11 +140,12 @@ class Record:
         return data
 
     def _was_saved_since(self, token: str, note: bytes, lifetime: Lifetime) -> Plan[bool]:
-        """Whether the session was saved without updating its VALID_UNTIL field (`note`).
+        """Whether the session was saved after its expiry field (VALID_UNTIL) was set to `note`.
 
-        Workers save that way if they run version 0.2.0, or extend sessions on every read. Their
-        saves are detectable because they drop the extra second that `_idle` adds to the idle
-        timeout. Returns False if the absolute timeout or a preset hides that difference.
+        A worker does not update that field if it runs version 0.2.0, or is configured to extend
+        sessions on every read. Such a worker sets the idle timeout to exactly the session's
+        lifetime, whereas `_idle` adds one second, so the timeout shows who saved last. Returns
+        False if the absolute timeout or a policy preset caps the timeout and hides that difference.
         """
         try:
             reply = yield from (self.hold or self.store).on(
@@ -157,8 +163,9 @@ class Record:
         return text(policy["preset"]) == "none" or timeout(lifetime) < int(policy["idle"])
 
     def _idle(self, user: str, lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
-        """Builds the timeout options. If a login expires by its VALID_UNTIL field, adds one second
-        to the idle timeout, so that `_was_saved_since` can detect other workers' saves."""
+        """Builds the IDLE and ABS options. A logged-in session that only writes extend gets one
+        extra second of idle timeout. `_was_saved_since` uses that second to tell this save from one
+        by a worker that does not store the expiry time."""
         if user and not self._reads_prolong and isinstance(lifetime, int):
             lifetime += 1
         return limits(lifetime, absolute)
@@ -195,9 +202,9 @@ class Record:
             saved.update({key: new.fields[key] for key in keys if now.get(key) != saved.get(key)})
 
     def _correct_copy(self, origin: str, loaded: Fields) -> Plan[None]:
-        """Refreshes copied fields that have since changed in the source session `origin`. New
-        fields are not copied, so that a replaced token cannot gain privileges such as a second
-        factor."""
+        """After a login has copied the session with the token `origin`, applies any concurrent
+        changes of the copied fields to the copy. Fields that were added meanwhile are left out, so
+        that a replaced token cannot gain privileges such as a completed two-factor check."""
         assert self.token is not None
         new = self._saved
         while (reply := (yield from Hold(self.store).read(origin))) and text(reply[0]) == self.user:
@@ -216,7 +223,8 @@ class Record:
                 self._version = conflict.version
 
     def _wrote(self, token: str, user: str, new: Snapshot, version: int) -> Plan[None]:
-        """Records a successful write. Rewrites VALID_UNTIL if another request wrote meanwhile."""
+        """Updates this object after a successful write. The expiry field includes the session's
+        version, so it is written again if a concurrent write made that version wrong."""
         expected = self._version + 1
         self.token, self.user, self._version, self._saved = token, user, version, new
         self.valid_until = None if self._reads_prolong else end_of(new.lifetime)
@@ -227,10 +235,11 @@ class Record:
                                                     *paired("FIELDS", note))
 
     def _valid_until(self, lifetime: Lifetime, version: int) -> Fields:
-        """Builds the VALID_UNTIL field from the expiry time and the session version.
+        """Builds the VALID_UNTIL field, which holds the expiry time and the session's version.
 
-        Releases 0.3.0 and 0.4.0 ignore the field once the session version changes. They store that
-        version as an integer. It is stored as a float here, to show that `_idle` set the timeout.
+        Releases 0.3.0 and 0.4.0 ignore the field once the session's version changes. They write the
+        version as an integer. This code writes a float, which tells readers that the idle timeout
+        includes the extra second that `_idle` adds.
         """
         if self._reads_prolong:
             return {}
@@ -246,7 +255,8 @@ class Record:
         return listed("DEL", old.keys() - new.fields.keys()) + paired("FIELDS", changed)
 
     def _terms(self, user: str, lifetime: Lifetime) -> list[Word]:
-        """Builds the initial timeouts and metadata. Only logins get the policy's absolute limit."""
+        """Builds the timeout and metadata options for a new session or a login. The policy's
+        absolute timeout is meant for logged-in sessions, so anonymous ones override it."""
         end = timeout(lifetime) if isinstance(lifetime, datetime) else None if user else LONGEST_S
         return [*self._idle(user, lifetime, end), *paired("META", self.meta)]
 

@@ -1,4 +1,4 @@
-"""A request's view of its session: the state, the stored data, and the hidden fields."""
+"""Defines the states of a request's session, snapshots of its data, and its internal fields."""
 
 import enum
 import hashlib
@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from ._codec import Fields, Fingerprints
 from ._lifetimes import Lifetime
 
-# The field that lists replaced tokens. During a renewal's grace period, running requests can still
-# save and log out with the old token, but this field keeps new requests from using it.
+# The field that lists replaced tokens. During a renewal's grace period, concurrent requests can
+# still save and log out with the old token, but this field keeps new requests from using it.
 REPLACED = "_replaced_tokens"
 # A hidden field with the last sent cookie's expiry time, in Unix seconds.
 EXPIRES = "_cookie_expires"
-MAX_AGE = "_cookie_max_age"  # A hidden field with the cookie lifetime chosen at login.
+MAX_AGE = "_cookie_max_age"  # A hidden field with the `max_age` passed to `login`.
 EITHER = "~"  # Separates the old and the new token in the cookie after a lost reply.
 
 

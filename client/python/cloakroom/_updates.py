@@ -129,7 +129,8 @@ class Update:
         return self._send("UPDATE", "ALL", *listed("DEL", self._remove), *paired("FIELDS", fields))
 
     def _end_expired(self, store: Store) -> Plan[None]:
-        """Ends expired sessions, which workers of 0.3.0 and 0.4.0 would accept after an update."""
+        """Ends the sessions whose stored expiry time has passed. SESSION.UPDATE changes their
+        version, after which releases 0.3.0 and 0.4.0 would ignore that time and accept them."""
         now, expired = _clock.now(), []
         for handle, (version, stored) in (yield from self._read_all()).items():
             end, noted_at = _valid_until(store, stored)

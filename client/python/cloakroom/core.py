@@ -157,7 +157,7 @@ class _Session(DeviceCalls):
 
     @call
     def logout(self, *, keep_data: bool = False) -> Plan[None]:
-        """Logs the user out. With `keep_data`, the data remain in an anonymous session."""
+        """Logs the user out. With `keep_data`, the data remains in an anonymous session."""
         if keep_data and not self._core.refused:
             with contextlib.suppress(NoSession):
                 yield from self._write(self._core.logout, "", self._notes)
@@ -186,7 +186,7 @@ class _Session(DeviceCalls):
         try:
             yield from self._save(extend=extend_cookie)
         except NoSession:
-            # Raise only if data were lost, not if the save merely extended the cookie.
+            # Raise only if changes were lost, not if the save merely extended the cookie.
             if self._core.has_changed(self.data | self._notes):
                 self._show(self._core.stored())
                 raise

@@ -152,7 +152,7 @@ class AsgiSite:
                      b"".join(each.get("body", b"") for each in rest))
 
     def socket(self, browser, meanwhile):
-        """Opens a WebSocket, runs `meanwhile`, and returns the socket's view of the session."""
+        """Opens a WebSocket, runs `meanwhile`, and returns the session as the socket sees it."""
         self.meanwhile = meanwhile
         sent = self.messages(self.socket_app, "/socket", browser.cookie_header | browser.headers,
                              browser.address, type="websocket")

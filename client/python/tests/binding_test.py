@@ -96,7 +96,7 @@ class Cases(sites.BindingCase):
             self.assertEqual(owner.register(owner.do("login")).json["allowed_refresh_initiators"],
                              hosts)
 
-    def test_guest_session_leaves_the_bound_one_alone(self):
+    def test_guest_session_does_not_change_the_device_bound_session(self):
         owner = self.start().bind()
         guest, stored = owner.copy(), self.room.get_session(owner.cookies["session"])
         with self.commands() as sent:

@@ -65,7 +65,7 @@ class Core(StoreCase, unittest.TestCase):
         Cloakroom(self.client, "other").end_all_devices("ana")
         self.assertRaises(Revoked, session.login, "ana")
 
-    def test_login_measures_its_age_for_each_attempt(self):
+    def test_login_recomputes_authage_for_each_retry(self):
         def pass_time(_):
             now.return_value += 100
 

@@ -45,7 +45,7 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
     def data(self, session):
         return self.sessions.open(session.id).data
 
-    async def test_update_encodes_values_for_all_sessions_of_one_user(self):
+    async def test_update_all_devices_encodes_values_for_all_sessions_of_one_user(self):
         devices = [self.log_in(user, serializer=pickle) for user in (7, 7, 8)]
         client = redis.asyncio.Redis(host="127.0.0.1", port=self.port)
         self.addAsyncCleanup(client.connection_pool.disconnect)
@@ -55,7 +55,7 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         self.assertEqual(await room.update_all_devices(7), 2)
         self.assertEqual(self.sessions.open(None).update_all_devices(*CHANGE), 0)
 
-    def test_update_survives_each_write_of_a_running_request(self):
+    def test_update_all_devices_is_not_undone_by_a_concurrent_request(self):
         writes = (lambda: slow.save(), lambda: slow.renew(), lambda: slow.login("ana"),
                   lambda: slow.increment("count"), lambda: slow.logout(keep_data=True))
         for (number, write), is_renewed in itertools.product(enumerate(writes), (False, True)):
@@ -71,7 +71,7 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
                 self.assertEqual(self.data(other if slow.id == old else slow) | {"count": 1},
                                  {"role": "guest", "cart": 3, "count": 1})
 
-    def test_update_survives_the_write_of_a_socket(self):
+    def test_update_all_devices_is_not_undone_by_a_socket_write(self):
         page = self.log_in()
         socket = self.sessions.open(page.id, can_set_cookie=False)
         page.renew()
@@ -80,14 +80,14 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         socket.save()
         self.assertEqual(self.data(page), {"role": "guest", "cart": 3})
 
-    def test_update_is_not_written_again_by_its_own_request(self):
+    def test_update_all_devices_is_not_written_again_by_its_own_request(self):
         session = self.log_in()
         session.update_all_devices({"role": "owner", "teams": [2]})
         demote(self.room)
         session.commit()
         self.assertEqual(rights(self.data(session)), GUEST)
 
-    def test_update_changes_a_profile_but_not_its_user(self):
+    def test_update_all_devices_changes_a_profile_but_not_its_user(self):
         for option in ("who", lambda data: data["who"]["id"]):
             session = self.log_in(data={"who": {"id": "ana"}})
             room = Sessions(self.client, self._testMethodName, user=option).cloakroom
@@ -97,7 +97,7 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
             room.update_all_devices("ana", profile := {"who": {"id": "ana", "role": "guest"}})
             self.assertEqual(self.data(session), profile)
 
-    def test_update_refuses_bad_input(self):
+    def test_update_all_devices_refuses_bad_input(self):
         session = self.log_in()
         for remove, text in ((["_replaced_tokens"], "_replaced_tokens"), (["role"], "both"),
                              (["_cookie_max_age"], "_cookie_max_age"), ("teams", "a list")):
@@ -105,14 +105,14 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
                 session.update_all_devices({"role": "guest"}, remove)
         self.assertEqual(self.data(session), ADMIN)
 
-    def test_update_by_a_plain_client_rejects_sessions_of_a_store(self):
+    def test_update_all_devices_by_a_plain_client_rejects_sessions_of_a_store(self):
         room = Cloakroom(self.client, self._testMethodName)
         token = room.login("ana", {"teams": 1})
         self.assertEqual((demote(room), room.get_session(token).fields), (1, {"role": "guest"}))
         self.log_in()
         self.assertRaisesRegex(ValueError, "store's own object", demote, room)
 
-    def test_update_explains_a_missing_permission_or_command(self):
+    def test_update_all_devices_explains_a_missing_permission_or_command(self):
         self.client.execute_command("ACL", "SETUSER", "shop", "on", ">pw", "+@session",
                                     "+@connection", "ns:shop")
         old = self.enterContext(servers.cloakroom("--rename-command", "SESSION.UPDATE", "other"))
@@ -132,7 +132,7 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
 
 
 class DjangoTest(DjangoCase):
-    def test_update_survives_each_write_of_a_running_request(self):
+    def test_update_all_devices_is_not_undone_by_a_concurrent_request(self):
         for name in ("save", "cycle_key", "create", "load", "login"):
             def view(request):
                 request.session["cart"] = name
@@ -146,7 +146,7 @@ class DjangoTest(DjangoCase):
                 self.assert_sees(ANA, name)
                 self.assertEqual(rights(stored(self.key)), GUEST)
 
-    def test_update_neither_extends_nor_revives_a_session(self):
+    def test_update_all_devices_neither_extends_nor_revives_a_session(self):
         expired, live = (saved(_auth_user_id="1", _session_expiry=age).session_key
                          for age in (1000, 3000))
         with later(2000):
@@ -155,7 +155,7 @@ class DjangoTest(DjangoCase):
         with later(3001):
             self.assertEqual(stored(live), {})
 
-    def test_update_writes_once_for_all_sessions(self):
+    def test_update_all_devices_writes_once_for_all_sessions(self):
         for age in (1000, 3000) * 3:
             saved(_auth_user_id="1", _session_expiry=age)
         commands = []
@@ -163,7 +163,7 @@ class DjangoTest(DjangoCase):
             self.assertEqual(demote(cloakroom(), 1), 3)
         self.assertEqual([*map(commands.count, (b"SESSION.REVOKE", b"SESSION.UPDATE"))], [1, 1])
 
-    def test_update_command_revives_no_session(self):
+    def test_session_update_command_does_not_revive_an_expired_session(self):
         room = cloakroom()
         for preset, is_from_0_4_0 in (("none", False), ("none", True), ("aal3", False)):
             self.policy("preset", preset)
@@ -176,7 +176,7 @@ class DjangoTest(DjangoCase):
             with later(901):
                 self.assertEqual(stored(key), {}, (preset, is_from_0_4_0))
 
-    def test_update_keeps_an_expiry_that_other_writes_extended(self):
+    def test_update_all_devices_keeps_an_expiry_that_other_writes_extended(self):
         def save_as_0_2_0():
             cloakroom().send("SESSION.SET", key, "IDLE", 1000, "FIELDS", 1, "cart", 1)
 
@@ -189,12 +189,12 @@ class DjangoTest(DjangoCase):
                 demote(cloakroom(), 1)
                 self.assertEqual(stored(key).get("cart"), 1)
 
-    async def test_update_is_visible_to_the_calling_request(self):
+    async def test_update_all_devices_is_visible_to_the_calling_request(self):
         session = SessionStore(saved(_auth_user_id="1", **ADMIN).session_key)
         self.assertEqual(await session.aupdate_all_devices(*CHANGE), 1)
         self.assertEqual((rights(session), session.modified), (GUEST, False))
 
-    def test_update_rejects_django_auth_and_expiry_keys(self):
+    def test_update_all_devices_rejects_django_auth_and_expiry_keys(self):
         for key in (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, "_session_expiry", "_valid_until"):
             self.assertRaisesRegex(ValueError, key, cloakroom().update_all_devices, 1, {key: 2})
 
@@ -203,7 +203,7 @@ class FlaskTest(FlaskCase):
     def log_in(self):
         self.visit(lambda: (flask_login.login_user(User("ana")), flask.session.update(ADMIN)))
 
-    def test_update_survives_each_write_of_a_running_request(self):
+    def test_update_all_devices_is_not_undone_by_a_concurrent_request(self):
         for write in (lambda: flask.session.update(cart=3), lambda: flask.session.renew(),
                       lambda: flask.session["teams"].append(2), flask_login.confirm_login,
                       lambda: flask_login.login_user(User("ana")), flask_login.logout_user):
@@ -211,19 +211,19 @@ class FlaskTest(FlaskCase):
             self.visit(lambda: (demote(self.room), write()))
             self.assertEqual(self.visit(lambda: rights(flask.session)), GUEST)
 
-    def test_update_replaces_an_unsaved_value_of_its_own_request(self):
+    def test_update_all_devices_replaces_an_unsaved_value_of_its_own_request(self):
         self.log_in()
         self.visit(lambda: (flask.session.update(role="owner"),
                             self.room.update_all_devices("ana", {"role": (b"a", 1)})))
         self.assertEqual(self.visit(lambda: flask.session["role"]), (b"a", 1))
 
-    def test_update_skips_the_calling_request_after_it_switched_users(self):
+    def test_update_all_devices_skips_the_calling_request_after_it_switched_users(self):
         self.log_in()
         self.visit(lambda: (flask.session.update(_user_id="bob", role="member"),
                             self.room.update_all_devices("ana", {"role": "owner"})))
         self.assertEqual(self.visit(lambda: flask.session["role"]), "member")
 
-    def test_update_does_not_extend_a_session(self):
+    def test_update_all_devices_does_not_extend_a_session(self):
         self.app.config.update(SESSION_REFRESH_EACH_REQUEST=False, PERMANENT_SESSION_LIFETIME=1000)
         self.log_in()
         demote(self.room)
@@ -232,7 +232,7 @@ class FlaskTest(FlaskCase):
 
 
 class AsgiTest(asgi_test.AsgiCase, unittest.IsolatedAsyncioTestCase):
-    async def test_update_is_visible_to_its_caller_and_rejects_the_login_key(self):
+    async def test_update_all_devices_is_visible_to_its_caller_and_rejects_the_login_key(self):
         async def view(session):
             session.update(ADMIN)
             self.assertEqual(await session.cloakroom.update_all_devices("ana", *CHANGE), 1)

@@ -48,7 +48,7 @@ module AddressCases
     end
   end
 
-  def test_addresses_come_from_handshakes_but_not_from_calls_by_id
+  def test_addresses_are_recorded_for_websocket_handshakes_but_not_for_lookups_by_session_id
     log_in_and_move(record_addresses: true)
     middleware(nil).find_session(request_for(Rack::MockRequest.env_for("/", @env)), @cookie)
     assert_empty addresses

@@ -59,7 +59,7 @@ module Browsing
     sent && Array(sent).join
   end
 
-  # Logs a user out everywhere, as if from outside the running request.
+  # Logs a user out everywhere, as a concurrent request would.
   def revoke(user = 7) = @client.call("SESSION.REVOKE", @client.namespace, user, "ALL")
 
   def fill_cart = visit { |session| session[:cart] = 1 } && @cookie

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Tests how session data are stored and when cookies are sent.
+# Tests how session data is stored and when cookies are sent.
 module DataCases
   include Browsing
 

@@ -42,7 +42,7 @@ module GraceCases
     end
   end
 
-  def test_grace_period_shows_an_old_id_its_own_writes_and_updates
+  def test_grace_period_lets_a_replaced_id_see_its_own_writes_and_update_all_devices
     old = log_in && renew("a" => 1, "b" => 1, "n" => 10)
     assert_equal(1, visit(old) { |session, cloakroom| (session[:a] = 2) && cloakroom.increment(:n) })
     @client.update_all_devices(7, set: { b: 3 })
@@ -71,13 +71,13 @@ module GraceCases
     assert_equal([USER], visit(old) { |session| 2.times { session.send(:load!) } && session.keys })
   end
 
-  def test_grace_period_ends_if_the_earlier_values_exceed_max_bytes
+  def test_grace_period_ends_if_the_snapshot_for_the_replaced_id_exceeds_max_bytes
     policy("max-bytes", 2000)
     old = log_in("a" => "x" * 1000) && renew("a" => "y" * 1000)
     assert_equal [{}, { "a" => "y" * 1000 }], [data(old), seen]
   end
 
-  def test_grace_period_ends_when_a_write_deletes_the_earlier_values
+  def test_grace_period_ends_when_a_write_deletes_the_snapshot_for_the_replaced_id
     old = log_in(BEFORE) && renew(AFTER)
     Cloakroom::Session::Lifetime.stub(:real_time, Time.now.to_f + 600) { fill_cart }
     assert_empty data(old)

@@ -22,7 +22,7 @@ module ReadCases
   end
 
   # The server separates values with the lowest byte that they do not contain. The cases cover a newline, a space, a
-  # non-ASCII byte, and data that contain every byte.
+  # non-ASCII byte, and data that contains every byte.
   def test_joined_reply_is_parsed_with_any_separator_byte
     @options.update(serializer: Raw, user: :name)
     [0, 10, 32, 92, 200, 256].each do |count|

@@ -10,7 +10,7 @@ module UpdateCases
     assert_equal before, version
   end
 
-  def test_update_all_devices_reaches_each_session_and_old_id
+  def test_update_all_devices_is_visible_in_all_sessions_and_through_replaced_ids
     cookies = Array.new(2) { (@cookie = nil) || (log_in("sudo" => 1, "cart" => 1) && @cookie) }
     visit { |session| session.options[:renew] = true }
     values = { "rôle" => [:guest, "\xFF".b], "n" => 3, "no" => false }
@@ -56,7 +56,7 @@ module UpdateCases
     assert_refused("needs a key")
   end
 
-  def test_update_all_devices_refuses_the_keys_of_the_option_user
+  def test_update_all_devices_rejects_keys_that_the_user_option_reads
     { id: %w[id], ->(data) { data["id"] if data["active"] } => %w[id active] }.each do |rule, keys|
       @options[:user] = rule
       client = visit { |session, cloakroom| session.update(id: 7, active: true) && cloakroom.client }
@@ -75,7 +75,7 @@ module UpdateCases
     assert_equal "guest", data["role"]
   end
 
-  def test_update_all_devices_names_the_missing_rights
+  def test_update_all_devices_error_names_the_missing_acl_permissions
     @redis.call("ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@session")
     @redis.call("AUTH", "limited", "secret")
     error = assert_raises(Redis::CommandError) { @client.update_all_devices(7, remove: :role) }

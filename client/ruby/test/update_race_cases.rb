@@ -39,7 +39,7 @@ module UpdateRaceCases
     another_user: proc { |session| session[USER] = 8 },
     a_saved_login: proc { |session, cloakroom| (session[USER] = 8) && cloakroom.save }
   }.each do |name, step|
-    define_method("test_update_is_not_undone_by_#{name}") do
+    define_method("test_session_update_command_is_not_undone_by_#{name}") do
       [Marshal, JSON, Salted].each do |serializer|
         @options[:serializer] = serializer
         during_update(&step)
@@ -48,12 +48,12 @@ module UpdateRaceCases
     end
   end
 
-  def test_update_does_not_override_values_set_by_the_login_of_another_user
+  def test_session_update_command_does_not_override_values_set_by_the_login_of_another_user
     during_update { |session| session.update(USER => 8, role: "admin") && (session[:sudo] = true) }
     assert_equal ADMIN, rights
   end
 
-  def test_update_is_not_undone_by_a_login_that_is_sent_twice
+  def test_session_update_command_is_not_undone_by_a_login_that_is_sent_twice
     during_update do |session|
       visit(@cookie) { |fast| fast.options[:reauth] = true }
       session.options[:renew] = session[USER] = 7
@@ -61,7 +61,7 @@ module UpdateRaceCases
     assert_equal({ USER => 7, "late" => 1 }, data)
   end
 
-  def test_update_adds_a_key_that_survives_a_reset_only_if_all_keys_are_restored
+  def test_session_update_command_adds_a_key_that_survives_a_reset_only_if_all_keys_are_restored
     { {} => GUEST, { "cart" => 1 } => {} }.each do |dropped, expected|
       @cookie = nil
       log_in(dropped)
@@ -70,7 +70,7 @@ module UpdateRaceCases
     end
   end
 
-  def test_update_is_not_undone_by_write_session
+  def test_session_update_command_is_not_undone_by_write_session
     log_in(ADMIN)
     store = middleware(nil)
     id, found = store.find_session(request = request_for({}), sid(@cookie))
@@ -79,7 +79,7 @@ module UpdateRaceCases
     assert_equal GUEST.merge("cart" => 2), data.except(USER)
   end
 
-  def test_update_neither_extends_a_session_nor_withholds_its_cookie
+  def test_update_all_devices_neither_extends_a_session_nor_prevents_a_cookie_refresh
     @options[:expire_after] = 20_000
     before = log_in && @client.devices(7)
     @client.update_all_devices(7, set: ADMIN)

@@ -53,7 +53,7 @@ class OldEngines:
 
     @property
     def _cache(self) -> Any:
-        # Returns the cache, or django-redis's inner client, which ignores IGNORE_EXCEPTIONS.
+        # With django-redis, use the inner client, so that IGNORE_EXCEPTIONS cannot hide an outage.
         backend = caches[settings.SESSION_CACHE_ALIAS]
         return getattr(backend, "client", backend)
 

@@ -1,5 +1,6 @@
-"""Tracks each request from before its first middleware. Django does not pass the request to a
-session engine, and any code can create a SessionStore."""
+"""Patches Django's request handler to record each request's start time and contents before any
+middleware runs. Logins and device binding checks need them, but Django does not pass the request to
+a session engine, and any code can create a SessionStore."""
 
 from collections.abc import Callable
 from typing import Any
@@ -15,7 +16,8 @@ from ._settings import device_settings, option
 
 
 def header_finder(request: Any) -> Callable[[str], Any]:
-    """Returns a header lookup function. `request.headers` would first copy all headers."""
+    """Returns a function that looks up a request header by name. It reads `request.META`, because
+    `request.headers` copies all headers on first use."""
     return lambda name: request.META.get(f"HTTP_{name.upper().replace('-', '_')}")
 
 
@@ -34,7 +36,8 @@ def response_with(answer: Answer) -> Any:
 
 
 def _contents(request: Any) -> Contents:
-    """Returns the request's contents that Django has cached, without reading the body."""
+    """Collects the parts of a request in which the application could have found a session token.
+    Uses the body only if Django has already read it, so that the input stream is not consumed."""
     cached = vars(request)
     values = [request.path, request.META.get("QUERY_STRING", ""), *request.COOKIES.values()]
     if form := cached.get("_post"):
@@ -67,7 +70,8 @@ def _get_response(self: Any, request: Any) -> Any:
     try:
         response = _django_get_response(self, request)
     except RefreshPending as error:
-        # Django's error page can raise RefreshPending too, if it uses the session.
+        # The browser could not refresh its device cookie, so respond with 503. The exception gets
+        # this far if Django's error page also uses the session.
         response = response_with(unavailable(error))
     finally:
         _end(context, presented, response)

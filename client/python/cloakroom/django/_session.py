@@ -145,7 +145,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._write(functools.partial(self._core.commit, force=True))
         except NoSession as error:
             raise UpdateError from error
-        # Raise if the key was replaced elsewhere, or a middleware would resend the old cookie.
+        # Raise if a concurrent request has replaced the session key. Otherwise the middleware would
+        # overwrite the browser's new cookie with the replaced key.
         if self._core.state is SUPERSEDED:
             raise UpdateError
 

@@ -21,7 +21,8 @@ def is_socket(request: Request) -> bool:
 
 
 def contents(app: Flask) -> Contents:
-    """Returns the request's contents that Werkzeug has cached, without reading the body."""
+    """Collects the parts of a request in which the application could have found a session token.
+    Uses the body only if Werkzeug has already read it, so that the input stream is not consumed."""
     if not flask.has_request_context() or flask.current_app != app:
         return Contents((), (), b"")
     request = flask.request

@@ -192,7 +192,7 @@ class RememberMe:
         return bool(self._config.get("REMEMBER_COOKIE_REFRESH_EACH_REQUEST"))
 
     def _take_wish(self) -> None:
-        """Remembers the login wherever Flask-Login would set its cookie."""
+        """Makes the session long-lived whenever Flask-Login would set its "remember me" cookie."""
         session = self._session
         if not self._own_cookie and "_user_id" in session and (
                 session.get("_remember") == "set" or self._refreshes()):

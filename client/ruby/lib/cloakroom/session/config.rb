@@ -33,7 +33,7 @@ module Cloakroom
         nil
       end
 
-      # Deletes the old Redis key from which a session was migrated.
+      # Deletes the Redis key in which the previous session store (redis-rack) kept this session.
       def forget(token) = token && @takeover&.forget(token)
 
       def policy_idle(user)
@@ -74,8 +74,8 @@ module Cloakroom
         record
       end
 
-      # Converts a session from the old store. If its key outlives the default cookie, it is treated as a "remember me"
-      # session and keeps its TTL.
+      # Converts a session from the previous store. If its Redis key's TTL exceeds the default cookie lifetime, it is
+      # treated as a "remember me" session and keeps that TTL.
       def import(data, seconds)
         cookie = Lifetime.new(lifetime)
         stamp = lifetime.positive? && cookie.choose(seconds) ? cookie.stamp : {}

@@ -78,11 +78,11 @@ module Cloakroom
 
       def id?(token) = token == record.token || @ids.value?(token)
 
-      # Logs in with a new id and no grace, also if +user+ is logged in already.
-      #   began    the AuthAge.now at the start of the request; a later "log out everywhere" refuses the login
-      #   fresh    false if the login rests on this session, and must fail if that has ended
-      #   capped   false if the login replaces another session of the user
-      #   written  the keys that the request has assigned, even with the value that they had
+      # Schedules a login under a new session id, even if +user+ is already logged in. The old id gets no grace period.
+      #   began    when the request started (AuthAge.now); a later "log out everywhere" rejects the login
+      #   fresh    false if the user was authenticated by this session, so that the login must fail if it has ended
+      #   capped   whether the session limit applies; false if the login replaces another session of the user
+      #   written  the keys that the request has assigned, even if their values did not change
       def login(user, began: nil, fresh: true, capped: true, written: [])
         @login = Login.new(user, began, fresh, capped, written)
       end
@@ -139,7 +139,7 @@ module Cloakroom
       end
 
       # Stores everything, and returns whether the response must set the cookie.
-      #   seconds     the lifetime that the request has chosen, if any; 0 for that of the browser's session
+      #   seconds     the cookie lifetime that the application set, if any; 0 lasts until the browser closes
       #   keep_empty  stores a new session even if it has no data
       def commit(data, seconds: nil, keep_empty: false)
         @storage.destroy if parked? && !pending?
@@ -183,8 +183,8 @@ module Cloakroom
         false
       end
 
-      # Extends the cookie's lifetime. If another request may have replaced the token, the cookie cannot be resent, so a
-      # newly chosen lifetime is delivered with a new session id.
+      # Extends the cookie's lifetime. If another request may have replaced the token, the cookie cannot be resent. In
+      # that case, if the application changed the lifetime (+chosen+), the session gets a new id and a new cookie.
       def prolong(fields, chosen)
         wanted = chosen || lifetime.due?
         current = @storage.prolong(fields)

@@ -6,20 +6,25 @@ require_relative "state"
 
 module Cloakroom
   module Session
-    # Tracks a session's replaced ids, and the data visible through them during their grace period. Immutable.
+    # Tracks the session ids that renewals have replaced, and the data that requests with those ids can read during
+    # their grace period. Instances are immutable.
     #
-    # A request that renews the id may be completing two-factor authentication, and later writes may depend on that. So
-    # each write preserves the values that it overwrites, and requests with an old id read those instead.
+    # A request that renews the id may be completing two-factor authentication, so a replaced id must not reveal what is
+    # written from then on. Each write therefore saves the values that it overwrites in a snapshot per replaced id, and
+    # requests with that id read the saved values instead.
     #
-    # The grace-period data share the lifetime field, because older versions would expose a new field to applications:
+    # The snapshots are stored in the cookie lifetime field (Lifetime::FIELD), because older versions of this gem would
+    # expose a new field to applications. The field's format is:
     #
-    #   due[:digest ...][:~view;...] [chosen]
+    #   cookie_resend_time[:id_digest ...][:~snapshot;...] [custom_lifetime]
     #
-    # A view is "digest,expiry,name.value,...", with names and values in Base64, and no ".value" for an absent key.
-    # When a view is deleted, its digest gets a "!", and that id opens no session. Versions 0.3.0 and 0.4.0 keep the
-    # views but add none, and 0.2.0 reads only the numbers.
+    # A snapshot is "id_digest,expiry,name.value,...", with names and values in Base64, and no ".value" for an absent
+    # key. When a snapshot is deleted, its digest is prefixed with "!", and that id no longer opens the session.
+    # Versions 0.3.0 and 0.4.0 keep existing snapshots but add none. Version 0.2.0 reads only the resend time and the
+    # lifetime.
     class Grace
-      # The snapshot for one replaced id: +expiry+ in Unix seconds, and the +earlier+ values that override stored ones.
+      # The snapshot for one replaced session id. +earlier+ holds the values that requests with that id read instead of
+      # the current ones. +expiry+ is the Unix time after which the snapshot can be deleted.
       View = Struct.new(:expiry, :earlier) do
         def self.parse(expiry, *pairs)
           pairs = pairs.map { |pair| pair.split(".", -1).map { |part| part.unpack1("m") } }
@@ -41,7 +46,7 @@ module Cloakroom
         new((views.map(&:first) - digests) + digests, views.to_h { |digest, *rest| [digest, View.parse(*rest)] })
       end
 
-      # Removes the grace-period data from the lifetime field.
+      # Returns the cookie lifetime field without the replaced session ids and their snapshots.
       def self.strip(field) = field&.sub(IDS, "")
 
       def initialize(digests, views)
@@ -56,7 +61,8 @@ module Cloakroom
       # Whether a replaced session id still has a snapshot, so that writes must preserve the values they overwrite.
       def views? = !@views.empty?
 
-      # Returns SUPERSEDED or ENDED if +token+ is one of the old ids, and nil otherwise.
+      # Returns SUPERSEDED if a renewal has replaced +token+, or ENDED if its snapshot has also been deleted. Returns
+      # nil for any other token.
       def state_of(token)
         return if none?
 
@@ -91,7 +97,7 @@ module Cloakroom
         Grace.new(@digests.map { |each| expired.include?(each) ? "!#{each}" : each }, @views.except(*expired))
       end
 
-      # Returns the lifetime field with its grace-period data replaced by this object's.
+      # Serializes the replaced session ids and their snapshots into the cookie lifetime field, and returns its value.
       def dump(field)
         return Grace.strip(field) if none?
 

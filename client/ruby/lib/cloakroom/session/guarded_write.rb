@@ -21,7 +21,8 @@ module Cloakroom
         end
       end
 
-      # In +changes+, nil deletes a field. The block takes the stored session, and returns the new grace-period data.
+      # In +changes+, nil deletes a field. The block receives the stored session, and returns a Grace with the values
+      # that requests with a replaced session id should see after the write.
       def initialize(record, base, changes, &grace)
         @record = record
         @base = base
@@ -43,7 +44,8 @@ module Cloakroom
 
       private
 
-      # If the preserved values make the session too large, the grace period of its replaced ids ends early.
+      # Tries the write. If the server has no room for the values preserved for replaced session ids, retries without
+      # them, which ends the grace period of those ids early.
       def attempt(grace)
         @sent = base.with_grace(@changes, grace)
         yield base.version, Record.changing(@sent)

@@ -8,8 +8,8 @@ module Cloakroom
     # keeps the next resend time in a field, and only the request that advances it sends the cookie. The field also
     # holds any custom lifetime, as for "remember me". A lifetime of 0 lasts until the browser closes.
     #
-    # The field's format is "due [chosen]": the resend time and any custom lifetime. Grace-period data are added to it
-    # on the server.
+    # The field holds the resend time in Unix seconds, optionally followed by a space and the custom lifetime. The Grace
+    # class stores replaced session ids in the same field.
     class Lifetime
       FIELD = "cloakroom.cookie"
       LONGEST = 315_360_000

@@ -6,8 +6,8 @@ require_relative "state"
 
 module Cloakroom
   module Session
-    # A request's view of one stored session. +token+ is nil until the session is stored, and +user+ is nil if it is
-    # anonymous. +fields+ holds the data that are visible with that token.
+    # One request's copy of a stored session. +token+ is nil until the session is stored, and +user+ is nil if it is
+    # anonymous. +fields+ holds the data that is visible with that token.
     class Record
       include RecordWrites
 

@@ -33,8 +33,11 @@ module Cloakroom
         @revision = write.result(@version)
       end
 
-      # Saves the changes. Returns false if another request changed the lifetime field meanwhile. A request that lost a
-      # race to renew the id passes +grace+, to hide its changes from requests that use the old id.
+      # Saves the changed fields. Returns false if a concurrent request changed the cookie lifetime field, which means
+      # that it may have replaced the session id.
+      #
+      # If two requests renew the id at once, the loser saves through this method and passes its grace period in seconds
+      # as +grace+. Its changes are then hidden from requests that use the replaced id.
       def update(fields, *options, grace: nil)
         changes = changes(fields)
         if grace || @revision.grace.views? || options.any? || changes.key?(Lifetime::FIELD)
@@ -78,8 +81,9 @@ module Cloakroom
 
       def without_grace(wanted) = Record.changing(@revision.with_grace(changes(wanted), Grace::NONE))
 
-      # Builds a write whose changes are hidden from requests that use a replaced session id. Those requests still see
-      # the logout of a Warden scope, and ordinary changes saved under their own id.
+      # Builds a conditional write whose changes are hidden from requests that use a replaced session id. There are two
+      # exceptions: a logout is visible to all ids, and a write that is not a renewal is visible to the id that made it.
+      # A renewal passes its grace period as +seconds+.
       def guarded(changes, seconds)
         logouts = changes.select { |name, value| value.nil? && @client.users.key?(name) }
         writer = viewer unless seconds
@@ -90,12 +94,12 @@ module Cloakroom
         end
       end
 
-      # Returns the previous values of the keys that this request overwrote. Omits user keys, so that requests with the
-      # old session id still see a logout.
+      # Returns the previous values of the keys that this request overwrote. Omits the keys that identify a logged-in
+      # user, so that a logout also applies to requests with the replaced session id.
       def replaced_values = @earlier.to_h.reject { |name, _| name == Lifetime::FIELD || @client.users.key?(name) }
 
-      # Preserves a counter's value for replaced session ids before an increment. If this request uses such an id,
-      # returns its preserved value plus +step+.
+      # Saves a counter's current value before an increment, because requests with a replaced session id must keep
+      # seeing it. If this request uses such an id and has a saved value, adds +step+ to that value and returns it.
       def prepare_increment(name, step)
         seen = nil
         write = GuardedWrite.new(self, @revision, {}) do |base|
@@ -108,7 +112,8 @@ module Cloakroom
         seen
       end
 
-      # Sends a conditional SESSION.SET, and returns the revision to which it was applied.
+      # Sends a SESSION.SET that applies only if the fields in +names+ and the cookie lifetime field are unchanged, and
+      # retries on a conflict. Returns the session as it was read before the write.
       def set(write, names, options)
         names |= [Lifetime::FIELD]
         @version = write.run do |version, words|
@@ -126,7 +131,8 @@ module Cloakroom
         raise
       end
 
-      # After a logout, the server only accepts writes from requests that loaded the session after that logout.
+      # Runs a write, and retries it once with IFVER after a version conflict. Once a session is logged out, the server
+      # requires its version as proof that the request read the session after the logout.
       def versioned(words, retried: false, &block)
         yield words
       rescue Redis::CommandError => e

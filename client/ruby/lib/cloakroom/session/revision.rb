@@ -34,7 +34,7 @@ module Cloakroom
 
       NONE = new(0, {}.freeze).freeze
 
-      # The lifetime field without its grace-period data.
+      # Returns the cookie's resend time and custom lifetime, without the replaced session ids that share their field.
       def stamp = Grace.strip(fields[Lifetime::FIELD])
 
       # Returns the fields that are visible to a request that uses +token+.
@@ -43,7 +43,7 @@ module Cloakroom
       # Returns the stored values of the given session keys, with nil for an absent key.
       def values(names) = (names - [Lifetime::FIELD]).to_h { |name| [name, fields[name]] }
 
-      # Returns +changes+, plus any change needed to store the grace-period data.
+      # Returns +changes+, plus the field change that stores the replaced session ids and snapshots in +grace+.
       def with_grace(changes, grace)
         field = grace.dump(changes.fetch(Lifetime::FIELD, stamp))
         field == fields[Lifetime::FIELD] ? changes.except(Lifetime::FIELD) : changes.merge(Lifetime::FIELD => field)

@@ -7,9 +7,10 @@ module Cloakroom
   module Session
     # Finds the sessions in which a user is logged in as a secondary user, such as in a second Warden scope.
     #
-    # The server lists a session only under its owner. So the session's meta names its other users, and each of them
-    # has an index entry that names the owner. An entry is an empty session under a reserved name, which expires by
-    # itself and needs no rights to keys. A stale or repeated entry does no harm, because the meta decides.
+    # The server lists a session only under its primary user, the owner. So the session's metadata names its other
+    # users, and each of them has an index entry that names the owner. An entry is an empty session under a reserved
+    # user name, so it expires by itself and needs no ACL key permissions. Stale or duplicate entries do no harm,
+    # because each lookup also checks the session's metadata.
     class ScopeIndex
       NOTE = "cloakroom.scopes"
 

@@ -21,7 +21,7 @@ module Cloakroom
       # The baseline fields for detecting the request's changes. After a reset, these are the fields from before it.
       def baseline = parked? ? @before_reset : record.fields
 
-      # Applies an already stored update locally, so that it is not mistaken for a change made by this request.
+      # Applies the changes of update_all_devices to the request's copy of the session, so they are not saved again.
       def updated(update) = parked? ? @before_reset = update.apply(baseline) : record.fields = update.apply(baseline)
 
       def undelivered? = !record.token.nil? && record.token != @delivered
@@ -79,7 +79,8 @@ module Cloakroom
         # Start a new session if the old one has ended, as after a double submit. A revoked login still fails.
         return create(id, wanted, login, replace: parked?) unless record.superseded?
 
-        # Replace the session with a new one, because it holds data that the superseded id must not see.
+        # Create a new session, because the existing one holds data that was written after this request's id was
+        # replaced, and that this request must not see.
         terms.resend_notes
         login.capped &&= login.user != record.user
         create(id, wanted, login)

@@ -2,11 +2,12 @@
 
 module Cloakroom
   module Session
-    # The sessions that redis-rack and redis-actionpack have left in plain keys.
+    # Migrates the sessions that redis-rack and redis-actionpack stored as plain Redis keys.
     class Takeover
       # The format of redis-rack's session ids. Checking it keeps a cookie from naming any other key.
       ID = /\A\h{22,}\z/
-      # How many seconds a migration marker outlives the old key, which old workers may keep extending.
+      # A marker records that a session has migrated. It outlives the session's redis-rack key by this many seconds,
+      # because workers that still run redis-rack may keep extending that key.
       MARGIN = 30 * 86_400
       # The codes of permanent errors, for which retrying a migration is pointless.
       REFUSALS = %w[REVOKED SESSLIMIT BLOCKED TOOBIG QUOTA USERMISMATCH WRONGTYPE].freeze
@@ -36,8 +37,8 @@ module Cloakroom
         @serializer = serializer
       end
 
-      # Migrates an old key. Yields its data and TTL; the block returns the user and the options of the new session.
-      # Returns that session, even if another request created it.
+      # Migrates a session from its redis-rack key. Yields its data and TTL; the block returns the user and the options
+      # of the new session. Returns that session, even if another request created it.
       def move(token, browser, &block)
         return unless ID.match?(token)
 
@@ -67,7 +68,7 @@ module Cloakroom
         false
       end
 
-      # Imports the token's old key, and returns the key's name if it exists.
+      # Imports the session that redis-rack stored for +token+, and returns the name of its Redis key if that exists.
       def import(token)
         key, value = keys(token).lazy.map { |name| [name, @connection.call("GET", name)] }.find(&:last)
         return key if key.nil? || marked?(token)
@@ -96,7 +97,8 @@ module Cloakroom
 
       def put(token, user, *options) = @connection.call("SESSION.PUT", @client.namespace, token, user, "NX", *options)
 
-      # Marks a session as migrated with a key, which older workers check, and a session, which survives FLUSHDB.
+      # Records that a session has migrated. It writes two markers: a plain key, which older versions of this gem check,
+      # and an empty session, which survives FLUSHDB.
       def mark(token, ttl)
         seconds = ttl == -1 ? Lifetime::LONGEST : [ttl + MARGIN, Lifetime::LONGEST].min
         @connection.call("SET", mark_key(token), 1, "EX", seconds)

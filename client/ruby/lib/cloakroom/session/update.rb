@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # Validates an update, and applies it to all of a user's sessions.
+    # Validates the changes of one update_all_devices call, and applies them to all of the user's sessions.
     class Update
       attr_reader :user
 
@@ -57,15 +57,15 @@ module Cloakroom
         refuse(keys.select { |key| @users.key?(key) || names?(values.slice(key)) })
       end
 
-      # Whether partial session data identify a user. A callable +user+ option may raise on partial data.
+      # Whether this subset of the session data identifies a user. A callable +user+ option may raise on a subset.
       def names?(part)
         @users.names(part) != @users.names({})
       rescue StandardError
         false
       end
 
-      # Validates the update against each stored session. Only real data reveal which keys the +user+ option reads, and
-      # whether the serializer is the right one.
+      # Validates the changes against each stored session. Only real data reveals which keys the +user+ option reads,
+      # and whether the serializer is the right one.
       def check_sessions(devices)
         devices.each do |owner, handle|
           fields = @client.reader.by_handle(owner, handle)&.fields.to_h.except(Lifetime::FIELD)

@@ -40,7 +40,8 @@ module Cloakroom
         end
       end
 
-      # The lifetime that this request chose, or nil. A short lifetime set before a login does not apply to the login.
+      # Returns the cookie lifetime that the application set in this request, or nil. A lifetime shorter than the
+      # default does not apply to a login that follows it.
       def lifetime(default)
         seconds = Lifetime.of(@contents.options)
         return unless @asked || seconds != default

@@ -125,7 +125,7 @@ module Cloakroom
       end
 
       # Whether reassigning the same user counts as a login. Two-factor gems update the session and then call
-      # +bypass_sign_in+. Other gems call it on every request, which is harmless while the data are unchanged.
+      # +bypass_sign_in+. Other gems call it on every request, which is harmless while the data is unchanged.
       def again?(key, data) = options[:renew] || (@users.warden_key?(key) && !core.parked? && core.changed?(data))
 
       def dump(value) = @config.codec.dump("" => value)

@@ -24,7 +24,7 @@ module Cloakroom
       # Returns the session's data, or nil if there is no such session.
       def data = (@core.data.tap { @seen = @core.record.fields } if reopen.record.token)
 
-      # Saves the session's data, and returns whether they were stored.
+      # Saves the session's data, and returns whether it was stored.
       def write(data)
         return false unless reopen.record.token
 
@@ -61,7 +61,7 @@ module Cloakroom
       end
 
       # Logs out all Warden scopes, because keeping one would need a new session id. Returns the remaining data, which
-      # are empty if the session has ended.
+      # is empty if the session has ended.
       def log_out(data)
         rest = @users.strip(data)
         @core.logout(@core.data.keys - rest.keys)

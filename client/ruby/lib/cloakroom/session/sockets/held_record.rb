@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # A socket's view of its session. The handshake's token keeps working after renewals, and never counts as token
+    # A WebSocket's copy of its session. The handshake's token keeps working after renewals, and never counts as token
     # reuse. Reading does not extend the session, and raises Replaced if the token has lost access.
     class HeldRecord < Record
       def held? = true
