@@ -32,7 +32,8 @@ def programs() -> list[pathlib.Path]:
                      if (path := pathlib.Path(folder).resolve() / name).exists()]
         if not of_folder:
             raise FileNotFoundError(f"CLOAKROOM_PEERS: {folder} has no server")
-        found += of_folder
+        # Valkey installs a link named redis-server, which must not be taken for Redis.
+        found += {path.resolve(): path for path in of_folder}.values()
     return found
 
 
