@@ -154,7 +154,8 @@ run_all() {
   check release -L '^chart$'
   check release -L '^systemd$'
   build fuzz fuzz_targets
-  for release in "${releases[@]}"; do run_upgrade "$release"; done
+  for release in "${releases[@]}"; do run_upgrade "$release" -L '^upgrade$'; done
+  on_platform=$(has_frameworks || echo trixie) run_upgrade "${releases[0]}" -R '^stores_upgrade$'
   package
   run_shipped
   run_random
@@ -211,7 +212,8 @@ is_shallow() {
   [ "$(git rev-parse --is-shallow-repository)" = true ]
 }
 
-# Upgrades a cluster of a release: run_upgrade COMMIT. Without the commit, the test skips itself.
+# Runs the selected tests with the server of a release: run_upgrade COMMIT OPTION... Without the
+# commit, they skip themselves.
 run_upgrade() {
   local old=''
   if is_shallow; then
@@ -220,7 +222,7 @@ run_upgrade() {
     build_release "$1"
     old=$PWD/build/released/$1/build
   fi
-  CLOAKROOM_OLD_BUILD=$old check release -L '^upgrade$'
+  CLOAKROOM_OLD_BUILD=$old check release "${@:2}"
 }
 
 # Shares what is left of the time of `./dev test all`. Half goes to seeds: 3 to 20 times the usual

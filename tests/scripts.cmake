@@ -133,6 +133,8 @@ cloakroom_script(manual_spring_page "further;java" stores/framework_pages_test.p
 cloakroom_script(manual_java "further;java" stores/manual_test.py JUnit SpringSetUps)
 cloakroom_script(manual_php_ruby "further;php;ruby" stores/manual_test.py SetUps)
 cloakroom_label("manual_spring_page;manual_java;manual_php_ruby" NEEDS ${programs})
+cloakroom_script(stores_upgrade "further;node;python;php;ruby;java" stores/rolling_upgrade_test.py)
+cloakroom_label(stores_upgrade NEEDS cloakroom-server)
 # Next.js is slow to install and to build, so its tests share one build.
 cloakroom_script(next_build "further;next" stores/next/build.py)
 cloakroom_script(next_site "further;next;browser" stores/next/site_test.py)

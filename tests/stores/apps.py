@@ -67,7 +67,8 @@ class App(contextlib.ExitStack):
                  installed: dict[str, str] | None = None, *, worker: bool = False,
                  timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT,
                  sockets: dict[str, str] | None = None, kind: str = "managed",
-                 more: dict[str, str] | None = None, under: tuple[str, ...] = ()) -> None:
+                 more: dict[str, str] | None = None, under: tuple[str, ...] = (),
+                 account: tuple[str, ...] = ()) -> None:
         super().__init__()
         self.about = description(folder)
         if worker:
@@ -75,7 +76,7 @@ class App(contextlib.ExitStack):
         if sockets:
             self.about |= self.about["sockets"]
         self.mode = mode
-        self.tap = self.enter_context(Tap(store_port))
+        self.tap = self.enter_context(Tap(store_port, account))
         self.port = servers.free_port()
         scratch = self.enter_context(tempfile.TemporaryDirectory(prefix="cloakroom-stores-"))
         self.log_path = pathlib.Path(scratch, "app.out")

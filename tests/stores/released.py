@@ -6,6 +6,7 @@ import pathlib
 import subprocess
 import tempfile
 import time
+import typing
 import unittest
 from collections.abc import Iterator
 
@@ -33,24 +34,33 @@ def checkout(*paths: str, release: str = "c870e252") -> Iterator[pathlib.Path]:
         yield pathlib.Path(root)
 
 
+@contextlib.contextmanager
+def old_and_new_workers(folder: pathlib.Path, release: str, store_port: int,
+                        **options: typing.Any) -> Iterator[list[App]]:
+    """Runs the application of the release, and that of this checkout."""
+    with contextlib.ExitStack() as stack:
+        path = folder.relative_to(servers.ROOT)
+        root = stack.enter_context(
+            checkout("tests/stores", description(folder)["package"], release=release))
+        modules = pathlib.Path("tests/stores/express/node_modules")
+        (root / modules).symlink_to(servers.ROOT / modules)
+        about = root / path / "app.json"
+        about.write_text(about.read_text().replace("/usr/bin/python3", PYTHON))
+        starting = [stack.enter_context(contextlib.closing(
+            App(each / path, store_port, "cloakroom", root=each, **options)))
+            for each in (root, servers.ROOT)]
+        yield list(map(stack.enter_context, starting))
+
+
 class Released(unittest.TestCase):
     folder: pathlib.Path
     release: str
 
     @classmethod
     def setUpClass(cls) -> None:
-        path = cls.folder.relative_to(servers.ROOT)
-        root = cls.enterClassContext(
-            checkout("tests/stores", description(cls.folder)["package"], release=cls.release))
-        modules = pathlib.Path("tests/stores/express/node_modules")
-        (root / modules).symlink_to(servers.ROOT / modules)
-        about = root / path / "app.json"
-        about.write_text(about.read_text().replace("/usr/bin/python3", PYTHON))
         cls.place = cls.enterClassContext(Place())
-        starting = [cls.enterClassContext(contextlib.closing(
-            App(each / path, cls.place.port, "cloakroom", root=each)))
-            for each in (root, servers.ROOT)]
-        cls.workers = dict(zip(("old", "new"), map(cls.enterClassContext, starting)))
+        workers = old_and_new_workers(cls.folder, cls.release, cls.place.port)
+        cls.workers = dict(zip(("old", "new"), cls.enterClassContext(workers)))
 
     def assert_both_see(self, browser: Browser, **wanted: object) -> None:
         for age, worker in self.workers.items():

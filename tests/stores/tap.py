@@ -68,9 +68,10 @@ class Tap(socketserver.ThreadingTCPServer):
     daemon_threads = True
     request_queue_size = 64
 
-    def __init__(self, store_port: int) -> None:
+    def __init__(self, store_port: int, account: tuple[str, ...] = ()) -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.store_port = store_port
+        self.account = account  # the name and password with which the proxy authenticates
         self.port = self.server_address[1]
         self.hook: Callable[[bytes], bytes | None] | None = None
         self.plan: Plan | None = None
@@ -84,7 +85,7 @@ class Tap(socketserver.ThreadingTCPServer):
         client = Accepted(request)
         with contextlib.suppress(OSError, EOFError), contextlib.ExitStack() as stack:
             connect = functools.cache(
-                lambda port: stack.enter_context(contextlib.closing(Connection(port))))
+                lambda port: stack.enter_context(contextlib.closing(self._connect(port))))
             connect(self.store_port)
             while True:
                 words = client.read()
@@ -113,6 +114,12 @@ class Tap(socketserver.ThreadingTCPServer):
                     client.send_spoiled(reply, plan)
                 else:
                     client.send_bytes(reply)
+
+    def _connect(self, port: int) -> Connection:
+        store = Connection(port)
+        if self.account:
+            store.call("AUTH", *self.account)
+        return store
 
     def _relay(self, peers: dict[socket.socket, socket.socket]) -> None:
         """Copies a subscriber's bytes in both directions."""

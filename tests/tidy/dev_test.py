@@ -221,7 +221,7 @@ class DevTest(unittest.TestCase):
         self.assertEqual(steps[0], "test")
         ran = {test for step in steps if step != "lint" for test in Run(step).tests}
         self.assertEqual(self.all.tests - ran, {"chart_render", "chart_kubernetes", "service_units",
-                                                "manual_spring_page", "next_page",
+                                                "manual_spring_page", "next_page", "stores_upgrade",
                                                 "shipped_Archive", "shipped_Python", "shipped_Node",
                                                 "manual_java", "manual_php_ruby", "e2e_bound_owner",
                                                 "next_build", "next_site", "stores_next",
