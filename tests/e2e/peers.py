@@ -162,6 +162,8 @@ class Load:
     def of_lists(self) -> Command:
         key, key2, value, count = self.key("l"), self.key("l"), self.value(), self.one(1, 2)
         end, end2 = self.one("LEFT", "RIGHT"), self.one("LEFT", "RIGHT")
+        # If SORT reads a hash field that has just expired, even Valkey's own replicas diverge.
+        pattern = b"s*" if self.expires else b"h*->f"
         blocking = self.one((f"B{end[0]}POP", key, key2, SOON), ("BRPOPLPUSH", key, key2, SOON),
                             ("BLMOVE", key, key2, end, end2, SOON), ("BLMPOP", SOON, 1, key, end))
         return self.one(
@@ -171,7 +173,7 @@ class Load:
             ("LREM", key, self.one(0, 1, -1), value), ("LTRIM", key, count, -count),
             ("LMOVE", key, key2, end, end2), ("RPOPLPUSH", key, key2),
             ("SORT", self.key(self.one(*"ltz")), "ALPHA", "DESC", "STORE", self.key()),
-            ("SORT", key, "BY", "store", "GET", self.prefix + b"h*->f", "STORE", key2))
+            ("SORT", key, "BY", "store", "GET", self.prefix + pattern, "STORE", key2))
 
     def of_sorted_sets(self) -> Command:
         key, key2, member, edge = self.key("z"), self.key("z"), self.value(), self.one("MIN", "MAX")
