@@ -136,7 +136,11 @@ def run_site(context: Context) -> tuple[dict, dict]:
     seconds = context.seconds(QUANTUM_S)
     time.sleep(seconds)
     for run in range(context.runs):
+        began_s = time.monotonic()
         measure_rates("", lambda: serve_pages(shops, context.count(ACTIVE), seconds))
+        if (pace := seconds / (time.monotonic() - began_s)) < 0.95:
+            context.say(f"warning: the client reached only {pace * PAGES_A_SECOND:.0f} pages per "
+                        "second, so the costs are too low; compare fewer servers at once")
         # Memory is measured only after the first run, before idle sessions are compressed.
         for shop in shops:
             measured[shop.peer.name].setdefault("rss_mib", [shop.rss_mib()])
