@@ -25,6 +25,9 @@ require 'Illuminate/autoload.php';
 abstract class TestCase extends \\Illuminate\\Foundation\\Testing\\TestCase {{
     public function createApplication() {{
         require '{HERE}/laravel/bootstrap.php';
+        // Laravel 10 leaves its handlers installed, which PHPUnit 11 reports as a risky test.
+        restore_error_handler();
+        restore_exception_handler();
         $app['env'] = 'testing';
         $app->instance('request', \\Illuminate\\Http\\Request::create('http://localhost'));
         $app->instance(\\Illuminate\\Contracts\\Http\\Kernel::class, $kernel);
@@ -100,7 +103,7 @@ class Case(unittest.TestCase):
 
 
 class PHPUnit(Case):
-    COMMAND = ["php", "/usr/bin/phpunit", "--bootstrap"]
+    COMMAND = ["php", "/usr/bin/phpunit", "--do-not-cache-result", "--bootstrap"]
 
     def test_phpunit_example_passes_with_plain_php(self):
         self.write_recipe("php")
