@@ -176,7 +176,7 @@ class DropInTest(Pages):
             session_start(); $_SESSION['user'] = 'ana';""")
         self.assertEqual(self.session(), [])
 
-    def test_drop_in_handler_accepts_a_temporary_id_from_the_managed_handler(self):
+    def test_drop_in_handler_accepts_an_interim_id_from_the_managed_handler(self):
         self.page("start(); $_SESSION['cart'] = 1;")
         self.page("start(); $_SESSION['user'] = 'ana'; echo 0; ob_flush(); flush();")
         self.assertEqual(len(self.id()), 47)

@@ -45,7 +45,7 @@ class Users(Pages):
                              ["bob", self.id()])
             self.assertEqual((self.stored()["user"], self.session(old)), (b"bob", []))
 
-    def test_session_fixation_with_a_forged_temporary_id_fails(self) -> None:
+    def test_session_fixation_with_a_forged_interim_id_fails(self) -> None:
         self.page(CART)
         planted = self.browser.copy()
         self.browser.cookie += "-abcdef"

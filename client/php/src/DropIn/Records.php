@@ -110,7 +110,7 @@ final class Records
         return (string) $user;
     }
 
-    /** Resolves a temporary id, which the managed handler may have left in a cookie, to the session's stored id. */
+    /** Resolves an interim id, which the managed handler may have left in a cookie, to the session's stored id. */
     public function storedId(string $id): string
     {
         $successor = \strlen($id) === 47 ? Ids::successor($id) : null;

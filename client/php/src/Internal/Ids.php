@@ -16,15 +16,15 @@ final class Ids
     }
 
     /**
-     * Returns a temporary session id in the cluster slot of `$owner`, which embeds the final id `$successor`. Once the
-     * session has moved to the final id, a cookie with the temporary id still finds it.
+     * Returns an interim session id in the cluster slot of `$owner`, which embeds the final id `$successor`. Once the
+     * session has moved to the final id, a cookie with the interim id still finds it.
      */
     public static function interim(string $successor, string $owner): string
     {
         return self::inSlotOf($owner, "$successor-", 4);
     }
 
-    /** Extracts the final session id from a temporary id made by interim(). Returns null for any other id. */
+    /** Extracts the final session id from an interim id made by interim(). Returns null for any other id. */
     public static function successor(string $id): ?string
     {
         return preg_match('/^([A-Za-z0-9]{40})-[A-Za-z0-9]{6}$/D', $id, $parts) ? $parts[1] : null;

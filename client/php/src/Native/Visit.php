@@ -20,7 +20,7 @@ use Cloakroom\Symfony\Tokens;
  * therefore saved together with the data, when the session is closed or just before the headers are sent.
  *
  * A page may also impersonate another user temporarily. So unless it has renewed the id, a change of user takes effect
- * only when the session is closed. If the headers are sent before that, the cookie gets a temporary id from
+ * only when the session is closed. If the headers are sent before that, the cookie gets an interim id from
  * Ids::interim().
  */
 final class Visit
@@ -43,7 +43,7 @@ final class Visit
     private ?string $nextId = null;
     /** Whether the session was anonymous, or its user had changed, when the page called session_regenerate_id(). */
     private bool $announcesLogin = false;
-    /** The session id to use once the login is saved. It is embedded in the temporary id that the cookie carries. */
+    /** The session id to use once the login is saved. It is embedded in the interim id that the cookie carries. */
     private ?string $successor = null;
     private bool $endsOldId = false;
     private bool $retimed = false;
