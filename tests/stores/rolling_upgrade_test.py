@@ -1,5 +1,6 @@
-"""A cluster of the last release is upgraded node by node, while old and new workers of every
-store serve the same browsers. CLOAKROOM_OLD_BUILD names the folder with that release's server."""
+"""A cluster of the last release is upgraded node by node, while old and new workers of each
+application serve the same browsers. The proxy switches nodes, so the workers never reconnect.
+CLOAKROOM_OLD_BUILD names the folder with that release's server."""
 
 import concurrent.futures
 import contextlib
@@ -109,10 +110,12 @@ class RollingUpgrade(ShardsCase):
             for node, entry in zip(nodes, (3, 0, 3, 0)):
                 self.port = nodes[entry].port
                 await_round()
-                node.server.stop()
+                old_version = node.info("cloakroom_version")
+                self.assertEqual(node.server.stop(), 0)
                 node.binary = None
                 node.start(*OPTIONS)
                 wait_for(lambda: all(is_level(each, 2) for each in nodes), 120)
+                self.assertNotEqual(node.info("cloakroom_version"), old_version)
             await_round()
         for site in sites:
             for browser in site.stolen:
