@@ -48,10 +48,15 @@ void SnapshotRules::RecordEnd(const SnapshotAttempt& attempt, const Result<Snaps
   changes_ = attempt.changes;
 }
 
+/// Whether the log is enabled but makes nothing durable until a snapshot has been saved.
+bool SnapshotRules::LogLacksBase() const {
+  return options_.log && shard_.durability().Reached(AckLevel::kOs) == 0;
+}
+
 /// Writes are not refused if a snapshot was aborted for its memory use, or if it ran out of disk
 /// space while the log still makes writes durable.
 bool SnapshotRules::RefusesWrites() const {
-  if (lacks_space_ && options_.log && shard_.durability().Reached(AckLevel::kOs) > 0) return false;
+  if (lacks_space_ && options_.log && !LogLacksBase()) return false;
   return !status_.last_save_good && !gave_up_ && options_.stop_writes_on_failure &&
          !options_.save_rules.empty();
 }
@@ -62,7 +67,8 @@ bool SnapshotRules::IsDue(bool is_needed) const {
   if (clock_.MonotonicUs() < not_before_us_) return false;
   if (RefusesWrites()) return true;  // Keep retrying until a snapshot succeeds.
   if (!status_.last_save_good && options_.keeps() && clock_.MonotonicUs() >= retry_us_) return true;
-  if (lacks_space_) return false;  // Each snapshot attempt would almost fill the disk.
+  // Each attempt would almost fill the disk, so back off unless replies may be waiting for it.
+  if (lacks_space_ && !LogLacksBase()) return false;
   if (is_needed) return true;
   const TimeMs since_ms = (clock_.MonotonicUs() - saved_us_) / 1000;
   for (const SaveRule& rule : options_.save_rules)

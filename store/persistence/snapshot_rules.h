@@ -57,6 +57,7 @@ class SnapshotRules {
   void ResetCounters();
 
  private:
+  [[nodiscard]] bool LogLacksBase() const;
   [[nodiscard]] bool RefusesWrites() const;
 
   Clock& clock_;

@@ -223,12 +223,7 @@ void StoreSimulator::ComeBack() {
   machine_.disk.faults = {};
   machine_.disk.capacity_bytes = UINT64_MAX;
   bool written = false;
-  // A log that was just enabled needs a snapshot, so replies may also wait for that one's retry.
-  const Persistence& persistence = process_->persistence;
-  const TimeMs retry_ms =
-      persistence.log_counts() ? 0 : SaveBackoffUs(persistence.status().failed_in_a_row) / 1000;
-  for (TimeMs ms = 0; ms < 12'000 + (written ? retry_ms : 0) && good() && process_->failure.empty();
-       ms += 150) {
+  for (int i = 0; i < 80 && good() && process_->failure.empty(); ++i) {
     Pass(150);
     LookAtJob();
     if (written && process_->held() == 0) {

@@ -116,6 +116,25 @@ TEST_F(DiskSpaceTest, LogRetentionKeepsItsBaseSnapshotWithoutBlockingWrites) {
   EXPECT_TRUE(status().last_save_good);
 }
 
+// Replies with `ack disk` wait for this snapshot. The disk grows by too little to end a backoff.
+TEST_F(DiskSpaceTest, FirstSnapshotOfANewLogIsRetriedWithoutBackoff) {
+  node.options.log = false;
+  node.options.save_rules = {};
+  node.options.log_reserve_bytes = kMb;
+  ASSERT_TRUE(node.Start());
+  Overwrite(64);
+  disk.capacity_bytes = disk.UsedBytes() + kMb + kMb / 2;
+  node.options.log = true;
+  node.persistence->SetOptions(node.options);
+  node.Pass(45'000);
+  ASSERT_FALSE(status().last_save_good);
+  const uint64_t write = node.Put("a");
+  ASSERT_LT(node.shard->Reached(AckLevel::kDisk), write);
+  disk.capacity_bytes += 3 * kMb;
+  node.Pass(6000);
+  EXPECT_GE(node.shard->Reached(AckLevel::kDisk), write);
+}
+
 // The log would fill this disk long before it reached auto-aof-rewrite-min-size.
 TEST_F(DiskSpaceTest, SnapshotStartsBeforeTheDiskIsTooFullForIt) {
   StartWithTwoSnapshots(2 * kMb);
