@@ -157,7 +157,8 @@ def start_copies(soak: Soak, cleanup: contextlib.ExitStack) -> tuple[Connection,
     target = cleanup.enter_context(servers.redis(
         "--tls-port", port, "--tls-auth-clients", "no",
         "--tls-cert-file", files / "server.crt", "--tls-key-file", files / "server.key"))
-    deployment.shell(f"cloakroom-cli $CONNECT copy-out rediss://127.0.0.1:{port} --wait")
+    deployment.shell(
+        f"cloakroom-cli $CONNECT -h {primary.host} copy-out rediss://127.0.0.1:{port} --wait")
     return replica.connect(), target.connect()
 
 
