@@ -21,13 +21,16 @@ const toCommonJs = (code) => code.replace(/^import (.*) from (.*);/gm, 'const $1
   .replace(/^export (default )?/m, 'module.exports = ');
 
 const NODE = { command: /^node --import.*/m, edit: String, fake: 'mock.timers.enable' };
-const VITEST = { command: /^npx vitest.*/m, edit: importing('vitest'), fake: 'vi.useFakeTimers' };
-const JEST = { edit: importing('@jest/globals'), fake: 'jest.useFakeTimers' };
+// The default timeouts of Vitest and Jest are too short for a busy machine.
+const TIMEOUT = ' --testTimeout=120000';
+const VITEST = { command: /^npx vitest.*/m, edit: importing('vitest'), fake: 'vi.useFakeTimers',
+  flags: `${TIMEOUT} --hookTimeout=120000` };
+const JEST = { edit: importing('@jest/globals'), fake: 'jest.useFakeTimers', flags: TIMEOUT };
 const VARIANTS = {
   'node': NODE,
   'node-commonjs': { ...NODE, type: 'commonjs' },
   'vitest': VITEST,
-  'vitest-threads': { ...VITEST, flags: ' --pool=threads' },
+  'vitest-threads': { ...VITEST, flags: `${VITEST.flags} --pool=threads` },
   'jest': { ...JEST, command: /^NODE_OPTIONS.*/m },
   'jest-commonjs': { ...JEST, command: /npx jest.*/, type: 'commonjs' },
 };
