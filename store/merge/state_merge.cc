@@ -13,6 +13,7 @@
 #include "store/merge/merged_sessions.h"
 #include "store/op/op_reader.h"
 #include "store/rows/id_scan.h"
+#include "store/rows/pending_eviction.h"
 #include "store/snapshot/snapshot_writer.h"
 
 namespace cloakroom {
@@ -156,7 +157,7 @@ class MergedState {
       more = sender.FillFromSnapshot(header_.time_ms - shift, kCopiedAtOnceBytes, ops);
       OpReader reader(ops.bytes());
       for (Op op; reader.Next(op);) {
-        if (op.kind == kOpUserRevoked) continue;
+        if (op.kind == kOpUserRevoked || PendingEviction::TokenIn(op.db, op.key)) continue;
         if (!TakeStateOp(keys_, header_.time_ms, part.slots, op, shift, batch_))
           return Fail(Code::kDamaged, "{}: a value does not fit the other inputs",
                       part.source->path);

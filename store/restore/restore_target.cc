@@ -10,6 +10,7 @@
 #include "store/keyspace/idle_compressor.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_place_op.h"
+#include "store/rows/pending_eviction.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -24,6 +25,8 @@ bool IsMootOp(const Keyspace& keys, const Op& op, TimeMs now) {
   // part of the backup may have restored the entry.
   if (op.kind == kOpSessionPlace)
     return op.payload.starts_with(static_cast<char>(SessionPlaceOp::Form::kEmpty));
+  // The restore may have undone the login that this eviction belongs to.
+  if (PendingEviction::TokenIn(op.db, op.key)) return true;
   if (op.kind == OpKind::kPutString && op.db == kSequencesDb) {
     const Entry* const own = keys.FindStored(op.db, keys.Ref(op.key));
     return own != nullptr &&

@@ -218,15 +218,19 @@ void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
   Advance(Step::kAgreed, Step::kDone);
   DCHECK(needs_evictions_);
   auto& evictions = ctx_.client.wait.Progress<Wait::Call>().evictions;
-  if (evictions == nullptr)  // StartRemoteLogin() may have scheduled the evictions already
+  if (evictions == nullptr) {  // StartRemoteLogin() may have scheduled the evictions already
+    const RowKey row = PendingEviction::KeyOfLocalLogin(key);
+    if (const auto pending = checks_->PendingEvictionOf(ctx_.client.id))
+      pending->Put(ctx_.keys, row, ctx_.batch);
     evictions = checks_->EvictAfter(
-        ctx_.client.id,
+        ctx_.client.id, row,
         [&shard = ctx_.shard, key,
          user = std::string(user_)]() -> std::optional<Result<SessionHandle>> {
           const SessionSpace::Found found = shard.keys().sessions().Find(key, shard.now());
           if (found.entry == nullptr || found.view.user != user) return NoSession();
           return found.view.handle();
         });
+  }
   HoldReply(
       ctx_,
       [evictions = std::move(evictions), write = std::move(write)]() -> std::optional<std::string> {
@@ -299,7 +303,11 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
   TRY_VOID(AgreeToRotate(token));
   const bool has_quota = sessions.PolicyOf(sessions.FindNamespace(ns)).quota.any();
   std::vector<SessionHandle> victims;
-  if (has_quota && NeedsEvictions()) victims = checks_->Victims(ctx_.client.id);
+  std::optional<PendingEviction> eviction;
+  if (NeedsEvictions()) {
+    if (has_quota) victims = checks_->Victims(ctx_.client.id);
+    eviction = checks_->PendingEvictionOf(ctx_.client.id);
+  }
   Wait::Call& call = ctx_.client.wait.Progress<Wait::Call>();
   call.id = logins()->Start({.token = std::string(token.text),
                              .ns = ns,
@@ -307,6 +315,7 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
                              .auth_at = request.auth_at,
                              .cap = request.cap,
                              .victims = std::move(victims),
+                             .eviction = std::move(eviction),
                              .login_key = std::string(request.login_key),
                              .auth_wall = options_.auth_at,
                              .to = std::string(options_.to.value_or("")),
@@ -318,7 +327,7 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
                              .actor = ActorOf(ctx_)});
   if (NeedsEvictions())
     call.evictions = checks_->EvictAfter(
-        ctx_.client.id,
+        ctx_.client.id, PendingEviction::KeyOfRemoteLogin(found.key),
         [cross_shard = logins(), job = call.id]() -> std::optional<Result<SessionHandle>> {
           const std::optional<Result<IssuedSession>> outcome = cross_shard->OutcomeOf(job, 0);
           if (!outcome) return std::nullopt;

@@ -98,8 +98,9 @@ Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns, std::strin
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   const UserChecks* const checks = logins == nullptr ? nullptr : ctx.server.cluster->user_checks();
   if (checks == nullptr || ctx.client.multi.in_exec || !checks->IsEvicting(ns, user)) return {};
-  // Force a retry on all shards, because some may have answered before the eviction.
-  logins->transits().Record(ns, user);
+  // Force a retry on all shards, because some may have answered before the eviction. Do it only
+  // once, because it also restarts the count that the eviction is waiting for.
+  if (ctx.client.wait.Progress<Wait::Call>().since_ms == 0) logins->transits().Record(ns, user);
   TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
   return may_wait ? ctx.RetryAfter(1) : Result<void>();
 }

@@ -360,6 +360,9 @@ void CrossShardLogins::Park(Job& job) {
   request.login_key = job.request.login_key;
   Result<OutgoingSession> outgoing =
       BeginOutgoing(sessions, shown, request, shard_.now(), random_, job.new_token, batch_);
+  if (outgoing && job.request.eviction)
+    job.request.eviction->Put(rpc_.keys(), PendingEviction::KeyOfRemoteLogin(outgoing->before),
+                              batch_);
   // Presenting the token may have triggered reuse detection.
   const AckLevel required = batch_.required();
   shard_.Commit(batch_);
@@ -462,6 +465,8 @@ void CrossShardLogins::Undo(Job& job) {
   DCHECK(job.is_parked() && rpc_.Serves(job.slot()));
   transits_.Record(job.request.ns, job.user());
   UndoOutgoing(rpc_.sessions(), job.outgoing, shard_.now(), batch_);
+  const RowKey eviction = PendingEviction::KeyOfRemoteLogin(job.outgoing.before);
+  if (eviction.Find(rpc_.keys()) != nullptr) eviction.Delete(rpc_.keys(), batch_);
   shard_.replica_acks().Await(shard_.Commit(batch_));
   job.stage = Stage::kOver;
 }

@@ -18,6 +18,7 @@
 #include "store/cluster/rpc/remote_calls.h"
 #include "store/env/random.h"
 #include "store/operations/sessions/remote_login.h"
+#include "store/rows/pending_eviction.h"
 
 namespace cloakroom {
 
@@ -32,7 +33,8 @@ class CrossShardLogins {
     std::string user{};
     std::optional<AuthTime> auth_at{};
     std::optional<SessionCap> cap{};
-    std::vector<SessionHandle> victims{};  // sessions to evict together with the login
+    std::vector<SessionHandle> victims{};       // sessions to evict together with the login
+    std::optional<PendingEviction> eviction{};  // logged when the session is parked
     std::string login_key{};
     std::optional<TimeMs> auth_wall{};  // `auth_at` as the client's wall-clock time
     std::string to{};                   // the chosen token; with one, `user` may be empty

@@ -30,7 +30,7 @@ void ShardLogins::OnTopologyChanged() {
   if (gained.any()) cross_shard_.Begin(gained);
   all_answer_ = AllSupport(*newest, Feature::kUserChecks);
   // With a single shard, a waiting login enforces the session limit locally.
-  if (newest->shards.size() < 2) checks_.Stop();
+  if (newest->shards.size() < 2) checks_.EndChecks();
   checks_.OnTopologyChanged();
   answers_.OnTopologyChanged();
 }
@@ -59,6 +59,7 @@ void ShardLogins::Stop() {
 bool ShardLogins::Step() {
   if (rpc_.epoch == 0) return false;
   checks_.Step();
+  checks_.ResumeEvictions([this](const SessionKey& token) { return cross_shard_.IsParked(token); });
   answers_.Step();
   // The scan for parked sessions requests iterations only if no clients keep the event loop
   // running.

@@ -15,6 +15,7 @@ namespace {
 // The result of a check is valid only as long as the user's lock is certain to be held.
 constexpr int64_t kValidUs = UserChecks::kLockUs / 2;
 constexpr int64_t kKeptUs = 6'000'000;
+constexpr int64_t kResumeIntervalUs = 1'000'000;
 
 /// The name of a client's call to `shard`. kNoShard stands for the call that asks for the lock.
 std::string CheckCallOf(uint64_t client, ShardId shard) {
@@ -46,6 +47,13 @@ void UserChecks::Stop() {
   while (!jobs_.empty()) End(*rpc_.woken.insert(jobs_.begin()->first).first);
 }
 
+void UserChecks::EndChecks() {
+  for (auto next = jobs_.begin(); next != jobs_.end();) {
+    const Job& job = (next++)->second;
+    if (job.evictions == nullptr) End(*rpc_.woken.insert(job.client).first);
+  }
+}
+
 std::optional<Result<void>> UserChecks::Check(uint64_t client, const Request& request) {
   if (const auto known = jobs_.find(client); known != jobs_.end()) {
     const Job& job = known->second;
@@ -62,19 +70,71 @@ bool UserChecks::NeedsEvictions(uint64_t client) const {
   return known != jobs_.end() && !known->second.evicted.empty();
 }
 
-std::shared_ptr<const Evictions> UserChecks::EvictAfter(uint64_t client, LoginOutcome login) {
+std::optional<PendingEviction> UserChecks::PendingEvictionOf(uint64_t client) const {
+  if (!AllSupport(rpc_.peers.topology(), Feature::kPendingEvictions)) return std::nullopt;
+  const Request& request = jobs_.at(client).request;
+  return PendingEviction{request.ns, request.user, request.cap.max, Victims(client), request.actor};
+}
+
+std::shared_ptr<const Evictions> UserChecks::EvictAfter(uint64_t client, RowKey row,
+                                                        LoginOutcome login) {
   DCHECK(NeedsEvictions(client) && jobs_.at(client).outcome && *jobs_.at(client).outcome);
   auto node = jobs_.extract(client);
   node.key() = node.mapped().client = UINT64_MAX - node.mapped().number;
   Job& job = jobs_.insert(std::move(node)).position->second;
   job.login = std::move(login);
+  job.row = std::move(row);
   return job.evictions = std::make_shared<Evictions>();
+}
+
+void UserChecks::ResumeEvictions(FunctionRef<bool(const SessionKey& token)> is_parked) {
+  const Keyspace& keys = rpc_.keys();
+  if (keys.Size(kReceiptsDb) == 0 || rpc_.NowUs() < next_resume_us_) return;
+  next_resume_us_ = rpc_.NowUs() + kResumeIntervalUs;
+  // A full scan is cheap, because there is about one entry per unfinished command.
+  std::set<std::string> names;
+  const auto collect = [&names](const Entry& entry) { names.emplace(entry.key()); };
+  uint64_t cursor = 0;
+  do cursor = keys.Scan(kReceiptsDb, cursor, 0, collect);
+  while (cursor != 0);
+  for (const auto& [client, job] : jobs_) names.erase(job.row.bytes);
+
+  for (const std::string& name : names) {
+    const RowKey row{kReceiptsDb, name};
+    const std::optional<SessionKey> token = PendingEviction::TokenIn(row.db, name);
+    if (!token || !rpc_.Serves(row.slot()) || is_parked(*token)) continue;
+    const std::optional<PendingEviction> pending = PendingEviction::At(keys, row);
+    if (!pending) {
+      DeletePending(row);
+      continue;
+    }
+    const uint64_t unused_client = UINT64_MAX - ++last_;
+    Lock(jobs_[unused_client] = {.client = unused_client,
+                                 .number = last_,
+                                 .request = {.ns = pending->ns,
+                                             .user = pending->user,
+                                             .cap = {pending->max, OnLimit::kEvict},
+                                             .actor = pending->actor},
+                                 .until_us = rpc_.DeadlineUs(),
+                                 .evictions = std::make_shared<Evictions>(),
+                                 .row = row,
+                                 .resumed_victims = pending->victims});
+  }
+}
+
+/// If the row cannot be deleted now, ResumeEvictions counts again and then deletes it.
+void UserChecks::DeletePending(const RowKey& row) {
+  if (!rpc_.Serves(row.slot()) || row.Find(rpc_.keys()) == nullptr || !rpc_.MayLog()) return;
+  WriteBatch batch;
+  row.Delete(rpc_.keys(), batch);
+  rpc_.shard.Commit(batch);
 }
 
 bool UserChecks::IsEvicting(std::string_view ns, std::string_view user) const {
   return std::ranges::any_of(jobs_, [&](const auto& each) {
     const Job& job = each.second;
-    return job.evictions != nullptr && job.request.user == user && job.request.ns == ns;
+    return job.evictions != nullptr && !job.resumed_victims && job.request.user == user &&
+           job.request.ns == ns;
   });
 }
 
@@ -149,7 +209,11 @@ void UserChecks::Step() {
   for (auto next = jobs_.begin(); next != jobs_.end();) {
     Job& job = (next++)->second;
     if (!job.login) {
-      if (job.outcome && (job.evictions != nullptr || rpc_.NowUs() - job.settled_us > kKeptUs))
+      if (!job.outcome) continue;
+      // A block ends all of the user's sessions, so nothing is left to evict.
+      if (job.evictions != nullptr && (*job.outcome || job.outcome->error().code == Code::kBlocked))
+        DeletePending(job.row);
+      if (job.evictions != nullptr || rpc_.NowUs() - job.settled_us > kKeptUs)
         End(*rpc_.woken.insert(job.client).first);
       continue;
     }
@@ -254,7 +318,8 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   const TimeMs answered = std::max(std::min(answer.wall, rpc_.ReadAt()), job.asked_wall);
   for (const UserAnswer::Session& each : answer.sessions) {
     std::erase(job.evicted, each.handle);
-    if (each.handle != job.request.self)
+    if (job.resumed_victims ? std::ranges::count(*job.resumed_victims, each.handle) > 0
+                            : each.handle != job.request.self)
       job.counted.push_back({answered - each.unseen_ms, each.handle, answer.from});
   }
   const int64_t round_us = rpc_.NowUs() - job.asked_us;
@@ -269,7 +334,7 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
 void UserChecks::Decide(Job& job) {
   DCHECK(job.waiting.empty() && !job.outcome && job.request.cap.max != 0);
   const SessionCap& cap = job.request.cap;
-  const uint64_t live = job.count + (job.request.self ? 0 : 1);
+  const uint64_t live = job.count + (job.request.self || job.resumed_victims ? 0 : 1);
   if (live <= cap.max) return Settle(job, {});
   if (cap.on_limit == OnLimit::kReject)
     return Settle(job, Fail(Code::kSessionLimit, "{}", cap.max));
@@ -278,7 +343,7 @@ void UserChecks::Decide(Job& job) {
   const uint64_t over = live - cap.max;
   job.counted.resize(std::min<uint64_t>({over, job.counted.size(), UserAnswer::kListedMax - 1}));
   job.counts_again = job.counted.size() < over;
-  // There is nothing to evict if presets have already expired all the listed sessions.
+  // Presets may have expired all the listed sessions, or the resumed victims may have ended.
   if (job.counted.empty()) return Settle(job, {});
   for (const Counted& each : job.counted)
     if (job.evicted.size() < kEvictedListedMax) job.evicted.push_back(each.handle);

@@ -9,9 +9,11 @@
 #include <string>
 #include <vector>
 
+#include "store/base/function_ref.h"
 #include "store/cluster/logins/user_message.h"
 #include "store/cluster/rpc/remote_calls.h"
 #include "store/operations/sessions/session.h"
+#include "store/rows/pending_eviction.h"
 
 namespace cloakroom {
 
@@ -46,6 +48,8 @@ class UserChecks {
   void OnTopologyChanged();
   /// Called when this node stops being the primary.
   void Stop();
+  /// Ends the running checks, and wakes their clients. Evictions continue.
+  void EndChecks();
 
   /// Starts or polls the check of a client's login. On success, the caller must perform or start
   /// the login in the same command.
@@ -59,11 +63,20 @@ class UserChecks {
   [[nodiscard]] const std::vector<SessionHandle>& Victims(uint64_t client) const {
     return jobs_.at(client).evicted;
   }
+  /// The row to log with the client's login. No value: a node is too old.
+  ///   precondition  NeedsEvictions
+  [[nodiscard]] std::optional<PendingEviction> PendingEvictionOf(uint64_t client) const;
   /// Returns the new session's handle or the login's error. No value: not known yet.
   using LoginOutcome = std::function<std::optional<Result<SessionHandle>>()>;
   /// Ends the client's check. If the login succeeds, its evictions follow, even without the client.
+  ///   row           the key of the login's PendingEviction, which is deleted after the evictions
   ///   precondition  NeedsEvictions
-  [[nodiscard]] std::shared_ptr<const Evictions> EvictAfter(uint64_t client, LoginOutcome login);
+  [[nodiscard]] std::shared_ptr<const Evictions> EvictAfter(uint64_t client, RowKey row,
+                                                            LoginOutcome login);
+  /// Restarts, at most once a second, the evictions that a failover or a timeout has interrupted.
+  ///   is_parked  whether the login of a token may still be undone
+  void ResumeEvictions(FunctionRef<bool(const SessionKey& token)> is_parked);
+  /// Whether a login of `user` is waiting for its evictions.
   [[nodiscard]] bool IsEvicting(std::string_view ns, std::string_view user) const;
 
   /// Asks other shards whether `token` is an old token with a successor. End must follow.
@@ -100,6 +113,10 @@ class UserChecks {
     std::optional<SessionKey> resolved{};    // the successor that Resolve has found
     LoginOutcome login{};                    // set between EvictAfter and the end of the login
     std::shared_ptr<Evictions> evictions{};  // receives the result of EvictAfter
+    RowKey row{};                            // with `evictions`: the key of the PendingEviction
+    /// Set if the job was resumed. It evicts no other sessions, because later logins may have had a
+    /// higher limit.
+    std::optional<std::vector<SessionHandle>> resumed_victims{};
     // The current round of counting or evicting.
     std::set<ShardId> waiting{};  // shards that have not answered
     TimeMs asked_wall = 0;
@@ -126,12 +143,14 @@ class UserChecks {
   void Evict(Job& job);
   CallStatus OnEvicted(Job& job, const UserAnswer& answer);
   void Settle(Job& job, Result<void> outcome);
+  void DeletePending(const RowKey& row);
 
   ShardRpc& rpc_;
   uint64_t owners_ = 0;                // the OwnersNumber of the newest topology
   std::map<ShardId, uint32_t> slots_;  // one slot of each shard, by which calls address it
   std::map<uint64_t, Job> jobs_;       // running checks, by client id
   uint64_t last_ = 0;
+  int64_t next_resume_us_ = 0;
 };
 
 }  // namespace cloakroom

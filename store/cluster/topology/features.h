@@ -53,6 +53,7 @@ enum class Feature : uint8_t {
   kStreams = 11,
   kSubscriberCounts = 11,
   kUncertainClose = 11,
+  kPendingEvictions = 11,
 };
 
 /// The first release that has `feature`.

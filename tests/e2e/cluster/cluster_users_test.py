@@ -146,13 +146,49 @@ class UsersTest(ThreeShardsCase):
         client.call("SESSION.CREATE", "multi", "ana")
         self.assertRegex(str(client.call("EXEC")[0]), "^CROSSSLOT .* the session limit")
 
+    def name_at(self, node: int, prefix: str) -> str:
+        """Returns a user name or token that belongs to the shard of a node."""
+        slots = {slot for first, last, primary in self.client.call("CLUSTER", "SLOTS")
+                 if primary[1] == self.nodes[node].client_port for slot in range(first, last + 1)}
+        names = (token(prefix, number) for number in range(1000))
+        return next(name for name in names if self.client.call("CLUSTER", "KEYSLOT", name) in slots)
+
+    def test_session_limit_is_restored_after_a_crash_between_login_and_eviction(self) -> None:
+        client, paused = self.client, self.clients[1]
+        client.call("SESSION.POLICY", "crash", "SET", "max", 1, "history", 600, "ack", "disk")
+        logins, old_ids, new_ids = [], [], []
+        for command, node in (("PUT", 2), ("SAVE", 2), ("ROTATE", 2), ("ROTATE", 0)):
+            user = f"{command}-{node}"
+            old, new = self.name_at(1, f"old-{user}"), self.name_at(node, f"new-{user}")
+            anonymous = self.name_at(2, f"anonymous-{user}")
+            client.call("SESSION.PUT", "crash", old, user)
+            client.call("SESSION.PUT", "crash", anonymous, "")
+            arguments = {"PUT": ("crash", new, user), "SAVE": ("crash", new, "USER", user),
+                         "ROTATE": (anonymous, "TO", new, "USER", user)}
+            logins.append((f"SESSION.{command}", *arguments[command]))
+            old_ids.append(old)
+            new_ids.append(new)
+
+        def live(ids: list[str]) -> int:
+            return sum(self.nodes[0].insist("SESSION.GET", each) is not None for each in ids)
+
+        paused.call("CLIENT", "PAUSE", 600_000, "WRITE")  # this shard counts, but cannot evict
+        for words in logins:
+            self.connect(self.nodes[2]).send(*words)
+        wait_for(lambda: live(new_ids) == 4)
+        for node in self.nodes[:0:-1]:
+            node.kill()
+        for node in self.nodes[1:]:
+            node.start()
+        wait_for(lambda: live(old_ids) == 0)
+        self.assertEqual(live(new_ids), 4)
+        for old in old_ids:
+            self.assertEqual(named(client.call("SESSION.WHY", old))[b"reason"], b"cap")
+
     def test_session_commands_report_a_dead_shard(self) -> None:
         client = self.client
         self.spread_limited_sessions("dead")
-        owners = {slot: primary[1] for first, last, primary in client.call("CLUSTER", "SLOTS")
-                  for slot in range(first, last + 1)}
-        user = next(name for name in map(str, range(1000))
-                    if owners[client.call("CLUSTER", "KEYSLOT", name)] == self.nodes[0].client_port)
+        user = self.name_at(0, "dead")
         shard = shard_of(self.nodes[2])
         nodes_of(self.nodes, shard)[0].kill()
         with concurrent.futures.ThreadPoolExecutor(3) as pool:

@@ -150,9 +150,9 @@ void RefreshDevice(Episode& episode);
 // login_episodes.cc
 
 /// Concurrent logins and rotations respect the session limit. Only a failover may exceed it, by one
-/// session and until the next login.
+/// session. Evictions that it interrupts resume.
 void RaceForCap(Episode& episode);
-/// A login names the session that it evicts, also while slots move.
+/// A login names the session that it evicts, also while slots move or a listing waits for it.
 void NameEvicted(Episode& episode);
 /// No failover undoes an eviction under a session limit.
 void EvictFinally(Episode& episode);

@@ -65,8 +65,8 @@ void RaceForCap(Episode& episode) {
                      "the cap leaves {} sessions of {} logins", count, logins);
     }
     if (count <= kCap || episode.ns != "evict" || episode.world.is_open()) return;
-    static_cast<void>(episode.client.Insist({"SESSION.CREATE", episode.ns, episode.user}));
-    episode.Expect(list().size() == kCap, "the next login does not restore the cap");
+    episode.world.Sleep(2000);  // interrupted evictions resume once a second
+    episode.Expect(list().size() == kCap, "an interrupted eviction has not resumed");
   };
 }
 
@@ -74,8 +74,14 @@ void NameEvicted(Episode& episode) {
   for (int left = 20; left > 0 && episode.world.storms(); --left) {
     const std::string user = fmt::format("{}-{}", episode.user, left);
     if (!episode.Prepare({{"SESSION.PUT", episode.ns, episode.NewId(), user}})) return;
-    const RespValue login =
-        episode.Send(episode.client, {"SESSION.CREATE", episode.ns, user, "MAX", "1", "EVICT"});
+    RespValue login;
+    const auto log_in = [&](RespClient& client) {
+      login = episode.Send(client, {"SESSION.CREATE", episode.ns, user, "MAX", "1", "EVICT"});
+    };
+    const auto list = [&](RespClient& client) {
+      episode.Send(client, {"SESSION.LIST", episode.ns, user});
+    };
+    episode.Race({}, {log_in, list});
     const size_t named = login["evicted"].elements.size();
     episode.Expect(named == 1 || !episode.HasExactCounts() || episode.failovers() > 0,
                    "the login of {} names {} evicted sessions", user, named);

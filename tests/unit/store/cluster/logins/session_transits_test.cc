@@ -22,6 +22,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
       answers.OnTopologyChanged();
       primary.step = [this] {
         checks.Step();
+        checks.ResumeEvictions([this](const SessionKey& token) { return logins.IsParked(token); });
         answers.Step();
         logins.Step();
       };
@@ -90,8 +91,35 @@ class SessionTransitsTest : public TwoPrimariesTest {
     Put(b, new_id, "ana");
     const SessionHandle handle =
         b.rpc.sessions().Find(KeyOfToken(new_id), b.shard.now()).view.handle();
+    const RowKey row = PendingEviction::KeyOfLocalLogin(KeyOfToken(new_id));
+    if (const auto pending = at_b.checks.PendingEvictionOf(1))
+      pending->Put(b.rpc.keys(), row, batch);
+    b.shard.Commit(batch);
     return at_b.checks.EvictAfter(
-        1, [handle] { return std::optional(Result<SessionHandle>(handle)); });
+        1, row, [handle] { return std::optional(Result<SessionHandle>(handle)); });
+  }
+  /// Moves an anonymous session to `new_id` as a login of ana, with a limit of one session. Shard a
+  /// fails over before it learns of the arrival, and still gets no answer afterwards.
+  void InterruptRemoteLogin() {
+    const std::string token = IdIn(a);
+    Put(a, token, "");
+    const SessionHandle handle =
+        a.rpc.sessions().Find(KeyOfToken(old_id), a.shard.now()).view.handle();
+    lost = NodeMessageKind::kLoginAnswer;
+    ASSERT_NE(at_a.logins.Start({.token = token,
+                                 .ns = "web",
+                                 .user = "ana",
+                                 .eviction = PendingEviction{"web", "ana", 1, {handle}},
+                                 .to = new_id}),
+              0U);
+    RunFor(5);
+    at_a.logins.Stop();
+    ++a.rpc.epoch;
+    ASSERT_TRUE(Lives(b, new_id));
+    ASSERT_EQ(PendingEvictions(), 1U);
+  }
+  [[nodiscard]] size_t PendingEvictions() const {
+    return a.rpc.keys().Size(kReceiptsDb) + b.rpc.keys().Size(kReceiptsDb);
   }
   /// Logs in an anonymous session of shard a, which moves it to shard b, with a limit of `max`
   /// sessions. Calls `meanwhile` after the limit check. Returns how many sessions shard b evicted.
@@ -265,6 +293,76 @@ TEST_F(SessionTransitsTest, EvictionRunsOnlyAfterTheLogin) {
   EXPECT_TRUE(Lives(b, new_id));
   ASSERT_TRUE(evictions->outcome && *evictions->outcome);
   EXPECT_EQ((*evictions->outcome)->size(), 1U);
+  EXPECT_EQ(PendingEvictions(), 0U);
+}
+
+TEST_F(SessionTransitsTest, EvictionResumesAfterAFailoverAndSparesLaterSessions) {
+  LogInAndEvict();
+  at_b.checks.Stop();
+  ++b.rpc.epoch;
+  clock.Advance(kMinuteMs);
+  a.shard.BeginIteration();
+  Put(a, old_id, "ana");  // the login's session is now the least recently used
+  const std::string without_limit = IdIn(a);
+  Put(a, without_limit, "ana");
+  RunFor(2000);
+  EXPECT_FALSE(Lives(a, old_id));
+  EXPECT_TRUE(Lives(b, new_id) && Lives(a, without_limit));
+  EXPECT_EQ(PendingEvictions(), 0U);
+}
+
+TEST_F(SessionTransitsTest, EvictionResumesWhenAnUnreachableShardReturns) {
+  const auto evictions = LogInAndEvict();
+  lost = NodeMessageKind::kUser;
+  RunFor(3 * kOtherShardMs);
+  ASSERT_TRUE(evictions->outcome && !*evictions->outcome && Lives(a, old_id));
+  EXPECT_FALSE(at_b.checks.IsEvicting("web", "ana")) << "listings must not wait";
+  lost.reset();
+  RunFor(2000);
+  EXPECT_FALSE(Lives(a, old_id));
+  EXPECT_EQ(PendingEvictions(), 0U);
+}
+
+TEST_F(SessionTransitsTest, EvictionResumesIfAnInterruptedRemoteLoginIsFinal) {
+  InterruptRemoteLogin();
+  Put(b, new_id, "ana");  // a session that has been used cannot be withdrawn
+  lost.reset();
+  at_a.logins.Begin(a.own);
+  RunFor(2000);
+  EXPECT_FALSE(Lives(a, old_id));
+  EXPECT_TRUE(Lives(b, new_id));
+  EXPECT_EQ(PendingEvictions(), 0U);
+}
+
+TEST_F(SessionTransitsTest, EvictionIsDroppedIfAnInterruptedRemoteLoginIsUndone) {
+  const std::string second_device = IdIn(a);
+  Put(a, second_device, "ana");
+  InterruptRemoteLogin();
+  at_a.logins.Begin(a.own);
+  RunFor(2000);
+  lost.reset();
+  RunFor(3000);
+  EXPECT_TRUE(Lives(a, old_id) && Lives(a, second_device));
+  EXPECT_FALSE(Lives(b, new_id));
+  EXPECT_EQ(PendingEvictions(), 0U);
+}
+
+TEST_F(SessionTransitsTest, EvictionContinuesWhenTheChecksOfLoginsEnd) {
+  const auto evictions = LogInAndEvict();
+  EXPECT_EQ(Check(at_b, 0), "waits");
+  b.rpc.woken.clear();
+  at_b.checks.EndChecks();
+  EXPECT_TRUE(b.rpc.woken.contains(1));
+  RunFor(10);
+  EXPECT_TRUE(evictions->outcome && *evictions->outcome);
+}
+
+TEST_F(SessionTransitsTest, EvictionIsNotRecordedWhileANodeIsTooOld) {
+  topology.nodes[0].build = 9;
+  LogInAndEvict();
+  EXPECT_EQ(PendingEvictions(), 0U);
+  RunFor(10);
+  EXPECT_FALSE(Lives(a, old_id));
 }
 
 TEST_F(SessionTransitsTest, LoginDoesNotEvictASessionThatMovedAfterBeingCounted) {
