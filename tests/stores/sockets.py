@@ -186,6 +186,18 @@ class Sockets(SocketCase):
                 self.enterContext(PROTOCOLS[protocol](browser.copy(self.polling)))
         self.assertIsNotNone(self.place.call("SESSION.GET", token))
 
+    def test_socket_that_opens_during_a_grace_period_is_not_logged_out(self) -> None:
+        """Node lets such a socket follow the renewal. The other packages have it reconnect."""
+        browser, _ = self.login(self.name, self.polling)
+        for protocol in self.polling.about["protocols"]:
+            old = browser.copy(self.polling)
+            browser.get("/renew")
+            if self.polling.about["package"] == "client/node":
+                self.assertEqual(self.enterContext(PROTOCOLS[protocol](old)).user, self.name)
+            else:
+                with self.assertRaisesRegex(Closed, "^reauth$"):
+                    self.enterContext(PROTOCOLS[protocol](old))
+
     def test_socket_handshake_does_not_extend_the_session(self) -> None:
         self.policy({"quantum-ms": 0})
         browser, _ = self.login(self.name, self.polling)

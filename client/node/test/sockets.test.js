@@ -7,7 +7,8 @@ const { promisify } = require('node:util');
 const { Server } = require('socket.io');
 const { io } = require('socket.io-client');
 const { WebSocket, WebSocketServer } = require('ws');
-const { call, codeOf, login, put, read, site } = require('./site');
+const { UNDO } = require('../lib/core/fields');
+const { call, codeOf, login, put, read, renew, site } = require('./site');
 
 function ws(t, { server, stack, url }) {
   const sockets = new WebSocketServer({ noServer: true });
@@ -72,6 +73,17 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
     await assert.rejects(call(req.session, 'reload'));
   });
 
+  test(`a socket sees a renewal's changes after the grace period, with ${name}`, async (t) => {
+    const { after, connect, send } = await socketSite(t);
+    const ana = await after(put({ passport: { user: 'ana' }, role: 'admin' }));
+    const req = await connect(ana);
+    await ana.run((page) => renew(page).then(() => put({ role: 'guest' })(page)));
+    const undo = (await send('SESSION.GET', ana.id, 'FIELDS', 1, UNDO, 'BRIEF'))[3];
+    await send('SESSION.SET', ana.id, 'FIELDS', 1, UNDO, undo.replace(/"until":\d+/, '"until":1'));
+    await call(req.session, 'reload');
+    assert.equal(req.session.role, 'guest');
+  });
+
   test(`socket calls that need a cookie fail without losing data, with ${name}`, async (t) => {
     const { store, browser, after, connect } = await socketSite(t);
     const visitor = await after(put({ cart: 1 }));
@@ -105,3 +117,21 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
     assert.equal((await store.get(req.sessionID)).cart, 1);
   });
 }
+
+test('a stream reloads its session after the grace period of a renewal', async (t) => {
+  const { after, send } = await site(t, { graceMs: 1 });
+  const ana = await after(login('ana'));
+  let req;
+  const stream = await ana.open((request, res) => {
+    req = request;
+    res.flushHeaders();
+    return new Promise(() => {});
+  });
+  const old = ana.id;
+  await ana.run(renew);
+  await ana.run(put({ cart: 1 }));
+  while (await codeOf(send('SESSION.GET', old, 'NOREUSE')) === 'ok');
+  await call(req.session, 'reload');
+  assert.equal(req.session.cart, 1);
+  await stream.body.cancel();
+});

@@ -111,6 +111,8 @@ class Record:
         replaced = fields.pop(REPLACED, b"").split()
         if replaced and digest(token) in replaced and not (self.hold and self.hold.follows(token)):
             self._stale = token
+            if self.hold:
+                self.hold.awaits_cookie = True
             return None
         data = self.store.data(fields, user)
         end, noted_at = data.pop(VALID_UNTIL, (0, None))
@@ -135,6 +137,8 @@ class Record:
         self.state, self._replaced = LOGGED_IN if user else ANONYMOUS, replaced
         if self.hold:
             self.hold.token = token
+        elif not self.can_send_cookie:
+            self.hold = Hold(self.store, token)
         self._saved = Snapshot(fields, fingerprints(self.store.storable(data)),
                                self.store.user_of(data), lifetime)
         return data

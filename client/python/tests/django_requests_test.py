@@ -20,6 +20,7 @@ from django.utils import timezone
 from django_site import ANA, BOB, DjangoCase, saved, stored
 
 from cloakroom import CookieNotSendable, _markers
+from cloakroom._errors import Replaced
 from cloakroom.django import SessionStore, cloakroom
 
 
@@ -150,6 +151,25 @@ class Failures(DjangoCase):
         self.fill_cart()
         list(self.visit(lambda request: StreamingHttpResponse(body(request))))
         self.assert_sees(None, 4)
+
+    def test_streamed_body_saves_after_the_grace_period_of_a_renewal(self):
+        def body(session, renewed):
+            session["cart"] = 5
+            cloakroom().send("SESSION.ROTATE", self.key, "TO", renewed, "GRACE", 1)
+            with self.assertRaises(Replaced):
+                while cloakroom().send("SESSION.GET", self.key, "NOREUSE"):
+                    pass
+            yield session.save()
+
+        def view(request):
+            if first_read == "view":
+                request.session.get("cart")
+            return StreamingHttpResponse(body(request.session, first_read * 8))
+
+        for first_read in ("view", "body"):
+            self.log_in()
+            list(self.visit(view))
+            self.assertEqual(stored(first_read * 8)["cart"], 5)
 
     @unittest.skipUnless(importlib.util.find_spec("channels"), "Channels is not installed")
     async def test_login_raises_on_a_websocket(self):

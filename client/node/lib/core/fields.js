@@ -69,13 +69,14 @@ const liveUndo = (undo) => parseUndo(undo).filter(({ until }) => until > realNow
 
 /**
  * Reverts the field changes of all renewals that came after the given id.
- * @param {Fields} fields @param {string} id
+ * @param {Fields} fields @param {string} id @param {boolean} isHeld
  */
-function undoLater(fields, id) {
-  // The server still accepts the old id, so undo the last renewal's changes even if the local clock
-  // says that the grace period is over.
+function undoLater(fields, id, isHeld) {
+  // If the server accepts a page's old id, the grace period is not over, whatever the local clock
+  // says. It accepts an open socket's id for longer, so only the clock can tell in that case.
   const all = parseUndo(fields.get(UNDO));
-  const entries = all.at(-1)?.tag === fields.get(NEWEST) ? all : liveUndo(fields.get(UNDO));
+  const isInGrace = !isHeld && all.at(-1)?.tag === fields.get(NEWEST);
+  const entries = isInGrace ? all : liveUndo(fields.get(UNDO));
   const later = entries.slice(entries.findIndex(({ tag }) => tag === tagOf(id)) + 1);
   for (const [name, json] of later.reverse().flatMap((entry) => entry.fields)) {
     if (json === null) fields.delete(name);
@@ -84,8 +85,9 @@ function undoLater(fields, id) {
 }
 
 /** Parses a reply to `GET ... BRIEF`. @param {any} reply @param {string} id
+ * @param {boolean} isHeld whether an open socket has read the session
  * @returns {import('./state').Stored} */
-function parseBrief(reply, id) {
+function parseBrief(reply, id, isHeld = false) {
   const version = Number(reply[1]);
   if (!Array.isArray(reply) || !version) throw new Error('unexpected reply to SESSION.GET');
   /** @type {Fields} */
@@ -95,7 +97,7 @@ function parseBrief(reply, id) {
   const newest = fields.get(NEWEST) ?? tag;
   const isSuperseded = newest !== tag;
   const undo = fields.get(UNDO);
-  if (isSuperseded) undoLater(fields, id);
+  if (isSuperseded) undoLater(fields, id, isHeld);
   for (const name of RESERVED) fields.delete(name);
   const user = String(reply[0]);
   const state = isSuperseded ? State.SUPERSEDED : liveState(user);

@@ -165,7 +165,7 @@ class Sessions {
       if (isBrief) return parseBrief(reply, id);
       const { user, version, handle, fields } = record(reply);
       const brief = [user, version, ...Object.entries(record(fields)).flat()];
-      return { ...parseBrief(brief, id), handle: String(handle) };
+      return { ...parseBrief(brief, id, purpose === 'reload'), handle: String(handle) };
     });
   }
 

@@ -203,6 +203,7 @@ class Visit {
   async reload(session, load) {
     await this.#pending;
     const id = (!this.#isRegenerated && coreOf(session)?.id) || session.id;
+    this.core.isHeld ||= Boolean(this.#res?.headersSent);
     readFor(this.site, this.core.isHeld ? 'reload' : 'page', () => load(id));
   }
 

@@ -113,8 +113,10 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
     if session._device and (added := session._room._run(session._device.headers())):
         add_headers(response, added)
         patch_cache_control(response, private=True)
+    if response.streaming:
+        session._core.end_headers()
     # Tests often run this middleware without a view, only to give their request a session.
-    if response.streaming or getattr(request, "resolver_match", None):
+    elif getattr(request, "resolver_match", None):
         session._core.can_send_cookie = False
     return response
 

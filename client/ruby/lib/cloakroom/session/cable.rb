@@ -16,7 +16,7 @@ module Cloakroom
       def handle_open
         start_watch do |watcher, on_end|
           record = cloakroom_exchange.core.record
-          next watcher.watch(record, &on_end) unless cloakroom_exchange.browser.awaits_cookie?
+          next watcher.watch(record, &on_end) unless record.superseded? || cloakroom_exchange.browser.awaits_cookie?
 
           on_end.call("reauth").then { nil }
         end

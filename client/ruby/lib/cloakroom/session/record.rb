@@ -75,6 +75,9 @@ module Cloakroom
 
       def held? = false
 
+      # Lets a stream keep using a user's session after other requests have renewed its id.
+      def hold = (extend(Held) if user && !held?)
+
       def inspect = "#<#{self.class} #{handle}>"
 
       # Ends the session, by handle if its token has been replaced. Returns whether it was live.

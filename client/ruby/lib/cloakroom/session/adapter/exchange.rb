@@ -38,7 +38,11 @@ module Cloakroom
 
       def synchronize(&block) = @lock.synchronize(&block)
 
-      def core = @core || synchronize { @core ||= Core.open(@config, browser.id, browser) }
+      def core
+        synchronize { @core ||= Core.open(@config, browser.id, browser) } unless @core
+        @core.record.hold if @stage == :sent && !response.error?
+        @core
+      end
 
       def opened? = !@core.nil?
 

@@ -2,13 +2,13 @@
 
 module Cloakroom
   module Session
-    # A WebSocket's copy of its session. The handshake's token keeps working after renewals, and never counts as token
+    # Adapts a Record to a WebSocket or a stream. Its token keeps working after renewals, and never counts as token
     # reuse. Reading does not extend the session, and raises Replaced if the token has lost access.
-    class HeldRecord < Record
+    module Held
       def held? = true
 
       def current
-        dup.reload
+        clone.reload
       rescue Replaced
         nil
       end
@@ -28,6 +28,11 @@ module Cloakroom
       def viewer = (token if @version.nil? || superseded?)
 
       def read(from) = @client.reader.read(token, @version ? "FOLLOW" : "NOREUSE", from: from)
+    end
+
+    # A WebSocket's copy of its session.
+    class HeldRecord < Record
+      include Held
     end
   end
 end
