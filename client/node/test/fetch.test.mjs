@@ -29,7 +29,23 @@ test('Fetch: redirect() and notFound() keep a new cookie, or else are rethrown',
     await assert.rejects(visit((session) => session.set('lang', 1n), { cookie }), TypeError);
     const { user, data } = await withSession.sessions.open(cookie.slice('sid='.length));
     assert.deepEqual([user, data], ['ana', { cart: 1, lang: 'pt' }]);
-    const { headers } = await visit((session) => session.logout(), { cookie });
-    assert.match(headers.get('set-cookie'), /^sid=; Max-Age=0/);
+    const logout = visit((session) => session.logout(), { cookie });
+    if (thrown.digest) assert.match((await logout).headers.get('set-cookie'), /^sid=; Max-Age=0/);
+    else await assert.rejects(logout, (error) => error === thrown);
+    assert.deepEqual(await withSession.sessions.devices('ana'), []);
   }
+});
+
+test('Fetch: a rethrown error leaves the extension of the cookie to the next page', async (t) => {
+  const withSession = cloakroom({ client: await connect(t), namespace: 'shop', maxAge: 1000 });
+  const visit = (cookie, handler) => (
+    withSession(new Request('http://localhost/', { headers: { cookie } }), handler));
+  const { headers } = await visit('', (session) => session.login('ana').then(() => new Response()));
+  const [cookie] = headers.get('set-cookie').split(';');
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 600000 });
+  for (const thrown of [new Error(), { status: 303, location: '/home' }]) {
+    await assert.rejects(visit(cookie, () => Promise.reject(thrown)), (error) => error === thrown);
+  }
+  const page = await visit(cookie, () => new Response());
+  assert.match(page.headers.get('set-cookie'), /Max-Age=1000/);
 });

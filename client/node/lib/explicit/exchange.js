@@ -100,11 +100,12 @@ function exchangesFor(options) {
       setsCookie: () => setCookie !== '',
       /**
        * Commits the session once, before the headers are sent. Returns a promise only if it writes.
-       * @param {() => Record<string, unknown>} headers returns the response headers
+       * @param {() => Record<string, unknown>} [headers] returns the response headers. Without it,
+       *   the cookie is not extended, because the response may not carry it.
        */
       finish(headers) {
         const saving = !isFinished && session.needsCommit
-          ? session.commit({ extendCookie: !isShared(headers()) }) : undefined;
+          ? session.commit({ extendCookie: headers !== undefined && !isShared(headers()) }) : undefined;
         isFinished = true;
         return saving?.catch((error) => {
           // Drop the changes silently if the session has ended.

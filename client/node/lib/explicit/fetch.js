@@ -85,10 +85,16 @@ function cloakroom(options) {
         // Some frameworks throw their redirects. Bun and Deno would turn them into error pages.
         if (thrown instanceof Response) return respond(thrown);
         const meant = responseFor(thrown);
+        // SvelteKit adds its cookies to a redirect, and may send it as JSON. So let it respond,
+        // unless the browser needs a new session id.
+        if (meant && !thrown.digest) {
+          await finish();
+          if (!session.id || session.id === id) throw thrown;
+        }
         const response = meant && await respond(meant);
         // Respond directly, because the framework's own response would lack the session headers.
         if (response && added().length) return response;
-        if (session.id) await finish(() => ({}))?.catch(() => {});
+        if (session.id) await finish()?.catch(() => {});
         throw thrown;
       });
     } catch (error) {
