@@ -201,6 +201,15 @@ class Symfony(unittest.TestCase):
                 self.assertEqual(browser.user, user)
                 self.place.call("SESSION.REVOKEALL", NAMESPACE)
 
+    def test_remember_me_cookie_from_after_a_revocation_works_during_migration(self) -> None:
+        with App(ROOT / "tests/stores/symfony", self.place.port, "move",
+                 more={"USER_ID": "7"}) as app:
+            browser = Browser(app)
+            browser.get("/login", user="ana")
+            browser.get("/end-all")
+            browser.get("/login", user="ana", _remember_me=1)
+            self.assertEqual((self.restarted(browser).user, len(self.handles("7"))), ("ana", 1))
+
     def test_login_age_includes_the_password_check_of_a_lazy_firewall(self) -> None:
         browser, gate = Browser(self.app), self.enterContext(socket.create_server(("127.0.0.1", 0)))
         gate.settimeout(60)

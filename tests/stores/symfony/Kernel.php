@@ -31,6 +31,12 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
         return getcwd();
     }
 
+    /** A `user` argument whose result differs from Symfony's user identifier. */
+    public static function userId(array $data): ?string
+    {
+        return isset($data['_sf2_attributes']['_security_main']) ? getenv('USER_ID') : null;
+    }
+
     protected function configureContainer(ContainerConfigurator $container): void
     {
         $services = $container->services()->defaults()->autowire()->autoconfigure();
@@ -47,6 +53,8 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
             $services->set($handler = SessionHandler::class)
                 ->args([$redis, getenv('STORE_NAMESPACE'), '$takeover' => $mode === 'cloakroom' ? null : $takeover]);
             getenv('RECORD_ADDRESSES') && $services->get($handler)->arg('$recordAddresses', true);
+            $user = (new Definition(\Closure::class, [[self::class, 'userId']]))->setFactory('Closure::fromCallable');
+            getenv('USER_ID') && $services->get($handler)->arg('$user', $user);
             match (getenv('UPGRADE_STEP')) {
                 '0' => $services->get($handler)->arg('$chooseIds', false),
                 '1' => $services->get($handler)->arg('$chooseIds', false)->arg('$splitBags', false),

@@ -96,8 +96,8 @@ final class SecurityListener implements EventSubscriberInterface
     /**
      * Rejects a `remember_me` login by a blocked user. A cookie that is linked to a session needs no check, because
      * blocking ends that session. For any other cookie, the login is saved before the firewall accepts it, so that the
-     * server can reject it. During a migration, the login is backdated to the migration's start, so that later
-     * revocations apply to it.
+     * server can reject it. During a migration, an unlinked cookie's login is backdated to the migration's start, so
+     * that later revocations apply to it.
      */
     public function refuseBlockedUser(AuthenticationSuccessEvent $event): void
     {
@@ -105,13 +105,14 @@ final class SecurityListener implements EventSubscriberInterface
         if (!$token instanceof RememberMeToken || !($key = $request?->attributes->get('_security_firewall_run'))) {
             return;
         }
-        if ($request->attributes->get(self::TIE)?->owner === $token->getUserIdentifier()) {
+        $tie = $request->attributes->get(self::TIE);
+        if ($tie?->owner === $token->getUserIdentifier()) {
             return;
         }
         $this->onLogin();
         $request->getSession()->start();
         $session = $this->store->visit()?->session;
-        $session && $session->login()->authAt = $session->site->oldKeys?->takeover->since;
+        $session && $session->login()->authAt = $tie ? null : $session->site->oldKeys?->takeover->since;
         try {
             $this->storeToken($request, $key, $token);
         } catch (StoreException $e) {
