@@ -39,6 +39,13 @@ class Locks(Fpm):
                 finish()
             self.assertEqual((self.session(), self.locks(), self.log()), ("n|i:3;", [], ""))
 
+    def test_lock_uses_the_database_of_the_save_path_without_a_warning(self):
+        self.path += "&database=2"
+        self.serve(LOCKING, FOREVER)
+        with self.slow(ADD):
+            self.assertIn(b"db2:keys=1,", self.place.call("INFO", "keyspace"))
+        self.assertEqual(self.log(), "")
+
     def test_lock_is_skipped_with_a_warning_without_permission(self):
         self.use_production_account()
         self.serve(LOCKING, FOREVER)

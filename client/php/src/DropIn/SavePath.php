@@ -63,8 +63,7 @@ final class SavePath
             array_filter(['auth' => $given['auth'] ?? null, 'stream' => $given['stream'] ?? null]),
         );
         $isConnected || throw new \RedisException('Cannot connect to the server of session.save_path');
-        // Select the database only for migration or locking, because sessions do not depend on it.
-        if (($given['database'] ?? -1) >= 0 && ($this->takeOver || (int) Settings::get('locking_enabled'))) {
+        if (($given['database'] ?? -1) >= 0 && $this->usesDatabase()) {
             $redis->select((int) $given['database']) || throw self::invalid("database: {$redis->getLastError()}");
         }
         return $redis;
@@ -80,12 +79,18 @@ final class SavePath
         $names = array_diff(array_keys($this->parameters), self::TEXTS, self::NUMBERS, self::OTHERS);
         $unused = array_filter([
             'prefix' => !$this->takeOver && isset($this->parameters['prefix']),
-            'database' => !$this->takeOver && ($this->parameters['database'] ?? 0) > 0,
+            'database' => !$this->usesDatabase() && ($this->parameters['database'] ?? 0) > 0,
             'weight' => ($this->parameters['weight'] ?? '1') !== '1',
             'all servers but the first' => $this->hasMoreServers,
             'the credentials before the host' => isset($this->address['user']),
         ]);
         return array_map(static fn ($name) => "$name in session.save_path", [...$names, ...array_keys($unused)]);
+    }
+
+    /** Sessions are in no database, but locks and the keys of a migration are. */
+    private function usesDatabase(): bool
+    {
+        return $this->takeOver || (int) Settings::get('locking_enabled');
     }
 
     /**
