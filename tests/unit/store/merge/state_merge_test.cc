@@ -9,6 +9,7 @@
 
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/user.h"
+#include "store/rows/pending_eviction.h"
 #include "store/snapshot/snapshot_writer.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
@@ -113,6 +114,21 @@ TEST_F(StateMergeTest, WhatAShardHasOfOtherSlotsIsLeftOut) {
   EXPECT_FALSE(Lives(copied));
   EXPECT_TRUE(Lives(visitor));
   EXPECT_TRUE(SlotsOwnedBy((*DecodeTopology(std::string(merged.origin())))->topology, 0).all());
+}
+
+TEST_F(StateMergeTest, UndoneLoginLeavesNoPendingEviction) {
+  const std::string victim = Put(zero, 8, kUserOfOne);
+  const RowKey row = PendingEviction::KeyOfRemoteLogin(KeyOfToken(visitor));
+  const PendingEviction pending{
+      "web", std::string(kUserOfOne), 1, {DerivedHandle(KeyOfToken(victim))}};
+  Park();
+  pending.Put(zero, row, batch);
+  Save(0);
+  Save(1);
+  Merge();
+  EXPECT_TRUE(Lives(visitor));
+  EXPECT_NE(row.Find(zero), nullptr);
+  EXPECT_EQ(row.Find(merged), nullptr);
 }
 
 TEST_F(StateMergeTest, WithoutOriginsAnEndCountsInAnyOrder) {
