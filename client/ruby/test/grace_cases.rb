@@ -83,4 +83,17 @@ module GraceCases
     assert_empty data(old)
     assert_match(/\A\d+:!\h{8}\z/, @client.reader.by_handle("7", handles.first).fields["cloakroom.cookie"])
   end
+
+  def test_stream_reads_and_writes_after_the_grace_period_of_a_renewal
+    policy("on-reuse", "revoke")
+    log_in
+    session, = visit { |*objects| objects.tap { objects[0][USER] } }
+    old = @cookie
+    @cookie = @client.call("SESSION.ROTATE", old, "GRACE", 1).then { Cloakroom::Session::Client.pairs(_1)["token"] }
+    assert_raises(Cloakroom::Session::Replaced) { loop { @client.connection.call("SESSION.GET", old, "NOREUSE") } }
+    fill_cart
+    session.send(:load!)
+    session[:cart] += 1
+    assert_equal 2, data["cart"]
+  end
 end

@@ -105,7 +105,7 @@ function exchangesFor(options) {
        */
       finish(headers) {
         const saving = !isFinished && session.needsCommit
-          ? session.commit({ extendCookie: headers !== undefined && !isShared(headers()) }) : undefined;
+          ? session.commit({ extendCookie: headers ? !isShared(headers()) : false }) : undefined;
         isFinished = true;
         return saving?.catch((error) => {
           // Drop the changes silently if the session has ended.

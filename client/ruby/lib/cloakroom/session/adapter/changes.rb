@@ -58,6 +58,9 @@ module Cloakroom
         false
       end
 
+      # Whether a write to an ended session may be dropped silently instead of raising.
+      def droppable?(data) = !@logins.made? && !(@exchange.sent? && data.any?)
+
       private
 
       def logged_in? = @contents.session.loaded? && @logins.made?

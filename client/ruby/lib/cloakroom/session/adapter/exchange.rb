@@ -38,11 +38,8 @@ module Cloakroom
 
       def synchronize(&block) = @lock.synchronize(&block)
 
-      def core
-        synchronize { @core ||= Core.open(@config, browser.id, browser) } unless @core
-        @core.record.hold if @stage == :sent && !response.error?
-        @core
-      end
+      # After a successful response, only a stream or a socket still uses the session.
+      def core = @stage == :sent && !response.error? ? opened_core.tap { _1.record.hold } : opened_core
 
       def opened? = !@core.nil?
 
@@ -124,7 +121,7 @@ module Cloakroom
 
           core.save(data)
         rescue LimitReached, Blocked, Gone, NoCookie => e
-          next if e.is_a?(Gone) && droppable?(data)
+          next if e.is_a?(Gone) && changes.droppable?(data)
 
           logins.withdraw
           raise
@@ -176,8 +173,7 @@ module Cloakroom
 
       private
 
-      # Whether a write to an ended session may be dropped silently instead of raising.
-      def droppable?(data) = !logins.made? && !(sent? && data.any?)
+      def opened_core = @core || synchronize { @core ||= Core.open(@config, browser.id, browser) }
 
       def switch(found)
         @core&.close
