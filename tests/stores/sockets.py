@@ -187,7 +187,7 @@ class Sockets(SocketCase):
         self.assertIsNotNone(self.place.call("SESSION.GET", token))
 
     def test_socket_that_opens_during_a_grace_period_is_not_logged_out(self) -> None:
-        """Node lets such a socket follow the renewal. The other packages have it reconnect."""
+        """Node keeps such a socket open. The other packages have it reconnect."""
         browser, _ = self.login(self.name, self.polling)
         for protocol in self.polling.about["protocols"]:
             old = browser.copy(self.polling)

@@ -73,15 +73,17 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
     await assert.rejects(call(req.session, 'reload'));
   });
 
-  test(`a socket sees a renewal's changes after the grace period, with ${name}`, async (t) => {
-    const { after, connect, send } = await socketSite(t);
+  test(`only a socket from before a renewal gets to see its changes, with ${name}`, async (t) => {
+    const { after, connect, send } = await socketSite(t, { graceMs: 600000 });
     const ana = await after(put({ passport: { user: 'ana' }, role: 'admin' }));
     const req = await connect(ana);
+    const { cookie } = ana;
     await ana.run((page) => renew(page).then(() => put({ role: 'guest' })(page)));
+    const late = await connect({ cookie });
     const undo = (await send('SESSION.GET', ana.id, 'FIELDS', 1, UNDO, 'BRIEF'))[3];
     await send('SESSION.SET', ana.id, 'FIELDS', 1, UNDO, undo.replace(/"until":\d+/, '"until":1'));
-    await call(req.session, 'reload');
-    assert.equal(req.session.role, 'guest');
+    for (const each of [req, late, req, late]) await call(each.session, 'reload');
+    assert.deepEqual([req.session.role, late.session.role], ['guest', 'admin']);
   });
 
   test(`socket calls that need a cookie fail without losing data, with ${name}`, async (t) => {

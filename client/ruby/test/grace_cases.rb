@@ -96,4 +96,13 @@ module GraceCases
     session[:cart] += 1
     assert_equal 2, data["cart"]
   end
+
+  def test_stream_with_a_superseded_id_does_not_follow_the_renewal
+    log_in
+    old = @cookie
+    visit { |session| session.options[:renew] = true }
+    session, = visit(old) { |*objects| objects.tap { objects[0][USER] } }
+    refusing("FOLLOW" => "ERR this option outlasts the grace period") { session[:cart] = 1 }
+    assert_equal 1, data["cart"]
+  end
 end

@@ -50,6 +50,12 @@ class Session {
   constructor(sessions, stored = nothing()) {
     this.sessions = sessions;
     this.stored = stored;
+    /**
+     * How a socket rereads this session. An id that was superseded from the start may be stolen, so
+     * it must not see the renewed session.
+     * @type {import('./sessions').Purpose}
+     */
+    this.heldPurpose = stored.state === State.SUPERSEDED ? 'outdated' : 'reload';
     /** The data that `commit`, `login`, `logout` and `renew` store. */
     this.data = decode(stored.fields);
   }
@@ -346,7 +352,7 @@ class Session {
    * @param {import('./sessions').Purpose} purpose the kind of read; ignored for sockets
    */
   async read(purpose = 'page') {
-    return this.sessions.read(this.id, this.isHeld ? 'reload' : purpose).catch((error) => (
+    return this.sessions.read(this.id, this.isHeld ? this.heldPurpose : purpose).catch((error) => (
       hasCode(error, 'REPLACED') ? undefined : Promise.reject(error)));
   }
 

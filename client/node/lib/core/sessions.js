@@ -27,9 +27,9 @@ const { Session } = require('./session');
  */
 
 /**
- * @typedef {'page' | 'unknown' | 'cookieless' | 'socket' | 'reload'} Purpose Why a session is read.
- *   An `unknown` or `cookieless` request may be a page or a socket. `reload` means that a socket
- *   rereads its session.
+ * @typedef {'page' | 'unknown' | 'cookieless' | 'socket' | 'reload' | 'outdated'} Purpose Why a
+ *   session is read. An `unknown` or `cookieless` request may be a page or a socket. A socket
+ *   rereads its session with `reload`, or with `outdated` if it opened with a superseded id.
  */
 
 // The SESSION.GET options for each kind of read. Sockets omit BRIEF because they need the session
@@ -40,6 +40,7 @@ const READ_OPTIONS = {
   cookieless: ['NOREUSE'],
   socket: ['NOTOUCH', 'NOREUSE'],
   reload: ['NOTOUCH', 'FOLLOW'],
+  outdated: ['NOTOUCH', 'NOREUSE'],
 };
 const REFUSED_OPTION = /^ERR unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'/;
 // The commands that have the same effect when they are sent again after a lost reply.

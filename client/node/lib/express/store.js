@@ -141,7 +141,7 @@ class CloakroomStore extends expressSession.Store {
     let missed;
     const { opening } = this.#site;
     // The request is reading its own session if the middleware or `session.reload` called `get`.
-    const isOwn = opening || purpose === 'page' || purpose === 'reload';
+    const isOwn = opening || purpose === 'page' || purpose === 'reload' || purpose === 'outdated';
     const found = isOwn ? this.#open(sid, purpose, opening) : this.#openById(sid, purpose);
     const reading = found.then((core) => {
       if (core.replaced || (opening && core.isRefused)) missed = core;

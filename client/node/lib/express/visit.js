@@ -100,6 +100,7 @@ class Visit {
   load(core, data) {
     core.graceUntil = this.core.graceUntil;
     core.isHeld = this.core.isHeld;
+    core.heldPurpose = this.core.heldPurpose;
     core.join(this.scope);
     if (core.id === this.core.id) core.refusedId = this.core.refusedId;
     else this.#nextId = this.#draftId = undefined;
@@ -204,7 +205,7 @@ class Visit {
     await this.#pending;
     const id = (!this.#isRegenerated && coreOf(session)?.id) || session.id;
     this.core.isHeld ||= Boolean(this.#res?.headersSent);
-    readFor(this.site, this.core.isHeld ? 'reload' : 'page', () => load(id));
+    readFor(this.site, this.core.isHeld ? this.core.heldPurpose : 'page', () => load(id));
   }
 
   /**

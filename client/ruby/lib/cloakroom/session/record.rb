@@ -75,8 +75,8 @@ module Cloakroom
 
       def held? = false
 
-      # Lets a stream keep using a user's session after other requests have renewed its id.
-      def hold = (extend(Held) if user && !held?)
+      # Lets a stream keep using a user's session after later renewals. An id that is already superseded may be stolen.
+      def hold = (extend(Held) if user && !held? && !superseded?)
 
       def inspect = "#<#{self.class} #{handle}>"
 
