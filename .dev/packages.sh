@@ -26,7 +26,7 @@ framework_packages=(php-cli php-redis php-predis php-laravel-framework php-igbin
   ruby ruby-redis ruby-rack ruby-warden ruby-webrick ruby-connection-pool ruby-redis-rack
   ruby-railties ruby-actionpack ruby-redis-actionpack ruby-bundler ruby-devise ruby-activerecord
   ruby-sqlite3 ruby-actioncable puma php-symfony-framework-bundle php-symfony-security-bundle
-  php-symfony-yaml apache2 dokuwiki simplesamlphp phpunit ruby-rack-test php-fpm)
+  php-symfony-yaml apache2 dokuwiki simplesamlphp phpunit ruby-rack-test php-fpm php-sqlite3)
 pack_packages=(python3-pip python3-setuptools python3-wheel composer php-zip ruby)
 lint_packages=(clang-format flake8 mypy git python3 python3-flask python3-asgiref php-codesniffer
   php-xml rubocop shellcheck)

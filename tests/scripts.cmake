@@ -121,6 +121,12 @@ foreach(app express:node fastify:node hono:node django:python flask:python fasta
 endforeach()
 cloakroom_label("stores_express;stores_django;stores_laravel;stores_rack;stores_spring" basic)
 cloakroom_label(stores_recipe FOR tests/stores/contract)  # it checks the stores' declarations
+foreach(app express:node fastify:node django:python flask:python laravel:php symfony:php rails:ruby
+        spring:java)
+  string(REGEX MATCH "(.*):(.*)" _ ${app})
+  cloakroom_store_test(walks_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/run.py ${CMAKE_MATCH_1} Walks)
+  cloakroom_label(walks_${CMAKE_MATCH_1} NEEDS clock_step)
+endforeach()
 foreach(site Allauth:python Devise:ruby DokuWiki:php SimpleSAMLphp:php)
   string(REGEX MATCH "(.*):(.*)" _ ${site})
   cloakroom_store_test(site_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/sites_test.py ${CMAKE_MATCH_1})

@@ -41,6 +41,18 @@ def description(folder: pathlib.Path) -> dict[str, typing.Any]:
     return json.loads((folder / "app.json").read_text("utf-8"))
 
 
+def parse_cookie(line: str, now: float) -> tuple[str, str, float]:
+    """The name, value and end of a Set-Cookie header. Without a lifetime, the end is infinite."""
+    cookie, *rest = (part.strip() for part in line.split(";"))
+    attributes = {name.lower(): value for name, _, value in (a.partition("=") for a in rest)}
+    name, _, value = cookie.partition("=")
+    if "max-age" in attributes:
+        return name, value, now + int(attributes["max-age"])
+    if "expires" in attributes:
+        return name, value, email.utils.parsedate_to_datetime(attributes["expires"]).timestamp()
+    return name, value, float("inf")
+
+
 @functools.cache
 class Host:
     """The one process of a command that serves many applications, because it is slow to start."""
@@ -61,18 +73,21 @@ class App(contextlib.ExitStack):
     """The process of an application. It starts when made, and serves when entered, so that several
     can start at once. With `installed`, these variables replace those that lead to the checkout.
     `worker` asks for one long-lived worker, and `sockets` for sockets, with these variables.
-    `more` has variables that only this application knows. The command `under` runs it."""
+    `walks` asks for the site of the walks. `more` has variables that only this application knows.
+    The command `under` runs it."""
 
     def __init__(self, folder: pathlib.Path, store_port: int, mode: str, client: str = "",
                  installed: dict[str, str] | None = None, *, worker: bool = False,
                  timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT,
                  sockets: dict[str, str] | None = None, kind: str = "managed",
                  more: dict[str, str] | None = None, under: tuple[str, ...] = (),
-                 account: tuple[str, ...] = ()) -> None:
+                 account: tuple[str, ...] = (), walks: bool = False) -> None:
         super().__init__()
         self.about = description(folder)
         if worker:
             self.about |= self.about.get("worker", {})
+        if walks:
+            self.about |= self.about["walks"]
         if sockets:
             self.about |= self.about["sockets"]
         self.mode = mode
@@ -172,15 +187,9 @@ class Browser:
             return response.status, response.read()
 
     def _keep(self, line: str) -> None:
-        cookie, *rest = (part.strip() for part in line.split(";"))
-        attributes = {name.lower(): value for name, _, value in (a.partition("=") for a in rest)}
-        now, end = self.sent_at or time.time(), float("inf")
-        if "max-age" in attributes:
-            end = now + int(attributes["max-age"])
-        elif "expires" in attributes:
-            end = email.utils.parsedate_to_datetime(attributes["expires"]).timestamp()
-        name, _, value = cookie.partition("=")
-        kept = cookie if value and end > now else ""
+        now = self.sent_at or time.time()
+        name, value, end = parse_cookie(line, now)
+        kept = f"{name}={value}" if value and end > now else ""
         if name == self.app.about.get("cookie", name):
             self.cookie, self.cookie_end, self.got_cookie = kept, end, True
         else:

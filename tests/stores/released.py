@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import pathlib
+import shutil
 import subprocess
 import tempfile
 import time
@@ -38,11 +39,15 @@ def checkout(*paths: str, release: str = "c870e252") -> Iterator[pathlib.Path]:
 @contextlib.contextmanager
 def old_and_new_workers(folder: pathlib.Path, release: str, store_port: int,
                         **options: typing.Any) -> Iterator[list[App]]:
-    """Runs the application of the release, and that of this checkout."""
+    """Runs the application of the release, and that of this checkout. For the walks, both workers
+    run this checkout's site, and only their packages differ."""
     with contextlib.ExitStack() as stack:
         path = folder.relative_to(servers.ROOT)
         root = stack.enter_context(
             checkout("tests/stores", description(folder)["package"], release=release))
+        if options.get("walks"):
+            shutil.copytree(folder, root / path, dirs_exist_ok=True,
+                            ignore=shutil.ignore_patterns("node_modules"))
         modules = pathlib.Path("tests/stores/express/node_modules")
         (root / modules).symlink_to(servers.ROOT / modules)
         about = root / path / "app.json"

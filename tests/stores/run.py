@@ -1,5 +1,5 @@
 """usage: run.py APPLICATION [OPTION ...]: runs the tests of the application of that folder.
-The options are those of unittest."""
+The options are those of unittest. `Walks` runs only if it is named."""
 
 import concurrent.futures
 import os
@@ -22,6 +22,7 @@ import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
 from contract import declarations, logins, pairs  # noqa: E402
+from walks import suite  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
 
@@ -78,6 +79,11 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     for prefix, store in stores.items():
         for base in (pairs.Pairs, logins.Logins):
             found[prefix + base.__name__] = base, ours | store
+    if "walks" in about:
+        # The release's jar is slow to build.
+        left_out = [suite.Walks.test_walks_with_a_worker_of_the_last_release.__name__] * (
+            "hosted" in about and not matrix.IS_FULL)
+        found["Walks"] = suite.Walks, ours | dict.fromkeys(left_out)
     if folder.name == "recipe":
         found["Declarations"] = declarations.Declarations, {}
     if is_managed and (folder / "api.py").exists():
@@ -131,4 +137,4 @@ if __name__ == "__main__":
     globals().update(classes)
     if len(sys.argv) > 1:
         unittest.main(verbosity=2)
-    sys.exit(0 if all_pass(application, sorted(classes)) else 1)
+    sys.exit(0 if all_pass(application, sorted(classes.keys() - {"Walks"})) else 1)

@@ -5,6 +5,7 @@ import unittest
 
 import apps
 import servers
+from walks import owner
 
 from . import differences
 from .table import CELLS, STATES
@@ -38,3 +39,7 @@ class Declarations(unittest.TestCase):
         self.assertCountEqual(documented, [each.title for each in differences.ALL])
         for store in set().union(*documented.values()):
             self.assertTrue((apps.HERE / store.removesuffix(" drop-in")).is_dir(), store)
+
+    def test_manual_lists_every_logout_that_the_walks_excuse(self) -> None:
+        text = differences.section("### What no store with one cookie can prevent")
+        self.assertLessEqual(set(owner.LIMITS), set(re.findall(r"(?m)^- \*\*(.*?)\.?\*\*", text)))

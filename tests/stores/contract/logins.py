@@ -1,7 +1,6 @@
 """Rules 14 and 15 of docs/stores.md with a wrong clock at the web server, and an older server."""
 
 import contextlib
-import glob
 import itertools
 import pathlib
 import tempfile
@@ -9,6 +8,7 @@ import time
 import unittest
 
 from apps import NAMESPACE, App, Browser
+from clocks import ApplicationClock
 from faults import patiently
 from places import HEAD_STARTS, Place
 from tap import RESET
@@ -26,24 +26,11 @@ class Logins(unittest.TestCase):
     client: str
 
     def setUp(self) -> None:
-        libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-        self.assertTrue(libraries, "install the package faketime")
         scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        library = scratch / "faketime.so"  # other platforms hide this machine's /usr
-        library.write_bytes(pathlib.Path(libraries[0]).read_bytes())
-        self.clock = scratch / "clock"
-        self.set_clock("+0")
-        under = ("env", f"LD_PRELOAD={library}", f"FAKETIME_TIMESTAMP_FILE={self.clock}",
-                 "FAKETIME_NO_CACHE=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1",
-                 "FAKETIME_FORCE_MONOTONIC_FIX=0")
+        self.clock = ApplicationClock(scratch)
         self.place = self.enterContext(Place())
         self.app = self.enterContext(App(self.folder, self.place.port, "cloakroom", self.client,
-                                         kind=self.kind, under=under))
-
-    def set_clock(self, setting: str) -> None:
-        draft = self.clock.with_suffix(".new")
-        draft.write_text(setting)
-        draft.replace(self.clock)
+                                         kind=self.kind, under=self.clock.under))
 
     def browser(self, has_session: bool) -> Browser:
         browser = Browser(self.app)
@@ -94,5 +81,5 @@ class Logins(unittest.TestCase):
         for option, clock, has_session in itertools.product(options, clocks, (False, True)):
             with self.subTest(server_lacks=option, clock=clock, has_session=has_session):
                 self.app.tap.unknown_option = option
-                self.set_clock(clock)
+                self.clock.set(clock)
                 self.check_logins(has_session)

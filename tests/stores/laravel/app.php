@@ -12,6 +12,10 @@ ini_set('zend.exception_string_param_max_len', '100');
 require __DIR__ . '/bootstrap.php';
 require __DIR__ . '/calls.php';
 
+if (getenv('USERS')) {
+    return require __DIR__ . '/accounts.php';
+}
+
 Route::middleware('web')->get('/{path}', static function (Request $request, string $path) use ($mode): mixed {
     $session = $request->session();
     $user = Auth::id();

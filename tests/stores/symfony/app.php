@@ -11,16 +11,16 @@ require 'Symfony/Bundle/FrameworkBundle/autoload.php';
 require 'Symfony/Bundle/SecurityBundle/autoload.php';
 require getenv('AUTOLOAD');
 class_exists(Composer\InstalledVersions::class) || require __DIR__ . '/InstalledVersions.php';
-require __DIR__ . '/Kernel.php';
-require __DIR__ . '/Login.php';
-require __DIR__ . '/Pages.php';
+foreach (getenv('USERS') ? ['Accounts', 'AccountPages', 'Users'] : ['Kernel', 'Login', 'Pages'] as $class) {
+    require __DIR__ . "/$class.php";
+}
 
 error_reporting(E_ALL & ~E_DEPRECATED & ~E_USER_DEPRECATED);
 set_error_handler(static function (int $level, string $message, string $file, int $line): bool {
     return error_reporting() & $level ? throw new ErrorException($message, 0, $level, $file, $line) : false;
 });
 
-$kernel = new Shop\Kernel('prod', false);
+$kernel = getenv('USERS') ? new Shop\Accounts('prod', false) : new Shop\Kernel('prod', false);
 if (PHP_SAPI !== 'cli') {
     $kernel->handle(Request::createFromGlobals())->send();
     return;

@@ -27,7 +27,8 @@ public final class Host {
       Map<String, Object> request = JsonParserFactory.getJsonParser().parseMap(line);
       try {
         if (request.get("start") instanceof Map<?, ?> variables) {
-          running.put(variables.get("PORT"), new SpringApplicationBuilder(Shop.class)
+          Class<?> site = variables.containsKey("USERS") ? Accounts.class : Shop.class;
+          running.put(variables.get("PORT"), new SpringApplicationBuilder(site)
               .properties(properties(variables)).registerShutdownHook(false).run());
         } else {
           running.remove(request.get("stop")).close();

@@ -48,7 +48,7 @@ class Pages {
     }
   }
 
-  private static void waitAt(int port) throws IOException {
+  static void waitAt(int port) throws IOException {
     try (Socket socket = new Socket("127.0.0.1", port)) {
       socket.getInputStream().readAllBytes();
     }

@@ -1,0 +1,136 @@
+# frozen_string_literal: true
+
+require "logger"
+require "rails"
+require "action_controller/railtie"
+require "active_record/railtie"
+require_relative "../sites/devise/deprecations"
+require "devise"
+require "devise/orm/active_record"
+require "cloakroom/session"
+require "socket"
+require Rack.release >= "3" ? "rackup" : "rack/handler"
+
+ENV["DATABASE_URL"] = "sqlite3:#{ENV.fetch("USERS")}/site.db?pool=8"
+
+# The site of ../walks/README.md, with the controllers of Devise.
+class Site < Rails::Application
+  config.load_defaults Rails::VERSION::STRING.to_f
+  config.root = Dir.pwd
+  config.eager_load = false
+  config.cache_classes = true
+  config.secret_key_base = Devise.secret_key = "only for tests"
+  config.logger = Logger.new($stderr)
+  config.log_level = :warn
+  config.action_controller.allow_forgery_protection = false
+  config.paths["config/routes.rb"] = "#{__dir__}/../sites/devise/routes.rb"
+  config.cache_store = :memory_store
+  cookie = { key: "sid", expire_after: 30.minutes }
+  if ENV.fetch("STORE_MODE") == "usual"
+    config.session_store :cache_store, **cookie
+  else
+    config.session_store :cloakroom_store, **cookie, namespace: ENV.fetch("STORE_NAMESPACE"),
+                                                     url: "redis://127.0.0.1:#{ENV.fetch("STORE_PORT")}"
+  end
+
+  routes.append do
+    devise_scope :user do
+      post "login", to: "sessions#create"
+      post "logout", to: "sessions#destroy"
+      post "password", to: "registrations#update"
+    end
+    %w[view private save renew factor reset end-others end-all signup update].each do |path|
+      match path, to: "pages##{path.tr("-", "_").sub("private", "view")}", via: :all
+    end
+  end
+end
+
+Devise.stretches = 1
+Site.initialize!
+Site.env_config["devise.skip_timeoutable"] = true
+
+# Answers each page with the user and the session.
+class ApplicationController < ActionController::Base
+  private
+
+  def wait_at_gate = TCPSocket.open("127.0.0.1", request.headers["X-Gate"], &:read)
+
+  def email = "#{params[:username]}@example.org"
+
+  def cloakroom = request.env["cloakroom"]
+
+  def default_render(*, **)
+    render json: { user: current_user&.id, factor: session[:factor], profile: session[:profile] }
+  end
+end
+
+# Devise's login and logout. A user who is logged in already stays as she is.
+class SessionsController < Devise::SessionsController
+  skip_before_action :require_no_authentication
+  prepend_before_action(only: :destroy) { current_user.then { wait_at_gate } }
+  prepend_before_action(only: :create) do
+    request.params[:user] = { email: email, password: params[:password], remember_me: params[:remember] && "1" }
+  end
+
+  def create = super { wait_at_gate }
+
+  private
+
+  def respond_with(*, **) = default_render
+end
+
+# Devise's password change.
+class RegistrationsController < Devise::RegistrationsController
+  before_action :wait_at_gate
+
+  def update = super { cloakroom&.end_other_devices }
+
+  private
+
+  def account_update_params = { current_password: params[:password], password: params[:password] }
+
+  def respond_with(*, **) = default_render
+end
+
+# The site's own pages.
+class PagesController < ApplicationController
+  before_action :authenticate_user!, unless: -> { %w[/view /save /reset /signup /update].include?(request.path) }
+  before_action :current_user, except: %i[reset signup update]
+  before_action :wait_at_gate, except: %i[signup update]
+
+  def view; end
+
+  def save = session[:profile] = { "since" => now, **session[:profile].to_h, "seen" => now }
+
+  def renew = request.session_options[:renew] = true
+
+  def factor
+    request.session_options[cloakroom ? :reauth : :renew] = true
+    session[:factor] = true
+  end
+
+  def reset = sign_in(User.find_by!(email: email), force: true)
+
+  def end_others = cloakroom&.end_other_devices
+
+  def end_all = cloakroom&.end_all_devices
+
+  def signup
+    ActiveRecord::Base.connection.create_table :users, if_not_exists: true do |table|
+      table.string :email, :encrypted_password
+      table.datetime :remember_created_at, precision: 6
+    end
+    render json: { user: User.create!(email: email, password: params[:password]).id }
+  end
+
+  def update
+    cloakroom.client.update_all_devices(User.find_by!(email: email).id.to_s, set: { "profile" => { "since" => now } })
+  end
+
+  private
+
+  def now = Integer(request.headers["X-Time"])
+end
+
+(defined?(Rackup) ? Rackup : Rack)::Handler
+  .get("webrick").run(Site, Host: "127.0.0.1", Port: ENV.fetch("PORT"), AccessLog: [])

@@ -1,0 +1,57 @@
+"""The walks that always run, and the faults that the packages are known to have."""
+
+from .owner import LOGGED_OUT
+from .rules import ENDED, EXTRA, FACTOR, OVERWRITTEN, REFUSED, UNDONE
+
+_DOUBLE_CLICK = "send a laptop {0}; send b laptop {0}; hold a; hold b; {1} a; {2} b"
+_TABS = ("laptop remember; restart laptop; wait 2700; send a laptop view; send b laptop view; "
+         "send c laptop view; hold a; hold b; hold c; run a; run b; deliver c; deliver b")
+
+WALKS = [
+    # An ended device stays ended, also through its remember cookie.
+    "laptop remember; phone login; steal remember; phone end-others",
+    "laptop remember; steal remember; revokeall",
+    "laptop remember; steal remember; block",
+    "laptop remember; steal remember; limit; phone login",
+    "laptop remember; steal remember; restart laptop; wait 2700; laptop logout",
+    "laptop remember; steal remember; send a thief view; hold a; laptop logout",
+    "send a laptop remember; hold a; revoke",
+    # One browser is one device.
+    f"{_TABS}; deliver a; laptop view; steal remember; laptop logout",
+    "laptop remember; restart laptop; wait 2700; laptop remember",
+    "laptop remember; steal remember; thief save; laptop password",
+    # A form can be sent twice, whichever reply the browser keeps.
+    "laptop login; " + _DOUBLE_CLICK.format("password", "discard", "deliver"),
+    "laptop login; " + _DOUBLE_CLICK.format("factor", "deliver", "discard"),
+    "laptop login; " + _DOUBLE_CLICK.format("factor", "discard", "deliver"),
+    "laptop save; " + _DOUBLE_CLICK.format("login", "discard", "deliver"),
+    # A request that left before the new cookie arrived does not replace it.
+    "laptop login; send a laptop private; laptop password",
+    "laptop login; send a laptop private; laptop renew",
+    "laptop save; send a laptop save; laptop login",
+    # Logging out the other devices spares this one, even under a new id.
+    "laptop login; send a laptop end-others; hold a; laptop factor",
+    # A session lasts for its whole lifetime after each use.
+    "laptop login; wait 720; laptop view; wait 1260",
+    # Another service resets the password, and the page then logs the user in.
+    "phone login; laptop reset",
+    # The thief gains no second factor.
+    "laptop login; steal all; send a laptop factor; hold a; thief renew",
+    "laptop remember; steal all; restart laptop; wait 2700; thief view; laptop factor",
+    "laptop save; steal all; laptop login; laptop factor; thief login",
+    # An update stays.
+    "laptop login; laptop save; send a laptop save; hold a; update",
+    "laptop login; laptop save; send a laptop factor; hold a; update",
+]
+
+# The tests tolerate these kinds of violation, and fail once no fixed walk shows one of them.
+KNOWN_FAULTS = {
+    "django": {EXTRA, FACTOR, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
+    "express": {EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
+    "fastify": {EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
+    "flask": {EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
+    "laravel": {ENDED, EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
+    "rails": {ENDED, EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
+    "spring": {ENDED, EXTRA, LOGGED_OUT, OVERWRITTEN, UNDONE},
+    "symfony": {ENDED, EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
+}

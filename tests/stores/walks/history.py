@@ -1,0 +1,114 @@
+"""What the browsers saw during a walk. Times are positions in its list of events."""
+
+import dataclasses
+import typing
+
+from .steps import ENDINGS, FORMS, PAST_GRACE, RENEWALS, REVOCATIONS, Step
+
+NEVER = 10**9
+
+
+@dataclasses.dataclass(frozen=True)
+class Cookie:
+    value: str  # empty if the reply deletes it
+    end: float
+    kind: str  # "session", "remember" or "other"
+    origin: "Request"  # the request whose reply has set it
+
+
+@dataclasses.dataclass(eq=False)
+class Request:
+    step: int  # the position in the walk of the step that has sent it
+    browser: str
+    page: str
+    cookies: dict[str, Cookie]
+    sent: int
+    started: int = NEVER
+    finished: int = NEVER
+    is_alone: bool = False  # no other request or reply was under way at any time
+    reached_gate: bool = False
+    status: int = 0
+    shown: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
+    sets: dict[str, Cookie] = dataclasses.field(default_factory=dict)
+    has_valid_id: bool = False  # it is certain that its id had a session
+    has_replaced_id: bool = False  # it is certain that another request has just replaced its id
+    twin: "Request | None" = None  # the first request, if this one repeats a form
+
+    @property
+    def is_logged_in(self) -> bool:
+        return self.shown.get("user") is not None
+
+    @property
+    def session(self) -> Cookie | None:
+        return next((each for each in self.cookies.values() if each.kind == "session"), None)
+
+    @property
+    def sets_session(self) -> bool:
+        return any(each.kind == "session" and each.value for each in self.sets.values())
+
+    @property
+    def renews(self) -> bool:
+        """Whether its reply may carry a new id of the user, or a new remember cookie."""
+        return self.page in RENEWALS and self.reached_gate and any(
+            each.kind != "other" and each.value for each in self.sets.values())
+
+    def __str__(self) -> str:
+        sets = [each.kind if each.value else f"no {each.kind}"
+                for each in self.sets.values() if each.kind != "other"]
+        return (f"{self.browser} {self.page}: {self.status} {self.shown or ''}"
+                + f" sets {', '.join(sets)}" * bool(sets))
+
+
+@dataclasses.dataclass(frozen=True)
+class Event:
+    """`name` is "send", "start", "finish", "deliver" or "discard" for a request, the first word of
+    a step that is no request, or "quiet" when nothing is under way any more."""
+    name: str
+    request: Request | None = None
+    step: Step = ()
+    loot: tuple[Cookie, ...] = ()  # what "steal" has copied
+    devices: int = 0  # how many the server lists at "quiet"
+
+
+History = list[Event]
+
+
+def find_twins(history: History) -> None:
+    """Sets `has_valid_id` and `twin`. Both err on the side of demanding less."""
+    last: Request | None = None  # the latest request that may have replaced or ended an id
+    changed = -1  # ids that were issued before this time may be invalid
+    for now, event in enumerate(history):
+        if event.name == "wait":
+            last, changed = None, changed if int(event.step[1]) <= PAST_GRACE else now
+        elif event.name in REVOCATIONS:
+            last, changed = None, now
+        elif event.name == "finish":
+            request, cookie = event.request, event.request.session
+            if (last and last.has_valid_id and last.is_logged_in and cookie and request.reached_gate
+                    and request.page in set(FORMS) - {"reset"}
+                    and (request.browser, request.page) == (last.browser, last.page)
+                    and cookie.value == last.session.value):
+                request.twin = last.twin or last
+            request.has_valid_id = bool(request.twin or (
+                cookie and cookie.origin.finished >= changed and cookie.origin.status == 200
+                and cookie.origin.page != "logout"))
+            if ((request.reached_gate and request.page in (*RENEWALS, *ENDINGS))
+                    or (request.sets_session and request.is_logged_in)):
+                last, changed = request, now
+
+
+def find_replaced_ids(history: History) -> None:
+    """Sets `has_replaced_id`. That state ends with any wait, and whenever a session may end."""
+    replaced: dict[str, str] = {}  # the browser that has replaced each cookie
+    for event in history:
+        if event.name in ("wait", *REVOCATIONS):
+            replaced.clear()
+        elif event.name == "finish":
+            request, cookie = event.request, event.request.session
+            request.has_replaced_id = bool(cookie and cookie.value in replaced)
+            if request.page in (*ENDINGS, "reset") or (
+                    request.page in FORMS and set(replaced.values()) - {request.browser}):
+                replaced.clear()
+            elif (request.renews and request.sets_session and request.is_logged_in
+                  and request.has_valid_id):
+                replaced[cookie.value] = request.browser

@@ -1,0 +1,122 @@
+"""The second judge: where the framework's usual store keeps the owner logged in, so must ours,
+unless somebody has ended her login, or no store with one cookie could have kept it."""
+
+import dataclasses
+from collections.abc import Callable
+
+from .history import History, Request
+from .rules import Violation
+from .steps import LOGINS, OWNERS, PAST_GRACE, REVOCATIONS
+
+LOGGED_OUT = "the owner is logged out, but not with the usual store"
+LOGIN_ENDED = "somebody has ended the login"
+# How the entries of "What no store with one cookie can prevent" in docs/stores.md begin.
+LIMITS = (
+    MISSED_ID := "The browser misses the newest id",
+    LATE_SESSION := "A visitor's session arrives last",
+    MISSED_EXTENSION := "The browser misses an extension of its cookie",
+)
+
+
+@dataclasses.dataclass
+class Owner:
+    """What one of the owner's browsers may expect."""
+    excuse: str = "she has not logged in"  # why she may be logged out, until her next login
+    excuse_after_pause: str = ""  # why she may be logged out after a restart or a long wait
+    newest_id: int = -1  # when her id was last replaced
+    cookie_id: int = -1  # when the id in her cookie was issued
+    login_arrived: int = -1
+    was_remembered: bool = False
+
+
+class Excuses:
+    """Finds the requests of the owner that were not logged in, although nothing excuses it."""
+
+    def __init__(self, history: History) -> None:
+        self.owners = {name: Owner() for name in OWNERS}
+        self.is_blocked = self.has_limit = False
+        self.unexcused: list[Request] = []
+        is_quiet = True
+        for now, event in enumerate(history):
+            if event.name == "send":
+                if is_quiet and event.request.page in LOGINS:
+                    self.begin_login(event.request)
+                is_quiet = False
+            elif event.name == "finish":
+                self.finish(event.request)
+            elif event.name in ("deliver", "discard"):
+                self.arrive(event.request, event.name == "deliver", now)
+            elif event.name == "quiet":
+                is_quiet = True
+                self.excuse([each for each in self.owners.values()
+                             if each.cookie_id < each.newest_id], MISSED_ID)
+            elif event.step:
+                self.note(*event.step)
+
+    def excuse(self, owners: list[Owner], reason: str) -> None:
+        for each in owners:
+            each.excuse = each.excuse or reason
+
+    def owner_of(self, request: Request) -> Owner:
+        return self.owners.get(request.browser, self.owners["laptop"])
+
+    def note(self, name: str, argument: str = "") -> None:
+        self.is_blocked |= name == "block"
+        self.has_limit |= name == "limit"
+        if name in REVOCATIONS:
+            self.excuse(list(self.owners.values()), LOGIN_ENDED)
+        if name == "restart" or (name == "wait" and int(argument) > PAST_GRACE):
+            for each in self.owners.values():
+                self.excuse([each], each.excuse_after_pause)
+
+    def begin_login(self, request: Request) -> None:
+        if request.browser in OWNERS and not self.is_blocked:
+            self.owners[request.browser] = Owner(
+                excuse="", was_remembered=self.owner_of(request).was_remembered)
+
+    def finish(self, request: Request) -> None:
+        owner, page = self.owner_of(request), request.page
+        others = [each for each in self.owners.values() if each is not owner]
+        if (request.is_alone and request.browser in OWNERS and not request.is_logged_in
+                and page not in (*LOGINS, "logout", "end-all") and not owner.excuse):
+            self.unexcused.append(request)
+        # When the thief resumes her device, he replaces the id under her running requests.
+        if request.renews or (request.browser == "thief" and request.is_logged_in
+                              and request.sets_session and not request.is_alone):
+            owner.newest_id = (request.twin or request).finished
+        if page in ("logout", "end-all") or (page == "reset" and not request.is_logged_in):
+            self.excuse([owner], LOGIN_ENDED)
+        if page in ("password", "reset", "end-others", "end-all") or (
+                self.has_limit and request.sets_session):
+            self.excuse(others, LOGIN_ENDED)
+        # A new login ends the browser's earlier remember cookie. In Devise and Laravel, a logout
+        # ends those of all browsers.
+        if page in LOGINS and page != "remember" and owner.was_remembered:
+            owner.excuse_after_pause = LOGIN_ENDED
+        for each in others if page == "logout" else ():
+            each.excuse_after_pause = LOGIN_ENDED
+        owner.was_remembered |= page == "remember"
+
+    def arrive(self, request: Request, is_delivered: bool, now: int) -> None:
+        owner = self.owner_of(request)
+        if not is_delivered or request.browser == "thief":
+            if request.sets or request.browser == "thief":
+                owner.excuse_after_pause = MISSED_EXTENSION
+            return
+        if request.sets_session or request.renews or request.twin:
+            owner.cookie_id = request.finished
+        if request.is_logged_in and request.sets_session:
+            owner.login_arrived = now
+        elif (request.sets and not request.is_logged_in and owner.login_arrived > request.sent
+              and not request.has_replaced_id):
+            self.excuse([owner], LATE_SESSION)
+
+
+def compare(history: History, play_usual: Callable[[], History]) -> None:
+    """Raises the first violation. The usual store only has to run if ours has lost a login."""
+    if lost := Excuses(history).unexcused:
+        kept = {each.request.step for each in play_usual()
+                if each.name == "finish" and each.request.is_logged_in}
+        for request in lost:
+            if request.step in kept:
+                raise Violation(LOGGED_OUT, request.finished)

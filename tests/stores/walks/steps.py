@@ -1,0 +1,120 @@
+"""The language of walks, and how they are drawn and shrunk. README.md explains each step.
+
+Every list of steps is a valid walk, so shrinking can remove any of them."""
+
+import random
+from collections.abc import Callable, Iterator
+
+Step = tuple[str, ...]
+Walk = list[Step]
+
+LIFETIME = 1800  # seconds for which an unused session lasts
+PAST_GRACE = 61  # seconds
+WAITS = (PAST_GRACE, LIFETIME * 4 // 10, LIFETIME * 7 // 10, LIFETIME * 3 // 2)
+OWNERS = ("laptop", "phone")
+BROWSERS = (*OWNERS, "thief")
+LOGINS = ("login", "remember", "reset")
+FORMS = (*LOGINS, "password", "factor")  # the pages that check a credential
+RENEWALS = (*FORMS, "renew")  # the pages that may replace the id
+ENDINGS = ("logout", "end-others", "end-all")
+REVOCATIONS = ("revoke", "revokeall", "block")
+
+# How often each is drawn.
+PAGES = {
+    "laptop": {"view": 4, "private": 3, "save": 4, "login": 2, "remember": 2, "logout": 3,
+               "password": 3, "factor": 3, "renew": 2, "reset": 1, "end-others": 1},
+    "phone": {"view": 1, "login": 2, "logout": 1, "password": 1, "end-others": 2, "end-all": 1},
+    "thief": {"view": 4, "save": 1, "renew": 2, "login": 1},
+}
+REPEATED = {"login": 1, "remember": 1, "password": 2, "factor": 2}
+OPERATOR = {"revoke": 3, "revokeall": 2, "block": 1, "limit": 2, "update": 5}
+
+
+def parse(text: str) -> Walk:
+    return [tuple(step.split()) for step in text.split(";")]
+
+
+def show(walk: Walk) -> str:
+    return "; ".join(map(" ".join, walk))
+
+
+class Dice(random.Random):
+    def weighted(self, weights: dict[str, int]) -> str:
+        return self.choices(list(weights), list(weights.values()))[0]
+
+    def request(self, browser: str) -> Step:
+        return browser, self.weighted(PAGES[browser])
+
+    def theft(self) -> Step:
+        return "steal", self.choice(("all", "session", "remember"))
+
+    def overlap(self, requests: list[Step]) -> Walk:
+        """Interleaves the phases of the requests, and sometimes an event from outside."""
+        threads = [[("send", tab, *request), ("hold", tab), ("run", tab),
+                    ("discard" if self.random() < 0.3 else "deliver", tab)]
+                   for tab, request in zip("abc", requests)]
+        # Mostly, all requests leave together, or also read the session together.
+        walk = [each.pop(0) for _ in range(self.choice((0, 1, 2, 2))) for each in threads]
+        if self.random() < 0.25 or len(threads) == 1:
+            threads.append([(self.weighted(OPERATOR),)])
+        while threads := [each for each in threads if each]:
+            walk.append(self.choice(threads).pop(0))
+        return walk
+
+    def episode(self) -> Walk:
+        first = self.request("laptop")
+        second = self.request(self.weighted({"laptop": 5, "phone": 1}))
+        third = [self.request("laptop")] * (self.random() < 0.3)
+        pause = self.choice([("restart", "laptop"), ("wait", str(WAITS[-1]))])
+        match self.weighted({"alone": 3, "overlap": 4, "slow": 1, "double click": 2, "tabs": 2,
+                             "thief": 2, "reading": 1, "operator": 1, "login": 1}):
+            case "alone":
+                return [second]
+            case "overlap":
+                return self.overlap([first, second, *third])
+            case "slow":
+                return self.overlap([("laptop", "save")])
+            case "double click":
+                return self.overlap([("laptop", self.weighted(REPEATED))] * 2 + third)
+            case "tabs":
+                return [pause, *self.overlap([("laptop", "view")] * self.randint(0, 2) + [first])]
+            case "thief":
+                return [self.theft(), *self.overlap(
+                    [self.request("thief"), self.choice([first, ("laptop", "factor")]), *third])]
+            case "reading":
+                return [step for _ in range(2)
+                        for step in (("wait", str(self.choice(WAITS[:-1]))), ("laptop", "view"))]
+            case "operator":
+                return [self.theft(), (self.weighted(OPERATOR),)]
+        return [("laptop", self.choice(("login", "remember")))]
+
+
+def draw(seed: int) -> Walk:
+    """Walks are short, because little can be demanded once a login has ended."""
+    dice = Dice(seed)
+    walk = [step for step, chance in ((("phone", "login"), 0.3), (("laptop", "save"), 0.5))
+            if dice.random() < chance]
+    login = "laptop", dice.choice(("login", "remember", "remember"))
+    walk += [login] if dice.random() < 0.8 else dice.overlap([login, dice.request("laptop")])
+    for _ in range(dice.randint(1, 3)):
+        walk += dice.episode()
+    return walk
+
+
+def _simpler(walk: Walk) -> Iterator[Walk]:
+    """The walk without a tab, without some steps, or with a request that overlaps nothing."""
+    for tab in "abc":
+        if len(rest := [step for step in walk if step[1:2] != (tab,)]) < len(walk):
+            yield rest
+    for size in (8, 4, 2, 1):
+        for at in reversed(range(0, len(walk) - size + 1, size)):
+            yield walk[:at] + walk[at + size:]
+    for at, step in enumerate(walk):
+        if step[0] == "send":
+            yield [*walk[:at], step[2:], *walk[at + 1:]]
+
+
+def shrink(walk: Walk, fails: Callable[[Walk], bool]) -> Walk:
+    while simpler := next(filter(fails, _simpler(walk)), None):
+        walk = simpler
+    return walk

@@ -1,0 +1,142 @@
+"""Runs the walks on one framework's site. CLOAKROOM_WALK replaces the fixed walks with its own."""
+
+import contextlib
+import functools
+import os
+import pathlib
+import tempfile
+import unittest
+
+import released
+import servers
+from apps import App
+from clocks import SharedClock
+from matrix import IS_FULL
+from places import HEAD_STARTS
+
+from . import fixed, owner, steps
+from .history import History
+from .player import Player
+from .rules import Rules, Violation
+from .steps import Walk
+
+ONLY_SEED, ONLY_WALK = os.environ.get("CLOAKROOM_SIM_SEED"), os.environ.get("CLOAKROOM_WALK")
+SEEDS = (300 if IS_FULL else 30) * int(os.environ.get("CLOAKROOM_TEST_SEEDS", 1))
+RELEASE = list(released.APPLICATIONS)[-1]
+
+
+def random_walks(count: int) -> dict[str, Walk]:
+    seeds = [int(ONLY_SEED)] if ONLY_SEED else [] if ONLY_WALK else range(count)
+    return {f"CLOAKROOM_SIM_SEED={seed}": steps.draw(seed) for seed in seeds}
+
+
+def fixed_walks() -> dict[str, Walk]:
+    texts = [ONLY_WALK] if ONLY_WALK else [] if ONLY_SEED else fixed.WALKS
+    return {text: steps.parse(text) for text in texts}
+
+
+def trace(history: History) -> str:
+    """The replies in the order in which the workers made them, and the events between them."""
+    return "\n".join(
+        f"    {each.request or ' '.join(each.step) or f'(devices: {each.devices})'}"
+        for each in history if each.name == "finish" or not each.request)
+
+
+class Walks(unittest.TestCase):
+    folder: pathlib.Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        # The sites' databases are faster without a disk.
+        scratch = cls.enterClassContext(tempfile.TemporaryDirectory(dir="/dev/shm"))
+        cls.clock = SharedClock(pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory())))
+        server = cls.enterClassContext(
+            servers.cloakroom("--test-mode", "yes", under=cls.clock.server_under))
+        cls.port = server.port
+        cls.server = cls.enterClassContext(contextlib.closing(server.connect()))
+        cls.options = {"walks": True, "more": {"USERS": scratch},
+                       "under": cls.clock.applications.under}
+        starting = [cls.enterClassContext(contextlib.closing(
+            App(cls.folder, cls.port, mode, **cls.options))) for mode in ("cloakroom", "usual")]
+        cls.ours, cls.usual = map(cls.enterClassContext, starting)
+        # A replay reports a known fault too.
+        is_replay = ONLY_SEED or ONLY_WALK
+        cls.known = set() if is_replay else fixed.KNOWN_FAULTS.get(cls.folder.name, set())
+
+    def play(self, workers: list[App], walk: Walk, head_start: float = 0) -> History:
+        return Player(workers, self.server, self.clock, head_start).play(walk)
+
+    def judge(self, workers: list[App], walk: Walk, head_start: float) -> tuple[str, History]:
+        """The kind of the first violation, if any, and the history up to it."""
+        history, found = self.play(workers, walk, head_start), []
+        play_usual = functools.partial(self.play, [self.usual], walk)
+        for check in (Rules().check, lambda ours: owner.compare(ours, play_usual)):
+            try:
+                check(history)
+            except Violation as violation:
+                found.append((violation.time, violation.kind))
+        time, kind = min(found, default=(0, ""))
+        return kind, history[:time + 1]
+
+    def violation(self, workers: list[App], walk: Walk, tolerated: set[str]) -> str:
+        """Only a violation that recurs with each head start counts. So neither a revocation that
+        a login just misses, nor a stalled machine, fails the test."""
+        for head_start in HEAD_STARTS:
+            kind, _ = self.judge(workers, walk, head_start)
+            if not kind or kind in tolerated:
+                break
+        return kind
+
+    def report(self, workers: list[App], walk: Walk, kind: str) -> None:
+        short = steps.shrink(walk, lambda each: all(
+            self.judge(workers, each, head_start)[0] == kind for head_start in HEAD_STARTS[:2]))
+        self.fail(f"{kind}\nCLOAKROOM_WALK='{steps.show(short)}'\n"
+                  + trace(self.judge(workers, short, HEAD_STARTS[1])[1]))
+
+    def check(self, walks: dict[str, Walk]) -> set[str]:
+        """Returns the known faults that have occurred."""
+        found = set()
+        for name, walk in walks.items():
+            found.add(kind := self.violation([self.ours], walk, self.known))
+            with self.subTest(name):
+                if kind and kind not in self.known:
+                    self.report([self.ours], walk, kind)
+        return found & self.known
+
+    def test_site_works_with_both_stores(self) -> None:
+        """The judges demand nothing of a site whose pages fail with both stores."""
+        walk = steps.parse("laptop save; laptop login; laptop private; laptop renew; laptop factor;"
+                           "laptop password; laptop end-others; laptop save; laptop logout;"
+                           "laptop private; laptop remember; restart laptop; wait 2700;"
+                           "laptop view; phone login; wait 2700")
+        for app in (self.ours, self.usual):
+            history = self.play([app], walk)
+            replies = [each.request for each in history if each.name == "finish"]
+            with self.subTest(app.mode):
+                self.assertEqual("".join("-+"[each.is_logged_in] for each in replies),
+                                 "-+++++++--++++-+-", f"\n{trace(history)}\n{app.log()[-3000:]}")
+                self.assertTrue(replies[7].shown["factor"] and replies[7].shown["profile"])
+                self.assertEqual([str(each) for each in replies if not each.reached_gate],
+                                 [str(replies[9])])
+
+    def test_fixed_walks(self) -> None:
+        missing = self.known - self.check(fixed_walks())
+        for walk in fixed_walks().values():
+            if missing:  # a busy machine can hide a fault that needs a head start
+                missing -= {self.judge([self.ours], walk, HEAD_STARTS[-1])[0]}
+        self.assertFalse(missing, "these faults are gone, so remove them from KNOWN_FAULTS")
+
+    def test_random_walks(self) -> None:
+        self.check(random_walks(SEEDS))
+
+    def test_walks_with_a_worker_of_the_last_release(self) -> None:
+        """A walk need only pass if it does so with the release alone."""
+        old, new = self.enterContext(
+            released.old_and_new_workers(self.folder, RELEASE, self.port, **self.options))
+        walks = random_walks(SEEDS // 4) | (fixed_walks() if IS_FULL or ONLY_WALK else {})
+        for name, walk in walks.items():
+            for workers in ([old, new], [new, old]):
+                kind = self.violation(workers, walk, self.known)
+                if kind and kind not in self.known and not self.violation([old], walk, set()):
+                    with self.subTest(name, first="old" if workers[0] is old else "new"):
+                        self.report(workers, walk, kind)
