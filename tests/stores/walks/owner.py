@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from .history import History, Request
 from .rules import Violation
-from .steps import LOGINS, OWNERS, PAST_GRACE, REVOCATIONS
+from .steps import FORMS, LOGINS, OWNERS, PAST_GRACE, REVOCATIONS
 
 LOGGED_OUT = "the owner is logged out, but not with the usual store"
 LOGIN_ENDED = "somebody has ended the login"
@@ -89,9 +89,10 @@ class Excuses:
         if page in ("password", "reset", "end-others", "end-all") or (
                 self.has_limit and request.sets_session):
             self.excuse(others, LOGIN_ENDED)
-        # A new login ends the browser's earlier remember cookie. In Devise and Laravel, a logout
-        # ends those of all browsers.
-        if page in LOGINS and page != "remember" and owner.was_remembered:
+        # A new login ends the browser's earlier remember cookie, and by rule 13 any form can be
+        # one. In Devise and Laravel, a logout ends the remember cookies of all browsers.
+        is_login = page in LOGINS or (page in FORMS and not request.has_valid_id)
+        if is_login and page != "remember" and owner.was_remembered:
             owner.excuse_after_pause = LOGIN_ENDED
         for each in others if page == "logout" else ():
             each.excuse_after_pause = LOGIN_ENDED
