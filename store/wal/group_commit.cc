@@ -54,11 +54,13 @@ Result<void> GroupCommit::StartNow(const WalEnd& end, uint64_t last) {
 }
 
 void GroupCommit::Append(const RecordHeader& header, std::string_view ops) {
+  // A cluster may still appoint a stopping node. Its record reaches no level, as after a crash.
+  if (is_closed_) return;
   // Invariant: sequence numbers have no gaps or repeats, and timestamps never decrease.
   // Why: recovery relies on having read every record.
   // Pair: WalReader checks the same conditions when it reads the log.
   CHECK(header.sequence == appended_ + 1 && header.time_ms >= appended_time_ &&
-        header.epoch >= appended_epoch_ && !stopped_);
+        header.epoch >= appended_epoch_);
   appended_ = header.sequence;
   appended_epoch_ = header.epoch;
   appended_time_ = header.time_ms;
@@ -337,6 +339,7 @@ bool GroupCommit::Congested() const {
 void GroupCommit::Stop(std::function<void(Result<void> result)> done) {
   CHECK(!stopped_);
   stopped_ = std::move(done);
+  is_closed_ = true;
   writer_.set_ends_early(false);
   // Use a timer, so that the callback is never invoked from within Stop.
   sync_timer_->Start(0);

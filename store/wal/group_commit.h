@@ -94,7 +94,7 @@ class GroupCommit {
   [[nodiscard]] bool Congested() const;
 
   /// Writes and syncs everything, then calls `done`. Disk errors are reported without a retry.
-  /// Nothing may be appended after this call.
+  /// Records that are appended after this call are dropped.
   void Stop(std::function<void(Result<void> result)> done);
 
   void set_policy(SyncPolicy policy);
@@ -172,6 +172,7 @@ class GroupCommit {
   uint64_t asked_ = 0;           // size of the largest record waiting for space
   uint64_t denied_ = 0;          // size of the smallest record that was denied space
   int64_t denied_until_us_ = 0;  // records that large are denied until this time
+  bool is_closed_ = false;       // Stop was called
   bool dead_ = false;            // a sync failed, or Stop has finished
   std::function<void(Result<void> result)> stopped_;
 };

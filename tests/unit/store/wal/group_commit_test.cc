@@ -412,6 +412,20 @@ TEST_F(GroupCommitTest, StoppingWritesAndSyncsAll) {
   EXPECT_EQ(started.error().code, Code::kDamaged);
 }
 
+TEST_F(GroupCommitTest, RecordsAfterStopAreDroppedAndNeverAcknowledged) {
+  Start(SyncPolicy::kAlways);
+  machine.AppendTurn(3);
+  std::optional<Result<void>> stopped;
+  machine.log->Stop([&stopped](Result<void> result) { stopped = std::move(result); });
+  machine.AppendTurn(2);
+  machine.log->NeedDisk(5);
+  machine.Pass(1);
+  machine.Settle();
+  ASSERT_TRUE(stopped.has_value() && stopped->has_value());
+  EXPECT_EQ(machine.on_disk(), 3U);
+  EXPECT_EQ(machine.log->Reached(AckLevel::kMemory), 3U);
+}
+
 TEST_F(GroupCommitTest, StoppingDoesNotWaitForAFullDisk) {
   Start(SyncPolicy::kNever);
   machine.disk.faults.write_fails = 1000;
