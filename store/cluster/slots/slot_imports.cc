@@ -9,6 +9,7 @@
 #include "store/cluster/slots/slot_plan.h"
 #include "store/cluster/slots/take_state_op.h"
 #include "store/keyspace/idle_compressor.h"
+#include "store/keyspace/restore_mark.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -116,13 +117,16 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
 }
 
 bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
+  // A restore names each shard by a slot, which must not lead to another shard that it has yet to
+  // open. That shard would also refuse the slot's clients.
+  const bool may_write = (context_.may_write || InjectBug(Bug::kLogsWhilePaused)) &&
+                         (imports_.empty() || !HasRestoreMark(shard_.keys()));
   bool more = false;
   for (auto& [shard, import] : imports_) {
     if (!import.queue.empty())
       import.behind = std::min(import.behind, shard_.now() - import.queue.back().now);
     // Data left by an earlier migration attempt must be deleted first.
-    const bool ready = (context_.may_write || InjectBug(Bug::kLogsWhilePaused)) &&
-                       sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
+    const bool ready = may_write && sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
     // Apply at least one message per sender, however short the time slice is.
     bool is_first = true;
     while (ready && !import.queue.empty() &&
