@@ -11,6 +11,7 @@ namespace cloakroom {
 #define CLOAKROOM_AUDIT_EVENTS(X)   \
   X(kLogin, "login")                \
   X(kReauth, "reauth")              \
+  X(kResume, "resume")              \
   X(kLoginRefused, "login_refused") \
   X(kEnd, "end")                    \
   X(kReuse, "reuse")                \

@@ -206,8 +206,9 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
   using enum LoginEvent::Kind;
   // The audit event for each login event, indexed by LoginEvent::Kind.
   constexpr AuditEvent kEvents[] = {
-      AuditEvent::kLogin, AuditEvent::kReauth, AuditEvent::kEnd,        AuditEvent::kEnd,
-      AuditEvent::kReuse, AuditEvent::kBind,   AuditEvent::kNewAddress, AuditEvent::kWrongDevice};
+      AuditEvent::kLogin,      AuditEvent::kReauth,      AuditEvent::kEnd,
+      AuditEvent::kEnd,        AuditEvent::kReuse,       AuditEvent::kBind,
+      AuditEvent::kNewAddress, AuditEvent::kWrongDevice, AuditEvent::kResume};
   // Skip kEndAll, because the command itself is already logged. A replica logs only its local
   // events. A local event without an actor comes from the dry run of a transaction.
   if (event.kind == kEndAll || shard_.loading() ||

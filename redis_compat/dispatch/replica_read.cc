@@ -25,7 +25,7 @@ ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& sh
   // If the login changed in this millisecond, use the primary. Only it can delay the reply until
   // the next login change would get a different MARK value.
   if (found.view.login_changed_at() >= shard.now()) return ReplicaRead::kToken;
-  const TimeMs deadline = found.entry->deadline();
+  const TimeMs deadline = found.view.deadline();
   const SessionPolicy& policy = sessions.PolicyOf(&sessions.NamespaceOf(found.view));
   if (found.cut || (SlideIsDue(found.view, deadline, policy, shard.now()) &&
                     !InjectBug(Bug::kReplicaSkipsSlide)))

@@ -175,6 +175,9 @@ enum class Bug : uint8_t {
   kArrivalIgnoresBlock,    // a login from another shard is not checked against the user's block
   kScatteredIgnoresBlock,  // nor is a login outside the user's shard
   kBlocksInOneRound,       // other shards may end a user's sessions before the block is stored
+  // Remembered sessions.
+  kMoveForgetsRemembered,  // a session that changes shards expires with its token
+  kTabsResumeApart,        // each tab that resumes a session replaces the token of the others
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS

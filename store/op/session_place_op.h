@@ -71,6 +71,11 @@ struct SessionPlaceOp {
   StringSpan meta{};
   std::span<const PlacedField> fields{};
   std::span<PlacedToken> tokens{};  // rotated tokens that resolve to the session
+
+  /// The value of kDeviceMeta, or "".
+  [[nodiscard]] std::string_view device() const {
+    return !meta.empty() && meta[0] == kDeviceMeta ? meta[1] : std::string_view();
+  }
 };
 
 /// Remembers until `until` that all sessions of a user were revoked at `at`, without ending any. An

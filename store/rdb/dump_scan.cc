@@ -179,7 +179,7 @@ void DumpScan::OnSession(const CapturedSession& session) {
                   AppendColumn(part_, name, value);
                   ++count;
                 });
-  std::string& out = BeginWhole(0, kRdbHash, session.deadline);
+  std::string& out = BeginWhole(0, kRdbHash, session.view.deadline());
   AppendString(out, key);
   AppendRdbLength(out, count);
   out += part_;

@@ -67,11 +67,16 @@ std::optional<std::string> RecordOf(const Namespace& ns, const Retention& retent
   const std::string tokens = TokensOf(table, session);
   std::string meta;
   ForEachMeta(session, *ns.names, [&meta](const SessionItem& item) {
-    AppendSized(meta, item.name);
-    if (item.name != kDeviceMeta) return AppendSized(meta, item.value);
-    SessionDevice device = SessionDevice::Read(item.value);
-    device.binding.reset();
-    AppendSized(meta, device.Encode());
+    if (item.name != kDeviceMeta) {
+      AppendSized(meta, item.name);
+      AppendSized(meta, item.value);
+    } else if (const SessionDevice device = SessionDevice::Read(item.value); device.is_listed()) {
+      SessionDevice listed;
+      listed.addresses = device.addresses;
+      listed.is_bound = device.is_bound;
+      AppendSized(meta, item.name);
+      AppendSized(meta, listed.Encode());
+    }
   });
   record.tokens = tokens;
   record.meta = meta;

@@ -41,7 +41,8 @@ struct LoginEvent {
     kReuse,
     kBind,
     kNewAddress,
-    kWrongDevice
+    kWrongDevice,
+    kResume
   };
   Kind kind = Kind::kLogin;
   std::string_view ns{};

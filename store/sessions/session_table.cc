@@ -43,8 +43,9 @@ std::optional<SessionEnding> EndingOf(const Namespaces& namespaces, const Entry&
                          revocation->time,     revocation->serial,          revocation->by};
   if (now < deadline) [[likely]]
     return std::nullopt;
+  const bool was_idle = deadline == session.deadline() && deadline != session.abs();
   return SessionEnding{SessionEnd::kExpired, deadline + namespaces.TombstoneAt(ns, deadline),
-                       deadline == session.abs() ? EndCause::kAbsolute : EndCause::kIdle, deadline};
+                       was_idle ? EndCause::kIdle : EndCause::kAbsolute, deadline};
 }
 
 SessionTable::SessionTable(uint64_t hash_seed, CompressedValues* compressed)

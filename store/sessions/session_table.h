@@ -23,6 +23,7 @@
 #include "store/sessions/session_history.h"
 #include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_counts.h"
+#include "store/sessions/value/session_device.h"
 #include "store/sessions/value/session_value.h"
 #include "store/sessions/work_limit.h"
 #include "store/table/table.h"
@@ -237,6 +238,11 @@ class SessionTable {
   /// Versions without kIncidents cannot read these.
   [[nodiscard]] bool used_incident_features() const { return used_incident_features_; }
   void RecordIncidentFeature() { used_incident_features_ = true; }
+  /// Whether a session since startup has had a SessionDevice that needs_remembering().
+  [[nodiscard]] bool used_remembering() const { return used_remembering_; }
+  void RecordDevice(std::string_view bytes) {
+    if (!bytes.empty() && SessionDevice::Read(bytes).needs_remembering()) used_remembering_ = true;
+  }
 
   /// Adds a record to the history, within its namespace's limit.
   void AddEnded(std::string_view record);
@@ -287,6 +293,7 @@ class SessionTable {
   uint64_t serial_ = 0;
   bool used_store_features_ = false;
   bool used_incident_features_ = false;
+  bool used_remembering_ = false;
   const SlotSet* own_slots_ = nullptr;
   const SlotSet* held_slots_ = nullptr;
   std::vector<std::pair<SessionKey, TimeMs>> ended_rotated_;  // key, tombstone's end

@@ -74,11 +74,13 @@ Entry* SessionWriter::Insert(const SessionKey& key, std::string_view value, Time
   const SessionView session = sessions_.View(*entry);
   quotas_.Replace(session, {}, sessions_.Counted(*entry, session));
   sessions_.namespaces().CountScattered(session, +1);
+  sessions_.RecordDevice(DeviceBytes(session, *sessions_.NamespaceOf(session).names));
   return entry;
 }
 
 Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
   Namespace& ns = sessions_.namespaces().At(draft_.head.ns);
+  const TimeMs deadline = draft_.deadline();
   CountedSession before;
   size_t kept = 0;
   if (entry != nullptr) {
@@ -86,19 +88,21 @@ Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
     const SessionView old = sessions_.View(*entry);
     before = sessions_.Counted(*entry, old);
     kept = HeadBytes(old, *entry);
+    if ((draft_.head.flags & SessionView::kOrdered) != 0 &&
+        (old.seen != draft_.head.seen || entry->deadline() != deadline))
+      users_.index().SetTimes(old.ns, old.user, old.handle(), draft_.head.seen, deadline);
   }
   if (HistoryCuts& cuts = sessions_.history_cuts(); !cuts.empty()) [[unlikely]]
-    if (entry == nullptr || entry->deadline() != draft_.head.deadline())
-      cuts.RecordDeadline(key, draft_.head.deadline());
+    if (entry == nullptr || entry->deadline() != deadline) cuts.RecordDeadline(key, deadline);
   value_.clear();
   const size_t head_bytes = draft_.Encode(sessions_.namespaces().shapes(), *ns.names, value_);
-  if (entry == nullptr) return Insert(key, value_, draft_.head.deadline());
+  if (entry == nullptr) return Insert(key, value_, deadline);
   if (entry->compressed()) [[unlikely]] {
     entry = OverwriteCompressed(key, entry, kept, head_bytes);
   } else {
     entry = Overwrite(key, entry);
   }
-  sessions_.table().SetDeadline(key.ref(), entry, draft_.head.deadline());
+  sessions_.table().SetDeadline(key.ref(), entry, deadline);
   Recount(*entry, sessions_.View(*entry), before);
   return entry;
 }
@@ -300,13 +304,10 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
   head.abs_ms = op.abs_ms;
   head.version = op.version;
   draft_.SetItems(op);
-  const bool slid = entry != nullptr && !new_owner && (old.flags & SessionView::kOrdered) != 0 &&
-                    (old.seen != op.seen || entry->deadline() != head.deadline());
   const bool gets_user = entry != nullptr && new_owner;
   entry = Store(op.key, entry);
   if (gets_user) sessions_.namespaces().CountScattered(sessions_.View(*entry), +1);
   if (new_owner) CHECK(AddToIndex(op.key, entry));
-  if (slid) users_.index().SetTimes(ns.id, op.user, op.handle, op.seen, entry->deadline());
   if (is_event && observer_ != nullptr) [[unlikely]]
     Report(sessions_.View(*entry), change);
   if (new_owner || op.auth_at != old.auth_at) ReportAuth(*entry, new_owner, header.time_ms);
@@ -316,11 +317,10 @@ void SessionWriter::Slide(const SessionSlideOp& op) {
   Entry* const entry = sessions_.At(op.key);
   const SessionView session = sessions_.View(*entry);
   const TimeMs deadline = op.seen + op.idle_ms;
-  if ((session.flags & SessionView::kOrdered) != 0)
-    users_.index().SetTimes(session.ns, session.user, session.handle(), op.seen,
-                            std::min(deadline, session.abs()));
   if (op.idle_ms == session.idle_ms && op.seen >= session.seen && deadline <= session.abs() &&
       (session.flags & SessionView::kSeen) == 0) [[likely]] {
+    if ((session.flags & SessionView::kOrdered) != 0)
+      users_.index().SetTimes(session.ns, session.user, session.handle(), op.seen, deadline);
     const CountedSession before = sessions_.Counted(*entry, session);
     sessions_.table().SetDeadline(op.key.ref(), entry, deadline);
     return Recount(*entry, session, before);
@@ -335,7 +335,10 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
   Entry* const entry = sessions_.At(op.key);
   const SessionView session = sessions_.View(*entry);
   Namespace& ns = sessions_.namespaces().At(session.ns);
-  if (!op.sets_device()) Report(session, SessionChange::kSet);
+  if (op.sets_device())
+    sessions_.RecordDevice(op.meta[1]);
+  else
+    Report(session, SessionChange::kSet);
   const bool was_compressed = entry->compressed();
   // Limit the fast path to a few fields, because ReplaceFields takes quadratic time.
   constexpr size_t kReplacedStringsMax = 64;

@@ -23,7 +23,7 @@ struct SnapshotHeader {
 };
 
 /// The newest format. A snapshot uses the oldest format that fits, so older versions can read it.
-inline constexpr uint32_t kSnapshotVersion = 7;
+inline constexpr uint32_t kSnapshotVersion = 8;
 inline constexpr size_t kSnapshotHeaderBytes = 96;
 
 [[nodiscard]] std::string EncodeSnapshotHeader(const SnapshotHeader& header, uint32_t format = 1);

@@ -25,7 +25,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     static_cast<void>(proof->IsSignedBy(proof->key()));
   }
   const std::string stored = SessionDevice::Read(input).Encode();
-  CHECK(SessionDevice::Read(stored).addresses.size() ==
-        SessionDevice::Read(input).addresses.size());
+  CHECK(SessionDevice::Read(stored).Encode() == stored);
   return 0;
 }

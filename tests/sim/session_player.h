@@ -7,10 +7,12 @@
 #include <vector>
 
 #include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/remembered.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/token.h"
 #include "store/operations/sessions/undelivered.h"
 #include "store/operations/sessions/user.h"
+#include "store/operations/sessions/user_update.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/seeded_random.h"
 
@@ -45,6 +47,8 @@ class SessionPlayer {
     if (Below(400) == 0) RevokeNamespace(space(), AnyNamespace(), log_.now, log_.batch);
     if (!log_.batch.empty()) log_.Apply();
     if (Below(50) == 0) LoseReply();
+    if (!log_.batch.empty()) log_.Apply();
+    if (Below(6) == 0) ChangeDevice();
     if (!log_.batch.empty()) log_.Apply();
   }
 
@@ -147,6 +151,29 @@ class SessionPlayer {
     const auto verb = Below(2) == 0 ? &EndUndeliveredSession : &RecordUndeliveredRotation;
     verb(space(), key, log_.now, log_.batch);
   }
+  /// Remembers, resumes or updates a session.
+  void ChangeDevice() {
+    const uint64_t kind = Below(5);
+    if (kind < 2) {
+      const auto secret = RememberSession(space(), AnyToken(), {Span().value_or(0) * 4}, log_.now,
+                                          random_, log_.batch);
+      if (secret && *secret) secrets_.push_back((*secret)->secret);
+    } else if (kind < 4 && !secrets_.empty()) {
+      const std::string& secret = secrets_[Below(secrets_.size())];
+      const auto found = FindRemembered(space(), AnyNamespace(), secret, log_.now);
+      if (!found) return;
+      const auto made = ResumeSession(space(), *found, {.secret = secret, .idle_ms = Span()},
+                                      log_.now, random_, log_.batch);
+      if (made) tokens_.push_back(made->token);
+    } else {
+      const auto fields = Words(2, 8);
+      const auto views = Views(fields);
+      const SetSessionRequest changes{.fields = views};
+      const SessionSlice slice =
+          SliceOfUser(space(), space().FindNamespace("shop"), AnyUser(), {}, changes, log_.now);
+      (void)UpdateSessions(space(), slice.sessions, changes, true, log_.now, log_.batch);
+    }
+  }
   void Destroy() {
     const std::string token = AnyToken();
     const PresentedToken tokens[] = {token};
@@ -178,6 +205,7 @@ class SessionPlayer {
   SeededRandom dice_;
   SeededRandom random_;
   std::vector<std::string> tokens_;
+  std::vector<std::string> secrets_;
 };
 
 }  // namespace cloakroom

@@ -18,10 +18,26 @@
 #include "store/cluster/topology/features.h"
 #include "store/cluster/topology/recovery_settings.h"
 #include "store/op/op_reader.h"
+#include "store/op/session_place_op.h"
 #include "store/restore/restore_target.h"
+#include "store/sessions/value/session_device.h"
 
 namespace cloakroom {
 namespace {
+
+/// Checks that all nodes can apply an op of a backup.
+Result<void> CheckNodesRestore(const ClusterControl& cluster, const Keyspace& keys, const Op& op) {
+  TRY_VOID(CheckNodesApply(&cluster, keys, op.kind));
+  if (op.kind != kOpSessionPlace) return {};
+  Result<void> support =
+      CheckSupport(cluster.topology(), Feature::kRemembering, "the backup's sessions need");
+  SessionPlaceOp place;
+  PlacedParts parts;
+  if (support || !Decode(op, place, parts) ||
+      !SessionDevice::Read(place.device()).needs_remembering())
+    return {};
+  return support;
+}
 
 /// The accounts of the backup that differ from the target's. A restore removes no account, and
 /// never opens a target that requires a password.
@@ -122,7 +138,7 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
   }
   OpReader loaded(request.operation == kLoad ? request.body : std::string_view());
   for (Op op; cluster != nullptr && loaded.Next(op);)
-    TRY_VOID(CheckNodesApply(cluster, ctx.keys, op.kind));
+    TRY_VOID(CheckNodesRestore(*cluster, ctx.keys, op));
   TRY(const bool is_new, target.Admit(request));
   RestoreStatus status = target.Status(/*with_slots=*/request.operation == kStatus);
   if (is_new) {

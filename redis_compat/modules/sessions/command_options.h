@@ -146,6 +146,9 @@ struct Values : Options... {
     if (Has<Brief>() && Has<Mark>()) return "BRIEF and MARK cannot be used together";
     if (Has<Joined>() && (Has<Brief>() || Has<FieldNames>() || Has<Mark>() || Has<MaxAuthAge>()))
       return "JOINED cannot be used with BRIEF, FIELDS, MARK or MAXAUTHAGE";
+    if (Has<Seen>() && (Has<Brief>() || Has<Joined>()))
+      return "SEEN cannot be used with BRIEF or JOINED";
+    if (Has<To>() && Has<Peek>()) return "TO and PEEK cannot be used together";
     if (Has<All>() && (Has<Handles>() || Has<Handle>()))
       return "ALL and HANDLE cannot be used together";
     if (Has<All>() && Has<IfVer>()) return "IFVER needs HANDLE, and cannot be used with ALL";

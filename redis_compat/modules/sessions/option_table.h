@@ -147,7 +147,11 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(Device, device_cookie, Text("DEVICE cookie", kHidden))                            \
   X(ReportOnly, report_only, Flag("REPORTONLY"))                                      \
   X(From, from, Text("FROM address", kShown))                                         \
-  X(Proof, proof, Text("PROOF proof", kHidden))
+  X(Proof, proof, Text("PROOF proof", kHidden))                                       \
+  X(Seen, seen_version, Number("SEEN version"))                                       \
+  X(WithVersion, with_version, Flag("WITHVERSION"))                                   \
+  X(Secret, secret, Text("SECRET secret", kHidden))                                   \
+  X(Peek, peek, Flag("PEEK"))
 
 #define CLOAKROOM_OPTION_TYPE(Type, member, spec)          \
   struct Type {                                            \

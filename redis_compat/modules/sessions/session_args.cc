@@ -6,6 +6,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_shards.h"
+#include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
 #include "store/sessions/session_space.h"
 
@@ -36,6 +37,35 @@ Result<void> CheckNodesSupport(const CommandContext& ctx, std::string_view what_
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr) return {};
   return CheckSupport(cluster->topology(), feature, what_needs);
+}
+
+PresentedToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
+                           const opt::OfToken& options) {
+  const PresentedToken token = TokenAt(ctx, args, i, options);
+  if (!options.ns) return token;
+  PresentedToken id = token;
+  id.ns = *options.ns;
+  id = TokenOfId(ctx.keys.sessions(), id, ctx.now);
+  if (id.key == token.key) return token;
+  if (ctx.client.auth.rights != nullptr) ConfineToken(ctx, id);
+  return id;
+}
+
+Result<void> CheckOwnToken(std::string_view name, std::string_view token) {
+  constexpr size_t kTokenBytesMax = 1024;
+  if (token.size() >= kForeignTokenCharsMin && token.size() <= kTokenBytesMax) return {};
+  return Fail(Code::kOutOfRange, "{} has {} characters, must be {} to {}", name, token.size(),
+              kForeignTokenCharsMin, kTokenBytesMax);
+}
+
+std::optional<UpdateKeeper> KeeperOf(const CommandContext& ctx, const PresentedToken& token,
+                                     const opt::Seen& option) {
+  if (!option.seen_version) return std::nullopt;
+  const SessionSpace& space = ctx.keys.sessions();
+  const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);
+  if (found.state != SessionSpace::TokenState::kLive || found.view.version <= *option.seen_version)
+    return std::nullopt;
+  return UpdateKeeper(space, found.view, *option.seen_version);
 }
 
 Result<SessionHandle> HandleOf(std::string_view text, std::string_view name) {

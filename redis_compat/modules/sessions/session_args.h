@@ -14,6 +14,7 @@
 #include "store/cluster/topology/features.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/token.h"
+#include "store/operations/sessions/updated_fields.h"
 
 namespace cloakroom {
 
@@ -40,6 +41,14 @@ void ConfineToken(const CommandContext& ctx, PresentedToken& token);
 /// The changes and the precondition that the options of SET or ROTATE specify.
 [[nodiscard]] SetSessionRequest ChangesOf(const opt::OfChange& options);
 
+/// What applies the option SEEN to a write, if the token's session has changed since that version.
+[[nodiscard]] std::optional<UpdateKeeper> KeeperOf(const CommandContext& ctx,
+                                                   const PresentedToken& token,
+                                                   const opt::Seen& option);
+
+/// Checks that the client may also run the command `name` on sessions of `ns`.
+[[nodiscard]] Result<void> CheckMayRun(const CommandContext& ctx, std::string_view name,
+                                       std::string_view ns);
 /// Checks that the client may run CONFIG SET. An application must not raise its own quota.
 [[nodiscard]] Result<void> CheckMayChangeQuota(const CommandContext& ctx);
 
@@ -58,6 +67,10 @@ void ConfineToken(const CommandContext& ctx, PresentedToken& token);
   return token;
 }
 
+/// Like TokenAt(), but if NS is given, args[i] may also be a session id from SESSION.SAVE.
+[[nodiscard]] PresentedToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
+                                         const opt::OfToken& options);
+
 /// The index after SESSION.DESTROY's last token. All arguments are tokens except a trailing `NS
 /// name` and a FOLLOW before it. Tokens are longer than these keywords.
 template <typename Arg>
@@ -67,6 +80,9 @@ template <typename Arg>
   const size_t end = args.size() - (has_ns ? 2 : 0);
   return end > 2 && EqualsIgnoreCase(args[end - 1], "FOLLOW") ? end - 1 : end;
 }
+
+/// Checks the length of a client-generated token. `name` is the argument to mention in the error.
+[[nodiscard]] Result<void> CheckOwnToken(std::string_view name, std::string_view token);
 
 /// Parses a handle. `name` is the option to mention in the error.
 [[nodiscard]] Result<SessionHandle> HandleOf(std::string_view text, std::string_view name);

@@ -65,7 +65,7 @@ Result<void> SessionRead(CommandContext& ctx, Args args, Reply& reply) {
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* const ns = space.FindNamespace(args[1]);
   const FoundSession found = FindByHandle(space, ns, args[2], args[3], ctx.now);
-  if (found.state != SessionSpace::TokenState::kLive) return reply.Null();
+  if (!found.is_device()) return reply.Null();
   if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now)) {
     TRY_VOID(AwaitDepartures(ctx, args[1], args[2]));
     return SessionIsMigrating();
@@ -91,7 +91,7 @@ Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply) {
   if (options.all)
     slice = SliceOfUser(space, ns, args[2], progress.from, changes, ctx.now);
   else if (const FoundSession found = FindByHandle(space, ns, args[2], *options.handle, ctx.now);
-           found.state == SessionSpace::TokenState::kLive)
+           found.is_device())
     slice.sessions.push_back(found);
   if (slice.next && ctx.client.multi.in_exec)
     return Fail(Code::kOutOfRange,
@@ -105,7 +105,8 @@ Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply) {
     progress.handles.push_back(found.view.handle());
   }
 
-  TRY_VOID(UpdateSessions(space, slice.sessions, changes, ctx.now, ctx.batch));
+  const bool records_names = CheckNodesSupport(ctx, "", Feature::kRemembering).has_value();
+  TRY_VOID(UpdateSessions(space, slice.sessions, changes, records_names, ctx.now, ctx.batch));
   ctx.on_commit = OnSliceCommitted;
   if (slice.next) return ctx.batch.empty() ? FinishSlice(ctx) : Result<void>();
   WaitUntilFinal(ctx, args[1]);

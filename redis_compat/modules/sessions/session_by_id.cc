@@ -42,8 +42,9 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const opt::SessionS
 
 }  // namespace
 
-/// SESSION.LOAD ns id [JOINED] -> nil, or the id, the idle timeout in seconds, the milliseconds
-/// until a use would extend the session, the handle, the user, and the fields with their values.
+/// SESSION.LOAD ns id [options] -> nil, or the id, the idle timeout in seconds, the milliseconds
+/// until a use would extend the session, the handle, the user, with WITHVERSION the version, and
+/// the fields with their values.
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
   TRY(const auto& options, opt::SessionLoad::Parse(args));
@@ -62,19 +63,24 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   const TimeMs idle_seconds = session.idle_ms / kSecondMs;
   const TimeMs quiet_ms =
       std::max<TimeMs>(UntilSlide(session, opened->deadline, space.PolicyOf(&ns), ctx.now), 0);
+  const size_t head_size = options.with_version ? 6 : 5;
   if (options.joined) {
-    WriteJoined({id.text, std::to_string(idle_seconds), std::to_string(quiet_ms),
-                 HandleText(session.handle()), session.user},
-                session, *ns.names, false, true, reply);
+    const std::string idle = std::to_string(idle_seconds);
+    const std::string quiet = std::to_string(quiet_ms);
+    const std::string handle = HandleText(session.handle());
+    const std::string version = std::to_string(session.version);
+    const std::string_view head[] = {id.text, idle, quiet, handle, session.user, version};
+    WriteJoined({head, head_size}, session, *ns.names, false, true, reply);
     return {};
   }
   const size_t header = reply.place();
-  reply.Array(5 + size_t{2} * session.field_count);
+  reply.Array(head_size + size_t{2} * session.field_count);
   reply.Bulk(id.text);
   reply.Integer(idle_seconds);
   reply.Integer(quiet_ms);
   reply.Bulk(HandleText(session.handle()));
   reply.Bulk(session.user);
+  if (options.with_version) reply.Integer(session.version);
   WriteFields(session, *ns.names, header, reply);
   return {};
 }
@@ -84,8 +90,11 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.SAVE needs"));
   TRY(const auto& options, opt::SessionSave::Parse(args));
   TRY_VOID(CheckAuthAge(ctx, options));
-  TRY(const SaveRequest request, SaveRequestOf(ctx, options));
+  TRY(SaveRequest request, SaveRequestOf(ctx, options));
   const SessionSpace& space = ctx.keys.sessions();
+  std::optional<UpdateKeeper> keeper =
+      options.seen_version ? KeeperOf(ctx, TokenOfId(space, id, ctx.now), options) : std::nullopt;
+  if (keeper) keeper->Restrict(request);
   OtherShards others(ctx, options);
   if (options.user) others.ExpectLogin(id.ns, *options.user);
   const auto result = SaveSession(space, id, request, ctx.now, ctx.random, ctx.batch);

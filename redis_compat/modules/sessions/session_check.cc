@@ -4,7 +4,6 @@
 #include <set>
 #include <vector>
 
-#include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_modules.h"
@@ -27,20 +26,6 @@ Result<opt::SessionCheck> ParseCheck(Args args) {
   TRY_VOID(CheckNamespace(args[1]));
   for (size_t i = 0; i < pairs; ++i) TRY_VOID(CheckUser(names[2 * i]));
   return options;
-}
-
-/// The TOUCH option requires permission for SESSION.TOUCH. A handle is not secret, so permission to
-/// check a session must not be enough to keep it alive.
-Result<void> CheckMayTouch(const CommandContext& ctx, std::string_view ns) {
-  const ClientState& client = ctx.client;
-  if (client.auth.rights == nullptr) return {};
-  const Command* const touch = ctx.executor.registry().FindOriginal("session.touch");
-  if (touch != nullptr && MayUseNamespace(*client.auth.rights, *touch, ns)) return {};
-  ctx.server.users.accounts().LogDenial(
-      client, DenialReason::kCommand, "session.touch", client.auth.user,
-      client.multi.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
-  return Fail(Code::kVerbatim,
-              "NOPERM this user has no permissions to run the 'session.touch' command");
 }
 
 /// Touches each of the live sessions in `keys`. May suspend the command.
@@ -68,7 +53,8 @@ bool FindCheckedUsers(Args args, std::vector<size_t>& keys) {
 /// it is not live. PARTIAL only affects the node that merges the replies of several shards.
 Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, ParseCheck(args));
-  if (options.touch) TRY_VOID(CheckMayTouch(ctx, args[1]));
+  // A handle is not secret, so the permission to check a session must not keep it alive.
+  if (options.touch) TRY_VOID(CheckMayRun(ctx, "session.touch", args[1]));
   // A lagging replica would wrongly report a new session as ended.
   if (ctx.shard.following())
     return Fail(Code::kVerbatim, "READONLY Only a primary can answer SESSION.CHECK");

@@ -5,6 +5,7 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "store/operations/sessions/device.h"
 #include "store/operations/sessions/device_binding.h"
 #include "store/operations/sessions/recent_addresses.h"
 #include "store/operations/sessions/remote_login.h"
@@ -23,25 +24,27 @@ Result<void> AdmitProof(CommandContext& ctx, const SessionHandle& session) {
 
 }  // namespace
 
-Result<void> InspectDevice(CommandContext& ctx, const opt::SessionGet& options,
-                           const OpenedSession& opened) {
+Result<void> CheckDevice(CommandContext& ctx, const opt::OfDevice& options,
+                         const FoundSession& found) {
   const SessionSpace& space = ctx.keys.sessions();
-  const SessionView& session = opened.found.view;
-  if (options.device_cookie &&
-      !AdmitsDevice(space, opened.found, *options.device_cookie, ctx.now)) {
-    const bool admits = options.report_only;
-    ++ctx.lookups.wrong_devices;
-    space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kWrongDevice,
-                                         .reason = admits ? "admitted" : "refused",
-                                         .address = options.from.value_or("")});
-    if (!admits)
-      return Fail(Code::kVerbatim, "WRONGDEVICE the session is bound, and its device cookie is {}",
-                  options.device_cookie->empty() ? "missing" : "not valid");
-  }
+  if (!options.device_cookie || AdmitsDevice(space, found, *options.device_cookie, ctx.now))
+    return {};
+  ++ctx.lookups.wrong_devices;
+  space.writer().ReportLogin(found.view, {.kind = LoginEvent::Kind::kWrongDevice,
+                                          .reason = options.report_only ? "admitted" : "refused",
+                                          .address = options.from.value_or("")});
+  if (options.report_only) return {};
+  return Fail(Code::kVerbatim, "WRONGDEVICE the session is bound, and its device cookie is {}",
+              options.device_cookie->empty() ? "missing" : "not valid");
+}
+
+Result<void> InspectDevice(CommandContext& ctx, const opt::OfDevice& options,
+                           const OpenedSession& opened) {
+  TRY_VOID(CheckDevice(ctx, options, opened.found));
   if (options.from && ctx.executor.gate().MayWrite() &&
       CheckNodesSupport(ctx, "FROM needs", Feature::kDevices)) {
     const bool is_full = ctx.shard.budget().limited() && ctx.shard.budget().Available() == 0;
-    RecordAddress(space, opened, *options.from, !is_full, ctx.now, ctx.batch);
+    RecordAddress(ctx.keys.sessions(), opened, *options.from, !is_full, ctx.now, ctx.batch);
   }
   return {};
 }
@@ -71,8 +74,8 @@ Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
   // finding the session.
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   const SessionSpace& space = ctx.keys.sessions();
-  const FoundSession found = FindByBindingId(space, args[1], args[2], ctx.now);
-  if (found.state != SessionSpace::TokenState::kLive) return reply.Null();
+  const FoundSession found = FindByDeviceId(space, args[1], args[2], ctx.now);
+  if (!found.is_device()) return reply.Null();
   if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now)) return AwaitDeparture(ctx, found.key);
   TRY_VOID(AwaitOpenSlot(ctx, found.key));
 

@@ -16,9 +16,9 @@ namespace {
 void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& reply) {
   std::vector<std::string_view> args;
   for (ByteReader meta(record.meta); meta.left() > 0;) args.push_back(meta.Sized());
-  std::string_view device;
+  SessionDevice device;
   if (args.size() >= 2 && args[0] == kDeviceMeta) {
-    device = args[1];
+    device = SessionDevice::Read(args[1]);
     args.erase(args.begin(), args.begin() + 2);
   }
   reply.Map(9 + DeviceEntries(device));

@@ -10,6 +10,7 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -17,15 +18,6 @@
 
 namespace cloakroom {
 namespace {
-
-constexpr size_t kTokenBytesMax = 1024;
-
-/// Checks the length of a client-generated token.
-Result<void> CheckOwnToken(std::string_view name, std::string_view token) {
-  if (token.size() >= kForeignTokenCharsMin && token.size() <= kTokenBytesMax) return {};
-  return Fail(Code::kOutOfRange, "{} has {} characters, must be {} to {}", name, token.size(),
-              kForeignTokenCharsMin, kTokenBytesMax);
-}
 
 SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::string_view user,
                          const opt::OfNewSession& options) {
@@ -93,6 +85,16 @@ void EvictElsewhere(const CommandContext& ctx, OtherShards& others, const Issued
                  WriteIssued(all, wall_offset_ms, reply);
                  return reply.out();
                });
+}
+
+/// Fails with REPLACED if another command has rotated `token`, even to the same new token.
+Result<void> CheckFirstRotation(CommandContext& ctx, const PresentedToken& token) {
+  // This command's own move to another shard has replaced the token too.
+  if (ctx.client.wait.Progress<Wait::Call>().id != 0) return {};
+  const SessionSpace& space = ctx.keys.sessions();
+  const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);
+  if (IsOutgoing(space, found, ctx.now)) return AwaitDeparture(ctx, found.key);
+  return CheckNotReplaced(ctx, token);
 }
 
 }  // namespace
@@ -175,9 +177,12 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   request.grace_ms = options.grace_ms;
   request.cap = options.cap;
   request.login_key = ctx.executor.login_key();
-  OtherShards others(ctx, options);
-  others.FindEarlierLogin(args[1]);
   const PresentedToken token = TokenAt(ctx, args, 1, options);
+  std::optional<UpdateKeeper> keeper = KeeperOf(ctx, token, options);
+  if (keeper) keeper->Restrict(request.changes);
+  OtherShards others(ctx, options);
+  if (options.no_reuse) TRY_VOID(CheckFirstRotation(ctx, token));
+  others.FindEarlierLogin(args[1]);
   if (request.IsLogin()) {
     const SessionSpace& space = ctx.keys.sessions();
     const SessionSpace::Found found = space.Find(token.key, ctx.now);

@@ -43,8 +43,8 @@ inline void WriteFields(const SessionView& session, const FieldNames& names, siz
 /// Writes `head` and the requested meta and field pairs as one string, which clients in scripting
 /// languages split much faster than they parse an array. Each item is preceded by a separator byte
 /// that occurs in no item. If there is no such byte, writes an array instead.
-inline void WriteJoined(std::initializer_list<std::string_view> head, const SessionView& session,
-                        const FieldNames& names, bool meta, bool fields, Reply& reply) {
+inline void WriteJoined(StringSpan head, const SessionView& session, const FieldNames& names,
+                        bool meta, bool fields, Reply& reply) {
   const auto for_each = [&](auto visit) {
     for (const std::string_view text : head) visit(text);
     const auto pair = [&visit](const SessionItem& item) {
@@ -79,13 +79,14 @@ inline void WriteHandle(const SessionHandle& handle, Reply& reply) {
 }
 
 /// How many map entries WriteDevice writes.
-[[nodiscard]] inline size_t DeviceEntries(std::string_view bytes) { return bytes.empty() ? 0 : 2; }
+[[nodiscard]] inline size_t DeviceEntries(const SessionDevice& device) {
+  return device.is_listed() ? 2 : 0;
+}
 
-/// Writes the map entries "bound" and "addresses", if `bytes` are those of a SessionDevice.
-inline void WriteDevice(const CommandContext& ctx, std::string_view bytes, TimeMs created,
+/// Writes the map entries "bound" and "addresses", if the device has either.
+inline void WriteDevice(const CommandContext& ctx, const SessionDevice& device, TimeMs created,
                         Reply& reply) {
-  if (bytes.empty()) return;
-  const SessionDevice device = SessionDevice::Read(bytes);
+  if (!device.is_listed()) return;
   reply.NamedInteger("bound", device.is_bound ? 1 : 0);
   reply.Bulk("addresses");
   reply.Map(device.addresses.size());
@@ -99,19 +100,24 @@ inline void WriteDevice(const CommandContext& ctx, std::string_view bytes, TimeM
 inline void WriteListed(const CommandContext& ctx, const SessionView& session,
                         const SessionHandle& handle, TimeMs deadline, const FieldNames& names,
                         bool with_user, bool current, Reply& reply) {
-  const std::string_view device = DeviceBytes(session, names);
-  reply.Map((with_user ? 9 : 8) + DeviceEntries(device));
+  const SessionDevice device = SessionDevice::Read(DeviceBytes(session, names));
+  const TimeMs remembered = device.remembered ? session.created + device.remembered->until : 0;
+  const bool is_remembered = remembered > ctx.now;
+  reply.Map((with_user ? 9 : 8) + DeviceEntries(device) + (is_remembered ? 1 : 0));
   if (with_user) reply.Pair("user", session.user);
   WriteHandle(handle, reply);
   reply.NamedInteger("created", ctx.ToWall(session.created));
   reply.NamedInteger("seen", ctx.ToWall(session.seen));
   reply.NamedInteger("auth_at", ctx.ToWall(session.auth_at));
   reply.NamedInteger("deadline", ctx.ToWall(deadline));
-  reply.NamedInteger("abs", ctx.ToWall(session.abs()));
+  reply.NamedInteger("abs", ctx.ToWall(std::max(session.abs(), remembered)));
   reply.Bulk("meta");
   WriteMeta(session, names, reply);
   reply.NamedInteger("current", current ? 1 : 0);
   WriteDevice(ctx, device, session.created, reply);
+  if (!is_remembered) return;
+  reply.Bulk("remembered");
+  reply.Integer(ctx.ToWall(remembered));
 }
 
 }  // namespace cloakroom

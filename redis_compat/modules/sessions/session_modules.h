@@ -25,6 +25,8 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply);
+/// Fails with REPLACED if `token` is rotated and its session lives on, here or in another shard.
+Result<void> CheckNotReplaced(const CommandContext& ctx, const PresentedToken& token);
 /// Writes the map with which SESSION.GET replies by default.
 void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, const Namespace& ns,
                       const opt::SessionGet& options, Reply& reply);
@@ -32,10 +34,19 @@ void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, co
 // session_device.cc: device bindings and recent addresses
 Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply);
+/// Applies the options DEVICE and REPORTONLY.
+///   errors  kVerbatim  WRONGDEVICE
+Result<void> CheckDevice(CommandContext& ctx, const opt::OfDevice& options,
+                         const FoundSession& found);
 /// Applies the options DEVICE and FROM to a read of `opened`.
 ///   errors  kVerbatim  WRONGDEVICE
-Result<void> InspectDevice(CommandContext& ctx, const opt::SessionGet& options,
+Result<void> InspectDevice(CommandContext& ctx, const opt::OfDevice& options,
                            const OpenedSession& opened);
+
+// session_remember.cc: "remember me"
+Result<void> SessionRemember(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionResume(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionForget(CommandContext& ctx, Args args, Reply& reply);
 
 // session_by_id.cc: commands that identify a session by a web framework's session id
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply);

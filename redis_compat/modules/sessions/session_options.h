@@ -10,19 +10,22 @@ using SessionAnon = Command<"ns", Idle, Abs, Meta, Fields>;
 using SessionPut =
     Command<"ns token user", Nx, Or<Xx>, Idle, Abs, AuthAt, Or<AuthAge>, IfVer, Meta, Fields>;
 using SessionGet = Command<"token", FieldNames, Or<NoData>, NoTouch, IfNewer, MaxAuthAge, Or<Brief>,
-                           Or<Joined>, Mark, NoReuse, Follow, Device, ReportOnly, From, Ns>;
+                           Or<Joined>, Mark, NoReuse, Follow, Device, ReportOnly, From, Seen, Ns>;
 using SessionSet = Command<"token", IfVer, Or<Since>, And<Unchanged>, Del, Meta, Fields, Idle, Abs,
-                           Logout, Follow, Ns>;
+                           Logout, Seen, Follow, Ns>;
 using SessionIncr = Command<"token field increment", Follow, Ns>;
 using SessionTouch = Command<"token", Idle, Follow, Ns>;
 using SessionRotate = Command<"token", To, User, Reauth, AuthAt, Or<AuthAge>, Grace, Max, IfVer,
-                              Idle, Abs, Del, Meta, Fields, Ns>;
+                              Idle, Abs, Del, Meta, Fields, Seen, NoReuse, Ns>;
 using SessionDestroy = Command<"token [token ...]", Follow, Ns>;  // see DestroyedEnd
 using SessionBind = Command<"token", Ns>;
 using SessionProve = Command<"ns id", Proof, For>;
-using SessionLoad = Command<"ns id", Joined>;
+using SessionRemember = Command<"token seconds", Secret, Ns>;
+using SessionResume = Command<"ns secret", To, Or<Peek>, Idle, Abs, Device, ReportOnly, From>;
+using SessionForget = Command<"ns secret">;
+using SessionLoad = Command<"ns id", Joined, WithVersion>;
 using SessionSave = Command<"ns id", Nx, Or<Xx>, Or<IfHandle>, Replace, Restart, User, Or<Logout>,
-                            AuthAt, Or<AuthAge>, Idle, Del, Meta, Fields, Order>;
+                            AuthAt, Or<AuthAge>, Idle, Del, Meta, Fields, Order, Seen>;
 using SessionList = Command<"ns user", Cursor, Count, Current>;
 using SessionRead = Command<"ns user handle">;
 using SessionUpdate =
@@ -46,6 +49,7 @@ using OfToken = Values<Ns, NoReuse, Follow>;
 using OfAuthTime = Values<AuthAt, AuthAge>;
 using OfNewSession = Values<Idle, Abs, AuthAt, AuthAge, Max, Meta, Fields>;
 using OfChange = Values<IfVer, Since, Unchanged, Del, Meta, Fields, Idle, Abs, Logout>;
+using OfDevice = Values<Device, ReportOnly, From>;
 using OfSearch = Values<Cursor, Count, Ip, Before, Agent, Meta>;
 using ForOtherShards = Values<AuthAt, AuthAge, Max, User, To, Except, Ns>;
 

@@ -37,6 +37,17 @@ void ConfineToken(const CommandContext& ctx, PresentedToken& token) {
   });
 }
 
+Result<void> CheckMayRun(const CommandContext& ctx, std::string_view name, std::string_view ns) {
+  const ClientState& client = ctx.client;
+  if (client.auth.rights == nullptr) return {};
+  const Command* const command = ctx.executor.registry().FindOriginal(name);
+  if (command != nullptr && MayUseNamespace(*client.auth.rights, *command, ns)) return {};
+  ctx.server.users.accounts().LogDenial(
+      client, DenialReason::kCommand, name, client.auth.user,
+      client.multi.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  return Fail(Code::kVerbatim, "NOPERM this user has no permissions to run the '{}' command", name);
+}
+
 Result<void> CheckMayChangeQuota(const CommandContext& ctx) {
   if (ctx.client.auth.rights == nullptr) return {};
   constexpr std::string_view kArgs[] = {"config", "set", "maxmemory", "0"};

@@ -196,14 +196,15 @@ bool AllSessionsFound(const ShardReplies& replies) {
   return std::ranges::none_of(ElementsByKeys(replies), IsNilReply);
 }
 
-// Routing for SESSION.PROVE and SESSION.READ. Every shard replies nil except the one that holds the
+// Routing for SESSION.PROVE, RESUME and READ. Every shard replies nil except the one that holds the
 // session.
 
 namespace {
 
 bool HasSession(const ShardReply& reply) {
   if (!reply.failed()) return !IsNilReply(reply.bytes);
-  return reply.bytes.starts_with("-BADPROOF") || reply.bytes.starts_with("-RATELIMIT");
+  return HasName("-BADPROOF -RATELIMIT -WRONGDEVICE -EXISTS",
+                 reply.bytes.substr(0, reply.bytes.find(' ')));
 }
 
 }  // namespace

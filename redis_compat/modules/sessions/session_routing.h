@@ -11,7 +11,7 @@
 #include "redis_compat/routing/slot_rule.h"
 #include "redis_compat/routing/split.h"
 #include "store/base/hash.h"
-#include "store/operations/sessions/device_binding.h"
+#include "store/operations/sessions/device.h"
 
 namespace cloakroom {
 
@@ -84,12 +84,12 @@ inline constexpr Routing kCheckRouting{.is_scattered = SessionsAreScattered,
 [[nodiscard]] bool AnyShardHasSession(const ShardReplies& replies);
 [[nodiscard]] std::string MergeOfHolder(const ShardReplies& replies);
 [[nodiscard]] std::optional<std::string> ReplyOfHolder(const ShardReplies& replies);
-inline constexpr Routing kProveRouting{.is_scattered = SessionsAreScattered,
-                                       .merge = MergeOfHolder,
-                                       .merge_failed = ReplyOfHolder,
-                                       .on_transit = Routing::OnTransit::kUntilTimeout,
-                                       .user_in_key = UserOfBindingId,
-                                       .is_complete = AnyShardHasSession};
+inline constexpr Routing kByDeviceIdRouting{.is_scattered = SessionsAreScattered,
+                                            .merge = MergeOfHolder,
+                                            .merge_failed = ReplyOfHolder,
+                                            .on_transit = Routing::OnTransit::kUntilTimeout,
+                                            .user_in_key = UserOfDeviceId,
+                                            .is_complete = AnyShardHasSession};
 inline constexpr Routing kReadRouting{.is_scattered = SessionsAreScattered,
                                       .merge = MergeOfHolder,
                                       .merge_failed = ReplyOfHolder,
@@ -129,6 +129,10 @@ inline constexpr Routing kStatsRouting{.scope = Routing::Scope::kAllShards,
 
 inline constexpr Routing kRevokeRouting{.is_scattered = SessionsAreScattered,
                                         .on_transit = Routing::OnTransit::kUntilTimeout,
+                                        .sums_attempts = true};
+inline constexpr Routing kForgetRouting{.is_scattered = SessionsAreScattered,
+                                        .on_transit = Routing::OnTransit::kUntilTimeout,
+                                        .user_in_key = UserOfDeviceId,
                                         .sums_attempts = true};
 inline constexpr Routing kRevokeAllRouting{.scope = Routing::Scope::kAllShards,
                                            .on_transit = Routing::OnTransit::kUntilTimeout,

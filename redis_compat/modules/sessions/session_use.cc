@@ -8,6 +8,7 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "store/operations/sessions/remembered.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -47,25 +48,15 @@ void WriteBriefSession(const SessionView& session, const FieldNames& names,
 void WriteJoinedSession(const SessionView& session, const FieldNames& names,
                         const opt::SessionGet& options, Reply& reply) {
   const bool data = WantsData(options, session);
-  WriteJoined({session.user, std::to_string(session.version), HandleText(session.handle()),
-               std::to_string(data ? CountClientMeta(session, names) : 0)},
-              session, names, data, data, reply);
+  const std::string version = std::to_string(session.version);
+  const std::string handle = HandleText(session.handle());
+  const std::string meta_count = std::to_string(data ? CountClientMeta(session, names) : 0);
+  const std::string_view head[] = {session.user, version, handle, meta_count};
+  WriteJoined(head, session, names, data, data, reply);
 }
 
-/// Like TokenAt(), but if NS is given, args[i] may also be a session id from SESSION.SAVE.
-PresentedToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
-                           const opt::OfToken& options) {
-  const PresentedToken token = TokenAt(ctx, args, i, options);
-  if (!options.ns) return token;
-  PresentedToken id = token;
-  id.ns = *options.ns;
-  id = TokenOfId(ctx.keys.sessions(), id, ctx.now);
-  if (id.key == token.key) return token;
-  if (ctx.client.auth.rights != nullptr) ConfineToken(ctx, id);
-  return id;
-}
+}  // namespace
 
-/// Fails with REPLACED if `token` is rotated and its session lives on, here or in another shard.
 Result<void> CheckNotReplaced(const CommandContext& ctx, const PresentedToken& token) {
   const SessionSpace& space = ctx.keys.sessions();
   const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);
@@ -76,15 +67,14 @@ Result<void> CheckNotReplaced(const CommandContext& ctx, const PresentedToken& t
               std::max<TimeMs>(ctx.now - rotated->rotated_at, 0));
 }
 
-}  // namespace
-
 void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, const Namespace& ns,
                       const opt::SessionGet& options, Reply& reply) {
   const SessionView& session = opened.found.view;
   const bool data = WantsData(options, session);
   const bool reauth =
-      options.max_auth_age_ms && ctx.now - session.auth_at > *options.max_auth_age_ms;
-  reply.Map((data ? 12 : 10) + (options.mark ? 1 : 0));
+      options.max_auth_age_ms && (ctx.now - session.auth_at > *options.max_auth_age_ms ||
+                                  IsResumed(ctx.keys.sessions(), session));
+  reply.Map((data ? 12 : 10) + (options.mark ? 1 : 0) + (options.seen_version ? 1 : 0));
   reply.Pair("ns", ns.name);
   reply.Pair("user", session.user);
   WriteHandle(session.handle(), reply);
@@ -96,6 +86,12 @@ void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, co
   reply.NamedInteger("abs", ctx.ToWall(session.abs()));
   reply.NamedInteger("reauth", reauth ? 1 : 0);
   if (options.mark) reply.NamedInteger("mark", AuthMark(session));
+  if (options.seen_version) {
+    const auto updated = UpdatedFields(ctx.keys.sessions(), session, *options.seen_version);
+    reply.Bulk("updated");
+    reply.Array(updated.size());
+    for (const std::string& name : updated) reply.Bulk(name);
+  }
   if (!data) return;
   reply.Bulk("meta");
   WriteMeta(session, *ns.names, reply);
@@ -139,8 +135,10 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionSet::Parse(args));
   const PresentedToken token = TokenAt(ctx, args, 1, options);
   if (options.logout) TRY_VOID(CheckNodesSupport(ctx, "LOGOUT needs"));
-  const auto version =
-      SetSession(ctx.keys.sessions(), token, ChangesOf(options), ctx.now, ctx.batch);
+  SetSessionRequest changes = ChangesOf(options);
+  std::optional<UpdateKeeper> keeper = KeeperOf(ctx, token, options);
+  if (keeper) keeper->Restrict(changes);
+  const auto version = SetSession(ctx.keys.sessions(), token, changes, ctx.now, ctx.batch);
   if (!version && options.logout && OtherShards(ctx, options).EndSeparated(token))
     return reply.Error(version.error());
   if (!version) return Refuse(ctx, version.error(), reply);

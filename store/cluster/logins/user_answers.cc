@@ -149,7 +149,7 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
     for (const UserSession& each :
          sessions.users().Oldest(*ns, message.user, now, nullptr, UserAnswer::kListedMax)) {
       // A newer preset may have shortened the session's lifetime.
-      if (FindSession(sessions, each.key, now).state == SessionSpace::TokenState::kEnded)
+      if (!FindSession(sessions, each.key, now).is_device())
         --answer.count;
       else
         answer.sessions.push_back({each.handle, std::max<TimeMs>(now - each.seen, 0)});

@@ -10,7 +10,7 @@
 namespace cloakroom {
 
 /// The build that this node announces in the topology.
-inline constexpr uint32_t kNodeBuild = 11;
+inline constexpr uint32_t kNodeBuild = 12;
 
 /// Ops, messages and settings that older nodes lack. Each value is the first build with support.
 enum class Feature : uint8_t {
@@ -54,16 +54,18 @@ enum class Feature : uint8_t {
   kSubscriberCounts = 11,
   kUncertainClose = 11,
   kPendingEvictions = 11,
+  kRemembering = 12,  // remembered sessions, and the record of updated fields
 };
 
 /// The first release that has `feature`.
 [[nodiscard]] constexpr std::string_view ReleaseOf(Feature feature) {
-  static_assert(kNodeBuild == 11, "name the release of the new build");
+  static_assert(kNodeBuild == 12, "name the release of the new build");
   const auto build = static_cast<uint32_t>(feature);
   if (build <= 3) return "0.1.0";
   if (build <= 7) return "0.2.0";
   if (build == 8) return "0.3.0";
-  return build == 9 ? "0.4.0" : "0.5.0";
+  if (build == 9) return "0.4.0";
+  return build <= 11 ? "0.5.0" : "0.6.0";
 }
 
 [[nodiscard]] inline bool Supports(const TopologyNode& node, Feature feature) {

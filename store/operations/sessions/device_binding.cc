@@ -1,13 +1,11 @@
 #include "store/operations/sessions/device_binding.h"
 
-#include <openssl/crypto.h>
-
 #include <algorithm>
 
 #include "store/base/base64url.h"
 #include "store/base/coding.h"
-#include "store/base/hash.h"
 #include "store/base/sha256.h"
+#include "store/operations/sessions/device.h"
 #include "store/operations/sessions/device_proof.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session_rules.h"
@@ -17,7 +15,6 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kSecretBytes = SessionDevice::kSecretBytes;
-constexpr size_t kBindingIdBytesMax = 2048;  // A binding id must fit the longest user name.
 constexpr TimeMs kOfferMs = kMinuteMs;
 constexpr TimeMs kChallengeMs = 2 * kMinuteMs;
 // Proxies buffer and workers queue, so a request can arrive this long after its cookie has expired.
@@ -27,26 +24,6 @@ constexpr TimeMs kLateRequestMs = kMinuteMs;
 constexpr TimeMs kRegistrationGraceMs = 5 * kSecondMs;
 constexpr std::array<char, kSecretBytes> kAnyCookieBytes{};
 constexpr std::string_view kAnyCookie(kAnyCookieBytes.data(), kSecretBytes);
-
-std::string NewSecret(Random& random) {
-  std::string secret(kSecretBytes, '\0');
-  random.Fill(secret.data(), secret.size());
-  return secret;
-}
-
-std::string Truncated(const Sha256Hash& hash) {
-  return {hash.begin(), hash.begin() + kSecretBytes};
-}
-
-bool IsSameSecret(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
-}
-
-/// Decodes a binding id into its handle, secret and user. Returns "" if `id` is malformed.
-std::string DecodedId(std::string_view id) {
-  if (id.size() < kSlotSuffixChars || id.size() > kBindingIdBytesMax) return {};
-  return FromBase64Url(id.substr(0, id.size() - kSlotSuffixChars));
-}
 
 /// Returns the key of the tombstone that records a binding offer. The key is in the user's slot.
 SessionKey OfferKey(std::string_view id, std::string_view challenge) {
@@ -91,9 +68,7 @@ Result<std::optional<BindingOffer>> OfferBinding(const SessionSpace& space,
   const SessionView& session = opened.found.view;
   if (session.anonymous() || now - session.abs_start > kOfferMs || space.DeviceOf(session).is_bound)
     return std::nullopt;
-  std::string named(session.handle().view());
-  named.append(NewSecret(random)).append(session.user);
-  BindingOffer offer{.id = EndedInSlot(ToBase64Url(named), SlotOf(session.user)),
+  BindingOffer offer{.id = DeviceId(session, NewSecret(random)),
                      .challenge = ToBase64Url(NewSecret(random))};
   const SessionKey key = OfferKey(offer.id, offer.challenge);
   Add(batch,
@@ -101,20 +76,6 @@ Result<std::optional<BindingOffer>> OfferBinding(const SessionSpace& space,
                      .form = SessionPlaceOp::Form::kEnded,
                      .until = now + kOfferMs});
   return offer;
-}
-
-std::string UserOfBindingId(std::string_view id) {
-  return DecodedId(id).erase(0, SessionHandle::kBytes + kSecretBytes);
-}
-
-FoundSession FindByBindingId(const SessionSpace& space, std::string_view ns, std::string_view id,
-                             TimeMs now) {
-  const Namespace* const found = space.FindNamespace(ns);
-  const std::string user = UserOfBindingId(id);
-  if (found == nullptr || user.empty()) return {};
-  const std::optional<SessionKey> key =
-      space.users().FindHandle(*found, user, SessionHandle::FromBytes(DecodedId(id)), now);
-  return key ? FindSession(space, *key, now) : FoundSession();
 }
 
 Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& found,
@@ -153,9 +114,8 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
                     .cookies = {{{cookie_hash, age + request.cookie_ms + slack_ms},
                                  old ? old->cookies[0] : grace}},
                     .key = key};
-  const std::string bytes = device.Encode();
-  const std::string_view meta[] = {kDeviceMeta, bytes};
-  const SessionMergeOp op{found.key, session.version, {}, meta, {}};
+  const DeviceChange change(found.key, session.version, device);
+  const SessionMergeOp& op = change.op();
   const Namespace& ns = space.NamespaceOf(session);
   if (space.PolicyOf(&ns).quota.any()) TRY_VOID(FitQuota(space, {&ns, &found}, op, now, batch));
   if (!old) space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kBind});

@@ -11,8 +11,7 @@
 namespace cloakroom {
 
 /// Binds sessions to a key in the browser. docs/device-binding.md has the protocol and its threat
-/// model. The browser names its binding by an *id*, which is in the user's slot and consists of the
-/// session's handle, a secret and the user.
+/// model. The browser names its binding by a DeviceId.
 
 inline constexpr TimeMs kDeviceCookieMsDefault = 10 * kMinuteMs;
 
@@ -29,12 +28,6 @@ struct BindingOffer {
                                                                TimeMs now, Random& random,
                                                                WriteBatch& batch);
 
-/// The user that an untrusted id names, or "".
-[[nodiscard]] std::string UserOfBindingId(std::string_view id);
-/// The session that an untrusted id names, without checking its secret.
-[[nodiscard]] FoundSession FindByBindingId(const SessionSpace& space, std::string_view ns,
-                                           std::string_view id, TimeMs now);
-
 struct ProofRequest {
   std::string_view id;
   std::optional<std::string_view> proof;
@@ -49,7 +42,7 @@ struct ProofResult {
   bool is_registration = false;  // the proof has bound the session
 };
 /// Registers the key of an offer, or refreshes the device cookie of a binding.
-///   found   a live session from FindByBindingId
+///   found   a session from FindByDeviceId that is_device()
 ///   errors  kVerbatim  BADPROOF, QUOTA
 [[nodiscard]] Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& found,
                                               const ProofRequest& request, TimeMs now,

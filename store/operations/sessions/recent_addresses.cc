@@ -4,7 +4,7 @@
 #include <string>
 
 #include "store/base/text/ip_range.h"
-#include "store/sessions/value/session_device.h"
+#include "store/operations/sessions/device.h"
 #include "store/sessions/value/session_text.h"
 
 namespace cloakroom {
@@ -60,13 +60,12 @@ void RecordAddress(const SessionSpace& space, const OpenedSession& opened, std::
   if (addresses.size() == SessionDevice::kAddressesMax) addresses.pop_back();
   addresses.insert(addresses.begin(), {binary, age});
 
-  const std::string bytes = device.Encode();
+  const DeviceChange change(opened.found.key, session.version, device);
   const Namespace& ns = space.NamespaceOf(session);
-  if (bytes.size() > DeviceBytes(session, *ns.names).size() &&
-      !(may_grow && FitsQuota(space, ns, kDeviceMeta.size() + TextBytesMax(bytes.size()))))
+  if (change.size_bytes() > DeviceBytes(session, *ns.names).size() &&
+      !(may_grow && FitsQuota(space, ns, kDeviceMeta.size() + TextBytesMax(change.size_bytes()))))
     return;
-  const std::string_view meta[] = {kDeviceMeta, bytes};
-  Add(batch, SessionMergeOp{opened.found.key, session.version, {}, meta, {}});
+  Add(batch, change.op());
   if (is_new && !session.anonymous())
     space.writer().ReportLogin(
         session, {.kind = LoginEvent::Kind::kNewAddress, .address = BinaryAddressText(binary)});

@@ -62,7 +62,7 @@ void EndVictims(const SessionSpace& space, const Namespace& ns, std::string_view
     if (evicted.size() >= victims.size()) return;
     const std::optional<SessionKey> key = space.users().FindHandle(ns, user, victim, now);
     if (!key || !space.IsOpen(key->slot()) || std::ranges::count(evicted, victim) > 0 ||
-        FindSession(space, *key, now).state != SessionSpace::TokenState::kLive)
+        !FindSession(space, *key, now).is_device())
       continue;
     batch.Require(AckLevel::kReplicas);
     AddEnd(space, ns, *key, SessionEnd::kEvicted, now, batch);
@@ -248,7 +248,10 @@ Result<IssuedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
   if (merges) Add(batch, merge);
   if (request.to) {
     // The source shard could revive a user's session for as long as it keeps its parked copy.
-    const TimeMs parked_ms = described.user.empty() ? 0 : described.idle_ms;
+    const TimeMs remembered_ms =
+        described.created + SessionDevice::RememberedUntil(described.device()) - now;
+    const TimeMs parked_ms =
+        described.user.empty() ? 0 : std::max(described.idle_ms, remembered_ms);
     Add(batch, SessionPlaceOp{.key = ReceiptOf(described.key),
                               .form = Form::kEnded,
                               .until = now + parked_ms + kRefusedMs});

@@ -118,6 +118,13 @@ struct PutSessionResult {
 /// are clamped, and the session is reported as ended if it has expired under the clamped ones.
 struct FoundSession : SessionSpace::Found {
   bool cut = false;  // the stored timeouts were clamped
+  /// kEnded: the token has timed out, but the session is remembered. It can be resumed.
+  bool is_dormant = false;
+
+  /// Whether the session is in its user's list, and counts toward the session limit.
+  [[nodiscard]] bool is_device() const {
+    return state == SessionSpace::TokenState::kLive || is_dormant;
+  }
 };
 
 /// A live session as it is after the command. `seen` and `deadline` include the slide.

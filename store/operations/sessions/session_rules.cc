@@ -4,6 +4,7 @@
 #include <set>
 
 #include "store/base/inject_bug.h"
+#include "store/operations/sessions/device.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/remote_login.h"
@@ -30,14 +31,16 @@ SessionHandle HandleAfterEnd(SessionKey key, const SessionHandle& handle) {
   return DerivedHandle(key);
 }
 
+uint64_t AuthOffset(const SessionView& session) {
+  // Migration cannot shift an AUTHAT near 0 exactly, so all very early values are treated as equal.
+  return static_cast<uint64_t>(std::max<TimeMs>(session.auth_at - session.created + kSpanMsMax, 0));
+}
+
 int64_t AuthMark(const SessionView& session) {
   constexpr uint64_t kPrime = (uint64_t{1} << 31) - 1;
   constexpr uint64_t kFactor = 1'583'458'089;
-  // Migration cannot shift an AUTHAT near 0 exactly, so all very early values are treated as equal.
-  const auto auth_ms =
-      static_cast<uint64_t>(std::max<TimeMs>(session.auth_at - session.created + kSpanMsMax, 0));
   const auto start_ms = static_cast<uint64_t>(session.abs_start - session.created);
-  return static_cast<int64_t>(1 + (start_ms % kPrime * kFactor + auth_ms) % kPrime);
+  return static_cast<int64_t>(1 + (start_ms % kPrime * kFactor + AuthOffset(session)) % kPrime);
 }
 
 SessionPutOp UnchangedPut(const SessionSpace& space, const SessionSpace::Found& found) {
@@ -58,12 +61,24 @@ SessionPutOp UnchangedPut(const SessionSpace& space, const SessionSpace::Found& 
   return op;
 }
 
+bool IsOverPreset(const SessionSpace& space, const SessionView& session, TimeMs now) {
+  TimeMs idle_ms = now - session.seen + 1;
+  TimeMs abs_ms = now - std::max(session.auth_at, session.created) + 1;
+  return CutToPreset(space.PolicyOf(&space.NamespaceOf(session)), idle_ms, abs_ms);
+}
+
 FoundSession FindSession(const SessionSpace& space, const SessionKey& token, TimeMs now,
                          std::string_view only_ns) {
   FoundSession found{space.Find(token, now)};
   if (found.entry != nullptr && !only_ns.empty() && space.NamespaceOf(found.view).name != only_ns)
     found = {};
   if (found.entry == nullptr) return found;
+  if (found.view.deadline() <= now) [[unlikely]] {
+    found.state = SessionSpace::TokenState::kEnded;
+    found.cut = IsOverPreset(space, found.view, now);
+    found.is_dormant = !found.cut;
+    return found;
+  }
   found.cut = CutToPreset(space.PolicyOf(&space.NamespaceOf(found.view)), found.view.idle_ms,
                           found.view.abs_ms);
   if (found.cut && found.view.deadline() <= now) found.state = SessionSpace::TokenState::kEnded;
@@ -72,13 +87,15 @@ FoundSession FindSession(const SessionSpace& space, const SessionKey& token, Tim
 
 void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch) {
   SessionPutOp op = UnchangedPut(space, found);
-  if (found.state == SessionSpace::TokenState::kEnded) {
-    // End the session now, not retroactively, because nodes free expired sessions at different
-    // times.
-    op.idle_ms = space.View(*found.entry).idle_ms;
-    op.abs_ms = now - op.abs_start;
-  }
+  if (found.state != SessionSpace::TokenState::kEnded) return Add(batch, op);
+  // End the session now, not retroactively, because nodes free expired sessions at different times.
+  op.idle_ms = space.View(*found.entry).idle_ms;
+  op.abs_ms = now - op.abs_start;
   Add(batch, op);
+  if (SessionDevice device = space.DeviceOf(found.view); device.remembered) {
+    device.remembered->until = std::max<TimeMs>(now - op.created, 1);
+    Add(batch, DeviceChange(found.key, op.version, device).op());
+  }
 }
 
 Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,

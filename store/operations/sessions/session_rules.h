@@ -36,12 +36,16 @@ inline void RecordUseInMemory(const FoundSession& found, TimeMs now) {
 [[nodiscard]] SessionPutOp UnchangedPut(const SessionSpace& space,
                                         const SessionSpace::Found& found);
 
+/// Whether a session was last used, or its password last checked, longer ago than its preset
+/// allows.
+[[nodiscard]] bool IsOverPreset(const SessionSpace& space, const SessionView& session, TimeMs now);
+
 /// Looks up a token without side effects. If `only_ns` is not empty, tokens of other namespaces
 /// are reported as unknown.
 [[nodiscard]] FoundSession FindSession(const SessionSpace& space, const SessionKey& token,
                                        TimeMs now, std::string_view only_ns = {});
 /// Adds an op that stores a session's clamped timeouts. If the session has expired under them,
-/// its deadline becomes `now`.
+/// its deadline becomes `now`, even if it is remembered.
 ///   precondition  found.cut
 void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch);
 
@@ -77,8 +81,11 @@ void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& ke
   return policy.history_ms != 0 || space.writer().reports_logins();
 }
 
-/// A number in [1, 2^31) that only a password check changes. It is derived from time differences,
-/// so clock steps and moves between shards do not affect it. All versions must agree on it.
+/// The time of the last password check, in a form that a move between shards does not change.
+[[nodiscard]] uint64_t AuthOffset(const SessionView& session);
+/// A number in [1, 2^31) that only a password check or a resumption changes. It is derived from
+/// time differences, so clock steps and moves between shards do not affect it. All versions must
+/// agree on it.
 [[nodiscard]] int64_t AuthMark(const SessionView& session);
 
 /// Checks that `given`, if it has a value, is after the last REVOKEALL.

@@ -203,7 +203,14 @@ Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const
       if (HasTombstone(space, id, now)) return std::nullopt;
     }
     const SavedFields fields(space, nullptr, request);
-    return Rewrite(space, id, nullptr, request, fields.all(), now, random, batch);
+    const FoundSession occupant = FindSession(space, FreeKey(space, id, now), now);
+    if (!occupant.is_dormant)
+      return Rewrite(space, id, nullptr, request, fields.all(), now, random, batch);
+    // The id has no other key left, so its remembered session must make way.
+    SaveRequest restart = request;
+    restart.restarts = true;
+    restart.user = request.user.value_or("");
+    return Rewrite(space, id, &occupant, restart, fields.all(), now, random, batch);
   }
 
   const FoundSession& found = opened->found;

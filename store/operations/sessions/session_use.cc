@@ -151,8 +151,7 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const PresentedToke
   if (opened.found.old_token) [[unlikely]]
     TRY_VOID(CheckSlotIsOpen(space, token.key, opened.found));
   opened.seen = opened.found.view.seen;
-  opened.deadline =
-      opened.found.cut ? opened.found.view.deadline() : opened.found.entry->deadline();
+  opened.deadline = opened.found.view.deadline();
   if (slide && record_use) RecordUseInMemory(opened.found, now);
   if (slide && may_write) RecordUse(space, opened, now, batch);
   return opened;
@@ -249,6 +248,7 @@ size_t DestroySessions(const SessionSpace& space, std::span<const PresentedToken
     // If the token's successor is in another shard, that shard ends the session. A local entry may
     // be just a migrating copy.
     if (found.entry == nullptr || (successor && !space.IsOpen(successor->slot()))) continue;
+    if (found.is_dormant) continue;  // A token that has timed out can do nothing.
     // The session may be anonymous because of the caller's own SESSION.SET ... LOGOUT.
     const bool is_followed = found.state == TokenState::kRotated && !may_reuse &&
                              space.IsOpen(found.key.slot()) &&

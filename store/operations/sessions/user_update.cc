@@ -1,9 +1,12 @@
 #include "store/operations/sessions/user_update.h"
 
 #include <algorithm>
+#include <deque>
 
+#include "store/operations/sessions/device.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/updated_fields.h"
 
 namespace cloakroom {
 
@@ -32,7 +35,7 @@ SessionSlice SliceOfUser(const SessionSpace& space, const Namespace* ns, std::st
       return false;
     }
     const FoundSession found = FindSession(space, key, now);
-    if (found.state != SessionSpace::TokenState::kLive || !space.Owns(key.slot())) return true;
+    if (!found.is_device() || !space.Owns(key.slot())) return true;
     bytes += found.entry->plain_size() + found.view.field_count * kItemCostBytes + change_bytes;
     slice.sessions.push_back(found);
     return true;
@@ -50,16 +53,24 @@ SessionSlice SliceOfUser(const SessionSpace& space, const Namespace* ns, std::st
 }
 
 Result<void> UpdateSessions(const SessionSpace& space, std::span<const FoundSession> sessions,
-                            const SetSessionRequest& changes, TimeMs now, WriteBatch& batch) {
+                            const SetSessionRequest& changes, bool records_names, TimeMs now,
+                            WriteBatch& batch) {
   std::vector<SessionMergeOp> merges;
+  std::deque<DeviceChange> records;
   for (const FoundSession& found : sessions) {
     if (changes.if_version) TRY_VOID(CheckVersion(found.view, changes.if_version));
     TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, found, changes));
-    if (merge) merges.push_back(*merge);
+    if (!merge) continue;
+    merges.push_back(*merge);
+    if (!records_names || (merge->deleted.empty() && merge->fields.empty())) continue;
+    SessionDevice device = space.DeviceOf(found.view);
+    RecordUpdate(*merge, device);
+    merges.push_back(records.emplace_back(found.key, merge->version, device).op());
   }
   if (merges.empty()) return {};
   const Namespace& ns = space.NamespaceOf(sessions.front().view);
-  if (space.PolicyOf(&ns).quota.any())
+  const bool only_deletes = changes.meta.empty() && changes.fields.empty();
+  if (space.PolicyOf(&ns).quota.any() && !only_deletes)
     TRY_VOID(FitQuota(space, {&ns, &sessions.front()}, merges, now, batch));
   for (const SessionMergeOp& merge : merges) Add(batch, merge);
   return {};

@@ -9,7 +9,7 @@
 
 namespace cloakroom {
 
-/// The session of `user` with this handle, in the shard's own slots. Its state is not kLive if
+/// The session of `user` with this handle, in the shard's own slots. It is no device if
 /// there is none, or if `handle` is malformed.
 [[nodiscard]] FoundSession FindByHandle(const SessionSpace& space, const Namespace* ns,
                                         std::string_view user, std::string_view handle, TimeMs now);
@@ -29,10 +29,11 @@ struct SessionSlice {
                                        const SetSessionRequest& changes, TimeMs now);
 
 /// Merges fields and meta into live sessions of one user, without recording a use.
+///   records_names  whether all nodes can read the record of updated_fields.h
 ///   errors  kVersionConflict, kTooBig, and those of FitQuota. No session is changed then
 [[nodiscard]] Result<void> UpdateSessions(const SessionSpace& space,
                                           std::span<const FoundSession> sessions,
-                                          const SetSessionRequest& changes, TimeMs now,
-                                          WriteBatch& batch);
+                                          const SetSessionRequest& changes, bool records_names,
+                                          TimeMs now, WriteBatch& batch);
 
 }  // namespace cloakroom

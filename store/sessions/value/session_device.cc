@@ -1,11 +1,51 @@
 #include "store/sessions/value/session_device.h"
 
+#include <algorithm>
 #include <cstdint>
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
 
 namespace cloakroom {
+namespace {
+
+enum class DeviceForm : uint8_t { kUnbound = 0, kBound = 1, kBoundAndExtended = 2 };
+
+/// Reads a time since the session's creation. A session stores that in 40 bits.
+TimeMs ReadDeviceAge(ByteReader& in) {
+  return static_cast<TimeMs>(std::min(in.Varint(), (uint64_t{1} << 40) - 1));
+}
+
+void ReadExtension(ByteReader& in, SessionDevice& device) {
+  if (const TimeMs until = ReadDeviceAge(in); until != 0) {
+    const SessionDevice::Remembered remembered{until, in.Bytes(SessionDevice::kSecretBytes),
+                                               ReadDeviceAge(in), in.Sized()};
+    if (in.ok()) device.remembered = remembered;
+  }
+  device.resumed_auth = in.Varint();
+  device.updates_forgotten = static_cast<uint32_t>(in.Varint());
+  while (in.left() > 0) {
+    const SessionDevice::Update update{in.Sized(), static_cast<uint32_t>(in.Varint())};
+    if (in.ok()) device.updates.push_back(update);
+  }
+}
+
+void AppendExtension(std::string& out, const SessionDevice& device) {
+  AppendVarint(out, static_cast<uint64_t>(device.remembered ? device.remembered->until : 0));
+  if (device.remembered) {
+    out += device.remembered->secret_hash;
+    AppendVarint(out, static_cast<uint64_t>(device.remembered->sealed_at));
+    AppendSized(out, device.remembered->sealed);
+  }
+  AppendVarint(out, device.resumed_auth);
+  AppendVarint(out, device.updates_forgotten);
+  for (const SessionDevice::Update& update : device.updates) {
+    AppendSized(out, update.name);
+    AppendVarint(out, update.version);
+  }
+}
+
+}  // namespace
 
 SessionDevice SessionDevice::Read(std::string_view bytes) {
   SessionDevice device;
@@ -14,29 +54,41 @@ SessionDevice SessionDevice::Read(std::string_view bytes) {
     const Address address{in.Sized(), static_cast<TimeMs>(in.Varint() % kDeadlineMax)};
     if (in.ok()) device.addresses.push_back(address);
   }
-  device.is_bound = in.Int<uint8_t>() != 0;
-  Binding binding{.id_hash = in.Bytes(kSecretBytes), .nonce = in.Bytes(kSecretBytes)};
-  for (Cookie& cookie : binding.cookies) cookie = {in.Bytes(kSecretBytes), in.Int<TimeMs>()};
-  binding.key = in.Bytes(in.left());
-  if (in.ok() && device.is_bound) device.binding = binding;
+  const auto form = static_cast<DeviceForm>(in.Int<uint8_t>());
+  device.is_bound = form != DeviceForm::kUnbound;
+  if (device.is_bound) {
+    Binding binding{.id_hash = in.Bytes(kSecretBytes), .nonce = in.Bytes(kSecretBytes)};
+    for (Cookie& cookie : binding.cookies) cookie = {in.Bytes(kSecretBytes), in.Int<TimeMs>()};
+    binding.key = form == DeviceForm::kBoundAndExtended ? in.Sized() : in.Bytes(in.left());
+    if (in.ok()) device.binding = binding;
+  }
+  if (in.left() > 0) ReadExtension(in, device);
   return device;
 }
 
 std::string SessionDevice::Encode() const {
   DCHECK(addresses.size() <= kAddressesMax && (is_bound || !binding));
+  DCHECK(!is_extended() || is_bound == binding.has_value());
   std::string out(1, static_cast<char>(addresses.size()));
   for (const Address& address : addresses) {
     AppendSized(out, address.binary);
     AppendVarint(out, static_cast<uint64_t>(address.used));
   }
-  if (is_bound) out += '\1';
-  if (!binding) return out;
-  out.append(binding->id_hash).append(binding->nonce);
-  for (const Cookie& cookie : binding->cookies) {
-    out += cookie.hash;
-    AppendInt(out, cookie.until);
+  if (is_bound)
+    out += static_cast<char>(is_extended() ? DeviceForm::kBoundAndExtended : DeviceForm::kBound);
+  else if (is_extended())
+    out += static_cast<char>(DeviceForm::kUnbound);
+  if (binding) {
+    out.append(binding->id_hash).append(binding->nonce);
+    for (const Cookie& cookie : binding->cookies) {
+      out += cookie.hash;
+      AppendInt(out, cookie.until);
+    }
+    if (is_extended()) AppendVarint(out, binding->key.size());
+    out += binding->key;
   }
-  return out.append(binding->key);
+  if (is_extended()) AppendExtension(out, *this);
+  return out;
 }
 
 }  // namespace cloakroom

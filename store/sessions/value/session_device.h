@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,10 +17,15 @@ namespace cloakroom {
 /// kDeviceMeta. All times count from the session's `created`, so a move to another shard needs no
 /// adjustment. Views point into the decoded bytes.
 ///
-///   count u8 | for each address: address sized, used varint | if bound: 1 u8, then the binding
-///   binding   id_hash 16 B | nonce 16 B | twice: hash 16 B, until i64 | key
+///   count u8 | for each address: address sized, used varint | then nothing, or one of
+///     1 u8 | binding | key                     (a history record ends after the 1)
+///     0 u8 | extension
+///     2 u8 | binding | key sized | extension
 ///
-/// A history record omits the binding.
+///   binding     id_hash 16 B | nonce 16 B | twice: hash 16 B, until i64
+///   extension   until varint | if that is not 0: secret_hash 16 B, sealed_at varint, sealed sized
+///               | resumed_auth varint | updates_forgotten varint
+///               | to the end, for each update: name sized, version varint
 struct SessionDevice {
   static constexpr size_t kAddressesMax = 5;
   static constexpr size_t kSecretBytes = 16;
@@ -38,14 +44,43 @@ struct SessionDevice {
     std::array<Cookie, 2> cookies{};  // the newest first
     std::string_view key{};           // see DeviceProof
   };
+  /// A secret that can resume the session: see operations/sessions/remembered.h.
+  struct Remembered {
+    TimeMs until = 0;  // the session's entry lasts at least this long
+    std::string_view secret_hash{};
+    TimeMs sealed_at = 0;
+    std::string_view sealed{};  // the last secret or token that was issued, encrypted
+  };
+  /// A field that SESSION.UPDATE has set or removed.
+  struct Update {
+    std::string_view name;
+    uint32_t version = 0;
+  };
 
   absl::InlinedVector<Address, kAddressesMax> addresses;  // most recently used first
   bool is_bound = false;
   std::optional<Binding> binding;
+  std::optional<Remembered> remembered;
+  uint64_t resumed_auth = 0;  // the password check that preceded the last resumption; 0: none
+  absl::InlinedVector<Update, 2> updates;  // oldest first
+  uint32_t updates_forgotten = 0;          // the newest version that was dropped from `updates`
+
+  [[nodiscard]] bool is_extended() const {
+    return remembered || resumed_auth != 0 || !updates.empty() || updates_forgotten != 0;
+  }
+  /// Whether a version without Feature::kRemembering would misread the session. It ignores an
+  /// extension, or takes it for a part of the binding's key.
+  [[nodiscard]] bool needs_remembering() const { return remembered || (is_bound && is_extended()); }
+  /// Whether listings and the history show anything of this record.
+  [[nodiscard]] bool is_listed() const { return is_bound || !addresses.empty(); }
 
   /// Decodes `bytes` as far as they are well-formed. Empty bytes give an empty record.
   [[nodiscard]] static SessionDevice Read(std::string_view bytes);
   [[nodiscard]] std::string Encode() const;
+  /// Remembered::until of the record in `bytes`, or 0.
+  [[nodiscard]] static TimeMs RememberedUntil(std::string_view bytes) {
+    return bytes.empty() ? 0 : Read(bytes).remembered.value_or(Remembered()).until;
+  }
 };
 
 }  // namespace cloakroom

@@ -4,8 +4,10 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/base/inject_bug.h"
 #include "store/base/put.h"
 #include "store/sessions/value/session_counts.h"
+#include "store/sessions/value/session_device.h"
 #include "store/sessions/value/session_text.h"
 
 namespace cloakroom {
@@ -112,6 +114,7 @@ void SessionDraft::Clear() {
   meta.Clear();
   fields.Clear();
   loaded_.reset();
+  remembered_until_ = 0;
 }
 
 void SessionDraft::Load(const SessionView& session, const FieldNames& names) {
@@ -122,6 +125,7 @@ void SessionDraft::Load(const SessionView& session, const FieldNames& names) {
   ForEachStoredMeta(session, names, [&](const SessionItem& item) { meta.Append(item); });
   ForEachStoredField(session, names, [&](const SessionItem& item) { fields.Append(item); });
   loaded_ = session;
+  remembered_until_ = SessionDevice::RememberedUntil(DeviceBytes(session, names));
 }
 
 void SessionDraft::SetItems(const SessionPutOp& op) {
@@ -148,7 +152,10 @@ void SessionDraft::SetItems(const SessionMergeOp& op) {
     if (item != nullptr && !item->deleted) SessionItems::Delete(*item, op.version);
   }
   for (size_t i = 0; i < op.meta.size(); i += 2) meta.Set(op.meta[i], op.meta[i + 1]);
-  if (op.sets_device()) meta.MoveToFront(kDeviceMeta);
+  if (op.sets_device()) {
+    meta.MoveToFront(kDeviceMeta);
+    remembered_until_ = SessionDevice::RememberedUntil(op.meta[1]);
+  }
   for (size_t i = 0; i < op.fields.size(); i += 2)
     fields.Set(op.fields[i], op.fields[i + 1], op.version);
   if (!op.deleted.empty()) ForgetDeletions();
@@ -156,6 +163,8 @@ void SessionDraft::SetItems(const SessionMergeOp& op) {
 
 void SessionDraft::SetItems(const SessionPlaceOp& op) {
   for (size_t i = 0; i < op.meta.size(); i += 2) meta.Set(op.meta[i], op.meta[i + 1]);
+  if (!InjectBug(Bug::kMoveForgetsRemembered))
+    remembered_until_ = SessionDevice::RememberedUntil(op.device());
   for (const PlacedField& field : op.fields) {
     SessionItem item;
     item.name = field.name;
@@ -168,6 +177,7 @@ void SessionDraft::SetItems(const SessionPlaceOp& op) {
 
 void SessionDraft::RemoveDevice() {
   meta.RemoveIf([](const SessionItem& item) { return item.name == kDeviceMeta; });
+  remembered_until_ = 0;
 }
 
 uint64_t SessionDraft::CountedBytes() const {
@@ -247,8 +257,7 @@ void SessionDraft::AppendShape(SessionShapes& shapes, FieldNames& names, std::st
 }
 
 size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const {
-  const TimeMs deadline = head.deadline();
-  DCHECK(head.created <= deadline && deadline - head.created < TimeMs{1} << (8 * kU40));
+  DCHECK(head.created <= deadline() && deadline() - head.created < TimeMs{1} << (8 * kU40));
   const bool versions = head.forgotten != 0 || head.logged_out != 0 ||
                         std::any_of(fields.all().begin(), fields.all().end(), [](const auto& item) {
                           return item.deleted || item.version != 1;
@@ -256,7 +265,7 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
   const TimeMs usual_auth_at = head.user.empty() ? 0 : head.abs_start;
   auto flags = static_cast<uint8_t>(head.flags & (SessionView::kByPut | SessionView::kOrdered));
   if (own_handle) flags |= SessionView::kHandle;
-  if (head.seen + head.idle_ms != deadline) flags |= SessionView::kSeen;
+  if (head.seen + head.idle_ms != deadline()) flags |= SessionView::kSeen;
   if (head.abs_start != head.created) flags |= SessionView::kAbsStart;
   if (head.auth_at != usual_auth_at) flags |= SessionView::kAuthAt;
   if (!rotated.empty()) flags |= SessionView::kRotated;

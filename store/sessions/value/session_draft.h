@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -57,8 +58,12 @@ struct SessionDraft {
   void SetItems(const SessionPutOp& op);
   void SetItems(const SessionMergeOp& op);
   void SetItems(const SessionPlaceOp& op);
-  /// Removes the binding and the recent addresses, for a session that continues as a new one.
+  /// Removes the SessionDevice, for a session that continues as a new one.
   void RemoveDevice();
+  /// The deadline of the session's entry.
+  [[nodiscard]] TimeMs deadline() const {
+    return std::max(head.deadline(), head.created + remembered_until_);
+  }
   /// The bytes that will be charged to the encoded session. O(items).
   [[nodiscard]] uint64_t CountedBytes() const;
 
@@ -79,6 +84,7 @@ struct SessionDraft {
                    std::string& description) const;
 
   std::optional<SessionView> loaded_;
+  TimeMs remembered_until_ = 0;  // SessionDevice::RememberedUntil of the device in `meta`
 };
 
 /// The fast path for updates: replaces `out` with the value of `entry` in which existing fields

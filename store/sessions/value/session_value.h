@@ -93,7 +93,7 @@ struct SessionView {
   [[nodiscard]] TimeMs abs() const { return abs_start + abs_ms; }
   /// The time of the last login, password check or logout.
   [[nodiscard]] TimeMs login_changed_at() const { return std::max(abs_start, auth_at); }
-  /// The expiry time according to the timeouts and `seen`.
+  /// When the session's token times out. The entry of a remembered session may last longer.
   [[nodiscard]] TimeMs deadline() const { return seen + idle_ms < abs() ? seen + idle_ms : abs(); }
   /// If false, no field is deleted.
   [[nodiscard]] bool may_have_deleted() const { return (flags & kVersions) != 0; }

@@ -148,6 +148,18 @@ class From050(SessionLimits):
             self.assertEqual(node.insist("XRANGE", "queue", "-", "+"),
                              [[b"1-0", [b"by", b"new"]], [b"3-0", [b"by", b"old"]]])
 
+    def test_sessions_are_remembered_only_after_the_last_old_node_is_upgraded(self) -> None:
+        last, others = self.upgrade_all_but_one()
+        token = others[0].insist("SESSION.CREATE", "web", "ana")[1]
+        others[0].insist("SESSION.UPDATE", "web", "ana", "ALL", "FIELDS", 1, "role", "guest")
+        for node in others:
+            with self.assertRaisesRegex(ReplyError, f"0.6.0 on all nodes: upgrade .*:{last.port}"):
+                node.call("SESSION.REMEMBER", token, 600)
+        wait_for(lambda: len({node.call("DEBUG", "DIGEST") for node in (last, *others)}) == 1)
+        last.server.stop()
+        last.start()
+        wait_for(lambda: self.connect(last).raw("SESSION.REMEMBER", token, 600).startswith(b"*"))
+
     def promote(self, node: Node, nodes: list[Node]) -> None:
         wait_for(lambda: self.connect(node).raw("CLUSTER", "FAILOVER")
                  and primary_of(nodes) is node)

@@ -147,6 +147,12 @@ void AwaitStreamEntry(Episode& episode);
 /// replayed. A refresh finds its session in any shard.
 void RefreshDevice(Episode& episode);
 
+// remember_episodes.cc
+
+/// A remembered session outlives its token wherever it moves, and is one device for all the tabs
+/// that resume it. Whatever ends it ends its secret.
+void ResumeInTabs(Episode& episode);
+
 // login_episodes.cc
 
 /// Concurrent logins and rotations respect the session limit. Only a failover may exceed it, by one

@@ -179,6 +179,11 @@ INSTANTIATE_TEST_SUITE_P(LatePuts, WorkloadPlantedTest,
 INSTANTIATE_TEST_SUITE_P(LateSaves, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kSavesOverLogout, "SavesOverLogout")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(Remembered, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kMoveForgetsRemembered,
+                                                   "MoveForgetsRemembered"),
+                                         std::pair(Bug::kTabsResumeApart, "TabsResumeApart")),
+                         kName);
 INSTANTIATE_TEST_SUITE_P(Pauses, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kLogsWhilePaused, "LogsWhilePaused")),
                          kName);

@@ -22,6 +22,7 @@ struct Chain {
   size_t number = 0;
   size_t confirmed = 0;             // the number of acknowledged steps; one more may be in flight
   std::string anonymous_session{};  // the token of the session that is logging in
+  std::string secret{};             // resumes the user's session
 
   [[nodiscard]] Kind kind() const { return static_cast<Kind>(number % kKinds); }
   [[nodiscard]] std::string user() const { return fmt::format("user{}", number); }
@@ -29,9 +30,10 @@ struct Chain {
     return fmt::format("step-{}-of-the-chain-number-{}", step, number);
   }
 
-  void Start(RespClient& client) const {
+  void Start(RespClient& client) {
     client.Insist({"SET", Name(0), "value"});
     client.Insist({"SESSION.PUT", "web", Name(0), user()});
+    secret = client.Insist({"SESSION.REMEMBER", Name(0), "86400"})["secret"].text;
     client.Insist({"USER.CREATE", "web", user(), "FIELDS", "1", "email", Name(0)});
   }
 
@@ -54,6 +56,7 @@ struct Chain {
     if (kind() == kRename) return has({"GET", last}) != has({"GET", next});
     if (kind() == kRotation)
       return has({"SESSION.GET", next}) != has({"SESSION.GET", last}) &&
+             has({"SESSION.RESUME", "web", secret}) &&
              client.Insist({"SESSION.REVOKE", "web", user(), "ALL"}).number() == 1;
     if (kind() == kEmail)
       return has({"USER.ID", "web", "email", last}) != has({"USER.ID", "web", "email", next});
@@ -195,7 +198,10 @@ class RestoreSimulator {
         StartFaults(world);
       if (world.storms()) world.SleepUpTo(40);
       RespValue reply = client.AskAll(commands).back();
-      if (world.Chance(5)) reply = {};  // simulate a lost reply
+      // Lose some replies. A shard that has opened may move slots before the tool retries.
+      const bool opens = operation == RestoreRequest::Operation::kOpen;
+      if (world.Chance(opens ? 50 : 5)) reply = {};
+      if (opens && !reply.ok()) world.SleepUpTo(200);
       is_retry = !reply.ok();
       if (reply.ok()) return reply.text;
       return Fail(reply.Says("") ? Code::kVerbatim : Code::kUnavailable, "{}", reply.text);

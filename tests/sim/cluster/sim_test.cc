@@ -149,7 +149,7 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                                          "Sockets", "Backups", "Connections", "Detours",
                                          "Evictions", "ReplicaReads", "Refusals", "Except",
                                          "FinalEvictions", "FinalRevocations", "LateRevocations",
-                                         "Updates", "FinalUpdates"),
+                                         "Updates", "FinalUpdates", "Remembered"),
                          kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);

@@ -58,6 +58,7 @@ const std::vector<Workload>& Workloads() {
       {"Updates", {UpdateAllSessions, UpdateByHandle}},
       {"FinalUpdates", {UpdateFinally}},
       {"Devices", {RefreshDevice}},
+      {"Remembered", {ResumeInTabs}},
       {"Backups", {RaceBackup}},
       {"Reuse", {ReuseOldId}},
       {"ReplicaReads", {ReadEverywhere, ReadEverywhere, ReadEverywhere, ExtendAtReplica}},
@@ -84,7 +85,7 @@ const Workload& WorkloadNamed(std::string_view name) {
 bool HasReplicaReads(std::string_view workload, uint64_t seed) {
   constexpr std::string_view kOfSessions[] = {"Transit", "LatePuts",  "StaleLogins", "FirstStray",
                                               "Caps",    "Evictions", "Pipelines",   "Atomic",
-                                              "Reuse",   "Sockets",   "Devices"};
+                                              "Reuse",   "Sockets",   "Devices",     "Remembered"};
   return workload == "ReplicaReads" ||
          (seed % 7 == 3 && std::ranges::count(kOfSessions, workload) > 0);
 }
@@ -98,8 +99,9 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::erase(stories, AwaitStreamEntry);  // a slow link could delay the start of its wait
   std::erase(stories, NameEvicted);       // it checks nothing under faults
   // These cut links, move slots or take long.
-  for (const char* const name : {"Detours", "LateRevocations", "Except", "FinalRevocations",
-                                 "ReplicaReads", "Sockets", "Devices", "Updates", "FinalUpdates"})
+  for (const char* const name :
+       {"Detours", "LateRevocations", "Except", "FinalRevocations", "ReplicaReads", "Sockets",
+        "Devices", "Updates", "FinalUpdates", "Remembered"})
     for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);

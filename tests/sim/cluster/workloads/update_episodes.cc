@@ -53,7 +53,13 @@ void UpdateAllSessions(Episode& episode) {
   if (!reply.ok()) return;
   episode.Expect(reply.number() == 3 || !episode.HasExactCounts(), "UPDATE counts {} of 3 sessions",
                  reply.text);
-  episode.verify = [&episode, ids] { ExpectRole(episode, ids, "guest"); };
+  episode.verify = [&episode, ids] {
+    // Requests that read their sessions before the update now save them.
+    for (const std::string& id : ids)
+      episode.Send(episode.client,
+                   {"SESSION.SET", id, "SEEN", "1", "FIELDS", "1", "role", "admin"});
+    ExpectRole(episode, ids, "guest");
+  };
 }
 
 void UpdateFinally(Episode& episode) {

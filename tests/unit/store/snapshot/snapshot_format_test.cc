@@ -88,7 +88,7 @@ TEST(ImageFormatTest, ANewerFormatIsRefusedByName) {
   ASSERT_FALSE(read.has_value());
   EXPECT_EQ(read.error().code, Code::kUnavailable);
   EXPECT_EQ(read.error().message,
-            "a newer build wrote it, in format 10; this build reads formats up to 7");
+            "a newer build wrote it, in format 11; this build reads formats up to 8");
 }
 
 }  // namespace

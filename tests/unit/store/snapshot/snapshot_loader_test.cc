@@ -176,8 +176,8 @@ TEST_F(ImageLoaderTest, ANewerFormatIsRefused) {
   ASSERT_FALSE(read.has_value());
   EXPECT_EQ(read.error().code, Code::kUnavailable);
   EXPECT_EQ(read.error().message,
-            "cannot read the snapshot /images/one: a newer build wrote it, in format 8; this build "
-            "reads formats up to 7");
+            "cannot read the snapshot /images/one: a newer build wrote it, in format 9; this build "
+            "reads formats up to 8");
 }
 
 TEST_F(ImageLoaderTest, TooFewDatabasesAreNoDamage) {

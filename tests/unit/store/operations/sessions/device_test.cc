@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "store/operations/sessions/device.h"
 #include "store/operations/sessions/device_binding.h"
 #include "store/operations/sessions/recent_addresses.h"
 #include "store/sessions/value/session_device.h"
@@ -23,7 +24,7 @@ class DeviceTest : public SessionTest {
   }
   ProofResult Prove(const std::string& id, const std::optional<std::string>& proof) {
     const auto may_verify = [] { return Result<void>(); };
-    const auto result = ProveDevice(space(), FindByBindingId(space(), "shop", id, shard.now),
+    const auto result = ProveDevice(space(), FindByDeviceId(space(), "shop", id, shard.now),
                                     {.id = id, .proof = proof, .may_verify = may_verify}, shard.now,
                                     shard.random, shard.batch);
     shard.Commit();
@@ -43,6 +44,22 @@ class DeviceTest : public SessionTest {
 
   const std::string token = Create("ana").token;
 };
+
+// These bytes are stored in logs and snapshots.
+TEST(SessionDeviceTest, ExtensionFollowsTheBinding) {
+  using namespace std::string_literals;
+  const std::string hash(16, 'h');
+  const std::string extension = "\x64" + hash + "\x05\x02"s + "ct" + "\x09\x01\x04role\x03";
+  const std::string cookie = hash + std::string(8, '\0');
+  const std::string binding = hash + hash + cookie + cookie;
+  for (const std::string& bytes : {"\0\0"s + extension, "\0\2"s + binding + "\3key" + extension}) {
+    const SessionDevice device = SessionDevice::Read(bytes);
+    EXPECT_EQ(device.Encode(), bytes);
+    EXPECT_EQ(device.binding.value_or(SessionDevice::Binding()).key, device.is_bound ? "key" : "");
+    EXPECT_EQ(SessionDevice::RememberedUntil(bytes), 100);
+    EXPECT_EQ(device.updates.at(0).name, "role");
+  }
+}
 
 TEST(SessionDeviceTest, DeviceBindingIsNotDecodedIfItsFlagIsUnset) {
   const std::string bytes(100, '\0');

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "store/operations/sessions/device.h"
 #include "store/operations/sessions/device_binding.h"
 #include "tests/support/device_key.h"
 #include "tests/unit/store/operations/sessions/session_fixture.h"
@@ -132,7 +133,7 @@ TEST_F(FarChoiceTest, AnAcceptedProofMakesTheArrivalFinal) {
   const std::string proof = SignedProof(offer.challenge);
   const auto may_verify = [] { return Result<void>(); };
   shard.now += 1;
-  ASSERT_NE(ProveDevice(space(), FindByBindingId(space(), "shop", offer.id, shard.now),
+  ASSERT_NE(ProveDevice(space(), FindByDeviceId(space(), "shop", offer.id, shard.now),
                         {.id = offer.id, .proof = proof, .may_verify = may_verify}, shard.now,
                         shard.random, shard.batch)
                 .value()

@@ -1,0 +1,70 @@
+#include <string>
+#include <vector>
+
+#include "store/operations/sessions/remembered.h"
+#include "tests/sim/cluster/episode.h"
+
+namespace cloakroom {
+namespace {
+
+/// A command that ends the remembered session, or none.
+Words AnyEnding(Episode& episode, const std::string& secret, const std::string& handle) {
+  const std::vector<Words> endings = {
+      {},
+      {},
+      {"SESSION.FORGET", episode.ns, secret},
+      {"SESSION.REVOKE", episode.ns, episode.user, "ALL"},
+      {"SESSION.REVOKE", episode.ns, episode.user, "HANDLE", "1", handle}};
+  return episode.world.Any(endings);
+}
+
+}  // namespace
+
+void ResumeInTabs(Episode& episode) {
+  World& world = episode.world;
+  const bool scatters = world.Chance(50);
+  if (!scatters) episode.ns = "devices";
+  const auto new_id = [&] { return episode.NewId(scatters ? "" : episode.user); };
+  Words ids = {new_id(), new_id()};
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user, "IDLE", "1"}})) return;
+  const Words handles = episode.LiveHandles(ids);
+  const RespValue remembered = episode.Send(episode.client, {"SESSION.REMEMBER", ids[0], "86400"});
+  if (!remembered.ok() || handles.empty()) return;
+  const std::string& secret = remembered["secret"].text;
+  if (world.Chance(30)) world.Sleep(1100);  // The token times out.
+
+  const Words ending = AnyEnding(episode, secret, handles[0]);
+  const bool has_tabs = world.Chance(70);
+  bool has_ended = false;
+  Words tokens;
+  const auto resume = [&](RespClient& client) {
+    if (!has_tabs) return;
+    const RespValue reply = episode.Send(
+        client, {"SESSION.RESUME", episode.ns, secret, "TO", new_id(), "IDLE", "86400"});
+    episode.Expect(!reply.is_null() || !ending.empty(), "RESUME misses its session");
+    if (!reply["token"].text.empty()) tokens.push_back(reply["token"].text);
+  };
+  const auto renew = [&](RespClient& client) {
+    episode.Send(client, {"SESSION.ROTATE", ids[0], "TO", ids[1], "NOREUSE"});
+  };
+  const auto end = [&](RespClient& client) {
+    has_ended = !ending.empty() && episode.Send(client, ending).ok();
+  };
+  const int64_t began_ms = world.now_ms();
+  episode.Race({episode.user, ids[0]}, {resume, resume, renew, end});
+  if (tokens.size() == 2 && world.now_ms() - began_ms < kTwinMs / 2) {
+    episode.Expect(tokens[0] == tokens[1], "two tabs get different tokens");
+    world.Count("twins of a resumed session");
+  }
+  if (!ending.empty() && !has_ended) return;
+  episode.verify = [&episode, secret, handles, ids, tokens, has_ended] {
+    const RespValue found = episode.client.Insist({"SESSION.RESUME", episode.ns, secret, "PEEK"});
+    episode.Expect(found["handle"].text == (has_ended ? "" : handles[0]), "PEEK gets {}",
+                   found.Shown());
+    episode.ExpectListed(has_ended ? Words() : handles);
+    episode.Expect(!has_ended || episode.LiveHandles(tokens).empty(), "a resumed token lives on");
+    episode.Expect(tokens.empty() || episode.LiveHandles(ids).empty(), "an earlier id lives on");
+  };
+}
+
+}  // namespace cloakroom
