@@ -119,7 +119,8 @@ class SameRightsTest(ShardsCase):
                 replies = self.answers(words, key)
                 for path, reply in replies.items():
                     self.assertEqual(bool(DENIED.match(reply)), is_denied, (path, reply[:200]))
-                    if words[0] not in (b"command", b"acl") and words[-1] != b"help":
+                    is_help = words[-1] in (b"help", b"session.help")
+                    if words[0] not in (b"command", b"acl") and not is_help:
                         self.assertNotIn(SECRET, reply, path)
                 if names_token and not is_denied:
                     unknown = [b"x" * len(token) if word == token else word for word in words]

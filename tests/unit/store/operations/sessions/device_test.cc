@@ -52,7 +52,9 @@ TEST(SessionDeviceTest, ExtensionFollowsTheBinding) {
   const std::string extension = "\x64" + hash + "\x05\x02"s + "ct" + "\x09\x01\x04role\x03";
   const std::string cookie = hash + std::string(8, '\0');
   const std::string binding = hash + hash + cookie + cookie;
-  for (const std::string& bytes : {"\0\0"s + extension, "\0\2"s + binding + "\3key" + extension}) {
+  const std::string unbound = "\0\0"s + extension;
+  const std::string bound = "\0\2"s + binding + "\3key" + extension;
+  for (const std::string& bytes : {unbound, bound}) {
     const SessionDevice device = SessionDevice::Read(bytes);
     EXPECT_EQ(device.Encode(), bytes);
     EXPECT_EQ(device.binding.value_or(SessionDevice::Binding()).key, device.is_bound ? "key" : "");
