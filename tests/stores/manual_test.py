@@ -19,6 +19,7 @@ from on_disk import wait_for
 from spring.install_test import QUICK, Projects, starter
 
 CLIENT = servers.ROOT / "client"
+HANG_SECONDS_MAX = 90
 AUTOLOAD = CLIENT / "php" / "autoload.php"
 LARAVEL = f"""<?php namespace Tests;
 require 'Illuminate/autoload.php';
@@ -146,7 +147,10 @@ class SetUpCase(Case):
     def check_survival(self, browser, path, threads):
         """While the server hangs, the requests' timeouts must not add up."""
         def statuses(count):
-            return {browser.receive(each)[0] for each in [browser.send(path) for _ in range(count)]}
+            sent = [browser.send(path) for _ in range(count)]
+            for each in sent:
+                each.sock.settimeout(HANG_SECONDS_MAX)
+            return {browser.receive(each)[0] for each in sent}
 
         self.assertEqual(statuses(1), {200})
         cookie, server = browser.cookie, self.server
@@ -156,7 +160,7 @@ class SetUpCase(Case):
         try:
             began = time.monotonic()
             self.assertEqual(statuses(threads), {500})
-            self.assertLess(time.monotonic() - began, 90)
+            self.assertLess(time.monotonic() - began, HANG_SECONDS_MAX)
         finally:
             server.process.send_signal(signal.SIGCONT)
         wait_for(lambda: statuses(1) == {200})
