@@ -165,8 +165,8 @@ class CiTest(RepositoryCase):
         return self.execute(".ci/run", *steps)
 
     def test_a_step_in_the_background_fails_the_run_and_shows_its_output(self):
-        for command, step in (("asan", "sanitizers"), ("lint", "lint")):
-            done = self.ci(failing=command)
+        for command, step in (("asan -L component", "sanitizers"), ("lint", "lint")):
+            done = self.ci(failing=command.split()[0])
             self.assertEqual(done.returncode, 1)
             self.assertIn(f"== {step}\ndev {command}\n", done.stdout)
             self.assertEqual(done.stdout.splitlines()[-2:],
