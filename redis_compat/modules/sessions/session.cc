@@ -209,7 +209,7 @@ constexpr CommandSpec kSession[] = {
     Newer(SessionRow<opt::SessionProve>(
               "session.prove", -3, kWrite | kUserSessions | kNoScript | kNoMulti, kSecond,
               "Verifies a device's proof, and returns a new device cookie or a challenge",
-              Limited<SessionProve>, kByDeviceIdRouting),
+              Limited<SessionProve>, ByDeviceId(kReadRouting)),
           "0.4.0"),
     // These run when memory is full too. They add little to a session, and RESUME empties it.
     Newer(TokenRow<opt::SessionRemember>(
@@ -220,11 +220,12 @@ constexpr CommandSpec kSession[] = {
     Newer(SessionRow<opt::SessionResume>(
               "session.resume", -3, kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
               "Gives a remembered session a new token, and deletes its fields",
-              Limited<SessionResume>, kByDeviceIdRouting),
+              Limited<SessionResume>, ByDeviceId(kReadRouting)),
           "0.6.0"),
-    Newer(SessionRow<opt::SessionForget>(
-              "session.forget", 3, kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
-              "Logs out: ends the remembered session of a secret", SessionForget, kForgetRouting),
+    Newer(SessionRow<opt::SessionForget>("session.forget", 3,
+                                         kEnd | kUserSessions | kNoScript | kNoMulti, kSecond,
+                                         "Logs out: ends the remembered session of a secret",
+                                         SessionForget, ByDeviceId(kRevokeRouting)),
           "0.6.0"),
     Newer(TokenRow<opt::SessionLoad>("session.load", -3, kReadonly | kFast, kSecond,
                                      "Reads the session of a framework's id, without extending it",

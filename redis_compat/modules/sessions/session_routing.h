@@ -84,17 +84,16 @@ inline constexpr Routing kCheckRouting{.is_scattered = SessionsAreScattered,
 [[nodiscard]] bool AnyShardHasSession(const ShardReplies& replies);
 [[nodiscard]] std::string MergeOfHolder(const ShardReplies& replies);
 [[nodiscard]] std::optional<std::string> ReplyOfHolder(const ShardReplies& replies);
-inline constexpr Routing kByDeviceIdRouting{.is_scattered = SessionsAreScattered,
-                                            .merge = MergeOfHolder,
-                                            .merge_failed = ReplyOfHolder,
-                                            .on_transit = Routing::OnTransit::kUntilTimeout,
-                                            .user_in_key = UserOfDeviceId,
-                                            .is_complete = AnyShardHasSession};
 inline constexpr Routing kReadRouting{.is_scattered = SessionsAreScattered,
                                       .merge = MergeOfHolder,
                                       .merge_failed = ReplyOfHolder,
                                       .on_transit = Routing::OnTransit::kUntilTimeout,
                                       .is_complete = AnyShardHasSession};
+/// `routing` for a command whose key is a DeviceId instead of a user.
+constexpr Routing ByDeviceId(Routing routing) {
+  routing.user_in_key = UserOfDeviceId;
+  return routing;
+}
 
 [[nodiscard]] std::string MergeUpdated(const ShardReplies& replies);
 [[nodiscard]] std::optional<std::string> MergeRefusedUpdate(const ShardReplies& replies);
@@ -129,10 +128,6 @@ inline constexpr Routing kStatsRouting{.scope = Routing::Scope::kAllShards,
 
 inline constexpr Routing kRevokeRouting{.is_scattered = SessionsAreScattered,
                                         .on_transit = Routing::OnTransit::kUntilTimeout,
-                                        .sums_attempts = true};
-inline constexpr Routing kForgetRouting{.is_scattered = SessionsAreScattered,
-                                        .on_transit = Routing::OnTransit::kUntilTimeout,
-                                        .user_in_key = UserOfDeviceId,
                                         .sums_attempts = true};
 inline constexpr Routing kRevokeAllRouting{.scope = Routing::Scope::kAllShards,
                                            .on_transit = Routing::OnTransit::kUntilTimeout,
