@@ -21,7 +21,7 @@ import places  # noqa: E402
 import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
-from contract import declarations, logins, pairs  # noqa: E402
+from contract import browsers, declarations, logins, pairs, updates  # noqa: E402
 from walks import suite  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
@@ -77,7 +77,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     if "drop-in" in about:
         stores["DropIn"] = {"kind": "drop-in", "client": about["drop-in"]["faults"][0]}
     for prefix, store in stores.items():
-        for base in (pairs.Pairs, logins.Logins):
+        for base in (pairs.Pairs, logins.Logins, browsers.Browsers, updates.Updates):
             found[prefix + base.__name__] = base, ours | store
     if "walks" in about:
         # The release's jar is slow to build.

@@ -44,6 +44,7 @@ ALL = [
     ONE_ID := Difference("An unknown outcome can lose the session"),
     COPY := Difference("Each new id is a new session"),
     LATE_COOKIE := Difference("A late response can replace the cookie"),
+    NO_TWINS := Difference("A form that is sent twice makes two devices"),
     REFUSAL := Difference("A refused login can lose the anonymous session"),
 ]
 

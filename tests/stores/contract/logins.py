@@ -70,6 +70,29 @@ class Logins(unittest.TestCase):
             self.assertEqual((first.user, second.user), (None, user), "rule 15: a password reset")
             first = second.copy()
 
+    def test_begin_login_lets_a_login_follow_a_reset_by_another_service(self) -> None:
+        for gate, has_session in itertools.product(("gate", "early"), (False, True)):
+            with self.subTest(gate, has_session=has_session):
+                user, browser = self.place.new_user(), self.browser(has_session)
+                with browser.slow("/login", gate, user=user, begin=1) as status:
+                    time.sleep(HEAD_STARTS[0])
+                    self.place.call("SESSION.REVOKE", NAMESPACE, user, "ALL")
+                self.assertEqual((status, browser.user), ([200], user))
+
+    def test_revoked_login_is_reported_with_the_name_of_begin_login(self) -> None:
+        if "package" not in self.app.about:
+            self.skipTest("the recipe passes errors on")
+        known = len(self.app.log())
+        self.assertFalse(all(self.outlives_revocation(True, "gate", each) for each in HEAD_STARTS))
+        self.assertRegex(self.app.log()[known:], "begin_login|beginLogin")
+
+    def test_older_server_that_denies_time_leaves_the_web_servers_clock(self) -> None:
+        if "package" not in self.app.about:
+            self.skipTest("the recipe needs a current server")
+        self.app.tap.unknown_option = b"AUTHAGE"
+        with self.app.tap.calling(lambda name: b"-NOPERM no\r\n" if name == b"TIME" else None):
+            self.check_logins(has_session=True)
+
     def test_revocation_rejects_only_earlier_logins_despite_clock_skew(self) -> None:
         """The older server comes last, because a store may remember it."""
         for has_session in (False, True):

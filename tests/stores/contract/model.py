@@ -37,6 +37,7 @@ class Id:
     state: str = "current"  # or "superseded" or "ended"
     is_renewed: bool = False  # and no login or logout has followed
     hidden: set[str] = dataclasses.field(default_factory=set)
+    after_login: "Id | None" = None  # the id with which the page /login has replaced it
 
     def view(self) -> Data:
         if self.state == "ended":
@@ -137,6 +138,17 @@ class Model:
         return cookie.state == "current" or (
             cookie.state == "superseded" and permitted.RUNNING_ONLY not in self.differences)
 
+    def is_replaced(self, cookie: Id) -> bool:
+        """Whether its session goes on under another id, and the store can tell."""
+        return permitted.LATE_COOKIE not in self.differences and any(
+            each is not cookie and each.session is cookie.session and each.state == "current"
+            for each in self.ids)
+
+    def is_twin(self, request: Request) -> bool:
+        first = request.sent.after_login
+        return (request.event.action == "login" and permitted.NO_TWINS not in self.differences
+                and first is not None and first.state == "current" and bool(first.session.user))
+
     def begin(self, name: str, event: Event, cookie: Id) -> Request:
         request = Request(name, event, cookie, self.opens(cookie))
         if CELLS[event.action, request.state] == "-":
@@ -150,6 +162,10 @@ class Model:
         effect, rule = self.cells[action, state].split(":")
         request.rule = int(rule)
         request.latest = request.id.view()
+        if self.is_twin(request):
+            effect, request.rule = "join", 20
+        elif effect == "create" and self.is_replaced(request.sent):
+            effect, request.rule = "drop", 19
         if action == "reset":
             self.revoke(request)
             request.is_revoked = False
@@ -229,6 +245,11 @@ class Model:
         self.end([session], request.rule)
         self.issue(request, session)
         session.user, session.rule = request.wanted, request.rule
+        if request.event.action == "login":
+            request.id.after_login = request.cookie
+
+    def join(self, request: Request) -> None:
+        request.cookie = request.sent.after_login
 
     def restart(self, request: Request) -> None:
         """Logs in with a new session."""
@@ -248,7 +269,8 @@ class Model:
         is_unnoticed = request.is_new and permitted.NO_GRACE in self.differences
         if request.sent.is_renewed and not is_unnoticed:
             self.end([request.sent.session], 12)
-        request.cookie = no_id(request.rule)
+        self.issue(request, Session(None, optional(request.rule, request.sent.view()),
+                                    request.rule))
 
     def destroy(self, request: Request) -> None:
         self.end([request.id.session], request.rule)
@@ -290,7 +312,7 @@ class Model:
             self.end([request.id.session], request.rule)
 
     def copy_if_anonymous(self, request: Request) -> None:
-        if request.user:
+        if request.user or self.is_replaced(request.id):
             self.drop(request)
         else:
             data = request.read | {request.key: Allowed({"1"}, request.rule)}

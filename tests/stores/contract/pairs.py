@@ -3,15 +3,11 @@ CLOAKROOM_MATRIX selects cases by patterns for STATE/SLOW/FAST, such as `logged_
 
 import contextlib
 import fnmatch
-import pathlib
-import unittest
 
-import servers
-from apps import App
 from matrix import PATTERNS
 from places import HEAD_STARTS
 
-from . import differences
+from .case import StoreCase
 from .differences import Difference
 from .driver import Driver, Facts
 from .model import Impossible, Model
@@ -29,16 +25,8 @@ def violations(case: Case, permitted: list[Difference], facts: Facts) -> list[st
             if fact in facts and facts[fact] not in values]
 
 
-class Pairs(unittest.TestCase):
-    folder: pathlib.Path
-    kind: str
-    client: str
-
+class Pairs(StoreCase):
     def observe(self, cases: list[Case], permitted: list[Difference]) -> dict[Case, Facts]:
-        server = self.enterContext(servers.cloakroom("--test-mode", "yes"))
-        client = self.enterContext(contextlib.closing(server.connect()))
-        app = self.enterContext(App(self.folder, server.port, "cloakroom", self.client,
-                                    kind=self.kind))
         observed = {}
         for case in cases:
             with self.subTest(str(case)), contextlib.suppress(Impossible):
@@ -47,7 +35,7 @@ class Pairs(unittest.TestCase):
                 is_race = (EVENTS[case.slow].action == "login"
                            and case.fast in ("revocation", "reset"))
                 for head_start in HEAD_STARTS if is_race else [0]:
-                    facts = Driver(app, client).observe(case, past_grace, head_start)
+                    facts = Driver(self.app, self.server).observe(case, past_grace, head_start)
                     if not violations(case, permitted, facts):
                         break
                 self.assertFalse(expected.keys() - facts.keys(), "/me lacks keys")
@@ -55,8 +43,7 @@ class Pairs(unittest.TestCase):
         return observed
 
     def test_overlapping_requests_follow_the_session_contract(self) -> None:
-        store = self.folder.name + (" drop-in" if self.kind == "drop-in" else "")
-        permitted = differences.of(store)
+        store, permitted = self.store, self.permitted
         default = [case for case in CASES if case.runs_by_default]
         cases = default if not PATTERNS else [
             case for case in CASES if any(fnmatch.fnmatch(str(case), each) for each in PATTERNS)]

@@ -64,15 +64,28 @@ class Session:
 
     def __init__(self, token: str, meta: dict[str, str], began: float) -> None:
         self.sent_token, self.meta, self.began, self.cookie = token, meta, began, ""
-        found = token and call("SESSION.GET", token, "BRIEF", "NS", NS)
+        self.is_replaced = False  # then the request starts no session, unless it logs in
+        found = token and self.load(token)
         if token and not found and MODE in ("keep", "move"):
             self.take_over(token)
-            found = call("SESSION.GET", token, "BRIEF", "NS", NS)
-        user, self.version, *fields = found or [b"", 0]
-        self.token, self.user, self.data = token if found else "", user.decode(), named(fields)
+            found = self.load(token)
+        about = named(found or None)
+        self.version, self.handle = about.get("version", 0), about.get("handle")
+        self.token, self.user = token if found else "", about.get("user", "")
+        self.data = named(about.get("fields"))
         self.replaced = self.data.pop("_replaced", "").split()
         if digest(token) in self.replaced:
-            self.token, self.user, self.data = "", "", {}
+            self.token, self.user, self.data, self.is_replaced = "", "", {}, True
+
+    def load(self, token: str) -> typing.Any:
+        try:
+            return call("SESSION.GET", token, "NOREUSE", "NS", NS)
+        except ReplyError as error:
+            kind, age, *_ = str(error).split()
+            if kind != "REPLACED":
+                raise
+        self.is_replaced = int(age) < 10_000
+        return None if self.is_replaced else call("SESSION.GET", token, "NS", NS)
 
     def take_over(self, token: str) -> None:
         text = call("GET", f"old:{token}")
@@ -95,7 +108,7 @@ class Session:
         guard = []
         while True:
             try:
-                return retried(command, self.token, *guard, *words, "NS", NS)
+                return retried(command, self.token, *guard, *words, "SEEN", self.version, "NS", NS)
             except ReplyError as error:
                 kind = str(error).split()[0]
                 if kind not in ("NOSESSION", "VERCONFLICT"):
@@ -117,14 +130,15 @@ class Session:
     def set(self, fields: dict[str, str]) -> None:
         if self.token:
             self.write("SESSION.SET", *pairs("FIELDS", fields))
-        else:
+        elif not self.is_replaced:
             self.begin(call("SESSION.ANON", NS, *lifetime(AGE), *pairs("FIELDS", fields)), AGE)
 
     def age(self) -> list[typing.Any]:
         return ["AUTHAGE", lambda: int((time.monotonic() - self.began) * 1000)]
 
-    def login(self, user: str, seconds: int) -> None:
-        token, words = new_id(user), [*lifetime(seconds), *pairs("META", self.meta)]
+    def login(self, user: str, seconds: int, fields: dict[str, str] | None = None) -> None:
+        token = new_id(user)
+        words = [*lifetime(seconds), *pairs("META", self.meta), *pairs("FIELDS", fields or {})]
         reply = self.token and self.user in ("", user) and self.write(
             "SESSION.ROTATE", "TO", token, "USER", user, *self.age(), *words)
         self.forget_old_key()
@@ -138,14 +152,18 @@ class Session:
     def renew(self, fields: dict[str, str]) -> None:
         note = {"_replaced": " ".join([*self.replaced[-7:], digest(self.token)])}
         token = new_id(self.user or self.token)
-        if reply := self.write("SESSION.ROTATE", "TO", token,
-                               "GRACE", 10000 if self.user else 0, *pairs("FIELDS", fields | note)):
+        if reply := self.token and self.write(
+                "SESSION.ROTATE", "TO", token, "GRACE", 10000 if self.user else 0,
+                *pairs("FIELDS", fields | note)):
             self.begin([*reply, "token", token], round(named(reply)["abs"] / 1000 - time.time()))
         elif fields:
             self.set(fields)
 
     def end_all(self, user: str) -> None:
         call("SESSION.REVOKE", NS, user, "ALL")
+        self.begin_login()
+
+    def begin_login(self) -> None:
         self.began = time.monotonic()
 
     def forget_old_key(self) -> None:
@@ -158,8 +176,9 @@ class Session:
 
     def logout(self) -> None:
         self.forget_old_key()
-        call("SESSION.DESTROY", self.token or self.sent_token, "NS", NS)
-        self.token, self.cookie = "", "; Max-Age=0"
+        if call("SESSION.DESTROY", self.token or self.sent_token, "NS", NS):
+            self.cookie = "; Max-Age=0"
+        self.token = ""
 
 
 def serve(path: str, query: dict[str, str], session: Session) -> typing.Any:
@@ -174,7 +193,11 @@ def serve(path: str, query: dict[str, str], session: Session) -> typing.Any:
         case "/incr":
             call("SESSION.INCR", session.token, "count", 1, "NS", NS)
         case "/login":
+            if "begin" in query:
+                session.begin_login()
             session.login(query["user"], int(query.get("remember", AGE)))
+        case "/reauth":
+            session.login(session.user, AGE, {query["key"]: query["value"]})
         case "/renew":
             session.renew({query["key"]: query["value"]} if "key" in query else {})
         case "/reset":
@@ -191,12 +214,13 @@ def serve(path: str, query: dict[str, str], session: Session) -> typing.Any:
         case "/end":
             call("SESSION.REVOKE", NS, session.user, "HANDLE", 1, query["handle"])
         case "/end-others":
-            call("SESSION.REVOKE", NS, session.user, "ALL", "EXCEPT", session.token)
+            call("SESSION.REVOKE", NS, session.user, "ALL", "EXCEPTHANDLE", session.handle)
         case "/end-all":
             session.end_all(session.user)
         case "/update-all":
-            call("SESSION.UPDATE", NS, query["user"], "ALL", "FIELDS", 1, query["key"],
-                 query["value"])
+            change = (["FIELDS", 1, query["key"], query["value"]] if "value" in query
+                      else ["DEL", 1, query["key"]])
+            call("SESSION.UPDATE", NS, query["user"], "ALL", *change)
         case "/why":
             token = session.sent_token
             ended = named(call("SESSION.WHY", token, "NS", NS) if token else None)

@@ -1,7 +1,4 @@
-"""The walks that always run, and the faults that the packages are known to have."""
-
-from .owner import LOGGED_OUT
-from .rules import ENDED, EXTRA, FACTOR, OVERWRITTEN, REFUSED, UNDONE
+"""The walks that always run."""
 
 _DOUBLE_CLICK = "send a laptop {0}; send b laptop {0}; hold a; hold b; {1} a; {2} b"
 _TABS = ("laptop remember; restart laptop; wait 2700; send a laptop view; send b laptop view; "
@@ -43,15 +40,3 @@ WALKS = [
     "laptop login; laptop save; send a laptop save; hold a; update",
     "laptop login; laptop save; send a laptop factor; hold a; update",
 ]
-
-# The tests tolerate these kinds of violation, and fail once no fixed walk shows one of them.
-KNOWN_FAULTS = {
-    "django": {EXTRA, FACTOR, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
-    "express": {EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
-    "fastify": {EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
-    "flask": {EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
-    "laravel": {ENDED, EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
-    "rails": {ENDED, EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
-    "spring": {ENDED, EXTRA, LOGGED_OUT, OVERWRITTEN, UNDONE},
-    "symfony": {ENDED, EXTRA, LOGGED_OUT, OVERWRITTEN, REFUSED, UNDONE},
-}

@@ -30,7 +30,8 @@ class Device:
 
 
 class Rules:
-    def __init__(self) -> None:
+    def __init__(self, has_twins: bool) -> None:
+        self.has_twins = has_twins  # without them, a form that is sent twice may make two devices
         self.now = 0
         self.devices: list[Device] = []
         self.devices_of: dict[Request, set[Device]] = {}  # whom the cookies of its reply may log in
@@ -152,7 +153,7 @@ class Rules:
             elif self.has_limit and request.page in LOGINS and self.is_stored(request):
                 self.end(self.alive())
             self.devices.append(new)
-        elif not request.twin and (not own or request.browser == "thief"):
+        elif not self.has_twins if request.twin else (not own or request.browser == "thief"):
             for each in devices:
                 each.entries += 1
         for each in devices:

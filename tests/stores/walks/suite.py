@@ -11,6 +11,8 @@ import released
 import servers
 from apps import App
 from clocks import SharedClock
+from contract import differences
+from contract.differences import NO_TWINS
 from matrix import IS_FULL
 from places import HEAD_STARTS
 
@@ -59,9 +61,9 @@ class Walks(unittest.TestCase):
         starting = [cls.enterClassContext(contextlib.closing(
             App(cls.folder, cls.port, mode, **cls.options))) for mode in ("cloakroom", "usual")]
         cls.ours, cls.usual = map(cls.enterClassContext, starting)
-        # A replay reports a known fault too.
-        is_replay = ONLY_SEED or ONLY_WALK
-        cls.known = set() if is_replay else fixed.KNOWN_FAULTS.get(cls.folder.name, set())
+        is_managed = cls.ours.about.get("managed", True)
+        cls.has_twins = NO_TWINS not in differences.of(
+            cls.folder.name + ("" if is_managed else " drop-in"))
 
     def play(self, workers: list[App], walk: Walk, head_start: float = 0) -> History:
         return Player(workers, self.server, self.clock, head_start).play(walk)
@@ -70,7 +72,7 @@ class Walks(unittest.TestCase):
         """The kind of the first violation, if any, and the history up to it."""
         history, found = self.play(workers, walk, head_start), []
         play_usual = functools.partial(self.play, [self.usual], walk)
-        for check in (Rules().check, lambda ours: owner.compare(ours, play_usual)):
+        for check in (Rules(self.has_twins).check, lambda ours: owner.compare(ours, play_usual)):
             try:
                 check(history)
             except Violation as violation:
@@ -78,12 +80,12 @@ class Walks(unittest.TestCase):
         time, kind = min(found, default=(0, ""))
         return kind, history[:time + 1]
 
-    def violation(self, workers: list[App], walk: Walk, tolerated: set[str]) -> str:
+    def violation(self, workers: list[App], walk: Walk) -> str:
         """Only a violation that recurs with each head start counts. So neither a revocation that
         a login just misses, nor a stalled machine, fails the test."""
         for head_start in HEAD_STARTS:
             kind, _ = self.judge(workers, walk, head_start)
-            if not kind or kind in tolerated:
+            if not kind:
                 break
         return kind
 
@@ -93,15 +95,11 @@ class Walks(unittest.TestCase):
         self.fail(f"{kind}\nCLOAKROOM_WALK='{steps.show(short)}'\n"
                   + trace(self.judge(workers, short, HEAD_STARTS[1])[1]))
 
-    def check(self, walks: dict[str, Walk]) -> set[str]:
-        """Returns the known faults that have occurred."""
-        found = set()
+    def check(self, walks: dict[str, Walk]) -> None:
         for name, walk in walks.items():
-            found.add(kind := self.violation([self.ours], walk, self.known))
             with self.subTest(name):
-                if kind and kind not in self.known:
+                if kind := self.violation([self.ours], walk):
                     self.report([self.ours], walk, kind)
-        return found & self.known
 
     def test_site_works_with_both_stores(self) -> None:
         """The judges demand nothing of a site whose pages fail with both stores."""
@@ -120,11 +118,7 @@ class Walks(unittest.TestCase):
                                  [str(replies[9])])
 
     def test_fixed_walks(self) -> None:
-        missing = self.known - self.check(fixed_walks())
-        for walk in fixed_walks().values():
-            if missing:  # a busy machine can hide a fault that needs a head start
-                missing -= {self.judge([self.ours], walk, HEAD_STARTS[-1])[0]}
-        self.assertFalse(missing, "these faults are gone, so remove them from KNOWN_FAULTS")
+        self.check(fixed_walks())
 
     def test_random_walks(self) -> None:
         self.check(random_walks(SEEDS))
@@ -136,7 +130,7 @@ class Walks(unittest.TestCase):
         walks = random_walks(SEEDS // 4) | (fixed_walks() if IS_FULL or ONLY_WALK else {})
         for name, walk in walks.items():
             for workers in ([old, new], [new, old]):
-                kind = self.violation(workers, walk, self.known)
-                if kind and kind not in self.known and not self.violation([old], walk, set()):
+                kind = self.violation(workers, walk)
+                if kind and not self.violation([old], walk):
                     with self.subTest(name, first="old" if workers[0] is old else "new"):
                         self.report(workers, walk, kind)

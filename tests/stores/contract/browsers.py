@@ -1,0 +1,175 @@
+"""Rules 17, 19 and 20 of docs/stores.md: requests that leave before a new cookie arrives, forms
+that are sent twice, and second factors. Unlike the walks, these run with every store."""
+
+import contextlib
+import itertools
+from collections.abc import Iterator
+
+from apps import NAMESPACE, Browser
+
+from .case import StoreCase
+from .differences import LATE_COOKIE, NO_GRACE, NO_TWINS
+from .driver import PAST_GRACE_MS
+
+FACTOR = {"key": "factor", "value": "1"}
+
+
+class Browsers(StoreCase):
+    def replaced_ids(self, *paths: str) -> Iterator[tuple[Browser, Browser]]:
+        """Yields the owner, and a tab with the id that one of these pages has just replaced."""
+        if self.has(LATE_COOKIE):
+            self.skipTest("the framework owns the cookie")
+        for path in paths:
+            if path == "/reauth" and self.kind == "drop-in":
+                continue
+            self.setUp()
+            owner = self.visitor() if path == "/login" else self.logged_in()
+            tab = owner.copy()
+            owner.get(path, user="ana", **FACTOR)
+            self.replaced_by = path
+            yield owner, tab
+
+    def starts_session(self, tab: Browser) -> bool:
+        (copy := tab.copy()).status("/set", key="flash", value="Please log in")
+        return copy.got_cookie
+
+    def test_replaced_id_sets_no_cookie_and_counts_as_no_reuse(self) -> None:
+        for owner, tab in self.replaced_ids("/login", "/reauth", "/renew"):
+            self.server.call("SESSION.POLICY", NAMESPACE, "SET", "on-reuse", "revoke")
+            for path in ("/me", "/set", "/renew"):
+                tab.status(path, key="flash", value="1")
+                self.assertFalse(tab.got_cookie, f"{path} after {self.replaced_by}")
+            self.assertEqual(owner.sees("cart"), ("ana", "3"))
+
+    def test_replaced_id_starts_a_session_after_ten_seconds_however_often_it_is_sent(self) -> None:
+        for _, tab in self.replaced_ids("/login", "/reauth"):
+            self.advance(5)
+            self.starts_session(tab)
+            self.advance(5)
+            self.assertTrue(self.starts_session(tab), self.replaced_by)
+
+    def test_replaced_id_starts_a_session_once_the_login_has_ended(self) -> None:
+        """Otherwise a login form could not store its CSRF token."""
+        for _, tab in self.replaced_ids("/login", "/reauth", "/renew"):
+            self.server.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+            self.assertTrue(self.starts_session(tab), self.replaced_by)
+
+    def test_replaced_id_counts_as_reuse_later(self) -> None:
+        if self.has(NO_GRACE):
+            self.skipTest("a drop-in store detects no reuse")
+        for owner, tab in self.replaced_ids("/renew"):
+            self.server.call("SESSION.POLICY", NAMESPACE, "SET", "on-reuse", "revoke")
+            self.server.call("TEST.ADVANCE", PAST_GRACE_MS)
+            self.assertEqual((tab.user, owner.user), (None, None))
+
+    def test_logout_that_ends_nothing_leaves_the_cookie(self) -> None:
+        """The browser may have logged in again while the request was under way."""
+        if self.has(LATE_COOKIE):
+            self.skipTest("the framework owns the cookie")
+        browser = self.logged_in()
+        tab = browser.copy()
+        browser.get("/logout")
+        tab.get("/logout")
+        self.assertFalse(tab.got_cookie)
+
+    def send_twice(self, browser: Browser, path: str, overlaps: bool) -> list[Browser]:
+        first, second = browser.copy(), browser.copy()
+        query = {"user": "ana", **FACTOR}
+        with second.slow(path, **query) if overlaps else contextlib.nullcontext():
+            first.get(path, **query)
+        if not overlaps:
+            second.get(path, **query)
+        return [first, second]
+
+    def test_login_that_is_sent_twice_makes_one_device_with_either_reply(self) -> None:
+        for overlaps in (True, False):
+            with self.subTest(overlaps=overlaps):
+                self.setUp()
+                replies = self.send_twice(self.visitor(), "/login", overlaps)
+                self.assertEqual([each.user for each in replies], ["ana"] * 2)
+                if not self.has(NO_TWINS):
+                    self.assertEqual([each.sees("cart") for each in replies], [("ana", "3")] * 2)
+                    self.assertEqual(len(self.devices()), 1)
+
+    def test_second_factor_that_is_sent_twice_makes_one_device_with_either_reply(self) -> None:
+        if self.kind == "drop-in":
+            self.skipTest("a drop-in store has no reauth")
+        replies = self.send_twice(self.logged_in(), "/reauth", overlaps=True)
+        self.assertEqual([each.sees("factor") for each in replies], [("ana", "1")] * 2)
+        self.assertTrue(self.has(NO_TWINS) or len(self.devices()) == 1)
+
+    def test_logins_without_a_cookie_are_never_twins(self) -> None:
+        for overlaps in (True, False):
+            self.setUp()
+            self.send_twice(Browser(self.app), "/login", overlaps)
+            self.assertEqual(len(self.devices()), 2)
+
+    def test_login_with_an_old_id_is_no_twin_after_ten_seconds_or_as_another_user(self) -> None:
+        for seconds, user in ((10, "ana"), (0, "bob")):
+            with self.subTest(user):
+                self.setUp()
+                owner = self.visitor()
+                late = owner.copy()
+                owner.get("/login", user="ana")
+                owner.get("/set", **FACTOR)
+                self.advance(seconds)
+                late.get("/login", user=user)
+                self.assertEqual([owner.sees("factor"), late.sees("factor")],
+                                 [("ana", "1"), (user, None)])
+
+    def test_old_cookie_and_password_never_gain_the_second_factor(self) -> None:
+        paths = ["/renew"] + ["/reauth"] * (self.kind == "managed")
+        for path, is_stolen_early in itertools.product(paths, (True, False)):
+            with self.subTest(path, is_stolen_early=is_stolen_early):
+                self.setUp()
+                owner = self.visitor()
+                thief = owner.copy()
+                owner.get("/login", user="ana")
+                thief = thief if is_stolen_early else owner.copy()
+                owner.get(path, **FACTOR)
+                thief.status("/login", user="ana")
+                self.assertEqual(thief.sees("factor")[1], None)
+
+    def test_reauth_keeps_the_device_and_ends_its_old_id_at_once(self) -> None:
+        if self.kind == "drop-in":
+            self.skipTest("a drop-in store has no reauth")
+        owner = self.logged_in()
+        thief, (before,) = owner.copy(), self.devices()
+        self.advance(60)
+        owner.get("/reauth", **FACTOR)
+        self.assertEqual([owner.sees("cart", "factor"), thief.sees("cart", "factor")],
+                         [("ana", "3", "1"), (None, None, None)])
+        self.assertEqual([each["handle"] for each in self.devices()], [before["handle"]])
+
+    def test_reauth_gives_nothing_to_a_thief_who_renews_first(self) -> None:
+        if self.kind == "drop-in":
+            self.skipTest("a drop-in store has no reauth")
+        owner = self.logged_in()
+        thief = owner.copy()
+        with owner.slow("/reauth", **FACTOR):
+            thief.get("/renew")
+        self.assertEqual([owner.sees("factor"), thief.sees("factor")], [("ana", "1"), (None, None)])
+
+    def test_ending_other_devices_spares_this_one_under_its_new_id(self) -> None:
+        if self.kind == "drop-in":
+            self.skipTest("a drop-in store cannot follow a new id")
+        for path in ("/renew", "/reauth"):
+            with self.subTest(path):
+                owner, phone = self.logged_in(), self.logged_in()
+                with owner.copy().slow("/end-others"):
+                    owner.get(path, **FACTOR)
+                self.assertEqual((owner.user, phone.user), ("ana", None))
+
+    def test_store_works_with_a_server_that_lacks_the_newer_options(self) -> None:
+        """Each option gets a new worker, because a store may remember the refusal."""
+        if "package" not in self.app.about:
+            self.skipTest("the recipe needs a current server")
+        for option in (b"SEEN", b"NOREUSE" if self.kind == "managed" else b"WITHVERSION"):
+            with self.subTest(option), self.start() as app:
+                app.tap.unknown_option = option
+                browser = Browser(app)
+                browser.get("/set", key="cart", value="3")
+                browser.get("/login", user="ana")
+                browser.get("/renew", **FACTOR)
+                browser.get("/set", key="cart", value="4")
+                self.assertEqual(browser.sees("cart", "factor"), ("ana", "4", "1"))

@@ -1,0 +1,55 @@
+"""The fixture of the contract's tests: one store, and a server whose time they can advance."""
+
+import contextlib
+import pathlib
+import typing
+import unittest
+
+import servers
+from apps import NAMESPACE, App, Browser
+from cases import named
+
+from . import differences
+from .differences import Difference
+
+
+class StoreCase(unittest.TestCase):
+    folder: pathlib.Path
+    kind: str
+    client: str
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        server = cls.enterClassContext(servers.cloakroom("--test-mode", "yes"))
+        cls.server = cls.enterClassContext(contextlib.closing(server.connect()))
+        cls.port = server.port
+        cls.app = cls.enterClassContext(cls.start())
+        cls.store = cls.folder.name + (" drop-in" if cls.kind == "drop-in" else "")
+        cls.permitted = differences.of(cls.store)
+
+    @classmethod
+    def start(cls) -> App:
+        return App(cls.folder, cls.port, "cloakroom", cls.client, kind=cls.kind)
+
+    def setUp(self) -> None:
+        self.server.call("TEST.RESET")
+
+    def has(self, difference: Difference) -> bool:
+        return difference in self.permitted
+
+    def visitor(self, **data: str) -> Browser:
+        browser = Browser(self.app)
+        for key, value in (data or {"cart": "3"}).items():
+            browser.get("/set", key=key, value=value)
+        return browser
+
+    def logged_in(self, user: str = "ana", **data: str) -> Browser:
+        browser = self.visitor(**data)
+        browser.get("/login", user=user)
+        return browser
+
+    def devices(self, user: str = "ana") -> list[dict[str, typing.Any]]:
+        return [named(each) for each in self.server.call("SESSION.LIST", NAMESPACE, user)[1]]
+
+    def advance(self, seconds: int) -> None:
+        self.server.call("TEST.ADVANCE", seconds * 1000)
