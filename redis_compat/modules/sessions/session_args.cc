@@ -63,8 +63,10 @@ std::optional<UpdateKeeper> KeeperOf(const CommandContext& ctx, const PresentedT
   if (!option.seen_version) return std::nullopt;
   const SessionSpace& space = ctx.keys.sessions();
   const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);
-  if (found.state != SessionSpace::TokenState::kLive || found.view.version <= *option.seen_version)
-    return std::nullopt;
+  const bool is_usable =
+      found.state == SessionSpace::TokenState::kLive ||
+      (found.state == SessionSpace::TokenState::kRotated && Follows(space, token, found, ctx.now));
+  if (!is_usable || found.view.version <= *option.seen_version) return std::nullopt;
   return UpdateKeeper(space, found.view, *option.seen_version);
 }
 

@@ -133,7 +133,10 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
 /// SESSION.SET token [options] -> the session's new version.
 Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionSet::Parse(args));
-  const PresentedToken token = TokenAt(ctx, args, 1, options);
+  opt::OfToken of_token = options;
+  // A request that has read the session presented its token while that was still valid.
+  of_token.no_reuse = options.seen_version.has_value();
+  const PresentedToken token = TokenAt(ctx, args, 1, of_token);
   if (options.logout) TRY_VOID(CheckNodesSupport(ctx, "LOGOUT needs"));
   SetSessionRequest changes = ChangesOf(options);
   std::optional<UpdateKeeper> keeper = KeeperOf(ctx, token, options);

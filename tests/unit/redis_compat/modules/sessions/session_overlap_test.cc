@@ -43,6 +43,20 @@ TEST_F(SessionOverlapTest, WriteLeavesUpdatedFieldsAlone) {
   EXPECT_EQ(Stored(next), (Texts{"ana", "role", "guest", "cart", "3"}));
 }
 
+TEST_F(SessionOverlapTest, SocketLeavesUpdatedFieldsAloneAfterItsGracePeriod) {
+  h.Run("SESSION.ROTATE", id, "TO", next, "GRACE", "1");
+  h.Advance(1);
+  h.Run("SESSION.SET", id, "FOLLOW", "SEEN", "1", "FIELDS", "2", "role", "admin", "cart", "3");
+  EXPECT_EQ(Stored(next), (Texts{"ana", "role", "guest", "cart", "3"}));
+}
+
+TEST_F(SessionOverlapTest, WriteThatALoginHasOvertakenIsNoReuse) {
+  h.Run("SESSION.ROTATE", id, "TO", next, "REAUTH");
+  EXPECT_TRUE(
+      h.Run("SESSION.SET", id, "SEEN", "2", "FIELDS", "1", "cart", "3").starts_with("-NOSESSION"));
+  EXPECT_EQ(Stored(next), (Texts{"ana", "role", "guest"}));
+}
+
 TEST_F(SessionOverlapTest, UpdateIsRememberedAfterALaterRequestHasWrittenTheField) {
   EXPECT_EQ(h.Run("SESSION.SET", id, "SEEN", "2", "FIELDS", "1", "role", "editor"), ":3\r\n");
   EXPECT_EQ(h.Run("SESSION.SET", id, "SEEN", "1", "FIELDS", "1", "role", "admin"), ":3\r\n");
