@@ -45,7 +45,7 @@ TEST_F(SessionOverlapTest, WriteLeavesUpdatedFieldsAlone) {
 
 TEST_F(SessionOverlapTest, SocketLeavesUpdatedFieldsAloneAfterItsGracePeriod) {
   h.Run("SESSION.ROTATE", id, "TO", next, "GRACE", "1");
-  h.Advance(1);
+  h.clock.Advance(1);
   h.Run("SESSION.SET", id, "FOLLOW", "SEEN", "1", "FIELDS", "2", "role", "admin", "cart", "3");
   EXPECT_EQ(Stored(next), (Texts{"ana", "role", "guest", "cart", "3"}));
 }
