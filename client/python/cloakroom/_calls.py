@@ -81,10 +81,16 @@ class _Sessions(Sender):
     @call
     def end_all_devices(self, user: Id, keep: str | None = None) -> Plan[int]:
         """Ends all of a user's sessions except the token `keep`. Returns how many have ended."""
-        for own in request_sessions(str(user)):
-            if own._room.namespace == self.namespace and own._core.token != keep:
-                yield from own._core.read_before_end()
-        with noting(command := ("SESSION.REVOKE", self.namespace, user, "ALL")):
+        command = "SESSION.REVOKE", self.namespace, user, "ALL"
+        cores = [own._core for own in request_sessions(str(user))
+                 if own._room.namespace == self.namespace]
+        for core in cores:
+            if core.token != keep:
+                yield from core.read_before_revocation()
+        spared = next((core for core in cores if core.token == keep), None)
+        with noting(command):
+            if spared:
+                return (yield from spared.end_other_devices())
             return int((yield [*command, *option("EXCEPT", keep)]))
 
     @call

@@ -15,7 +15,7 @@ Fields = dict[str, bytes]
 Fingerprints = dict[str, object]
 
 _IMMUTABLE = {str, int, float, bool}
-_INTEGER = re.compile(rb"-?[0-9]+")
+INTEGER = re.compile(rb"-?[0-9]+")
 # A random separator between fields that are parsed as one JSON array. No field can contain it, so a
 # malformed field cannot forge its neighbor's value.
 _BOUNDARY = secrets.token_hex(8)
@@ -56,7 +56,7 @@ class Codec:
         return field.encode() if isinstance(field, str) else field
 
     def decode(self, field: bytes) -> Any:
-        return int(field) if _INTEGER.fullmatch(field) else self.loads(field)
+        return int(field) if INTEGER.fullmatch(field) else self.loads(field)
 
     def data(self, fields: Fields) -> Data:
         """Decodes the fields. Drops unreadable ones from `fields`, so that a later commit does not

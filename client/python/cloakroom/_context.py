@@ -18,8 +18,8 @@ class Context:
     variables share it."""
 
     is_shared = False  # Whether newly created session objects belong to this request.
-    # The time and user of each revocation made through this request's sessions.
-    restarts: tuple[tuple[float, str], ...] = ()
+    # The times from which a login's age counts anew, each with its user, or None for any user.
+    _restarts: tuple[tuple[float, str | None], ...] = ()
 
     def __init__(self) -> None:
         self._began, earlier = monotonic(), _current.get(None)
@@ -27,13 +27,21 @@ class Context:
         self._revocations: _Revocations = earlier._revocations if earlier else ()
         _current.set(self)
 
+    def elapsed_s(self) -> float:
+        return monotonic() - self._began
+
+    def restart(self, user: str | None, at: float | None = None) -> None:
+        """Exempts the user's login from the revocations before `at`, which defaults to now."""
+        self._restarts = *self._restarts[-_REVOCATIONS_MAX:], (at or monotonic(), user)
+
     def age(self, namespace: str, user: str) -> Age:
-        """Returns the time since the request began, or since it last revoked the user's sessions.
+        """Returns the time since the request began, restarted, or revoked the user's sessions.
         Revocations in the current context count too. That context is a different object if the
         request opened a second session, or opened its session in a thread."""
-        return Age(max([self._began, *(at for at, whom in self.restarts if whom == user), *(
-            at for each in (self, _current.get(self)) for at, whom in each._revocations
-            if whom in ([namespace], [namespace, user]))]))
+        restarts = [at for at, whom in self._restarts if whom in (None, user)]
+        revocations = [at for each in (self, _current.get(self)) for at, whom in each._revocations
+                       if whom in ([namespace], [namespace, user])]
+        return Age(max([self._began, *restarts, *revocations]))
 
 
 _current: contextvars.ContextVar[Context] = contextvars.ContextVar("cloakroom_context")

@@ -5,53 +5,35 @@ Once the generator finishes, the change is stored on the server.
 """
 
 import contextlib
-import functools
-import secrets
-import time
 from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime
-from typing import Any
 
-from ._codec import Data, Fields
+from ._arrival import Arrival, Claim
+from ._codec import Data
 from ._context import Context
-from ._errors import (CookieNotSendable, NoSession, RefreshPending, Revoked, SessionLimit,
-                      UserMismatch, VersionConflict, WrongDevice)
+from ._errors import (NoSession, Replaced, Revoked, SessionLimit, UserMismatch, VersionConflict,
+                      WrongDevice)
 from ._hold import Hold
-from ._lifetimes import LONGEST_S, SLACK_S, Lifetime, limits, time_left
+from ._issuer import Issuer
+from ._lifetimes import LONGEST_S, Lifetime, limits
 from ._migration import Migration, Switch
 from ._presented import presented_tokens
 from ._record import Record
 from ._redis_py import CLIENT_ERRORS
-from ._replies import named, text
+from ._replies import Stored, named, text
 from ._state import (ANONYMOUS, EITHER, ENDED, LOGGED_IN, REPLACED, SUPERSEDED, UNKNOWN, Snapshot,
-                     digest)
-from ._store import Store, may_have_run, new_token, send
-from ._wire import Plan, Word, paired
+                     digest, is_superseded)
+from ._store import SINCE_0_4, Store, send
+from ._wire import Plan, Word
 
 GRACE_MS = 60_000
 
 
-class RequestSession(Record):
+class RequestSession(Issuer):
     """One request's session, with the operations that load it, replace its token and end it. The
     framework must send `new_cookie`, if set, even with an error response."""
 
-    auth_at: int | None = None  # When the credentials for the next login were fetched.
-    is_skipped = False  # Whether the option `skip` excludes this request.
     has_two_ids = False  # Whether the cookie holds two ids, because an earlier reply was lost.
-    # The session's token and fields just before this request revoked it.
-    _final: tuple[str, Fields] | None = None
-
-    # Device-binding details of the request, filled in by DeviceCheck.
-    read_options: Sequence[Word] = ()  # The DEVICE and FROM options of SESSION.GET.
-    has_device_cookie = False
-    guest_cookie: str | None = None  # The guest session's cookie. A login or logout clears it.
-    # Set if the browser could not refresh its device cookie and still has time to retry. Holds the
-    # headers for the error response.
-    wait_headers: list[tuple[str, str]] | None = None
-    # The state from which DeviceCheck builds the response headers.
-    refused: str | None = None  # The cookie's token, if it is bound to another device.
-    is_guest = _was_guest = False  # Whether the token belongs in the guest cookie.
-    has_logged_in = voids_device_cookie = False
 
     def __init__(self, store: Store, lifetime: Callable[[Data], Lifetime], *,
                  reads_prolong: bool = True, switch: Switch | None = None,
@@ -60,16 +42,30 @@ class RequestSession(Record):
         self.context, self._switch = context or Context(), switch
         self._cookie: str | None = None
 
+    def arrive(self, cookie: str | None, request_line: str) -> None:
+        """Declares that this is the session of a request's cookie. Call it before `open`."""
+        if cookie:
+            self.arrival = Arrival(self.store, cookie, request_line)
+
+    def forgo_twins(self) -> None:
+        """Declares that the request's login is automatic, and has checked no credential."""
+        if self.arrival:
+            self.arrival.request_line = ""
+
+    def take_cookie(self) -> None:
+        """Declares a login that the server cannot see, so that a late request may store it."""
+        if self.arrival and self.arrival.claim is not Claim.ENDED:
+            self.arrival = None
+
     def fork(self) -> None:
         """Detaches from the stored session, so that the next commit saves a copy as a new one."""
-        origin = self.token, self.user, self._saved.fields
+        self._origin = self._as_origin()
         self.detach()
-        self._origin = origin
 
     def drop(self) -> None:
-        """Detaches from the session after this request has ended it."""
+        """Detaches from a session that has ended."""
         self.detach(ENDED)
-        self.voids_device_cookie = True
+        self.voids_device_cookie |= self.has_ended
         self._end_guest()
 
     @property
@@ -79,15 +75,25 @@ class RequestSession(Record):
             value = f"{value}{EITHER}{self._unconfirmed}" if value else self._unconfirmed
         return None if value == self._cookie or self.state is SUPERSEDED else value
 
-    def require_store(self) -> None:
-        if self.is_skipped:
-            raise RuntimeError("The option skip leaves this request without a session")
+    @property
+    def deletes_cookie(self) -> bool:
+        """A logout that has ended nothing leaves the cookie, because it may be a newer one."""
+        return self.state is ENDED and self.has_ended
 
-    def require_cookie(self) -> None:
-        self.require_store()
-        if not self.can_send_cookie:
-            raise CookieNotSendable("A new session, a login or a renewal needs a new cookie, which "
-                                    "cannot be sent on a WebSocket or after the response's headers")
+    @property
+    def drops_changes(self) -> bool:
+        """Whether saving is known to start no session: for a request that left before a newer
+        cookie arrived, and for a socket that failed the device check."""
+        if self.can_send_cookie:
+            return bool(self.arrival and self.arrival.is_late)
+        return bool(self.refused)
+
+    def check_late(self) -> Plan[bool]:
+        """Whether another request has just replaced the cookie's id. A new session would then
+        overwrite the browser's newer cookie."""
+        if not self.arrival or not self.can_send_cookie:
+            return False
+        return (yield from self.arrival.check_late(self.context.elapsed_s()))
 
     def end_headers(self) -> None:
         """Records that the response headers are sent. From then on, a streaming response accesses
@@ -96,35 +102,23 @@ class RequestSession(Record):
         if self.token and not self.hold:
             self.hold = Hold(self.store, self.token)
 
-    def next_token(self, user: str) -> str:
-        """Returns the token to issue to `user` at the next login, renewal or first commit."""
-        if user not in self._reserved:
-            self._reserved[user] = new_token(user or self.token or secrets.token_hex(4))
-        return self._reserved[user]
-
     def open(self, cookie: str, *, touch: bool = True) -> Plan[Data]:
         """Reads the cookie's session, or else the guest session. Without one, `token` is None."""
         self._require_refresh()
         presented = presented_tokens(self.store.namespace)
         for token in cookie.split(EITHER)[:2]:
-            checks = self.read_options
+            checks, stored, stale = self.read_options, None, None
             if self.is_guest:
                 checks = "DEVICE", ""
             elif token == self.token or (self.hold and self.hold.follows(token)):
                 checks = ()  # Check the device cookie only on the first read, because it expires.
             elif presented and not checks:
                 checks = yield from presented.checks(token)
-            words = (token, "BRIEF") if touch else (token, "BRIEF", "NOTOUCH")
             try:
-                reply = yield from (self.hold.read(token, *checks) if self.hold else send(
-                    "SESSION.GET", *words, *checks, "NS", self.store.namespace, resend=False))
-                if self.is_guest:
-                    # A guest cookie must never open a logged-in session.
-                    reply = reply if reply and not reply[0] else None
-                elif reply is None and self._switch and not (self.hold and self.hold.is_replaced):
-                    reply = yield from Migration(self, self._switch, token).run(checks)
+                stored = yield from self._fetch(token, checks, touch)
+            except Replaced:
+                stale = token
             except WrongDevice:
-                reply = None
                 if checks is self.read_options:
                     self.refused, self.voids_device_cookie = token, True
             # Remember the browser's cookie, unless this is a reload with the current token, which
@@ -132,14 +126,19 @@ class RequestSession(Record):
             if cookie != self.token:
                 self._cookie = cookie
             self.detach()
-            if reply is not None and (data := (yield from self._accept(token, reply))) is not None:
-                if token != cookie:
-                    self._cookie, self.has_two_ids = token, True
-                if not self.is_guest:
-                    self.refused = None
-                if presented and (checks or self.read_options):
-                    presented.admitted[token] = self.user
-                return data
+            self._stale = stale
+            data = (yield from self._accept(token, stored)) if stored else None
+            if data is None:
+                continue
+            if token != cookie:
+                self._cookie, self.has_two_ids = token, True
+            if not self.is_guest:
+                self.refused = None
+            if self.arrival:
+                self.arrival.note_opened(token)
+            if presented and (checks or self.read_options):
+                presented.admitted[token] = self.user
+            return data
         self._require_refresh()
         is_replaced = self._stale or (self.hold and self.hold.is_replaced)
         if self.is_guest or not (self.refused or (self.guest_cookie and not is_replaced)):
@@ -147,20 +146,61 @@ class RequestSession(Record):
         self.is_guest = True
         return (yield from self.open(self.guest_cookie, touch=touch)) if self.guest_cookie else {}
 
+    def _fetch(self, token: str, checks: Sequence[Word], touch: bool) -> Plan[Stored | None]:
+        """Reads or migrates a token's session. May raise Replaced and WrongDevice."""
+        if self.hold:
+            stored = yield from self.hold.read(token, *checks)
+        else:
+            stored = yield from self.store.read(token, checks if touch else ("NOTOUCH", *checks))
+        if self.is_guest:  # A guest cookie must never open a logged-in session.
+            return None if stored and stored.user else stored
+        if stored is None and self._switch and not (self.hold and self.hold.is_replaced):
+            return (yield from Migration(self, self._switch, token).run(checks))
+        return stored
+
     def settle_cookie(self) -> Plan[None]:
         """After a lost reply, the cookie holds both the old and the new session id. This makes the
         response set only the valid one, unless another request has replaced that id meanwhile."""
         if self.token and self.token == self._cookie and self.can_send_cookie:
-            fields = yield from self._peek(self.token)
-            if fields is not None and digest(self.token) not in fields.get(REPLACED, b"").split():
-                self._cookie = None
+            with contextlib.suppress(Replaced, *CLIENT_ERRORS):
+                head = yield from self.store.peek(self.token, "FIELDS", 1, REPLACED)
+                if (head and text(head["user"]) == self.user
+                        and not is_superseded(self.token, named(head["fields"]))):
+                    self._cookie = None
 
     def read_before_end(self) -> Plan[None]:
-        """Rereads the session before this request revokes it. A later login copies the data, and
-        must not undo concurrent changes."""
-        if self.token and self.can_send_cookie and (
-                fields := (yield from self._peek(self.token))) is not None:
-            self._final = self.token, fields
+        """Rereads a user's session before this request ends it. A later login may copy the data,
+        and must not undo concurrent changes."""
+        origin = self._as_origin()
+        if origin and origin.user and self.can_send_cookie:
+            with contextlib.suppress(*CLIENT_ERRORS):
+                origin.final = yield from origin.latest(self.store)
+            if origin.final:
+                self._origin = origin
+
+    def read_before_revocation(self) -> Plan[None]:
+        """Like `read_before_end`. A later login also takes the place of the cookie's id."""
+        yield from self.read_before_end()
+        if self._origin and self._origin.token == self.token:
+            self._claim(Claim.ENDED)
+
+    def end_other_devices(self) -> Plan[int]:
+        """Spares this session by its handle, because another request may have replaced its token.
+        Returns how many sessions have ended."""
+        assert self.token is not None
+        token, words = self.token, ("SESSION.REVOKE", self.store.namespace, self.user, "ALL")
+
+        def by_token() -> Plan[int]:
+            if self.hold:  # A socket's token may be long gone, and would then spare nothing.
+                yield from self._read("NODATA", "NOTOUCH")
+            return int((yield from send(*words, "EXCEPT", token, resend=False)))
+
+        yield from self.identify()
+        if not self.handle:
+            return (yield from by_token())
+        self._spared = self.handle
+        by_handle = send(*words, "EXCEPTHANDLE", self.handle, resend=False)
+        return int((yield from self.store.or_on_older_server(SINCE_0_4, by_handle, by_token())))
 
     def commit(self, data: Data, *, force: bool = False,
                unassigned: Iterable[str] = ()) -> Plan[None]:
@@ -176,17 +216,23 @@ class RequestSession(Record):
             return (yield from self.login(user, data) if user else self.logout(data))
         new = self._snapshot(data)
         if self.token is None:
-            yield from self._create("", new)
+            yield from self._start(new)
         elif force or new.fields != self._saved.fields:
             old = self._saved.fields
             yield from self._set(new, [key for key in unassigned
                                        if key in new.fields and new.fields[key] != old.get(key)])
 
+    def _start(self, new: Snapshot) -> Plan[None]:
+        """Starts an anonymous session, unless the request must drop its changes."""
+        yield from self.check_late()
+        if not self.drops_changes:
+            yield from self._create("", new)
+
     def login(self, user: str, data: Data) -> Plan[None]:
         """Logs in under a new token, with no grace period. A rejected login changes nothing."""
         new = self._snapshot(data)
         try:
-            yield from self._login(user, new)
+            yield from self._log_in(user, new)
         except SessionLimit:
             # Do not let the session limit lock out a user whose browser lost its device key.
             if not (token := self.refused):
@@ -195,78 +241,79 @@ class RequestSession(Record):
             if head and text(named(head)["user"]) != user:
                 raise
             yield from self.destroy(token)
-            yield from self._login(user, new)
+            yield from self._log_in(user, new)
+        self.arrival = self._origin = None
         if self.token and (presented := presented_tokens(self.store.namespace)):
             presented.admitted[self.token] = user
 
+    def reauth(self, data: Data) -> Plan[None]:
+        """Logs the session's user in again. An anonymous session only gets a new token. Raises
+        NoSession if there is neither a user nor a stored session."""
+        self.require_cookie()
+        named = self.store.user_of(data)
+        if user := named or (self.user if named == self._saved.named else ""):
+            return (yield from self.login(user, data))
+        if self.token is None:
+            raise NoSession("NOSESSION reauth needs a session")
+        yield from self.renew(data, is_login=True)
+
     def undo_login(self, keep: Data | None) -> Plan[None]:
-        """Undoes a login. Unlike `logout`, it keeps using the guest cookie, and does not end a
-        session that is bound to another device."""
+        """Undoes a login. Unlike `logout`, it keeps using the guest cookie, and ends neither a
+        session that is bound to another device, nor that of a twin."""
+        if self._has_joined:
+            self.state = SUPERSEDED
+            return
         was_guest, self.refused = self.is_guest or self._was_guest, None
         yield from self.logout(keep)
         self.is_guest = was_guest
-
-    def _login(self, user: str, new: Snapshot) -> Plan[None]:
-        if self.token is not None and self.user in ("", user):
-            terms = self._terms(user, new.lifetime)
-            if self.user and self._saved.lifetime and new.lifetime is None:
-                # Restore the policy's idle timeout, or the previous login's would still apply.
-                policy = yield from send("SESSION.POLICY", self.store.namespace)
-                terms += limits(named(policy)["idle"])
-            # If the session has ended, fall back to creating a new one. Device-bound sessions are
-            # the exception: a login without a password check must not remove the binding.
-            with contextlib.suppress(*[] if self.user and self.has_device_cookie else [NoSession]):
-                yield from self._rotate(user, new, {}, "USER", user, *terms, is_login=True)
-                self.has_logged_in = True
-                return (yield from self._fit())
-        yield from self._create(user, new)
 
     def login_again(self, data: Data) -> Plan[None]:
         """Logs the current user in again without changing the token, and ends the grace period of
         earlier tokens. Falls back to an ordinary login if the token is no longer valid."""
         assert self.token is not None
         with contextlib.suppress(NoSession, Revoked, UserMismatch, VersionConflict):
-            if self._replaced:
+            if self._replaced and (head := (yield from self._peek("NODATA"))):
                 # Raising AUTHAT ends the grace period of replaced tokens. Add only 1 ms, because
                 # `fit` measures the absolute timeout from AUTHAT.
-                auth_at = (yield from self._read("NODATA"))["auth_at"] + 1
                 yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "XX",
-                                "AUTHAT", auth_at)
+                                "AUTHAT", head["auth_at"] + 1)
             yield from self._set(self._snapshot(data), **self.meta)
             if self.state is not SUPERSEDED:
                 self.has_logged_in = True
                 return (yield from self._fit())
         yield from self.login(self.user, data)
 
-    def renew(self, data: Data, *, has_grace: bool = True, is_reauth: bool = False,
-              is_login: bool = False) -> Plan[None]:
+    def renew(self, data: Data, *, has_grace: bool = True, is_login: bool = False) -> Plan[None]:
         """Saves the session under a new token. Raises NoSession if the user was logged out.
 
-        is_reauth  the user has reauthenticated, so the old token gets no grace period and the
-                   session's sockets close
-        is_login   the data holds a login, even if the server considers the session anonymous
+        is_login  the data holds a login, even if the server considers the session anonymous
         """
         if self.names_new_user(data):
             return (yield from self.login(self.store.user_of(data), data))
         old, new = self._saved, self._snapshot(data)
-        if self.token is None or new.named != old.named:
-            return (yield from self._create("", new))
+        if self.token and new.named != old.named:
+            self.require_cookie()
+            yield from self.logout()
+        if self.token is None:
+            return (yield from self._start(new))
         replaced = [*self._replaced[-7:], digest(self.token)]
-        grace = GRACE_MS if self.user and has_grace and not is_reauth else 0
+        grace = GRACE_MS if self.user and has_grace else 0
         notes = {REPLACED: b" ".join(replaced)} if grace else {}
+        token = self._random_token(self.user)
+        rotate = self._rotation(token, new, notes, "GRACE", grace,
+                                *self._idle(self.user, new.lifetime))
         try:
-            how: list[Word] = ["REAUTH"] if is_reauth and self.user else ["GRACE", grace]
-            how += self._idle(self.user, new.lifetime)
-            yield from self._rotate(self.user, new, notes, *how)
-        except NoSession:
-            if grace:  # Another request may have renewed the token first, so try a plain save.
+            yield from self._rotate(token, self.user, new, rotate())
+        except NoSession as error:
+            if grace and not isinstance(error, Replaced):
+                # Another request may have renewed the token first, so try a plain save.
                 return (yield from self._set(new))
             if self.user or is_login:
                 raise
             self.detach()
-            return (yield from self._create("", new))
+            return (yield from self._start(new))
         self._replaced = replaced
-        if new.lifetime != old.lifetime or is_reauth:
+        if new.lifetime != old.lifetime:
             yield from self._fit()
 
     def logout(self, keep: Data | None = None) -> Plan[None]:
@@ -282,127 +329,33 @@ class RequestSession(Record):
             yield from self.hold.revoke()
         self.guest_cookie = None
         if keep is None or self.is_guest:
+            yield from self.read_before_end()
             for token in filter(None, (self.token, self._unconfirmed)):
                 yield from self.destroy(token)
             self.drop()
         elif self.token and self.user:
-            self._forget_old(self.token)
-            new = self._snapshot(keep)
-            words = limits(new.lifetime, LONGEST_S) + self._changes(new, {})
-            try:
-                version = yield from self._on("SET", "LOGOUT", *words)
-            except VersionConflict as logged_out:
-                # Another request, or an earlier attempt, has already logged out.
-                version = yield from self._on("SET", "IFVER", logged_out.version, *words)
-            # The token may have been replaced without a grace period. SESSION.DESTROY is the only
-            # command that still accepts such a token.
-            except NoSession:
-                yield from self.destroy(self.token)
-                raise
-            self.voids_device_cookie = True
-            if self.state is LOGGED_IN:
-                self.state = ANONYMOUS
-            # A logout invalidates a superseded token, so further writes may fail.
-            with contextlib.suppress(NoSession):
-                yield from self._wrote(self.token, "", new, version)
-                if isinstance(new.lifetime, datetime):
-                    yield from self._fit()
+            yield from self._remove_user(self.token, self._snapshot(keep))
 
-    def destroy(self, cookie: str) -> Plan[None]:
-        """Ends the session that the given cookie value refers to."""
-        for token in cookie.split(EITHER)[:2]:
-            self._forget_old(token)
-            if self.hold and token in (self.token, self._stale):
-                yield from self.hold.destroy(token)
-            else:
-                yield from self.store.on("DESTROY", token)
-
-    def _rotate(self, user: str, new: Snapshot, notes: Fields, *words: Word,
-                is_login: bool = False) -> Plan[None]:
-        assert self.token is not None
-        old, token = self.token, self.next_token(user)
-        rotate = functools.partial(self._write, "ROTATE", "TO", token, *words,
-                                   *self._changes(new, notes))
-        reply = yield from self._issue(token, user,
-                                       self._dated(user, rotate) if is_login else rotate())
-        yield from self._wrote(token, user, new, named(reply)["version"])
-        self._forget_old(old)
-
-    def _create(self, user: str, new: Snapshot) -> Plan[None]:
-        """Replaces the current session with a new one. If that fails, the current one stays."""
-        # A socket that failed the device check drops its changes.
-        if self.refused and not user and not self.can_send_cookie:
-            return
-        old, namespace = self.token, self.store.namespace
-        origin, owner, loaded = self._origin or (old, self.user, self._saved.fields)
-        fields = new.fields
-        if self._final and self._final[0] == origin and user == owner:
-            final = self._final[1] | dict(fields.items() - loaded.items())
-            fields = {key: final[key] for key in fields if key in final}
-        words = self._terms(user, new.lifetime) + paired(
-            "FIELDS", fields | self._valid_until(new.lifetime, 1))
-        if user or user in self._reserved:
-            token = self.next_token(user)
-            put = functools.partial(send, "SESSION.PUT", namespace, token, user, "NX", *words)
-            reply = yield from self._issue(token, user, self._dated(user, put) if user else put())
-        else:
-            # SESSION.ANON involves only one shard. Resending it is harmless, because the extra
-            # anonymous session simply expires.
-            reply = yield from self._issue(None, "", send("SESSION.ANON", namespace, *words))
-            token = text(named(reply)["token"])
-        self.detach(self.state)
-        self.has_logged_in = bool(user)
-        yield from self._wrote(token, user, new, 1)
-        if origin and user and user == owner:
-            yield from self._correct_copy(origin, loaded)
-        if old:
-            yield from self.destroy(old)
-        end = time.time() + time_left(new.lifetime)
-        if reply is None or not end - 1 <= named(reply)["deadline"] / 1000 <= end + SLACK_S:
-            yield from self._fit()
-
-    def _dated(self, user: str, login: Callable[..., Plan[Any]]) -> Plan[Any]:
-        """Sends a login with its start time, so that the server can reject the login if the user's
-        sessions have been revoked since then."""
-        if self.auth_at is not None:
-            return login("AUTHAT", self.auth_at)
-        return self.store.with_age(login, self.context.age(self.store.namespace, user))
-
-    def _issue(self, token: str | None, user: str, command: Plan[Any]) -> Plan[Any]:
-        """Runs a command that stores a new token."""
-        self.require_cookie()
-        earlier = self.state, self._unconfirmed
-        if token:  # Mark the outcome as unknown before sending, in case the task is cancelled.
-            self.state, self._unconfirmed = UNKNOWN, token
+    def _remove_user(self, token: str, new: Snapshot) -> Plan[None]:
+        self._forget_old(token)
+        self.kept = frozenset()  # A logout keeps all changes: an updated key may hold the user.
+        words = limits(new.lifetime, LONGEST_S) + self._changes(new, {})
         try:
-            reply = yield from command
-        except Exception as error:
-            if not may_have_run(error):
-                self.state, self._unconfirmed = earlier
+            version = yield from self._change("SET", "LOGOUT", *words)
+        except VersionConflict as logged_out:
+            # Another request, or an earlier attempt, has already logged out.
+            version = yield from self._on("SET", "IFVER", logged_out.version, *words)
+        # The token may have been replaced without a grace period. SESSION.DESTROY is the only
+        # command that still accepts such a token.
+        except NoSession:
+            yield from self.destroy(token)
             raise
-        finally:
-            # The login may have succeeded, so stop using the guest cookie, which only works for
-            # anonymous sessions.
-            if user and self.state is UNKNOWN:
-                self._was_guest |= self.is_guest
-                self._end_guest()
-        self.state, self._unconfirmed, self._reserved = LOGGED_IN if user else ANONYMOUS, None, {}
-        return reply
-
-    def _peek(self, token: str) -> Plan[Fields | None]:
-        """Reads a token's fields. Returns None if its user has changed or the read fails."""
-        with contextlib.suppress(*CLIENT_ERRORS):
-            if (reply := (yield from Hold(self.store).read(token))) and text(reply[0]) == self.user:
-                return named(reply[2:])
-        return None
-
-    def _end_guest(self) -> None:
-        self.is_guest, self.refused, self.guest_cookie = False, None, None
-
-    def _require_refresh(self) -> None:
-        if self.refused and self.wait_headers is not None:
-            raise RefreshPending(headers=self.wait_headers)
-
-    def _forget_old(self, token: str) -> None:
-        if self._switch:
-            self._switch.old.delete(token)
+        self.voids_device_cookie = True
+        self.handle, self.seen = "", version
+        if self.state is LOGGED_IN:
+            self.state = ANONYMOUS
+        # A logout invalidates a superseded token, so further writes may fail.
+        with contextlib.suppress(NoSession):
+            yield from self._wrote(token, "", new, version)
+            if isinstance(new.lifetime, datetime):
+                yield from self._fit()

@@ -7,14 +7,13 @@ from typing import Any
 from ._binding import DeviceCheck
 from ._calls import AsyncCloakroom, Cloakroom, SessionPlans
 from ._checker import Audit
-from ._clock import monotonic
 from ._codec import Data
 from ._core import RequestSession
 from ._errors import NoSession
 from ._replies import Device, Ended
 from ._store import send
 from ._updates import Update, note_session
-from ._wire import Blocks, Plan, T, call, option
+from ._wire import Blocks, Plan, T, call
 
 
 def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
@@ -49,19 +48,15 @@ class DeviceCalls:
 
     def _identified(self) -> Plan[RequestSession]:
         own = yield from self._logged_in()
-        if own.user and own.hold:
-            yield from own.hold.identify()
+        if own.user:
+            yield from own.identify()
         return own
-
-    def _revoke(self, user: str, keep: str | None = None) -> Plan[Any]:
-        return send("SESSION.REVOKE", self._room.namespace, user, "ALL", *option("EXCEPT", keep),
-                    resend=False)
 
     def _restart_after(self, user: str, revocation: Plan[int]) -> Plan[int]:
         try:
             return (yield from revocation)
         finally:
-            self._core.context.restarts += ((monotonic(), user),)
+            self._core.context.restart(user)
 
     def _audit(self) -> Audit | None:
         """Returns the framework's extra check for watched sessions, if any."""
@@ -76,14 +71,19 @@ class DeviceCalls:
         raise NotImplementedError
 
     @call
+    def begin_login(self) -> Plan[None]:
+        """Lets a login follow a reset by another service: only later revocations refuse it. Never
+        call this between a password check and its login."""
+        self._core.context.restart(None)
+        yield from ()
+
+    @call
     def devices(self) -> Plan[list[Device]]:
         """Lists the user's sessions, and marks this one as `current`."""
         own = yield from self._identified()
         if not own.user:
             return []
-        if not own.hold:
-            return (yield from self._plans.devices(own.user, own.token))
-        return [dataclasses.replace(each, current=each.handle == own.hold.handle)
+        return [dataclasses.replace(each, current=each.handle == own.handle)
                 for each in (yield from self._plans.devices(own.user))]
 
     @call
@@ -91,23 +91,22 @@ class DeviceCalls:
         """Logs out the user's device with this handle, and returns whether it was logged in."""
         own = yield from self._identified()
         own.require_store()
-        if not (own.user and own.token and (yield from self._plans.end_device(own.user, handle))):
+        if not own.user:
             return False
-        if (handle == own.hold.handle if own.hold
-                else (yield from self._plans.get_session(own.token)) is None):
+        has_ended = yield from self._plans.end_device(own.user, handle)
+        if has_ended and handle == own.handle:
+            own.has_ended = True
             self._drop()
-        return True
+        return has_ended
 
     @call
     def end_other_devices(self) -> Plan[int]:
         """Logs out all devices but this one, and returns how many."""
-        own = yield from self._identified()
+        own = yield from self._logged_in()
         own.require_store()
         if not own.user:
             return 0
-        by_token = self._revoke(own.user, own.token)
-        return (yield from self._restart_after(
-            own.user, own.hold.end_other_devices(by_token) if own.hold else by_token))
+        return (yield from self._restart_after(own.user, own.end_other_devices()))
 
     @call
     def end_all_devices(self) -> Plan[int]:
@@ -120,7 +119,10 @@ class DeviceCalls:
             user = own.hold.user
         if not user:
             return 0
-        count = yield from self._restart_after(user, self._revoke(user))
+        yield from own.read_before_revocation()
+        count = yield from self._restart_after(
+            user, send("SESSION.REVOKE", self._room.namespace, user, "ALL", resend=False))
+        own.has_ended = True
         self._drop()
         return count
 

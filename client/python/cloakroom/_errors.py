@@ -23,6 +23,10 @@ def warn(message: str, error: Exception) -> None:
     log().warning("%s: %s: %s", message, type(error).__name__, error)
 
 
+def warn_of_dropped_save() -> None:
+    log().warning("A session has ended during its request, whose changes are dropped")
+
+
 def reword(error: BaseException | None, arguments: Iterable[object]) -> None:
     """Rewrites an error and its causes to remove quoted arguments that may be tokens. If the server
     is a plain Redis rather than Cloakroom, the new message says so."""
@@ -113,7 +117,8 @@ class Taken(Error):
 
 
 class Revoked(Error):
-    """The user was logged out everywhere after the login's request began, or after `auth_at`."""
+    """The user was logged out everywhere after the login's request began, after `begin_login`, or
+    after `auth_at`."""
 
 
 class UserMismatch(Error):

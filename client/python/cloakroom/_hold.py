@@ -1,13 +1,11 @@
 """Gives a socket access to its session. A socket keeps using the token from its handshake even
 after a renewal, so its commands are sent in a way that does not trigger token reuse detection."""
 
-import contextlib
-import itertools
 from typing import Any
 
 from ._errors import NoSession, Replaced
-from ._replies import named, text
-from ._store import Store, send
+from ._replies import Stored, named, stored, text
+from ._store import SINCE_0_4, Store, send
 from ._wire import Plan, Word
 
 _COOKIE_IN_TRANSIT_S = 30
@@ -38,24 +36,19 @@ class Hold:
         without FOLLOW, because a stream may rotate its token before sending its headers."""
         if command == "ROTATE":
             return self._store.on(command, token, *words, resend=resend)
-        return self._store.for_socket("FOLLOW", command, token, *words, resend=resend)
+        return self._store.without_reuse("FOLLOW", command, token, *words, resend=resend)
 
-    def read(self, token: str, *words: Word) -> Plan[Any]:
-        """Reads the session without extending it. The reply has the format of GET BRIEF."""
+    def read(self, token: str, *words: Word) -> Plan[Stored | None]:
+        """Reads the session without extending it."""
         option, self.is_replaced = "FOLLOW" if self.follows(token) else "NOREUSE", False
         try:
-            reply = yield from self._store.for_socket(option, "GET", token, "NOTOUCH", *words,
-                                                      resend=False)
+            reply = yield from self._store.without_reuse(option, "GET", token, "NOTOUCH", *words,
+                                                         resend=False)
         except Replaced as replaced:
             self.is_replaced = True
             self.awaits_cookie = replaced.seconds_ago < _COOKIE_IN_TRANSIT_S
             return None
-        if reply is None:
-            return None
-        found = self._note(reply)
-        fields = found["fields"]
-        return [found["user"], found["version"],
-                *(itertools.chain(*fields.items()) if isinstance(fields, dict) else fields)]
+        return None if reply is None else stored(self._note(reply))
 
     def describe(self, token: str) -> Plan[dict[str, Any]]:
         """Returns the session's metadata, which is empty if it has ended. May raise Replaced."""
@@ -63,16 +56,13 @@ class Hold:
         self.token = token
         return {} if reply is None else self._note(reply)
 
-    def identify(self) -> Plan[None]:
-        """Fetches the session's handle, which an ordinary request does not read."""
-        if self.token and not self.handle:
-            with contextlib.suppress(Replaced):
-                yield from self.describe(self.token)
-
-    def destroy(self, token: str) -> Plan[None]:
-        if not (yield from self.on("DESTROY", token)):
+    def destroy(self, token: str) -> Plan[int]:
+        """Returns how many sessions the token itself has ended."""
+        count: int = yield from self.on("DESTROY", token)
+        if not count:
             yield from self.revoke()
         self.is_unnamed_login = False
+        return count
 
     def revoke(self) -> Plan[None]:
         """Ends the session by its handle, which requires the user id. Raises NoSession if the user
@@ -80,7 +70,8 @@ class Hold:
         if self.user:
             words: list[Word] = ["SESSION.REVOKE", self._store.namespace, self.user,
                                  "HANDLE", 1, self.handle]
-            yield from self._store.or_on_older_server(send(*words, "NOSYNC"), send(*words))
+            yield from self._store.or_on_older_server(SINCE_0_4, send(*words, "NOSYNC"),
+                                                      send(*words))
         elif (yield from self.may_live_on()):
             raise NoSession("NOSESSION the socket's id no longer reaches the session")
 
@@ -94,18 +85,6 @@ class Hold:
         except Replaced:
             self.is_replaced = True
         return self.is_replaced
-
-    def end_other_devices(self, by_token: Plan[int]) -> Plan[int]:
-        def if_token_is_valid() -> Plan[int]:
-            if not self.token or not (yield from self.on("GET", self.token, "NODATA", "NOTOUCH")):
-                raise NoSession("NOSESSION the session has ended, or has another id")
-            return (yield from by_token)
-
-        if not self.handle:
-            raise NoSession("NOSESSION the session has ended, or has another id")
-        return self._store.or_on_older_server(
-            send("SESSION.REVOKE", self._store.namespace, self.user, "ALL",
-                 "EXCEPTHANDLE", self.handle, resend=False), if_token_is_valid())
 
     def is_live(self) -> Plan[bool]:
         """Whether the user is still logged in, even if the token no longer opens the session."""

@@ -13,6 +13,7 @@ from ._errors import (Blocked, NoSession, Quota, Revoked, SessionLimit, TooBig, 
                       warn)
 from ._lifetimes import time_left, timeout
 from ._record import Record
+from ._replies import Stored, named, stored
 from ._state import Snapshot
 from ._store import send
 from ._wire import Plan, Word, paired
@@ -65,8 +66,8 @@ class Migration(Record):
         super().__init__(request.store, request._lifetime_of, request._reads_prolong)
         self.meta, self._switch, self._cookie = request.meta, switch, token
 
-    def run(self, checks: Sequence[Word]) -> Plan[Any]:
-        """Migrates the session, unless another request has, and returns its GET BRIEF reply."""
+    def run(self, checks: Sequence[Word]) -> Plan[Stored | None]:
+        """Migrates the session, unless another request has, and returns it."""
         old, token = self._switch.old, self._cookie
         is_marked = old.is_marked(token)
         found = None if is_marked else self._read_old()
@@ -74,14 +75,14 @@ class Migration(Record):
                 yield from _markers.read(self.store.namespace, token)):
             try:
                 # A session that has been logged out is not migrated.
-                with contextlib.suppress(NoSession, Revoked):
+                with contextlib.suppress(NoSession):
                     yield from self._put(found)
-            except (Blocked, Quota, SessionLimit, TooBig, UserMismatch) as refusal:
+            except (Blocked, Quota, Revoked, SessionLimit, TooBig, UserMismatch) as refusal:
                 warn("An old session cannot migrate", refusal)
-        reply = yield from self.store.on("GET", token, "BRIEF", *checks)
+        reply = yield from self.store.on("GET", token, *checks)
         if reply is None and (is_marked or found):
             old.delete(token)
-        return reply
+        return None if reply is None else stored(named(reply))
 
     def _read_old(self) -> Snapshot | None:
         """Reads the old session. An unreadable one is kept, since a setting may be at fault."""

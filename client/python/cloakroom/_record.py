@@ -1,21 +1,25 @@
 """Holds one request's copy of a stored session, and makes the writes that keep its token."""
 
 import contextlib
+import functools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
 from . import _clock
-from ._codec import Data, Fields, fingerprints
-from ._errors import NoSession, VersionConflict
+from ._codec import INTEGER, Data, Fields, fingerprints
+from ._errors import NoSession, Replaced, VersionConflict
 from ._hold import Hold
 from ._lifetimes import LONGEST_S, Lifetime, end_of, fit, limits, timeout
-from ._replies import VALID_UNTIL, named, text
-from ._state import ANONYMOUS, LOGGED_IN, NEW, REPLACED, SUPERSEDED, Snapshot, State, digest
+from ._origin import Origin, read_latest
+from ._replies import VALID_UNTIL, Stored, named, text
+from ._state import (ANONYMOUS, LOGGED_IN, NEW, REPLACED, SUPERSEDED, Snapshot, State, digest,
+                     is_superseded)
 from ._store import Store, send
 from ._wire import Plan, Word, listed, paired
 
 _NOTHING = Snapshot({}, {}, "", 0)  # A read-only empty snapshot, shared by all new sessions.
+_NO_KEYS = frozenset[str]()
 
 
 class Record:
@@ -42,7 +46,10 @@ class Record:
         """Resets this object to have no session. The session on the server is not changed."""
         self.state = state
         self.token: str | None = None
-        self.user = ""
+        self.user = self.handle = ""  # The handle is empty while it is unknown.
+        # An update of all devices stays. The server leaves out of each write the keys that were
+        # updated after the version `seen`, unless that is 0. This object leaves out `kept`.
+        self.seen, self.kept = 0, _NO_KEYS
         self.valid_until: float | None = None  # The expiry time from the VALID_UNTIL field.
         self._unconfirmed: str | None = None  # The new token of a command whose reply was lost.
         # The cookie's token, if another request had already replaced it when the session was read.
@@ -51,8 +58,6 @@ class Record:
         self._version = 0
         self._replaced: list[bytes] = []
         self._saved = _NOTHING
-        # The token, user and fields of the session that is being copied.
-        self._origin: tuple[str | None, str, Fields] | None = None
 
     def stored(self) -> Data:
         return self.store.data(self._saved.fields, self.user)
@@ -68,29 +73,45 @@ class Record:
         fields, _ = self.store.codec.fields(part, saved.fields, saved.prints)
         return fields.get(key) != saved.fields.get(key)
 
-    def adopt(self, data: Data, fields: Fields, removed: Iterable[str]) -> None:
-        """Copies a change that the server already has into `data`, so that the next save does not
-        write it again."""
-        for key in (*fields, *removed):
+    def adopt(self, data: Data, fields: Fields, removed: Iterable[str]) -> Plan[None]:
+        """Copies this request's own update of all devices into `data`. The next save does not write
+        it again, but may change its keys."""
+        keys = (*fields, *removed)
+        for key in keys:
             dict.pop(data, key, None)
             self._saved.fields.pop(key, None)
             self._saved.prints.pop(key, None)
         for key, value in self.store.codec.data(fields).items():
             dict.__setitem__(data, key, value)
         self._saved.fields.update(fields)
+        latest = yield from read_latest(self.store, self._peek, self.user, self.seen)
+        if latest and latest.updated is not None:
+            own = {key for key in keys if latest.fields.get(key) == fields.get(key)}
+            self.seen, self.kept = latest.version, (self.kept | latest.updated) - own
+
+    def identify(self) -> Plan[None]:
+        """Fetches the handle, which the reply to SESSION.PUT lacks."""
+        if self.token and not self.handle:
+            with contextlib.suppress(Replaced):
+                self.handle = text((yield from self._peek("NODATA")).get("handle", b""))
 
     def names_new_user(self, data: Data) -> bool:
         return self.store.user_of(data) not in ("", self._saved.named)
 
     def increment(self, key: str, by: int) -> Plan[int]:
         """Increments an integer in the stored session, and returns the new value. Returns `by` if
-        no session is stored, which happens when a socket fails the device binding check."""
+        no session is stored, which happens when the request drops its changes."""
         if self.token is None:
             return by
         # Save the session first, because SESSION.INCR does not update the stored expiry time.
         if self.user and not self._reads_prolong:
             yield from self._set(self._saved)
         value: int = yield from self._on("INCR", key, by, resend=False)
+        known = self._saved.fields.get(key, b"0")
+        own = by + (int(known) if INTEGER.fullmatch(known) else 0)
+        # A superseded token must not learn what a renewal has stored.
+        if value != own and not self.hold and (yield from self._is_superseded()):
+            self.state, value = SUPERSEDED, own
         self._saved.fields[key] = self.store.codec.encode(value)
         self._saved.prints.pop(key, None)
         self._version += 1
@@ -104,10 +125,10 @@ class Record:
     def _fit(self) -> Plan[None]:
         return fit(self.store, self._saved.lifetime, self._read, self._write)
 
-    def _accept(self, token: str, reply: Any) -> Plan[Data | None]:
-        """Decodes a SESSION.GET BRIEF reply, and returns the session data. Returns None if the
-        store's internal fields show that the token was replaced or the session has expired."""
-        user, version, fields = text(reply[0]), reply[1], named(reply[2:])
+    def _accept(self, token: str, stored: Stored) -> Plan[Data | None]:
+        """Decodes a session, and returns its data. Returns None if the store's internal fields show
+        that the token was replaced or the session has expired."""
+        user, version, handle, fields = stored
         replaced = fields.pop(REPLACED, b"").split()
         if replaced and digest(token) in replaced and not (self.hold and self.hold.follows(token)):
             self._stale = token
@@ -133,7 +154,8 @@ class Record:
             return None
         fields.pop(VALID_UNTIL, None)
         self.valid_until = None if self._reads_prolong else end
-        self.token, self.user, self._version = token, user, version
+        self.token, self.user, self.handle = token, user, handle
+        self.seen = self._version = version
         self.state, self._replaced = LOGGED_IN if user else ANONYMOUS, replaced
         if self.hold:
             self.hold.token = token
@@ -186,11 +208,15 @@ class Record:
         yield from self._wrote(self.token, self.user, new, version)
         may_need_cookie = self.can_send_cookie or not self.hold
         if self.state is LOGGED_IN and version != expected and may_need_cookie:
-            fields = named((yield from self._read("FIELDS", 1, REPLACED))["fields"])
-            if digest(self.token) in fields.get(REPLACED, b"").split():
+            if (yield from self._is_superseded()):
                 self.state = SUPERSEDED
         if new.lifetime != lifetime:
             yield from self._fit()
+
+    def _is_superseded(self) -> Plan[bool]:
+        assert self.token is not None
+        found = yield from self._read("FIELDS", 1, REPLACED)
+        return is_superseded(self.token, named(found["fields"]))
 
     def _merge(self, new: Snapshot, keys: Sequence[str], *words: Word) -> Plan[Any]:
         """Writes the changes, but skips any key in `keys` that another request has changed."""
@@ -198,29 +224,32 @@ class Record:
         while True:
             with contextlib.suppress(VersionConflict):
                 changes = self._changes(new, {})
-                return (yield from self._on("SET", "IFVER", version, *words, *changes))
+                return (yield from self._change("SET", "IFVER", version, *words, *changes))
             found = yield from self._read("FIELDS", len(keys), *keys)
             if text(found["user"]) != self.user:
                 raise NoSession("NOSESSION the user has logged out meanwhile")
             version, now = found["version"], named(found["fields"])
             saved.update({key: new.fields[key] for key in keys if now.get(key) != saved.get(key)})
 
-    def _correct_copy(self, origin: str, loaded: Fields) -> Plan[None]:
-        """After a login has copied the session with the token `origin`, applies any concurrent
-        changes of the copied fields to the copy. Fields that were added meanwhile are left out, so
-        that a replaced token cannot gain privileges such as a completed two-factor check."""
-        assert self.token is not None
-        new = self._saved
-        while (reply := (yield from Hold(self.store).read(origin))) and text(reply[0]) == self.user:
-            now = named(reply[2:])
-            stale = {key for key in loaded if new.fields.get(key) == loaded[key] != now.get(key)}
-            if not stale:
+    def _as_origin(self) -> Origin | None:
+        if self.token is None:
+            return None
+        return Origin(self.token, self.user, self.handle, self._saved.fields, self.seen, self.kept)
+
+    def _correct_copy(self, origin: Origin | None) -> Plan[None]:
+        """After a login has copied the same user's session `origin`, applies that session's
+        concurrent changes to the copy."""
+        if not (origin and self.user and origin.user == self.user):
+            return
+        while latest := (yield from origin.latest(self.store)):
+            self.kept |= origin.updated(latest)
+            if not (keys := origin.outdated(self._saved.fields, latest)):
                 return
-            fields = {key: now[key] for key in stale & now.keys()}
-            fields |= self._valid_until(new.lifetime, self._version + 1)
+            fields = {key: latest.fields[key] for key in keys & latest.fields.keys()}
+            fields |= self._valid_until(self._saved.lifetime, self._version + 1)
             try:
-                self._version = yield from self._on(
-                    "SET", "IFVER", self._version, *listed("DEL", stale - now.keys()),
+                self._version = yield from self._change(
+                    "SET", "IFVER", self._version, *listed("DEL", keys - latest.fields.keys()),
                     *paired("FIELDS", fields))
                 return
             except VersionConflict as conflict:
@@ -255,8 +284,12 @@ class Record:
     def _changes(self, new: Snapshot, notes: Fields) -> list[Word]:
         old = self._saved.fields
         changed = {key: field for key, field in new.fields.items() if field != old.get(key)}
+        removed = old.keys() - new.fields.keys()
+        for key in self.kept:
+            changed.pop(key, None)
+            removed.discard(key)
         changed |= notes | self._valid_until(new.lifetime, self._version + 1)
-        return listed("DEL", old.keys() - new.fields.keys()) + paired("FIELDS", changed)
+        return listed("DEL", removed) + paired("FIELDS", changed)
 
     def _terms(self, user: str, lifetime: Lifetime) -> list[Word]:
         """Builds the timeout and metadata options for a new session or a login. The policy's
@@ -268,6 +301,17 @@ class Record:
         assert self.token is not None
         return (self.hold or self.store).on(command, self.token, *words, resend=resend)
 
+    def _change(self, command: str, *words: Word) -> Plan[Any]:
+        """Sends a write that undoes no update of all devices. With SEEN, a token that has been
+        replaced meanwhile also counts as no reuse."""
+        return self.store.keeping_updates(functools.partial(self._on, command, *words), self.seen)
+
+    def _peek(self, *words: Word) -> Plan[Data]:
+        assert self.token is not None
+        if self.hold:
+            return named((yield from self._on("GET", "NOTOUCH", *words)) or ())
+        return (yield from self.store.peek(self.token, *words))
+
     def _read(self, *words: Word) -> Plan[Data]:
         if (reply := (yield from self._on("GET", *words))) is None:
             raise NoSession("NOSESSION the session has ended meanwhile")
@@ -277,7 +321,7 @@ class Record:
         """Sends a write. If the session was logged out, the server requires its version (IFVER) as
         proof that this request read the session after the logout."""
         try:
-            return (yield from self._on(command, *words))
+            return (yield from self._change(command, *words))
         except VersionConflict:
             if not self.user:
                 with contextlib.suppress(VersionConflict):

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
-from typing import Any, Callable, Generic, Literal, TypeVar, cast
+from typing import Any, Callable, Generic, Literal, NamedTuple, TypeVar, cast
 
 T = TypeVar("T")
 FriendState = Literal["none", "sent", "received", "friends"]
@@ -79,6 +79,15 @@ class FriendCounts:
     received: int
 
 
+class Stored(NamedTuple):
+    """A session as a store reads it."""
+
+    user: str
+    version: int
+    handle: str
+    fields: dict[str, bytes]
+
+
 def text(word: bytes) -> str:
     return word.decode("utf-8", "surrogateescape")
 
@@ -102,6 +111,17 @@ def moment(unix_ms: int) -> datetime:
 def page(reply: Any, read: Callable[[Any], T]) -> Page[T]:
     cursor, items = reply
     return Page([read(item) for item in items], None if cursor == b"0" else text(cursor))
+
+
+def stored(of: dict[str, Any]) -> Stored:
+    return Stored(text(of["user"]), of["version"], text(of["handle"]), named(of["fields"]))
+
+
+def joined(reply: Any) -> Stored:
+    """Parses the reply to SESSION.GET JOINED, and skips its meta."""
+    words = reply[1:].split(reply[:1]) if isinstance(reply, bytes) else reply
+    return Stored(text(words[0]), int(words[1]), words[2].decode(),
+                  named(words[4 + 2 * int(words[3]):]))
 
 
 def _meta(of: dict[str, Any]) -> dict[str, str]:

@@ -45,3 +45,8 @@ class Snapshot:
 def digest(token: str) -> bytes:
     """Hashes a token for the REPLACED field."""
     return hashlib.sha256(token.encode("utf-8", "surrogateescape")).hexdigest()[:12].encode()
+
+
+def is_superseded(token: str, fields: Fields) -> bool:
+    """Whether a renewal has replaced the token with which these fields were read."""
+    return digest(token) in fields.get(REPLACED, b"").split()

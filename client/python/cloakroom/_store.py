@@ -1,39 +1,33 @@
 """The logic shared by all requests of an application: finding a session's user, and sending session
 commands."""
 
-import binascii
-import itertools
 import re
-import secrets
-import string
 import time
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
-from redis.crc import REDIS_CLUSTER_HASH_SLOTS, key_slot
-
+from . import _replies
 from ._clock import Age, monotonic
 from ._codec import Codec, Data, Fields
+from ._errors import NoSession, Replaced
 from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, LOST, NO_PERMISSION, TRY_AGAIN
 from ._wire import PAUSE, Plan, T, Word
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
+Command = Callable[..., Plan[Any]]  # Sends a command, with any further options as its arguments.
 
-_REFUSED_OPTION = re.compile("unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'")
+RECENT_S = 10  # For how long a request may still arrive with an id that has been replaced.
+# The errors with which a server refuses the options of each later release.
+SINCE_0_4 = "unknown option '(JOINED|NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'"
+SINCE_0_5 = "unknown option 'AUTHAGE'|AUTHAGE needs"
+SINCE_0_6 = "unknown option '(SEEN|NOREUSE)'"
+_REFUSAL = re.compile("|".join((SINCE_0_4, SINCE_0_5, SINCE_0_6)))
 _ASK_AGAIN_S = 60  # How often to check whether an old server has been upgraded.
-_SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair).decode()
-             for pair in itertools.product(string.ascii_letters.encode(), repeat=2)}
 
 
-def new_token(beside: str) -> str:
-    """Generates a random 35-character token in the same cluster slot as `beside`, which is a user
-    id or another token."""
-    slot = key_slot(beside.encode("utf-8", "surrogateescape"))
-    while True:  # CRC16 is linear, so a table gives the suffix that puts a token in the slot.
-        prefix = secrets.token_urlsafe(25)[:33]
-        if suffix := _SUFFIXES.get(slot ^ key_slot(prefix.encode() + b"\0\0")):
-            return prefix + suffix
+class _FirstTry(str):
+    """An option that is left out when its command is resent."""
 
 
 def id_in(profile: Mapping[str, object]) -> object:
@@ -45,6 +39,13 @@ def id_in(profile: Mapping[str, object]) -> object:
         raise TypeError("The option user must find an id, or a dict that has id, sub, username "
                         "or email")
     return None
+
+
+def is_profile_of(value: object, user: object) -> bool:
+    try:
+        return isinstance(value, dict) and str(id_in(value)) == str(user)
+    except TypeError:  # The profile has no id.
+        return False
 
 
 def may_have_run(error: Exception) -> bool:
@@ -62,10 +63,10 @@ def send(*command: Word, resend: bool = True) -> Plan[Any]:
             if lost or not resend:
                 raise
             give_up, lost = None, error
+            command = tuple(word for word in command if not isinstance(word, _FirstTry))
         except CLIENT_ERRORS as error:
-            # Pass an AUTHAGE error on, even after a lost reply, so that `with_age` can retry
-            # without that option.
-            if "AUTHAGE" in str(error):
+            # Pass a refused option on, even after a lost reply, so that the caller can omit it.
+            if _REFUSAL.search(str(error)):
                 raise
             again = isinstance(error, TRY_AGAIN) or str(error).startswith("TRYAGAIN")
             give_up = give_up or time.monotonic() + 1
@@ -74,43 +75,95 @@ def send(*command: Word, resend: bool = True) -> Plan[Any]:
             yield PAUSE
 
 
+def _no_secret() -> None:
+    return None
+
+
 @dataclass
 class Store:
     namespace: str
     user: FindUser
     codec: Codec
+    # Returns the application's secret, from which twins derive their id.
+    secret: Callable[[], str | bytes | None] = _no_secret
     warned: bool = False  # Whether the warning about a preset's shorter lifetime was logged.
-    lacks_socket_options_until = lacks_age_until = 0.0
+    # Until when the server is taken to lack the options of a release.
+    _lacks_until: dict[str, float] = field(default_factory=dict)
 
     def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
         return send(f"SESSION.{command}", token, *words, "NS", self.namespace, resend=resend)
 
-    def for_socket(self, option: str, command: str, token: str, *words: Word,
-                   resend: bool = True) -> Plan[Any]:
-        """Sends a socket's command with NOREUSE or FOLLOW, if the server supports them."""
-        return self.or_on_older_server(self.on(command, token, *words, option, resend=resend),
+    def read(self, token: str, words: Sequence[Word]) -> Plan[_replies.Stored | None]:
+        """Reads a session for a request. Raises Replaced if the token has just been replaced. Only
+        after that time does the token count as reuse."""
+        if self._has(SINCE_0_4):
+            try:
+                reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *words,
+                                        "NS", self.namespace, resend=False)
+                return _replies.joined(reply) if reply else None
+            except Replaced as replaced:
+                if replaced.seconds_ago < RECENT_S:
+                    raise
+            except ERROR_REPLIES as error:
+                self._note_refusal(SINCE_0_4, error)
+        reply = yield from self.on("GET", token, *words, resend=False)
+        return _replies.stored(_replies.named(reply)) if reply else None
+
+    def peek(self, token: str, *words: Word) -> Plan[dict[str, Any]]:
+        """Reads a session without extending it or counting reuse. The result is empty if there is
+        no session. Raises Replaced if the session has another token."""
+        reply = yield from self.without_reuse("NOREUSE", "GET", token, "NOTOUCH", *words,
+                                              resend=False)
+        return _replies.named(reply or ())
+
+    def without_reuse(self, option: str, command: str, token: str, *words: Word,
+                      resend: bool = True) -> Plan[Any]:
+        """Sends a command with NOREUSE or FOLLOW, if the server supports them."""
+        return self.or_on_older_server(SINCE_0_4,
+                                       self.on(command, token, *words, option, resend=resend),
                                        self.on(command, token, *words, resend=resend))
 
-    def or_on_older_server(self, plan: Plan[T], fallback: Plan[T]) -> Plan[T]:
-        if time.monotonic() >= self.lacks_socket_options_until:
+    def keeping_updates(self, command: Command, seen: int) -> Plan[Any]:
+        """Sends a command with SEEN, unless `seen` is 0 or the server lacks that option."""
+        if not seen:
+            return command()
+        return self.or_on_older_server(SINCE_0_6, command("SEEN", seen), command())
+
+    def first_rotation(self, token: str, rotate: Command, *words: Word) -> Plan[Any]:
+        """Rotates `token`, or raises NoSession if another request has, even to the same new token.
+        After a lost reply, the command must succeed although it has replaced the token itself."""
+        def after_check() -> Plan[Any]:
+            if not (yield from self.peek(token, "NODATA")):
+                raise NoSession("NOSESSION the session has ended meanwhile")
+            return (yield from rotate(*words))
+
+        return self.or_on_older_server(SINCE_0_6, rotate(*words, _FirstTry("NOREUSE")),
+                                       after_check())
+
+    def or_on_older_server(self, release: str, plan: Plan[T], fallback: Plan[T]) -> Plan[T]:
+        if self._has(release):
             try:
                 return (yield from plan)
             except ERROR_REPLIES as error:
-                if not _REFUSED_OPTION.search(str(error)):
-                    raise
-                self.lacks_socket_options_until = time.monotonic() + _ASK_AGAIN_S
+                self._note_refusal(release, error)
         return (yield from fallback)
 
-    def with_age(self, login: Callable[..., Plan[T]], age: Age) -> Plan[T]:
-        """Calls `login` with the AUTHAGE option. For servers older than 0.5.0, falls back to an
+    def _has(self, release: str) -> bool:
+        return release not in self._lacks_until or monotonic() >= self._lacks_until[release]
+
+    def _note_refusal(self, release: str, error: Exception) -> None:
+        """Raises the error again, unless it refuses an option of that release."""
+        if not re.search(release, str(error)):
+            raise error
+        self._lacks_until[release] = monotonic() + _ASK_AGAIN_S
+
+    def with_age(self, login: Command, age: Age) -> Plan[Any]:
+        """Sends a login with the AUTHAGE option. For servers older than 0.5.0, falls back to an
         AUTHAT timestamp computed from the server's clock."""
-        if monotonic() >= self.lacks_age_until:
-            try:
-                return (yield from login("AUTHAGE", age))
-            except ERROR_REPLIES as error:
-                if "AUTHAGE" not in str(error):
-                    raise
-                self.lacks_age_until = monotonic() + _ASK_AGAIN_S
+        return self.or_on_older_server(SINCE_0_5, login("AUTHAGE", age),
+                                       self._with_time(login, age))
+
+    def _with_time(self, login: Command, age: Age) -> Plan[Any]:
         # Measure the request's age before sending TIME, so that AUTHAT is never too early.
         elapsed = age.milliseconds()
         try:

@@ -1,6 +1,5 @@
 """Sets and removes keys in all of a user's sessions, in the encoding of their store."""
 
-import contextlib
 import contextvars
 import re
 import weakref
@@ -15,7 +14,7 @@ from ._errors import Error
 from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
 from ._replies import VALID_UNTIL, Device, named
 from ._state import EXPIRES, MAX_AGE, REPLACED
-from ._store import Store, id_in, send
+from ._store import Store, is_profile_of, send
 from ._wire import Plan, Sender, Word, listed, paired
 
 _HIDDEN = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL}
@@ -43,10 +42,10 @@ def note_session(session: Opened) -> None:
     _sessions.set((weakref.ref(session), *_sessions.get()[:_SESSIONS_MAX - 1]))
 
 
-def request_sessions(user: str) -> list[Opened]:
-    """Returns the user's sessions that the current request has loaded, found via its context."""
+def request_sessions(user: str | None = None) -> list[Opened]:
+    """Returns the current request's sessions, found via its context: all, or those of one user."""
     return [session for ref in _sessions.get()
-            if (session := ref()) is not None and session._core.user == user]
+            if (session := ref()) is not None and user in (None, session._core.user)]
 
 
 @dataclass
@@ -92,7 +91,7 @@ class Update:
         for own in request_sessions(str(self._user)):
             if (own._room.client is self._room.client and own._room.namespace == store.namespace
                     and (data := own._users_data()) is not None):
-                own._core.adopt(data, fields, self._remove)
+                yield from own._core.adopt(data, fields, self._remove)
         return count
 
     def _check_keys(self) -> None:
@@ -103,11 +102,8 @@ class Update:
                                  "reserved for the session's login or lifetime")
             if key in self._values and key in self._remove:
                 raise ValueError(f"update_all_devices cannot both set and remove the key {key!r}")
-            if key in (rules.login_key, rules.store and rules.store.user):
-                with contextlib.suppress(TypeError):  # A profile without an id raises TypeError.
-                    profile = self._values.get(key)
-                    if isinstance(profile, dict) and str(id_in(profile)) == str(self._user):
-                        continue
+            names_user = key in (rules.login_key, rules.store and rules.store.user)
+            if names_user and not is_profile_of(self._values.get(key), self._user):
                 raise _user_change(key)
 
     def _check_user(self, store: Store, data: Data) -> None:

@@ -17,7 +17,7 @@ from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._hold import Hold
 from ._lifetimes import LONGEST_S
-from ._state import ENDED, EXPIRES, MAX_AGE, SUPERSEDED, UNKNOWN
+from ._state import EXPIRES, MAX_AGE, SUPERSEDED, UNKNOWN
 from ._store import FindUser, Store, id_in
 from ._updates import Rules, note_session
 from ._wire import Awaits, Client, Plan, T, call, is_asyncio
@@ -76,7 +76,8 @@ class _Sessions:
     _calls: type[Cloakroom] | type[AsyncCloakroom]
 
     def __init__(self, client: Client, namespace: str, *, max_age: MaxAge = ...,
-                 serializer: Any = json, user: FindUser | None = None) -> None:
+                 serializer: Any = json, user: FindUser | None = None,
+                 secret: str | bytes | None = None) -> None:
         """
         max_age     seconds that a cookie and its session last without use. By default the policy
                     decides for the session, and the cookie lasts two weeks, or with None until
@@ -84,16 +85,21 @@ class _Sessions:
         serializer  has `dumps` and `loads` for each value
         user        the key of the data that names the user, or a function of the data. A change of
                     it is a login or a logout
+        secret      a long random key that all workers share. With it, a login form that is sent
+                    twice makes one device
         """
         if self._calls is Cloakroom and is_asyncio(client):
             raise TypeError("Sessions needs a blocking client; use AsyncSessions")
+        if not isinstance(secret, str | bytes | None):
+            raise TypeError(f"secret must be a str or bytes, not a {type(secret).__name__}")
         self.cloakroom = self._calls(client, namespace)
         self._idle = None if isinstance(max_age, EllipsisType) else _checked(max_age)
         self._max_age = _TWO_WEEKS if max_age is ... else self._idle
-        self._store = _Store(namespace, _USER, Codec(serializer.dumps, serializer.loads,
-                                                     plain_json if serializer is json else None))
+        loads_array = plain_json if serializer is json else None
+        codec = Codec(serializer.dumps, serializer.loads, loads_array)
+        self._store = _Store(namespace, _USER, codec, lambda: secret)
         if user is not None:
-            self._store.naming = _Naming(namespace, user, self._store.codec)
+            self._store.naming = _Naming(namespace, user, codec)
         self.cloakroom._rules = Rules(self._store.naming or self._store, [_USER])
 
     def _user_in(self, data: Data) -> str:
@@ -131,7 +137,7 @@ class _Session(DeviceCalls):
         is_extended = self._prolonged and core.state is not SUPERSEDED
         if value := core.new_cookie or (is_extended and core.token):
             return Cookie(value, self._notes.get(MAX_AGE, self._sessions._max_age))
-        return Cookie("", 0) if core.state is ENDED and self._cookie else None
+        return Cookie("", 0) if core.deletes_cookie and self._cookie else None
 
     @call
     def login(self, user: str | int, *, max_age: int | None = None,
@@ -149,10 +155,21 @@ class _Session(DeviceCalls):
         yield from self._replace_id(lambda data: core.login(name, data), name, notes)
 
     @call
+    def reauth(self) -> Plan[None]:
+        """Logs the same user in again, as after a second factor. The old id ends at once. Raises
+        like `login`, and NoSession if there is no session."""
+        self._core.require_store()
+        has_new_id = yield from self._save_user()
+        if not has_new_id:
+            self._core.auth_at = None
+            yield from self._replace_id(self._core.reauth, self._core.user, self._notes)
+
+    @call
     def renew(self) -> Plan[None]:
         """Saves under a new id. Raises NoSession if the user has been logged out meanwhile."""
         self._core.require_store()
-        if not (yield from self._save_user()) and (self._core.token or self.data):
+        has_new_id = yield from self._save_user()
+        if not has_new_id and (self._core.token or self.data):
             yield from self._renew()
 
     @call
@@ -196,11 +213,12 @@ class _Session(DeviceCalls):
         return self.cookie
 
     def _open(self, cookie: str | None, meta: Mapping[str, str] | None,
-              can_set_cookie: bool) -> Plan[None]:
+              can_set_cookie: bool, request_line: str = "") -> Plan[None]:
         self._cookie, self._core.meta = cookie, meta or {}
         self._core.can_send_cookie = can_set_cookie
         if not can_set_cookie:
             self._core.hold = Hold(self._core.store)
+        self._core.arrive(cookie, request_line)
         if cookie:
             self._show((yield from self._core.open(cookie)))
 
@@ -306,11 +324,12 @@ class Sessions(_Sessions):
     _calls = Cloakroom
 
     def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
-             can_set_cookie: bool = True) -> Session:
+             can_set_cookie: bool = True, request_line: str = "") -> Session:
         """Reads the session of a cookie's value. An unknown value gives an empty session. `meta`
-        describes the device. On a WebSocket, pass `can_set_cookie=False`."""
+        describes the device. On a WebSocket, pass `can_set_cookie=False`. With the option `secret`,
+        pass the method and path as `request_line`, such as "POST /login"."""
         session = Session(self)
-        session._run(session._open(cookie, meta, can_set_cookie))
+        session._run(session._open(cookie, meta, can_set_cookie, request_line))
         return session
 
 
@@ -321,7 +340,7 @@ class AsyncSessions(_Sessions):
     _calls = AsyncCloakroom
 
     async def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
-                   can_set_cookie: bool = True) -> AsyncSession:
+                   can_set_cookie: bool = True, request_line: str = "") -> AsyncSession:
         session = AsyncSession(self)
-        await session._run(session._open(cookie, meta, can_set_cookie))
+        await session._run(session._open(cookie, meta, can_set_cookie, request_line))
         return session

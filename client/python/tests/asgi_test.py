@@ -134,7 +134,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await self.visit(lambda session: StreamingResponse(body(session)))
         self.assertEqual(self.sees(self.cookie), ("ana", {"sent": True}))
 
-    async def test_stream_saves_after_a_renewal_but_raises_after_another_login(self):
+    async def test_stream_ends_other_devices_after_a_renewal_or_another_login(self):
         async def body(session, meanwhile):
             yield "begun"
             other = Sessions(self.client, self._testMethodName).open(self.cookie)
@@ -146,9 +146,7 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         def stream(meanwhile):
             return self.visit(lambda session: StreamingResponse(body(session, meanwhile)))
 
-        with self.assertRaises(Exception) as raised:  # Some Starlette versions wrap the error.
-            await stream(lambda other: other.login("ana"))
-        self.assertIn("NOSESSION", repr(raised.exception))
+        await stream(lambda other: other.login("ana"))
         self.assertEqual(self.sees(self.cookie)[0], "ana")
         (room := Sessions(self.client, self._testMethodName).cloakroom).login("ana")
         self.enterContext(mock.patch("cloakroom._core.GRACE_MS", 1))

@@ -125,6 +125,7 @@ def factor(request):
 
 @page("reset", waits=False)
 def reset(request):
+    """Needs no `begin_login`, because Django shows when it reads the password's hash."""
     wait_at_gate(request)
     auth.login(request, auth.authenticate(request, **request.POST.dict()))
 

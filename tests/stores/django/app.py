@@ -89,6 +89,8 @@ def unset_key(request):
 
 @page("login")
 def login(request):
+    if "begin" in request.GET:
+        request.session.begin_login()
     auth.login(request, auth.get_user_model()(name=request.GET["user"]))
     if "remember" in request.GET:
         request.session.set_expiry(int(request.GET["remember"]))
@@ -101,6 +103,12 @@ def renew(request):
         set_key(request)
 
 
+@page("reauth", needs_cloakroom=True)
+def reauth(request):
+    request.session.reauth()
+    set_key(request)
+
+
 @page("reset", needs_cloakroom=True)
 def reset(request):
     import_module(settings.SESSION_ENGINE).cloakroom().end_all_devices(request.GET["user"])
@@ -109,8 +117,9 @@ def reset(request):
 
 @page("update-all", needs_cloakroom=True)
 def update_all(request):
-    import_module(settings.SESSION_ENGINE).cloakroom().update_all_devices(
-        request.GET["user"], {request.GET["key"]: request.GET["value"]})
+    user, key, value = map(request.GET.get, ("user", "key", "value"))
+    change = {"remove": [key]} if value is None else {"set": {key: value}}
+    import_module(settings.SESSION_ENGINE).cloakroom().update_all_devices(user, **change)
 
 
 @page("logout")

@@ -16,7 +16,7 @@ client = {"asyncio": redis.asyncio, "blocking": redis}[env("STORE_CLIENT")].from
     f"redis://127.0.0.1:{env('STORE_PORT')}", socket_timeout=int(env("STORE_TIMEOUT_MS")) / 1000)
 app = FastAPI()
 app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
-                   namespace=env("STORE_NAMESPACE"), max_age=14 * 86400)
+                   namespace=env("STORE_NAMESPACE"), max_age=14 * 86400, secret="of the tests")
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,
                    check_every=int(env("CHECK_EVERY_MS", 10_000)) / 1000,
                    max_outage=int(env("MAX_OUTAGE_MS", 30_000)) / 1000)
@@ -51,8 +51,8 @@ async def why(session=gated):
 
 
 @app.get("/{action}")
-async def act(action: str, key: str = "", value: str = "", user: str = "", handle: str = "",
-              remember: int | None = None, session=gated):
+async def act(action: str, key: str = "", value: str | None = None, user: str = "",
+              handle: str = "", remember: int | None = None, begin: bool = False, session=gated):
     match action:
         case "set":
             session[key] = value
@@ -61,16 +61,22 @@ async def act(action: str, key: str = "", value: str = "", user: str = "", handl
         case "incr":
             await session.increment("count")
         case "login":
+            if begin:
+                await session.begin_login()
             await session.login(user, max_age=remember)
         case "renew":
             await session.renew()
             if key:
                 session[key] = value
+        case "reauth":
+            await session.reauth()
+            session[key] = value
         case "reset":
             await cloakroom.AsyncCloakroom(client, env("STORE_NAMESPACE")).end_all_devices(user)
             await session.login(user)
         case "update-all":
-            await session.cloakroom.update_all_devices(user, {key: value})
+            change = {"remove": [key]} if value is None else {"set": {key: value}}
+            await session.cloakroom.update_all_devices(user, **change)
         case "logout":
             await session.logout()
         case "leave":

@@ -63,6 +63,8 @@ def login():
 
 @page("reset", loads_user=False)
 def reset():
+    if hasattr(session, "begin_login"):
+        session.begin_login()
     login()
 
 

@@ -74,6 +74,8 @@ def unset_key():
 
 @page("login")
 def login():
+    if "begin" in request.args:
+        session.begin_login()
     user = calls.User(request.args["user"])
     if MODE == "plain":  # "remember me" would be a second cookie
         renew()
@@ -90,6 +92,12 @@ def renew():
         set_key()
 
 
+@page("reauth", needs_cloakroom=True)
+def reauth():
+    session.reauth()
+    set_key()
+
+
 @page("reset", needs_cloakroom=True)
 def reset():
     app.session_interface.cloakroom.end_all_devices(request.args["user"])
@@ -98,8 +106,9 @@ def reset():
 
 @page("update-all", needs_cloakroom=True)
 def update_all():
-    app.session_interface.cloakroom.update_all_devices(
-        request.args["user"], {request.args["key"]: request.args["value"]})
+    user, key, value = map(request.args.get, ("user", "key", "value"))
+    change = {"remove": [key]} if value is None else {"set": {key: value}}
+    app.session_interface.cloakroom.update_all_devices(user, **change)
 
 
 @page("logout")

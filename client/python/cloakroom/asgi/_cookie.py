@@ -21,6 +21,10 @@ def cookies_of(scope: Scope) -> dict[str, str]:
     return {key.strip(): value.strip() for key, _, value in pairs}
 
 
+def request_line(scope: Scope) -> str:
+    return f"{scope.get('method')} {scope.get('path')}"
+
+
 def decoded(start: Message) -> Headers:
     return [(name.decode("latin-1"), value.decode("latin-1"))
             for name, value in start.get("headers", ())]

@@ -14,7 +14,7 @@ from .._presented import PresentedTokens
 from .._store import FindUser
 from .._wire import Client
 from ..core import AsyncSessions, MaxAge
-from ._cookie import CookieFormat, cookies_of, decoded, encoded, header
+from ._cookie import CookieFormat, cookies_of, decoded, encoded, header, request_line
 from ._device import answer_proof, contents, header_finder, respond, with_device_headers
 from ._session import LOGIN_KEY, Session
 from ._sockets import App, Message, Receive, Scope, Send, watch_session
@@ -41,6 +41,7 @@ class SessionMiddleware:
     bind_to_device    binds logins to a key in the browser: True, or a dict with any of
                       `report_only`, `max_age`, `path`, `cookie` and `allowed_refresh_initiators`
     record_addresses  lets a session keep the recent values of the meta `ip`
+    secret            a long random key. With it, a login form that is sent twice makes one device
     """
 
     def __init__(self, app: App, client: Client, namespace: str, *, session_cookie: str = "session",
@@ -51,7 +52,7 @@ class SessionMiddleware:
                  meta: Callable[[Scope], Mapping[str, str]] = _device,
                  skip: Callable[[Scope], object] | None = None,
                  bind_to_device: bool | Mapping[str, Any] = False,
-                 record_addresses: bool = False) -> None:
+                 record_addresses: bool = False, secret: str | bytes | None = None) -> None:
         self.app, self._meta, self._skip = app, meta, skip
         self._cookie = CookieFormat(session_cookie, path, domain, same_site, https_only,
                                     partitioned)
@@ -60,7 +61,7 @@ class SessionMiddleware:
             "path": path, "domain": domain, "samesite": same_site.title(),
             "partitioned": partitioned})
         self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer,
-                                       user=user)
+                                       user=user, secret=secret)
         if user is None:
             self._sessions.cloakroom._rules.login_key = LOGIN_KEY
 
@@ -135,7 +136,8 @@ class SessionMiddleware:
             cookie, session._core.is_skipped = None, True
         elif _is_automatic(scope):
             session._core.hold = Hold(session._core.store)
-        await session._run(session._open(cookie, session._core.meta, scope["type"] == "http"))
+        await session._run(session._open(cookie, session._core.meta, scope["type"] == "http",
+                                         request_line(scope)))
         scope["session"] = session
         await watch_session(scope)
 

@@ -5,7 +5,8 @@ from typing import Any
 
 from .._calls import AsyncCloakroom
 from .._codec import Data
-from .._errors import NoSession
+from .._errors import NoSession, warn_of_dropped_save
+from .._store import is_profile_of
 from .._wire import Plan, T
 from ..core import AsyncSession, AsyncSessions, Cookie
 
@@ -84,9 +85,14 @@ class Session(AsyncSession, dict[str, Any]):
     def _save_user(self) -> Plan[bool]:
         """Saves a login or logout made through the data. A login replaces the session id, so that
         an earlier cookie stays anonymous, as with Starlette's signed cookies."""
+        core, has_login = self._core, bool(self.get(LOGIN_KEY))
+        if has_login and not self._sessions._store.naming and core.changes_key(LOGIN_KEY, self):
+            core.take_cookie()
         if not self._changes_login_key():
             return (yield from super()._save_user())
-        is_logout = not self.get(LOGIN_KEY)
+        is_logout = not has_login
+        if not is_profile_of(self.get(LOGIN_KEY), core.user):
+            core.seen, core.kept = 0, frozenset()  # An update of the profile must not undo this.
         try:
             if is_logout and not self._core.can_send_cookie:
                 yield from self._write(self._core.commit, self._core.user, self._notes)
@@ -112,6 +118,7 @@ class Session(AsyncSession, dict[str, Any]):
         except NoSession:
             if self._core.hold is not None and await self._run(self._core.hold.may_live_on()):
                 raise
+            warn_of_dropped_save()
         self._core.end_headers()
         return self.cookie
 

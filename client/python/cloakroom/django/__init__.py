@@ -1,7 +1,6 @@
 """Django's sessions in Cloakroom: `SESSION_ENGINE = "cloakroom.django"`."""
 
 from ..asgi import CloakroomSocketMiddleware
-from . import _passwords  # noqa: F401
 from ._hooks import SessionMiddleware
 from ._session import SessionStore
 from ._settings import cloakroom

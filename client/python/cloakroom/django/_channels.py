@@ -16,7 +16,7 @@ from .._context import Context
 from .._errors import RefreshPending
 from .._hold import Hold
 from .._presented import PresentedTokens
-from ..asgi._cookie import cookies_of, decoded, encoded
+from ..asgi._cookie import cookies_of, decoded, encoded, request_line
 from ..asgi._device import answer_proof, contents, respond, with_device_headers
 from ..asgi._sockets import SOCKET, Message, Receive, Scope, Send, watch_session
 from ._session import SessionStore
@@ -47,15 +47,21 @@ def _follow_requests(application: Any) -> None:
     application.__call__ = follow
 
 
-def _with_guest_cookie(start: Message, token: str | None) -> Message:
-    """Renames the session cookie that Channels sets or deletes to the guest cookie. Cookies from a
-    nested Django application are left alone, because it has its own session object."""
-    name = settings.SESSION_COOKIE_NAME
-    own = f"{name}={token};", f'{name}="";'
-    return {**start, "headers": encoded([
-        (key, value.replace(name, name + GUEST, 1)
-         if key.lower() == "set-cookie" and value.lstrip().startswith(own) else value)
-        for key, value in decoded(start)])}
+def _with_right_cookie(start: Message, session: SessionStore) -> Message:
+    """Withholds the session cookie that Channels sets or deletes, or renames it to the guest
+    cookie. A nested Django application has its own session object, so its cookies stay."""
+    name, headers = settings.SESSION_COOKIE_NAME, []
+    own = f"{name}={session.session_key};", f'{name}="";'
+    is_withheld = session._leaves_cookie() and (
+        session.modified or settings.SESSION_SAVE_EVERY_REQUEST)
+    if not (is_withheld or session._core.is_guest):
+        return start
+    for key, value in decoded(start):
+        if key.lower() != "set-cookie" or not value.lstrip().startswith(own):
+            headers.append((key, value))
+        elif not is_withheld:
+            headers.append((key, value.replace(name, name + GUEST, 1)))
+    return {**start, "headers": encoded(headers)}
 
 
 def _check_device(session: SessionStore, scope: Scope) -> None:
@@ -88,9 +94,9 @@ async def _resolve_session(self: Any) -> None:
 
     async def note_headers(message: Message) -> None:
         if message["type"] == "http.response.start":
+            if self.activated:
+                message = _with_right_cookie(message, session)
             session._core.can_send_cookie = False
-            if session._core.is_guest and self.activated:
-                message = _with_guest_cookie(message, session._core.token)
             message = await with_device_headers(session._device, cloakroom(), message)
         await send(message)
 
@@ -98,6 +104,8 @@ async def _resolve_session(self: Any) -> None:
         session._core.can_send_cookie, session._core.hold = False, Hold(session._core.store)
     self.real_send = note_headers
     _check_device(session, self.scope)
+    if self.scope["type"] == "http" and self.activated:
+        session._core.arrive(session._cookie, request_line(self.scope))
     # Load a socket's session now rather than lazily, because its device cookie expires.
     if SOCKET in self.scope or (session._device and session._core.hold):
         # Load in a thread, because a migration may query the database.

@@ -17,6 +17,7 @@ from .._binding import GUEST
 from .._errors import Error, RefreshPending
 from .._redis_py import CLIENT_ERRORS
 from .._state import SUPERSEDED
+from ._passwords import keep_later_hash
 from ._requests import add_headers, header_finder, response_with
 from ._session import SessionStore
 
@@ -38,6 +39,8 @@ def _store_login(request: Any = None, **_: Any) -> None:
     if not isinstance(session, SessionStore) or not session.modified:
         return
     session._describe(request)
+    if not getattr(request, "resolver_match", None):  # A middleware's login is an automatic one.
+        session._core.forgo_twins()
     try:
         session._login()
     except Exception:
@@ -75,6 +78,7 @@ def _process_request(self: Any, request: Any) -> Any:
     if not isinstance(session := request.session, SessionStore):
         return None
     session._check_device(request)
+    session._core.arrive(session._cookie, f"{request.method} {request.path}")
     if not session._device or not session._device.is_proof(
             request.method, request.path_info, header_finder(request)):
         return None
@@ -93,13 +97,18 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
         return _django_process_response(self, request, response)
     if session._core.is_skipped:
         return response
+    has_own_cookie = bool(response.cookies) and settings.SESSION_COOKIE_NAME in response.cookies
     try:
+        if session._new_password and response.status_code < 500:
+            keep_later_hash(session)
         response = _django_process_response(self, request, response)
     except Exception as error:
         if session._core.new_cookie or isinstance(error, RefreshPending):
             response = response_for_exception(request, error)
         elif not (isinstance(error, SessionInterrupted) and session._core.state is SUPERSEDED):
             raise
+    if session._leaves_cookie() and not has_own_cookie:
+        response.cookies.pop(settings.SESSION_COOKIE_NAME, None)
     if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
         # Ignore store errors, because the response is already an error page.
         with contextlib.suppress(Error, *CLIENT_ERRORS):

@@ -1,4 +1,4 @@
-"""Saving a new password logs the user's other devices out."""
+"""Saving a new password logs the user's other devices out, and counts as a password check."""
 
 from typing import Any
 
@@ -6,22 +6,26 @@ from django.contrib import auth
 from django.db import transaction
 from django.db.models.signals import post_save
 
+from .._clock import monotonic
 from .._errors import Error, warn
 from .._redis_py import CLIENT_ERRORS
 from .._updates import request_sessions
-from ._session import SessionStore
+from ._session import NewPassword, SessionStore
 from ._settings import cloakroom, is_engine, option
+from ._visit import auth_id, note_proof
 
 _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 
 
 def _own_sessions(user: str) -> list[SessionStore]:
     """Finds the current request's sessions, which stay logged in. The signal has no request."""
-    return [each for each in request_sessions(user) if isinstance(each, SessionStore)]
+    return [each for each in request_sessions() if isinstance(each, SessionStore)
+            and each._core.user and each._core.stored().get(auth.SESSION_KEY) == user]
 
 
 def _end_other_devices(user: str) -> None:
-    own = next((each for each in _own_sessions(user) if each._core.can_send_cookie), None)
+    own = next((each for each in request_sessions(user)
+                if isinstance(each, SessionStore) and each._core.can_send_cookie), None)
     try:
         cloakroom().end_all_devices(user, keep=None if own is None else own._core.token)
     except _STORE_ERRORS as error:
@@ -30,20 +34,36 @@ def _end_other_devices(user: str) -> None:
 
 
 def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **_: Any) -> None:
-    """Ends the user's other sessions, but only if Django is certain to reject them."""
-    if created or getattr(instance, "_password", None) is None:
+    # A rehash leaves `_password` unset.
+    if getattr(instance, "_password", None) is None:
         return
+    if not (isinstance(instance, auth.get_user_model())
+            and (update_fields is None or "password" in update_fields) and is_engine()):
+        return
+    note_proof(instance, monotonic())
+    if created:
+        return
+    user = auth_id(instance)
+    for session in _own_sessions(user):
+        session._new_password = NewPassword(instance, using)
     # Imported late, because Django's apps must be loaded first.
     from django.contrib.auth.base_user import AbstractBaseUser
-    if not (isinstance(instance, auth.get_user_model())
-            and type(instance).get_session_auth_hash is AbstractBaseUser.get_session_auth_hash
-            and (update_fields is None or "password" in update_fields)
-            and option("USER") == auth.SESSION_KEY and is_engine()):
+
+    # End the other sessions only if Django is certain to reject them.
+    if (type(instance).get_session_auth_hash is AbstractBaseUser.get_session_auth_hash
+            and option("USER") == auth.SESSION_KEY):
+        transaction.on_commit(lambda: _end_other_devices(user), using)
+
+
+def keep_later_hash(session: SessionStore) -> None:
+    """If a password form is sent twice, both requests share one session, and each saves a hash with
+    its own salt. The session must get the hash that the database has, whichever finishes last."""
+    saved, core = session._new_password, session._core
+    if not (saved and core.user and core.changes_key(auth.HASH_SESSION_KEY, session._session)):
         return
-    user = instance._meta.pk.value_to_string(instance)
-    for session in _own_sessions(user):
-        session._has_new_password = True
-    transaction.on_commit(lambda: _end_other_devices(user), using)
+    rows = type(saved.user)._base_manager.using(saved.database).filter(pk=saved.user.pk)
+    if rows.values_list("password", flat=True).first() != saved.user.password:
+        session[auth.HASH_SESSION_KEY] = core.stored().get(auth.HASH_SESSION_KEY)
 
 
 post_save.connect(_user_saved)

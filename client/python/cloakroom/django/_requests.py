@@ -13,6 +13,7 @@ from .._context import Context
 from .._errors import RefreshPending
 from .._presented import Contents, PresentedTokens
 from ._settings import device_settings, option
+from ._visit import Visit, current_visit, watch_passwords
 
 
 def header_finder(request: Any) -> Callable[[str], Any]:
@@ -51,6 +52,8 @@ def _contents(request: Any) -> Contents:
 def _begin(request: Any) -> tuple[Context, PresentedTokens | None]:
     context, options = Context(), device_settings()
     context.is_shared = True
+    watch_passwords()
+    current_visit.set(Visit(request))
     if not options or not options.binds:
         return context, None
     return context, PresentedTokens(option("NAMESPACE"), options.checks(request.COOKIES),
@@ -59,6 +62,7 @@ def _begin(request: Any) -> tuple[Context, PresentedTokens | None]:
 
 def _end(context: Context, presented: PresentedTokens | None, response: Any) -> None:
     context.is_shared = False
+    current_visit.set(None)
     if presented and response is not None and response.streaming:
         response._resource_closers.append(presented.close)
     elif presented:

@@ -4,11 +4,12 @@ import copy
 import functools
 from collections.abc import Callable, Coroutine
 from datetime import datetime
-from typing import Any, Concatenate
+from typing import Any, Concatenate, NamedTuple
 
 import django
 from asgiref.sync import sync_to_async
 from django.conf import settings
+from django.contrib import auth
 from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
 from django.contrib.sessions.exceptions import SessionInterrupted
 from django.utils.module_loading import import_string
@@ -29,6 +30,7 @@ from ._audit import audit
 from ._old import EXPIRY, storable
 from ._requests import header_finder
 from ._settings import configured, device_settings, option
+from ._visit import current_visit
 
 _ENDED = "The session has ended during the request."
 
@@ -45,29 +47,40 @@ def _usual_lifetime(data: Data) -> Lifetime:
     return int(expiry or settings.SESSION_COOKIE_AGE)
 
 
-def _refresh(cache: Data, before: Data, now: Data) -> None:
+def _refresh(cache: Data, before: Data, now: Data) -> bool:
     """Copies other requests' changes into the cached data, so that a save cannot revert them. Keys
-    that this request changed are left alone."""
-    for key in before.keys() | now.keys():
-        if cache.get(key, ...) == before.get(key, ...) != now.get(key, ...):
-            if key in now:
-                cache[key] = now[key]
-            else:
-                del cache[key]
+    that this request changed too are left alone. Returns whether there is such a key."""
+    changed = [key for key in before.keys() | now.keys()
+               if before.get(key, ...) != now.get(key, ...)]
+    untouched = [key for key in changed if cache.get(key, ...) == before.get(key, ...)]
+    for key in untouched:
+        if key in now:
+            cache[key] = now[key]
+        else:
+            del cache[key]
+    return untouched != changed
 
 
-def _twin(method: Callable[Concatenate[Any, P], T]
-          ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+def _async(method: Callable[Concatenate[Any, P], T]
+           ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """Wraps a method as a coroutine that runs in a thread, like Django's async cache methods."""
-    async def twin(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def wrapper(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> T:
         result: T = await sync_to_async(getattr(self, method.__name__))(*args, **kwargs)
         return result
-    return twin
+    return wrapper
+
+
+class NewPassword(NamedTuple):
+    """A user whose new password this request has saved."""
+
+    user: Any
+    database: str
 
 
 class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     _session_key: str | None
     _session_cache: Data
+    _new_password: NewPassword | None = None
 
     def __init__(self, session_key: str | None = None) -> None:
         if type(self) is SessionStore:
@@ -80,7 +93,6 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._deleted: str | None = None  # The session's former key, once `delete` has been called.
         # The data to fall back to if a server error follows a login or `create`.
         self._fallback: Data | None = None
-        self._has_new_password = False  # Whether this request has saved a new password.
         note_session(self)
 
     @functools.cached_property
@@ -94,11 +106,11 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     @property
     def session_key(self) -> str | None:
-        """The session key, or the key that a pending login will get. A socket that failed the
-        device check gets a key that is never stored, because consumers expect one after a save."""
+        """The session key, or the key that a pending login will get. A request that drops its
+        changes gets a key that is never stored, because applications expect one after a save."""
         core, data = self._core, getattr(self, "_session_cache", {})
         if (data and core.names_new_user(data) if core.token
-                else core.refused and not core.can_send_cookie):
+                else core.drops_changes):
             return core.next_token(core.store.user_of(data))
         return self._session_key
 
@@ -106,7 +118,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         key, core, user = self._session_key, self._core, self._core.user
         if key is None:
             return {}
-        before = _native(core.stored()) if user else {}
+        before, guard = _native(core.stored()) if user else {}, (core.seen, core.kept)
         data = _native(self._room._run(core.open(key)))
         if core.token != key:
             self._session_key = core.token
@@ -114,7 +126,9 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             # The user was logged out, and saving the old cached data would log them in again.
             self._session_cache = data
         elif user and (cache := self._users_data()):
-            _refresh(cache, before, data)
+            has_conflict = _refresh(cache, before, data)
+            if has_conflict:  # The unsaved change is older than this read, and may undo an update.
+                core.seen, core.kept = guard
         return data
 
     def exists(self, session_key: str | None) -> bool:
@@ -165,10 +179,25 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._drop()
 
     def cycle_key(self) -> None:
-        # Replaces the key. After a password change, sockets with the old cookie also close.
-        is_reauth, self._has_new_password = self._has_new_password, False
+        # `update_session_auth_hash` calls this after a password change, which is a login.
+        if self._new_password and self._core.user:
+            try:
+                return self.reauth()
+            except (Blocked, Revoked, SessionLimit) as error:
+                raise SessionInterrupted(_ENDED) from error
+        self._replace_key(self._core.renew)
+
+    def reauth(self) -> None:
+        """Logs the same user in again, as after a second factor. The old key ends at once. Raises
+        like a login, and SessionInterrupted if there is no session."""
+        visit = current_visit.get()
+        if visit and getattr(visit.request, "session", None) is self:
+            self._describe(visit.request)
+        self._replace_key(self._core.reauth)
+
+    def _replace_key(self, operation: Callable[[Data], Plan[None]]) -> None:
         try:
-            self._write(functools.partial(self._core.renew, is_reauth=is_reauth), revert=True)
+            self._write(operation, revert=True)
         except NoSession as error:
             raise SessionInterrupted(_ENDED) from error
         self.modified = True
@@ -193,16 +222,18 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         return value
 
     # Async variants. From Django 5.1 on, the base class adds load, exists, create, save and delete.
-    aflush = _twin(flush)
-    acycle_key = _twin(cycle_key)
-    aincrement = _twin(increment)
-    adevices = _twin(Devices.devices)
-    aend_device = _twin(Devices.end_device)
-    aend_other_devices = _twin(Devices.end_other_devices)
-    aend_all_devices = _twin(Devices.end_all_devices)
-    aupdate_all_devices = _twin(Devices.update_all_devices)
-    aended_devices = _twin(Devices.ended_devices)
-    awhy_ended = _twin(Devices.why_ended)
+    aflush = _async(flush)
+    acycle_key = _async(cycle_key)
+    areauth = _async(reauth)
+    aincrement = _async(increment)
+    abegin_login = _async(Devices.begin_login)
+    adevices = _async(Devices.devices)
+    aend_device = _async(Devices.end_device)
+    aend_other_devices = _async(Devices.end_other_devices)
+    aend_all_devices = _async(Devices.end_all_devices)
+    aupdate_all_devices = _async(Devices.update_all_devices)
+    aended_devices = _async(Devices.ended_devices)
+    awhy_ended = _async(Devices.why_ended)
 
     def _new_core(self) -> RequestSession:
         _, store, switch = configured()
@@ -216,6 +247,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _describe(self, request: Any) -> None:
         meta = option("META")
         self._core.meta = meta(request) if meta else device_meta(request.META)
+
+    def _leaves_cookie(self) -> bool:
+        """Whether the browser's cookie must stay as it is, because it may be a newer one."""
+        return self._core.token is None and not self._core.has_ended
 
     def _check_device(self, request: Any) -> None:
         if options := device_settings():
@@ -258,6 +293,9 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         core, data = self._opened(), storable(self._session)
         token, user = core.token, core.user
         anonymous = core.stored() if not user and core.names_new_user(data) else {}
+        visit = current_visit.get()
+        if visit and visit.proven and (at := visit.proven.get(str(data.get(auth.SESSION_KEY)))):
+            core.context.restart(core.store.user_of(data), at)
         try:
             self._room._run(operation(data))
         except Exception as error:

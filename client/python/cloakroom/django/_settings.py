@@ -54,6 +54,14 @@ def _client() -> Any:
     return redis.from_url(client, socket_timeout=10) if isinstance(client, str) else client
 
 
+def _secret_key() -> str | bytes | None:
+    try:
+        key: str | bytes = settings.SECRET_KEY
+    except ImproperlyConfigured:  # The key is empty.
+        return None
+    return key
+
+
 def _check_namespace(**_: Any) -> list[Any]:
     """Finds settings that separate sites in Redis, but do not separate Cloakroom sessions."""
     if "NAMESPACE" in getattr(settings, "CLOAKROOM", {}) or not is_engine():
@@ -94,7 +102,7 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
             if not warning.is_silenced():
                 log().warning("%s %s", warning.msg, warning.hint)
     room = Cloakroom(_client(), option("NAMESPACE"))
-    store = Store(room.namespace, option("USER"), codec)
+    store = Store(room.namespace, option("USER"), codec, _secret_key)
     reserved = auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY, EXPIRY
     room._rules = Rules(store, reserved,
                         reads_prolong=lambda: bool(settings.SESSION_SAVE_EVERY_REQUEST))

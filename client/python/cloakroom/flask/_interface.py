@@ -14,11 +14,11 @@ from .._calls import Cloakroom
 from .._cookies import made_private, needs_secure
 from .._core import RequestSession
 from .._devices import device_meta
-from .._errors import NoSession, RefreshPending
+from .._errors import NoSession, RefreshPending, warn_of_dropped_save
 from .._hold import Hold
 from .._migration import Switch, switch_options
 from .._presented import PresentedTokens
-from .._state import ENDED, SUPERSEDED, UNKNOWN
+from .._state import SUPERSEDED, UNKNOWN
 from .._store import FindUser, Store
 from .._updates import Rules
 from .._wire import Client
@@ -37,6 +37,10 @@ def _reads_prolong() -> bool:
     """Whether reading a session extends it. Returns False without an app context, so that
     `update_all_devices` checks each session's expiry."""
     return flask.has_app_context() and flask.current_app.config["SESSION_REFRESH_EACH_REQUEST"]
+
+
+def _secret_key() -> str | bytes | None:
+    return flask.current_app.secret_key if flask.has_app_context() else None
 
 
 def _vary_by_cookie(response: Response) -> None:
@@ -73,7 +77,7 @@ class CloakroomInterface(SessionInterface):
         self._meta = meta or (lambda request: device_meta(request.environ))
         self._remember_cookie, self._skip = remember_cookie, skip
         self._switched_at, self._keep_old = switch_options(take_over, switched_at, keep_old)
-        self._store = Store(namespace, user, codec(serializer))
+        self._store = Store(namespace, user, codec(serializer), _secret_key)
         self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
         self._device_options = device_options(bind_to_device, record_addresses)
         if bind_to_device is not False:
@@ -99,6 +103,7 @@ class CloakroomInterface(SessionInterface):
         elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
             # Treat an EventSource like a socket, because its reconnects are not user activity.
             core.hold = Hold(self._store)
+        core.arrive(cookie, f"{request.method} {request.path}")
         try:
             session = CloakroomSession(app, request, self.cloakroom, core, cookie)
         except RefreshPending as error:
@@ -143,6 +148,7 @@ class CloakroomInterface(SessionInterface):
         except NoSession:  # A concurrent logout or login has ended the session.
             if core.hold and self.cloakroom._run(core.hold.may_live_on()):
                 raise
+            warn_of_dropped_save()
         finally:  # Set the cookie even after an error, because the session id may have changed.
             if core.state is not SUPERSEDED:
                 self._send_cookies(app, session, response)
@@ -175,7 +181,7 @@ class CloakroomInterface(SessionInterface):
         if value := core.new_cookie or prolonged:
             response.set_cookie(name + GUEST * core.is_guest, value, expires=session._expires,
                                 **self._flags(app))
-        elif core.state is ENDED and session._cookie:
+        elif core.deletes_cookie and session._cookie:
             response.delete_cookie(name, **self._flags(app))
         elif not proof and not added:
             return

@@ -126,6 +126,7 @@ class RememberMe:
             identify = getattr(session._app, "login_manager")._session_identifier_generator
             session.update(_user_id=user, _fresh=False, _id=identify())
             self._remember()
+            session._core.forgo_twins()
             auth_at, session.auth_at = session.auth_at, round(self._claim_at.timestamp() * 1000)
             try:
                 with contextlib.suppress(Blocked, Revoked, SessionLimit):
@@ -142,6 +143,7 @@ class RememberMe:
         if not self._may_resume():
             return None
         before, user = dict(session), load_user()
+        session._core.forgo_twins()
         try:
             session._store_login()
         except (Blocked, Revoked, SessionLimit) as refusal:
@@ -152,7 +154,10 @@ class RememberMe:
         return user
 
     def _may_resume(self) -> bool:
-        return self._session._opened().can_send_cookie and not self._session.wrong_device
+        """An automatic login must not overwrite the cookie of a login that has just happened."""
+        session, core = self._session, self._session._opened()
+        return (core.can_send_cookie and not session.wrong_device
+                and not session._room._run(core.check_late()))
 
     def _old_user(self) -> str | None:
         cookie = self._old_cookie

@@ -63,7 +63,10 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._loaded.pop(key, None)
         # Detect a login by Flask-Login's assignment of `_id`, which precedes its login signal. The
         # signal would be too late, because its receivers run in any order.
-        self._logging_in |= key == "_id" and self._remember_me is not None
+        if key == "_id" and self._remember_me:
+            self._logging_in = True
+            if not self.get("_fresh"):
+                self._core.forgo_twins()
 
     def pop(self, key: str, *default: Any) -> Any:
         """Removes a key. Removing the user's key logs out, even if the session looks empty because
@@ -94,6 +97,11 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._core.detach(ENDED if self._core.state is ENDED else NEW)
         if self._is_worth_storing():
             self._write(self._core.renew, new_cookie=True, revert_on=(Exception,))
+
+    def reauth(self) -> None:
+        """Logs the same user in again, as after a second factor. The old id ends at once. Raises
+        like a login, and NoSession if there is no session."""
+        self._write(self._core.reauth, new_cookie=True, revert_on=(Exception,))
 
     def clear(self) -> None:
         """Ends the session. If no cookie can be set, empties it instead and keeps its id."""
@@ -132,6 +140,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         """Saves a login. Replaces the id even if the option `user` finds no user."""
         core, self._logging_in = self._core, False
         if not (user := core.store.user_of(self)):
+            core.take_cookie()
             return self.renew()
         self._write(lambda data: core.login(user, data), new_cookie=True, revert_on=(Exception,))
 

@@ -1,0 +1,106 @@
+"""Follows what becomes of the id in a request's cookie, for rules 19 and 20 of docs/stores.md.
+
+Two requests are *twins* if they send the same login form with the same id. Both derive the same
+new id. Only a request that replaces the old id may issue the derived one, so no id is issued twice.
+The other request can only join that session.
+
+A login that begins a new session, as after `clear`, has no id to rotate. It rotates a *stand-in*
+instead: an empty session whose id is derived from the cookie's. The server then reports the
+stand-in as replaced, for as long as the new session lives.
+"""
+
+import enum
+
+from ._errors import Exists, Replaced
+from ._replies import named
+from ._state import EITHER, REPLACED, is_superseded
+from ._store import RECENT_S, Store, send
+from ._tokens import derived_token
+from ._wire import Plan
+
+
+class Claim(enum.Enum):
+    """What the request has done with the session of the cookie's id."""
+
+    NONE = "none"  # It has not opened that session, or has lost it to another request.
+    OPENED = "opened"
+    RENEWED = "renewed"
+    ENDED = "ended"
+
+
+class Arrival:
+    """The session cookie of one request, until that request logs in.
+
+    request_line  the request's method and path, or "" if its login can have no twin
+    """
+
+    claim = Claim.NONE
+    is_late = False  # Whether the request is known to have left before a newer cookie arrived.
+
+    def __init__(self, store: Store, cookie: str, request_line: str) -> None:
+        self._store, self._cookie, self.request_line = store, cookie, request_line
+
+    def note_opened(self, token: str) -> None:
+        if self.claim is Claim.NONE and self.has(token):
+            self._cookie, self.claim = token, Claim.OPENED
+
+    def has(self, token: str) -> bool:
+        return token == self._cookie or token in self._ids()
+
+    def first_token(self, user: str) -> str | None:
+        """Returns the id that twins share, if this request may issue it."""
+        return None if self.claim is Claim.NONE else self._twin_token(self._cookie, user)
+
+    def token_of_twin(self, user: str) -> Plan[str | None]:
+        """Returns the id that an earlier twin would have issued, if there can be one."""
+        if not (self.request_line and self._store.secret()):
+            return None
+        old = yield from self._replaced_id(RECENT_S)
+        return old and self._twin_token(old, user)
+
+    def check_late(self, age_s: float) -> Plan[bool]:
+        """Whether another request has replaced the id during this request, or just before it."""
+        if self.claim in (Claim.RENEWED, Claim.ENDED):
+            self.is_late = False
+        elif not self.is_late:
+            self.is_late = bool((yield from self._replaced_id(RECENT_S + age_s)))
+        return self.is_late
+
+    def make_stand_in(self, user: str) -> Plan[str]:
+        """Stores the stand-in, and returns its id. Raises NoSession or Exists if another request
+        has logged in first."""
+        store, token, first = self._store, self._stand_in(self._cookie), self.first_token(user)
+        if first and (yield from store.peek(first, "NODATA")):
+            raise Exists("EXISTS a twin has logged in first")
+        yield from store.peek(token, "NODATA")  # A PUT of a replaced id would count as reuse.
+        yield from send("SESSION.PUT", store.namespace, token, "", "NX", "IDLE", RECENT_S)
+        return token
+
+    def _replaced_id(self, within_s: float) -> Plan[str | None]:
+        """Returns the cookie's id if it is superseded, or if it or its stand-in was replaced within
+        that time, and the session lives on."""
+        for old in self._ids():
+            try:
+                head = yield from self._store.peek(old, "FIELDS", 1, REPLACED)
+                if head and is_superseded(old, named(head["fields"])):
+                    return old
+                if not head:
+                    yield from self._store.peek(self._stand_in(old), "NODATA")
+            except Replaced as replaced:
+                if replaced.seconds_ago < within_s:
+                    return old
+        return None
+
+    def _ids(self) -> list[str]:
+        return self._cookie.split(EITHER)[:2]
+
+    def _twin_token(self, old: str, user: str) -> str | None:
+        secret = self._store.secret()
+        if not (self.request_line and secret):
+            return None
+        return derived_token(user, secret, self._store.namespace, old, user, self.request_line)
+
+    def _stand_in(self, old: str) -> str:
+        """The id contains the cookie separator, so no cookie can open or end its session."""
+        return derived_token(old, self._store.secret() or b"", self._store.namespace, old,
+                             prefix=EITHER)

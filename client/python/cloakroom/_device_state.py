@@ -1,0 +1,28 @@
+"""What one request knows about the binding of its session to a device."""
+
+from collections.abc import Sequence
+
+from ._errors import RefreshPending
+from ._wire import Word
+
+
+class DeviceState:
+    # The request's details, which DeviceCheck fills in.
+    read_options: Sequence[Word] = ()  # The DEVICE and FROM options of SESSION.GET.
+    has_device_cookie = False
+    guest_cookie: str | None = None  # The guest session's cookie. A login or logout clears it.
+    # Set if the browser could not refresh its device cookie and still has time to retry. Holds the
+    # headers for the error response.
+    wait_headers: list[tuple[str, str]] | None = None
+
+    # The state from which DeviceCheck builds the response headers.
+    refused: str | None = None  # The cookie's token, if it is bound to another device.
+    is_guest = _was_guest = False  # Whether the token belongs in the guest cookie.
+    has_logged_in = voids_device_cookie = False
+
+    def _end_guest(self) -> None:
+        self.is_guest, self.refused, self.guest_cookie = False, None, None
+
+    def _require_refresh(self) -> None:
+        if self.refused and self.wait_headers is not None:
+            raise RefreshPending(headers=self.wait_headers)

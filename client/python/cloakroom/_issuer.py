@@ -1,0 +1,272 @@
+"""Gives a request's session a new token: by creating a session, by rotating its token, or by
+joining the session of a twin. _arrival.py explains twins and stand-ins."""
+
+import contextlib
+import functools
+import secrets
+import time
+from typing import Any
+
+from ._arrival import Arrival, Claim
+from ._codec import Fields
+from ._context import Context
+from ._device_state import DeviceState
+from ._errors import (CookieNotSendable, Exists, NoSession, Quota, Replaced, Revoked,
+                      VersionConflict, WrongDevice, log)
+from ._lifetimes import SLACK_S, limits, time_left
+from ._migration import Switch
+from ._origin import Origin
+from ._record import Record
+from ._redis_py import NO_PERMISSION
+from ._replies import named, text
+from ._state import ANONYMOUS, EITHER, LOGGED_IN, REPLACED, UNKNOWN, Snapshot, is_superseded
+from ._store import Command, may_have_run, send
+from ._tokens import new_token
+from ._wire import Plan, Word, paired
+
+_ADVICE = ("The user was logged out everywhere after this request began. If the request checks or "
+           "resets the password only after that, call begin_login() before the check")
+
+
+class Issuer(Record, DeviceState):
+    """The part of a request's session that issues and destroys tokens."""
+
+    context: Context
+    arrival: Arrival | None = None  # Set for the session of a request's cookie.
+    auth_at: int | None = None  # When the credentials for the next login were fetched.
+    is_skipped = False  # Whether the option `skip` excludes this request.
+    has_ended = False  # Whether this request has ended the browser's session.
+    _switch: Switch | None = None
+    _origin: Origin | None = None  # A session that this request has left, and may copy data from.
+    _has_joined = False  # Whether the session is that of an earlier twin.
+    _spared: str | None = None  # The handle that this request has spared in a revocation.
+
+    def require_store(self) -> None:
+        if self.is_skipped:
+            raise RuntimeError("The option skip leaves this request without a session")
+
+    def require_cookie(self) -> None:
+        self.require_store()
+        if not self.can_send_cookie:
+            raise CookieNotSendable("A new session, a login or a renewal needs a new cookie, which "
+                                    "cannot be sent on a WebSocket or after the response's headers")
+
+    def next_token(self, user: str) -> str:
+        """Returns the token to issue to `user` at the next login, or at the first commit."""
+        first = self.arrival.first_token(user) if self.arrival and user else None
+        return first or self._random_token(user)
+
+    def destroy(self, cookie: str) -> Plan[None]:
+        """Ends the session that the given cookie value refers to."""
+        for token in cookie.split(EITHER)[:2]:
+            is_own = token in (self.token, self._stale)
+            if is_own and self.hold:
+                self._forget_old(token)
+                count = yield from self.hold.destroy(token)
+            else:
+                count = yield from self._destroy(token, is_recent=is_own)
+            if count and (is_own or (self.arrival and self.arrival.has(token))):
+                self.has_ended = True
+                self._claim(Claim.ENDED)
+
+    def _destroy(self, token: str, is_recent: bool) -> Plan[int]:
+        """A recent token may have been replaced a moment ago, and must not count as reuse."""
+        self._forget_old(token)
+        if is_recent:
+            return self.store.without_reuse("FOLLOW", "DESTROY", token)
+        return self.store.on("DESTROY", token)
+
+    def _log_in(self, user: str, new: Snapshot) -> Plan[None]:
+        self.require_cookie()
+        if self.arrival and self.arrival.claim is not Claim.NONE:
+            with contextlib.suppress(NoSession, Exists, Quota):
+                return (yield from self._log_in_first(self.arrival, user, new))
+            self._claim(Claim.NONE)
+        if twin := (yield from self._find_twin(user)):
+            with contextlib.suppress(NoSession, VersionConflict):
+                return (yield from self._join(*twin, user, new))
+        if self._can_become(user):
+            try:
+                return (yield from self._continue_as(user, new))
+            except NoSession:
+                # A login without a password check must not shed the device binding.
+                if self.user and self.has_device_cookie:
+                    raise
+        yield from self._create(user, new)
+
+    def _can_become(self, user: str) -> bool:
+        return self.token is not None and self.user in ("", user)
+
+    def _log_in_first(self, arrival: Arrival, user: str, new: Snapshot) -> Plan[None]:
+        """Logs in as the request that replaces the cookie's id. Raises NoSession or Exists if
+        another request has done so."""
+        if self._can_become(user) and arrival.claim is not Claim.ENDED:
+            return (yield from self._continue_as(user, new))
+        # In Django, a twin loses the renewal with which the login begins, but may finish first.
+        if arrival.claim is Claim.OPENED and not arrival.is_late:
+            if not self.token or not (yield from self.store.peek(self.token, "NODATA")):
+                raise NoSession("NOSESSION the session has ended meanwhile")
+        stand_in = yield from arrival.make_stand_in(user)
+        yield from self._create(user, new, stand_in)
+
+    def _continue_as(self, user: str, new: Snapshot) -> Plan[None]:
+        """Logs the current session in, under a new token."""
+        words = ["USER", user, *self._terms(user, new.lifetime)]
+        if self.user and self._saved.lifetime and new.lifetime is None:
+            # Restore the policy's idle timeout, or the previous login's would still apply.
+            policy = yield from send("SESSION.POLICY", self.store.namespace)
+            words += limits(named(policy)["idle"])
+        token = self.next_token(user)
+        rotate = self._rotation(token, new, {}, *words)
+        # After this request's own revocation, any later one has ended the session, or was made by
+        # the same device. So a twin's revocation does not refuse this login.
+        is_spared = self._spared == self.handle and self.auth_at is None
+        yield from self._rotate(token, user, new,
+                                rotate() if is_spared else self._dated(user, rotate))
+        self.has_logged_in = True
+        yield from self._correct_copy(self._origin)
+        yield from self._fit()
+
+    def _find_twin(self, user: str) -> Plan[tuple[str, dict[str, Any]] | None]:
+        """Returns the token that an earlier twin has issued, and its session, if it is current."""
+        token = (yield from self.arrival.token_of_twin(user)) if self.arrival else None
+        if token:
+            with contextlib.suppress(Replaced, WrongDevice):
+                head = yield from self.store.peek(token, "FIELDS", 1, REPLACED, *self.read_options)
+                if (head and text(head["user"]) == user
+                        and not is_superseded(token, named(head["fields"]))):
+                    return token, head
+        return None
+
+    def _join(self, token: str, head: dict[str, Any], user: str, new: Snapshot) -> Plan[None]:
+        """Merges this request's changes into the session of its twin, and takes the same token."""
+        previous, handle = self._as_origin(), text(head["handle"])
+        is_same = handle == self.handle
+        # A login that this request has read, and that lives on, has outlasted any revocation.
+        if not (is_same and self.user):
+            yield from self._check_age(token, head, user)
+        seen = self.seen if is_same else 1
+        merge = functools.partial(self.store.on, "SET", token, *self._idle(user, new.lifetime),
+                                  *self._changes(new, {}))
+        version = yield from self._issue(token, user, self.store.keeping_updates(merge, seen))
+        self.handle, self.seen = handle, seen
+        self.has_logged_in = self._has_joined = True
+        yield from self._wrote(token, user, new, version)
+        yield from self._leave(None if is_same else previous)
+        yield from self._fit()
+
+    def _check_age(self, token: str, head: dict[str, Any], user: str) -> Plan[None]:
+        """Raises Revoked if a revocation may have come between this request's start and its twin's
+        login. The twin's own check covers a request that began later than the twin."""
+        with contextlib.suppress(*NO_PERMISSION):
+            now = head["deadline"] - (yield from self.store.on("TOUCH", token))
+            age = self.context.age(self.store.namespace, user).milliseconds()
+            if (self.auth_at or now - age) >= head["auth_at"]:
+                return
+        yield from self._dated(user, functools.partial(
+            send, "SESSION.PUT", self.store.namespace, token, user, "XX"))
+
+    def _create(self, user: str, new: Snapshot, stand_in: str | None = None) -> Plan[None]:
+        """Replaces the current session with a new one. If that fails, the current one stays."""
+        store, previous = self.store, self._as_origin()
+        version = 2 if stand_in else 1
+        words = self._terms(user, new.lifetime) + paired(
+            "FIELDS", new.fields | self._valid_until(new.lifetime, version))
+        token = self.next_token(user) if user or user in self._reserved else None
+        command: Command
+        if token is None:
+            # SESSION.ANON involves only one shard. Resending it is harmless, because the extra
+            # anonymous session simply expires.
+            command = functools.partial(send, "SESSION.ANON", store.namespace, *words)
+        elif stand_in:
+            command = functools.partial(store.first_rotation, stand_in, functools.partial(
+                store.on, "ROTATE", stand_in, "TO", token, "USER", user, *words))
+        else:
+            command = functools.partial(send, "SESSION.PUT", store.namespace, token, user, "NX",
+                                        *words)
+        reply = yield from self._issue(token, user,
+                                       self._dated(user, command) if user else command())
+        issued = named(reply or ())
+        self.detach(self.state)
+        self.handle = text(issued.get("handle", b""))
+        self.seen, self._version = version, version - 1
+        self.has_logged_in = bool(user)
+        if self.arrival and self.arrival.claim is Claim.OPENED:
+            self._claim(Claim.NONE)
+        yield from self._wrote(token or text(issued["token"]), user, new, version)
+        yield from self._leave(previous)
+        end = time.time() + time_left(new.lifetime)
+        if not end - 1 <= issued.get("deadline", 0) / 1000 <= end + SLACK_S:
+            yield from self._fit()
+
+    def _leave(self, previous: Origin | None) -> Plan[None]:
+        """Ends the session that this request had before the current one."""
+        yield from self._correct_copy(self._origin or previous)
+        if previous is None:
+            return
+        yield from self._destroy(previous.token, is_recent=True)
+        # The spared device has become another device, and a thief may hold its newest token.
+        if previous.handle == self._spared:
+            yield from send("SESSION.REVOKE", self.store.namespace, previous.user,
+                            "HANDLE", 1, previous.handle)
+
+    def _rotation(self, token: str, new: Snapshot, notes: Fields, *words: Word) -> Command:
+        """Prepares the command that saves the session under `token`."""
+        assert self.token is not None
+        return functools.partial(self.store.first_rotation, self.token, functools.partial(
+            self._write, "ROTATE", "TO", token, *words, *self._changes(new, notes)))
+
+    def _rotate(self, token: str, user: str, new: Snapshot, rotation: Plan[Any]) -> Plan[None]:
+        assert self.token is not None
+        old, issued = self.token, named((yield from self._issue(token, user, rotation)))
+        self.handle = text(issued["handle"])
+        if self.arrival and self.arrival.claim is Claim.OPENED:
+            self._claim(Claim.RENEWED)
+        yield from self._wrote(token, user, new, issued["version"])
+        self._forget_old(old)
+
+    def _dated(self, user: str, login: Command) -> Plan[Any]:
+        """Sends a login with its start time, so that the server can reject the login if the user's
+        sessions have been revoked since then."""
+        try:
+            if self.auth_at is not None:
+                return (yield from login("AUTHAT", self.auth_at))
+            age = self.context.age(self.store.namespace, user)
+            return (yield from self.store.with_age(login, age))
+        except Revoked as error:
+            log().warning("A login is refused: %s. %s", error, _ADVICE)
+            raise Revoked(f"{error}. {_ADVICE}") from None
+
+    def _issue(self, token: str | None, user: str, command: Plan[Any]) -> Plan[Any]:
+        """Runs a command that stores a new token."""
+        self.require_cookie()
+        earlier = self.state, self._unconfirmed
+        if token:  # Mark the outcome as unknown before sending, in case the task is cancelled.
+            self.state, self._unconfirmed = UNKNOWN, token
+        try:
+            reply = yield from command
+        except Exception as error:
+            if not may_have_run(error):
+                self.state, self._unconfirmed = earlier
+            raise
+        finally:
+            # The login may have succeeded, so stop using the guest cookie, which only works for
+            # anonymous sessions.
+            if user and self.state is UNKNOWN:
+                self._was_guest |= self.is_guest
+                self._end_guest()
+        self.state, self._unconfirmed, self._reserved = LOGGED_IN if user else ANONYMOUS, None, {}
+        return reply
+
+    def _random_token(self, user: str) -> str:
+        if user not in self._reserved:
+            self._reserved[user] = new_token(user or self.token or secrets.token_hex(4))
+        return self._reserved[user]
+
+    def _claim(self, claim: Claim) -> None:
+        if self.arrival:
+            self.arrival.claim = claim
+
+    def _forget_old(self, token: str) -> None:
+        if self._switch:
+            self._switch.old.delete(token)

@@ -1,0 +1,110 @@
+"""Tracks when the current request has read the hash of a password that it then accepts.
+
+"Log out everywhere" must refuse a login that has checked the old password, but not one that follows
+a reset. So a login's age counts from just before the query that fetched the hash, however much
+later `check_password` runs. A hash of unknown age, as from a cache, restarts nothing.
+"""
+
+import contextlib
+import contextvars
+import functools
+from collections.abc import Callable
+from typing import Any
+
+from django.contrib import auth
+from django.core.exceptions import FieldDoesNotExist, ImproperlyConfigured
+
+from .._clock import monotonic
+
+_HASHES_MAX = 32  # Limits what a request remembers if it lists many users.
+
+
+class Visit:
+    """The request that Django is handling. All times are on the monotonic clock."""
+
+    query_began = 0.0  # When the latest query for password hashes was about to run.
+    hashes: tuple[tuple[object, float], ...] = ()  # Each fetched hash, with its `query_began`.
+
+    def __init__(self, request: Any) -> None:
+        self.request = request
+        self.proven: dict[str, float] = {}  # When each user's password is known to have been valid.
+
+    def fetched_at(self, encoded: object) -> float:
+        """Compares by identity, because a later query for the same hash does not make it newer."""
+        return next((at for each, at in self.hashes if each is encoded), 0.0)
+
+
+current_visit = contextvars.ContextVar[Visit | None]("cloakroom_visit", default=None)
+
+
+def auth_id(user: Any) -> str:
+    """Returns the id under which Django's login stores a user in the session."""
+    return str(user._meta.pk.value_to_string(user))
+
+
+def note_proof(user: Any, at: float) -> None:
+    """Records that the request knows the password that the user had at that time."""
+    if at and (visit := current_visit.get()):
+        visit.proven[auth_id(user)] = max(at, visit.proven.get(auth_id(user), 0.0))
+
+
+def _fetched_at(user: Any) -> float:
+    visit = current_visit.get()
+    return visit.fetched_at(user.password) if visit else 0.0
+
+
+def _watch_queries(field: Any) -> None:
+    """Django calls `select_format` before it runs a query for this column, and `get_db_converters`
+    before it returns that query's rows."""
+    select_format, get_db_converters = field.select_format, field.get_db_converters
+
+    def note_query(*args: Any) -> Any:
+        if visit := current_visit.get():
+            visit.query_began = monotonic()
+        return select_format(*args)
+
+    def with_note(connection: Any) -> list[Callable[..., Any]]:
+        converters, visit = list(get_db_converters(connection)), current_visit.get()
+        if visit:
+            converters.append(functools.partial(_note_hash, visit, visit.query_began))
+        return converters
+
+    field.select_format, field.get_db_converters = note_query, with_note
+
+
+def _note_hash(visit: Visit, query_began: float, encoded: object, *_: Any) -> object:
+    visit.hashes = *visit.hashes[-_HASHES_MAX:], (encoded, query_began)
+    return encoded
+
+
+def _watch_checks(model: Any) -> None:
+    """The time is looked up before the check, because a rehash replaces the hash."""
+    check = model.check_password
+
+    def check_password(user: Any, raw_password: Any) -> Any:
+        at, is_correct = _fetched_at(user), check(user, raw_password)
+        if is_correct:
+            note_proof(user, at)
+        return is_correct
+
+    model.check_password = functools.wraps(check)(check_password)
+    if not hasattr(model, "acheck_password"):  # Django 5.0 has added it.
+        return
+    acheck = model.acheck_password
+
+    async def acheck_password(user: Any, raw_password: Any) -> Any:
+        at, is_correct = _fetched_at(user), await acheck(user, raw_password)
+        if is_correct:
+            note_proof(user, at)
+        return is_correct
+
+    model.acheck_password = functools.wraps(acheck)(acheck_password)
+
+
+@functools.cache
+def watch_passwords() -> None:
+    """Patches the user model, if the site has one. Django's apps must be loaded."""
+    with contextlib.suppress(ImproperlyConfigured, FieldDoesNotExist):
+        _watch_queries(auth.get_user_model()._meta.get_field("password"))
+        from django.contrib.auth.base_user import AbstractBaseUser
+        _watch_checks(AbstractBaseUser)
