@@ -20,26 +20,23 @@ module AuthAgeCases
     end
   end
 
-  def test_authage_refuses_a_login_whose_request_began_before_the_revocation
-    fill_cart
-    Cloakroom::Session::AuthAge.stub(:now, -> { @now }) do
-      [{}, OLD_SERVER, OLD_SERVER.merge("TIME" => "NOPERM no permission")].each do |errors|
-        @now = 0
-        assert_raises(Cloakroom::Session::NoSession) do
-          refusing(errors) { visit { |_, _, warden| (@now = 60_000) && revoke && warden.set_user(7) } }
+  def test_begin_login_makes_assigning_the_same_user_a_login
+    @options[:user] = :id
+    visit { |session| session[:id] = 7 }
+    visit { |session, store| session[:id] && revoke && let_time_pass && (store.begin_login || session[:id] = 7) }
+    assert_equal [{ "id" => 7 }, 1], [data, handles.size]
+  end
+
+  def test_begin_login_forgets_the_requests_own_revocation
+    log = warnings do
+      assert_raises(Cloakroom::Session::NoSession) do
+        visit do |session, cloakroom|
+          @client.end_all_devices(7)
+          cloakroom.begin_login
+          session[USER] = let_time_pass && revoke && 7
         end
       end
     end
-    assert_equal({ "cart" => 1 }, data)
-  end
-
-  def test_authage_is_computed_again_for_a_retry
-    ages = []
-    real = @redis.method(:call)
-    lossy = lambda do |*words|
-      words.include?("AUTHAGE") && (ages << words.last).one? ? raise(Redis::TimeoutError) : real.call(*words)
-    end
-    @redis.stub(:call, lossy) { log_in }
-    assert_operator ages[0], :<, ages[1]
+    assert_match(/REVOKED.*begin_login/, log)
   end
 end

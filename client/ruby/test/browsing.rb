@@ -19,8 +19,8 @@ module Server
   FOLDER = Dir.mktmpdir
   PATH = File.join(FOLDER, "socket")
   BUILD = ENV.fetch("CLOAKROOM_BUILD", File.expand_path("../../../build/release", __dir__))
-  LOG = IO.popen(["#{BUILD}/cloakroom-server", "--port", "0", "--unixsocket", PATH, "--dir", FOLDER],
-                 err: %i[child out])
+  LOG = IO.popen(["#{BUILD}/cloakroom-server", "--port", "0", "--unixsocket", PATH, "--dir", FOLDER,
+                  "--test-mode", "yes"], err: %i[child out])
   Minitest.after_run do
     Process.kill(:KILL, LOG.pid)
     LOG.close
@@ -39,7 +39,10 @@ module Browsing
     @options = { redis: @redis, namespace: @client.namespace, key: "sid", same_site: :lax }
   end
 
-  def teardown = @redis.close
+  def teardown
+    @redis.call("TEST.RESET")
+    @redis.close
+  end
 
   # Sends a request and returns the block's result. Keeps the response's cookie, unless +cookie+ is given.
   def visit(cookie = nil)
@@ -73,6 +76,8 @@ module Browsing
   def version = Cloakroom::Session::Client.pairs(@client.call("SESSION.GET", @cookie))["version"]
 
   def policy(*words) = @client.call("SESSION.POLICY", @client.namespace, "SET", *words)
+
+  def advance(seconds) = @client.call("TEST.ADVANCE", seconds * 1000)
 
   def later(seconds, &block) = Time.stub(:now, Time.now + seconds, &block)
 

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-require_relative "devise_test"
+require_relative "devise_steps"
 
 # Tests a socket that Devise's "remember me" cookie alone has authenticated. tests/stores has the other cases.
 class CableTest < Minitest::Test
@@ -21,7 +21,7 @@ class CableTest < Minitest::Test
 
   def test_action_cable_closes_when_a_remembered_device_is_logged_out
     user = User.create!(email: "cable@example.org", password: "for tests")
-    browser = DeviseTest::Device.new(Rails.application).log_in(user).restart
+    browser = DeviseSteps::Device.new(Rails.application).log_in(user).restart
     reasons = Queue.new
     browser.run("HTTP_UPGRADE" => "websocket") { Connection.new(request.env, reasons).send(:handle_open).nil? }
     browser.run { |cloakroom| cloakroom.client.end_all(user.id) }

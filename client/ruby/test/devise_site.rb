@@ -23,8 +23,8 @@ class Site < Rails::Application
 
   routes.prepend do
     %i[User Admin].each do |name|
-      Object.const_set(name, Class.new(ActiveRecord::Base)).devise :database_authenticatable, :rememberable,
-                                                                   :timeoutable
+      Object.const_set(name, Class.new(ActiveRecord::Base)).devise :database_authenticatable, :recoverable,
+                                                                   :rememberable, :timeoutable
     end
     devise_for :users, :admins
     root "application#run"
@@ -36,8 +36,8 @@ Site.initialize!
 
 %i[users admins].each do |name|
   ActiveRecord::Base.connection.create_table(name) do |table|
-    table.string :email, :encrypted_password
-    table.datetime :remember_created_at
+    table.string :email, :encrypted_password, :reset_password_token
+    table.datetime :remember_created_at, :reset_password_sent_at
   end
 end
 

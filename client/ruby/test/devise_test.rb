@@ -1,26 +1,6 @@
 # frozen_string_literal: true
 
-require_relative "browsing"
-require_relative "devise_site"
-
-# Helpers for DeviseTest that bypass the browser.
-module DeviseSteps
-  def end_an_unmarked_device
-    @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
-  end
-
-  # Returns a browser with a "remember me" cookie that Devise issued under a different session store.
-  def remembered_elsewhere
-    cookie = [*User.serialize_into_cookie(@user).first(2), (Time.now.to_f - 10).to_s]
-    @user.update!(remember_created_at: Time.now - 20)
-    device.tap { |browser| browser.run { cookies.signed[:remember_user_token] = cookie } }
-  end
-
-  def session_after(headers)
-    (browser = device).cookies["sid"] = headers["Set-Cookie"].to_s[/sid=([^;]*)/, 1]
-    browser.run { session.to_hash }
-  end
-end
+require_relative "devise_steps"
 
 # Cases of DeviseTest that concern all of a user's sessions.
 module DeviseUserCases
@@ -35,8 +15,6 @@ module DeviseUserCases
     @client.call("SESSION.REVOKEALL", "site")
     @client.call("FLUSHDB")
     assert_equal [false, false], browsers.map(&:in?)
-  ensure
-    @client.call("FLUSHALL") # Forget the revocation, because other tests use cookies that predate it.
   end
 
   def test_login_with_a_superseded_id_keeps_the_device_remembered
@@ -58,33 +36,6 @@ end
 class DeviseTest < Minitest::Test
   include DeviseSteps
   include DeviseUserCases
-
-  # A simulated browser with its own cookies.
-  class Device < ActionDispatch::Integration::Session
-    def run(env = {}, &block)
-      get "/", env: env.merge("test.block" => block)
-      JSON.parse(response.body) if response.ok?
-    end
-
-    def in? = run { user_signed_in? }
-
-    def restart = tap { cookies.delete("sid") }
-
-    def log_in(record, remember: true) = tap { run { sign_in(record.tap { record.remember_me = remember }) } }
-  end
-
-  def setup
-    @user, @admin = [User, Admin].map { |model| model.create!(email: "#{name}@example.org", password: "for tests") }
-    @client = Cloakroom::Session::Client.new(Redis.new(path: Server::PATH), "site")
-    cap(0)
-    @laptop = device.log_in(@user)
-  end
-
-  def device = Device.new(Rails.application)
-
-  def handles = @client.devices(@user.id).map(&:handle)
-
-  def cap(max, action = "evict") = @client.call("SESSION.POLICY", "site", "SET", "max", max, "on-limit", action)
 
   def test_remember_me_does_not_add_a_device
     cap(1, "reject")

@@ -49,6 +49,12 @@ module GraceCases
     assert_equal([[2, 3, 1], [2, 3, 11]], [old, @cookie].map { |id| data(id).values_at("a", "b", "n") })
   end
 
+  def test_grace_period_hides_a_counter_from_a_request_that_read_before_the_renewal
+    old = log_in("n" => 1) && @cookie
+    assert_equal(2, visit(old) { |session, cloakroom| session[:n] && renew("n" => 100) && cloakroom.increment(:n) })
+    assert_equal [2, 101], [data(old)["n"], data["n"]]
+  end
+
   def test_grace_period_does_not_keep_a_scope_that_has_logged_out
     old = log_in && visit { |_, _, warden| warden.set_user(1, scope: :staff) } && renew
     visit { |_, _, warden| warden.logout(:staff) }

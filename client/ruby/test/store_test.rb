@@ -17,15 +17,18 @@ require_relative "nesting_cases"
 require_relative "read_cases"
 require_relative "response_cases"
 require_relative "scope_cases"
+require_relative "twin_cases"
 require_relative "update_cases"
 require_relative "update_race_cases"
 require_relative "user_cases"
 require_relative "devise_test"
 require_relative "cable_test"
+require_relative "password_test"
+require_relative "remember_test"
 
 CASES = [AddressCases, AuthAgeCases, ByIdCases, DataCases, FaultCases, GraceCases, IdCases, LateCases, LifetimeCases,
-         LoginCases, LogoutCases, MigrationCases, NestingCases, ReadCases, ResponseCases, ScopeCases, UpdateCases,
-         UpdateRaceCases, UserCases].freeze
+         LoginCases, LogoutCases, MigrationCases, NestingCases, ReadCases, ResponseCases, ScopeCases, TwinCases,
+         UpdateCases, UpdateRaceCases, UserCases].freeze
 
 # Runs the shared cases against the Rack store.
 class RackTest < Minitest::Test

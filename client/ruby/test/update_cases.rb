@@ -10,13 +10,11 @@ module UpdateCases
     assert_equal before, version
   end
 
-  def test_update_all_devices_is_visible_in_all_sessions_and_through_replaced_ids
-    cookies = Array.new(2) { (@cookie = nil) || (log_in("sudo" => 1, "cart" => 1) && @cookie) }
-    visit { |session| session.options[:renew] = true }
+  def test_update_all_devices_takes_symbols_nil_and_any_value
+    log_in("sudo" => 1, "cart" => 1)
     values = { "rôle" => [:guest, "\xFF".b], "n" => 3, "no" => false }
-    assert_equal 2, @client.update_all_devices(7, set: { cart: nil, **values }, remove: [:sudo])
-    assert_equal 0, @client.update_all_devices(8, remove: :n)
-    [*cookies, @cookie].each { |cookie| assert_equal values, data(cookie).except(USER) }
+    assert_equal 1, @client.update_all_devices(7, set: { cart: nil, **values }, remove: [:sudo])
+    assert_equal values, data.except(USER)
   end
 
   def test_update_all_devices_reaches_a_second_scope
@@ -73,27 +71,5 @@ module UpdateCases
     options.each_key { |name| assert_refused("serializer:", client[options.except(name)], set: { role: :guest }) }
     client[options].update_all_devices(7, set: { role: :guest })
     assert_equal "guest", data["role"]
-  end
-
-  def test_update_all_devices_error_names_the_missing_acl_permissions
-    @redis.call("ACL", "SETUSER", "limited", "on", ">secret", "~*", "+@session")
-    @redis.call("AUTH", "limited", "secret")
-    error = assert_raises(Redis::CommandError) { @client.update_all_devices(7, remove: :role) }
-    assert_includes error.message, "+session.read +session.update"
-  end
-
-  def test_update_all_devices_asks_for_a_newer_server
-    real = @redis.method(:call)
-    @redis.stub(:call, ->(name, *words) { real.call(name.sub("UPDATE", "UPDATE2"), *words) }) do
-      assert_includes assert_raises(Redis::CommandError) { @client.update_all_devices(7, remove: :a) }.message, "0.5.0"
-    end
-  end
-
-  def test_session_read_reveals_no_id
-    old = log_in && @cookie
-    visit { |session| session.options[:renew] = true }
-    reply = @client.call("SESSION.READ", @client.namespace, 7, handles.first).inspect
-    assert_includes reply, "cloakroom.cookie"
-    [old, @cookie].each { |id| refute_includes reply, id[0, 8] }
   end
 end

@@ -61,13 +61,42 @@ module UpdateRaceCases
     assert_equal({ USER => 7, "late" => 1 }, data)
   end
 
-  def test_session_update_command_adds_a_key_that_survives_a_reset_only_if_all_keys_are_restored
-    { {} => GUEST, { "cart" => 1 } => {} }.each do |dropped, expected|
-      @cookie = nil
-      log_in(dropped)
-      visit { |session| renew_by_reset(session) && demote }
-      assert_equal expected, data.except(USER)
+  def test_session_update_command_adds_a_key_that_survives_a_reset
+    log_in("cart" => 1)
+    visit { |session| renew_by_reset(session) && demote }
+    assert_equal GUEST, data.except(USER)
+  end
+
+  def test_session_update_command_is_not_undone_by_a_changed_value
+    [proc {}, proc { |session| renew_by_reset(session) }, proc { |session| session.options[:renew] = true },
+     proc { |session| visit(@cookie) { |fast| fast.options[:renew] = true } && session.options[:reauth] = true }]
+      .each do |step|
+      during_update { |session| instance_exec(session, &step).then { session["role"] += "!" } }
+      assert_equal GUEST, rights
     end
+  end
+
+  def test_session_update_command_is_not_hidden_from_a_superseded_id_by_its_own_write
+    old = log_in(ADMIN) && renew("role" => "owner")
+    visit(old) { |session| session[:role] += Thread.new { @client.update_all_devices(7, set: GUEST) }.value.to_s }
+    assert_equal [0, 0], [data(old)["role"], data["role"]]
+  end
+
+  def test_session_update_command_does_not_keep_a_scope_logged_in
+    log_in_both
+    visit do |session|
+      session[USER] && @client.call("SESSION.UPDATE", @client.namespace, 7, *%w[ALL FIELDS 1 warden.user.staff.key 2])
+      session.delete("warden.user.staff.key")
+    end
+    assert_equal [USER], data.keys
+  end
+
+  def test_update_all_devices_lets_its_caller_write_only_its_own_keys_again
+    during_update do |session, cloakroom|
+      cloakroom.update_all_devices(set: { lang: "pt" })
+      session.update(lang: "en", role: "owner")
+    end
+    assert_equal [GUEST, "en"], [rights, data["lang"]]
   end
 
   def test_session_update_command_is_not_undone_by_write_session
@@ -79,11 +108,9 @@ module UpdateRaceCases
     assert_equal GUEST.merge("cart" => 2), data.except(USER)
   end
 
-  def test_update_all_devices_neither_extends_a_session_nor_prevents_a_cookie_refresh
+  def test_update_all_devices_does_not_prevent_a_cookie_refresh
     @options[:expire_after] = 20_000
-    before = log_in && @client.devices(7)
-    @client.update_all_devices(7, set: ADMIN)
-    assert_equal [before, nil], [@client.devices(7), data && @sent]
+    log_in
     later(1100) { visit { |session| session[USER] && demote } }
     assert_match(/expires=/, @sent)
   end

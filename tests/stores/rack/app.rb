@@ -55,8 +55,19 @@ class Site
   end
 
   def log_in
+    @cloakroom.begin_login if params["begin"]
     @warden.set_user(params["user"])
     session.options[:expire_after] = Integer(params["remember"]) if params["remember"]
+    save
+  end
+
+  def reauth
+    @cloakroom.reauth
+    change("/set")
+    save
+  end
+
+  def save
     @cloakroom&.save
     json({})
   rescue Cloakroom::Session::LimitReached, Cloakroom::Session::Blocked, Cloakroom::Session::Gone
@@ -78,6 +89,7 @@ class Site
 
     case path
     when "/devices" then json(@cloakroom.devices.map { |device| device.meta.merge(device.to_h) })
+    when "/reauth" then reauth
     when "/reset" then @cloakroom.client.end_all(params["user"]).then { log_in }
     when "/why" then json({ reason: @cloakroom.why&.reason })
     else json({}, act(path) ? 200 : 404)
@@ -116,7 +128,8 @@ app = Rack::Builder.app do
   else
     redis = ENV["STORE_CLIENT"] == "connection_pool" ? ConnectionPool.new(size: 8) { Redis.new(link) } : Redis.new(link)
     switch = { keep: mode == "keep", since: Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond) } if mode != "cloakroom"
-    use Rack::Session::Cloakroom, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch, **cookie
+    use Rack::Session::Cloakroom, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch, **cookie,
+                                  secret: "a secret that is only for tests, never for a site"
   end
   use Rack::Lint if mode == "cloakroom"
   use Warden::Manager

@@ -109,7 +109,10 @@ class PagesController < ApplicationController
     session[:factor] = true
   end
 
-  def reset = sign_in(User.find_by!(email: email), force: true)
+  def reset
+    cloakroom.try(:begin_login)
+    sign_in(User.find_by!(email: email), force: true)
+  end
 
   def end_others = cloakroom&.end_other_devices
 

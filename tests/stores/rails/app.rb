@@ -87,6 +87,7 @@ class SessionsController < ApplicationController
   def unset = session.delete(params[:key])
 
   def login
+    cloakroom.begin_login if params[:begin]
     warden.set_user(params[:user])
     request.session_options[:expire_after] = Integer(params[:remember]) if params[:remember]
   end
@@ -94,6 +95,11 @@ class SessionsController < ApplicationController
   def renew
     request.session_options[:renew] = true
     set if params[:key]
+  end
+
+  def reauth
+    cloakroom.reauth
+    set
   end
 
   def logout = reset_session
@@ -132,7 +138,7 @@ end
 
 Shop.routes.draw do
   get "calls", to: "calls#run"
-  %w[me set unset login renew logout leave].each { |path| get path, to: "sessions##{path}" }
+  %w[me set unset login renew reauth logout leave].each { |path| get path, to: "sessions##{path}" }
   %w[incr devices end end-others end-all reset update-all why].each do |path|
     get path, to: "devices##{path.tr("-", "_")}"
   end

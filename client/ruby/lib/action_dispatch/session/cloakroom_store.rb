@@ -36,15 +36,37 @@ module ActionDispatch
 
       def initialize(app, options = {})
         statuses = ExceptionWrapper.rescue_responses
-        [Cloakroom::Session::LimitReached, Cloakroom::Session::Blocked, Cloakroom::Session::Gone].each do |error|
-          statuses[error.name] = :conflict unless statuses.key?(error.name)
+        %w[LimitReached Blocked Gone Replaced].map { |name| "Cloakroom::Session::#{name}" }.each do |name|
+          statuses[name] = :conflict unless statuses.key?(name)
         end
         @devise = defined?(::Devise)
         require "cloakroom/session/adapter/remember_me" if @devise
         super
       end
 
+      def delete_session(request, id, options)
+        exchange = exchange(request)
+        # At the commit, Rack also deletes a session to renew it.
+        logs_out = exchange&.own?(id) && (!exchange.committing? || options[:drop])
+        super.tap { remember_me(request)&.log_out if logs_out }
+      end
+
+      def commit_session(request, response)
+        finish_devise(request) if remember_me(request)
+        super
+      end
+
       private
+
+      def remember_me(request) = (request.get_header(Cloakroom::Session::RememberMe::KEY) if @devise)
+
+      # Devise knows its models only once the routes are loaded, so the first request checks them.
+      def finish_devise(request)
+        @customizations ||= Cloakroom::Session::DeviseHooks.customizations.each do |text|
+          exchange(request).browser.warn("#{text}, so its remember cookies may log an ended device in again")
+        end
+        remember_me(request).complete_logout
+      end
 
       def session_class = SessionHash
 
@@ -58,7 +80,7 @@ module ActionDispatch
       end
 
       def write(request, data)
-        @devise ? request.get_header(Cloakroom::Session::RememberMe::KEY).commit { super } : super
+        @devise ? remember_me(request).ties.commit { super } : super
       end
     end
   end

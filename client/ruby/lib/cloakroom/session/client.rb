@@ -41,6 +41,9 @@ module Cloakroom
         Thread.current[:cloakroom_request] = outer
       end
 
+      # The OwnCalls of the request that this fiber serves, or nil.
+      def self.request = Thread.current[:cloakroom_request]
+
       # The user name for the store's internal records about +user+. A hash tag puts it in that user's slot.
       def self.reserved(purpose, user)
         name = user.to_s.b
@@ -64,6 +67,9 @@ module Cloakroom
       # The full metadata of a user's sessions by handle, most recently used first.
       def meta_by_handle(user) = list(user).to_h { |each| [each["handle"], Client.pairs(each["meta"])] }
 
+      # Whether the user has a session with this handle.
+      def device?(user, handle) = !connection.call("SESSION.CHECK", namespace, "USERS", 1, user, handle).first.nil?
+
       def end_device(user, handle)
         user = Users.name_of(user)
         revoke_untied_cookies(user, handle)
@@ -73,11 +79,10 @@ module Cloakroom
       end
 
       # Logs a user out everywhere, and returns the number of ended sessions. +except+ is the token of a session to
-      # keep. A socket also passes its +handle+, because its token may be outdated.
+      # keep, and +handle+ its handle, which stays valid if another request replaces the token.
       def end_all_devices(user, except: nil, handle: nil)
         user = Users.name_of(user)
-        kept = except ? ["EXCEPT", stored(except)] : []
-        kept = ["EXCEPTHANDLE", handle] if handle
+        kept = spared(except, handle)
         owned = call("SESSION.REVOKE", namespace, user, "ALL", *kept)
         shared = ScopeIndex.new(self).find(user).sum do |owner, handles|
           call("SESSION.REVOKE", namespace, owner, "HANDLE", handles.size, *handles, *kept)
@@ -134,12 +139,19 @@ module Cloakroom
       private
 
       def request
-        current = Thread.current[:cloakroom_request]
+        current = Client.request
         current if current && current.namespace.to_s == namespace.to_s
       end
 
       # Maps a request's pending id, which the server does not know yet, to the stored token.
       def stored(token) = request&.stored_token(token.to_s) || token
+
+      def spared(token, handle)
+        handle ||= request&.handle_of(token.to_s) if token
+        return ["EXCEPTHANDLE", handle] if handle
+
+        token ? ["EXCEPT", stored(token)] : []
+      end
 
       # If the device's session has no linked "remember me" cookie, the device may hold an unlinked one. So this method
       # revokes all of the user's unlinked cookies, by recording a revocation time on the server.

@@ -6,31 +6,29 @@ module Cloakroom
   module Session
     # The configuration shared by all requests of one store.
     class Config
-      OPTIONS = %i[redis url namespace user grace serializer take_over check_every max_outage record_addresses].freeze
+      OPTIONS = %i[redis url namespace user grace serializer take_over check_every max_outage record_addresses
+                   secret].freeze
+      SECRET_BYTES = 32
+      private_constant :SECRET_BYTES
 
-      attr_reader :client, :users, :codec, :grace, :lifetime, :watcher
+      attr_reader :client, :users, :codec, :grace, :lifetime, :watcher, :secret
 
       def initialize(options)
-        @client = Client.new(options[:redis] || Pool.new(options.slice(:url)), options.fetch(:namespace, "web"),
-                             **options.slice(:user, :serializer))
+        @client = connect(options)
         @users = client.users
         @codec = client.codec
         @takeover = takeover(options[:take_over])
         @record_addresses = flag(options, :record_addresses)
         @grace = options.fetch(:grace, 30).to_f
         @lifetime = Lifetime.of(options)
+        @secret = secret_of(options)
         @watcher = Watcher.new(client, **options.slice(:check_every, :max_outage))
       end
 
-      # Returns the session with the given id, or nil.
+      # Returns the session with the given id, or nil. Raises Replaced if the session has another id now.
       def find(id, browser)
-        return unless Ids::FORMAT.match?(id.b)
-
         from = browser.address if @record_addresses
         (browser.socket? ? HeldRecord : Record).find(client, id, from) || take_over(id, browser)
-      rescue Replaced => e
-        browser.replaced(e.seconds_ago)
-        nil
       end
 
       # Deletes the Redis key in which the previous session store (redis-rack) kept this session.
@@ -52,6 +50,20 @@ module Cloakroom
       end
 
       private
+
+      def connect(options)
+        Client.new(options[:redis] || Pool.new(options.slice(:url)), options.fetch(:namespace, "web"),
+                   **options.slice(:user, :serializer))
+      end
+
+      # Sinatra passes its session secret, and Rack's cookie store also accepts an array.
+      def secret_of(options)
+        secret = Array(options[:secret]).first.to_s
+        return if secret.empty?
+
+        Kernel.warn("cloakroom: the option secret should have #{SECRET_BYTES} bytes") if secret.bytesize < SECRET_BYTES
+        secret
+      end
 
       def flag(options, name)
         value = options[name]

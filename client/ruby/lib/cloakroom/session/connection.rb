@@ -13,7 +13,10 @@ module Cloakroom
     class Blocked < Redis::CommandError; end
 
     # Raised when the session has ended, or its user was logged out, since the request began.
-    class Gone < Redis::CommandError; end
+    class Gone < Redis::CommandError
+      # Whether "log out everywhere" has refused the request's login.
+      def revoked? = message.start_with?("REVOKED")
+    end
 
     # Raised when the session's token has been replaced by a newer one.
     class Replaced < Gone
@@ -33,11 +36,20 @@ module Cloakroom
       # How many seconds #insist keeps retrying after the first lost reply.
       PATIENCE = 3
       TOKEN_BYTES_MIN = 22
-      private_constant :ERRORS, :PAUSES, :PATIENCE, :TOKEN_BYTES_MIN
+      REVOKED_ADVICE = "If another service or a job has reset the password during this request, " \
+                       'call env["cloakroom"].begin_login after it'
+      # The errors for a command that the server, a node of its cluster or the account lacks.
+      UNAVAILABLE = /\A(?:ERR (?:unknown command|this is not a Cloakroom)|NOPERM)|needs version/
+      private_constant :ERRORS, :PAUSES, :PATIENCE, :TOKEN_BYTES_MIN, :REVOKED_ADVICE
+
+      # Whether the server has the option SEEN, and NOREUSE for SESSION.ROTATE.
+      attr_reader :seen, :no_reuse
 
       def initialize(redis)
         @redis = redis
         @auth_age = AuthAge.new
+        @seen = Feature.new(/\AERR unknown option 'SEEN'/)
+        @no_reuse = Feature.new(/\AERR unknown option 'NOREUSE'/)
       end
 
       # Sends an idempotent command, which the Redis client may resend.
@@ -52,15 +64,16 @@ module Cloakroom
       end
 
       # Sends an idempotent command whose outcome decides which cookie is valid. Resends it after a lost reply, and
-      # after the errors in +despite+. A login passes +began+, the AuthAge.now at the start of its request.
-      def insist(*words, despite: %w[UNCERTAIN], began: nil)
-        began ? call_with_age(words, began) : call(*words)
+      # after the errors in +despite+. A login passes +began+ for AuthAge. Only the first attempt has the word +first+.
+      def insist(*words, despite: %w[UNCERTAIN], began: nil, first: nil)
+        began || first ? attempt([*words, *first], began) : call(*words)
       rescue Redis::BaseConnectionError, Redis::CommandError => e
         raise if e.is_a?(Redis::CommandError) && !e.message.start_with?(*despite)
 
         now = AuthAge.now / 1000
         raise if now > (deadline ||= now + PATIENCE)
 
+        first = nil
         sleep(0.05)
         retry
       end
@@ -70,13 +83,15 @@ module Cloakroom
 
       private
 
-      # Sends a login without the client's retries, which would send a stale age. A PING connects first, because
+      # Sends a command without the client's retries, which would send stale options. A PING connects first, because
       # connecting inside redis-rb 5's +without_reconnect+ may raise another library's errors.
-      def call_with_age(words, began)
+      def attempt(words, began)
         deliver(words) do |redis, bytes|
           ping(redis) if redis.respond_to?(:connected?) && !redis.connected?
           redis.without_reconnect { @auth_age.with_option(redis, began) { |option| redis.call(*bytes, *option) } }
         end
+      rescue Gone => e
+        raise e.revoked? ? Gone.new("#{e.message}. #{REVOKED_ADVICE}") : e, cause: nil
       end
 
       # Converts arguments to bytes, because redis-rb 4 cannot join text with binary strings.

@@ -1,13 +1,18 @@
 # frozen_string_literal: true
 
+require "forwardable"
 require_relative "client"
 require_relative "codec"
 require_relative "config"
+require_relative "handover"
 require_relative "ids"
 require_relative "inheritance"
 require_relative "lifetime"
 require_relative "login"
+require_relative "login_writer"
+require_relative "origin"
 require_relative "record"
+require_relative "secrets"
 require_relative "sockets/held_record"
 require_relative "sockets/watcher"
 require_relative "storage"
@@ -27,20 +32,27 @@ module Cloakroom
     # #logout, #reset and #destroy need no cookie, and take effect immediately. #login and #renew only choose the next
     # #id, which #commit stores. A request that fails in between sends no cookie, so the old id must stay valid.
     class Core
+      extend Forwardable
+
       attr_reader :loaded_mark
 
-      # Opens a session. +browser+ provides +cookie+, +meta+ for the device list, and +warn+ for logging.
-      def self.open(config, id, browser) = new(config, config.find(id, browser), browser)
+      def_delegators :@storage, :origin, :refresh, :close
 
-      def initialize(config, record, browser)
+      # Opens a session. +browser+ provides +cookie+, +meta+ for the device list, and +warn+ for logging.
+      def self.open(config, id, browser)
+        origin = Origin.new(config, browser, id)
+        new(config, origin.open, origin)
+      end
+
+      def initialize(config, record, origin)
         @config = config
-        @storage = Storage.new(config, record, browser)
+        @storage = Storage.new(config, record, origin)
         @ids = {} # The next session id to issue for each user.
         @loaded_mark = mark
       end
 
       # Returns a copy of this object. Returns nil if no browser has the id yet, because #close may end that session.
-      def copy(config, browser) = (Core.new(config, record.dup, browser) unless @storage.undelivered?)
+      def copy(config, browser) = (Core.new(config, record.dup, origin.for(browser)) unless @storage.undelivered?)
 
       def inspect = "#<#{self.class}>"
 
@@ -50,15 +62,10 @@ module Cloakroom
 
       def parked? = @storage.parked?
 
-      def refresh(insist:) = @storage.refresh(insist: insist)
-
       # Applies an Update to the request's copy of the session, if the update affected it.
       def updated(update)
         @storage.updated(update) if user && (user == update.user || @config.users.names(data).include?(update.user))
       end
-
-      # Ends the session if its id was never sent to a browser.
-      def close = @storage.close
 
       # The logged-in user, as recorded on the server.
       def user = record.user
@@ -73,19 +80,13 @@ module Cloakroom
       def id
         return record.token if record.token && !parked? && (!new_id? || (record.superseded? && !@login))
 
-        @ids[next_user] ||= Ids.generate(next_user || record.token)
+        @ids[next_user] ||= origin.id_for(@login) || Ids.generate(next_user || record.token)
       end
 
       def id?(token) = token == record.token || @ids.value?(token)
 
-      # Schedules a login under a new session id, even if +user+ is already logged in. The old id gets no grace period.
-      #   began    when the request started (AuthAge.now); a later "log out everywhere" rejects the login
-      #   fresh    false if the user was authenticated by this session, so that the login must fail if it has ended
-      #   capped   whether the session limit applies; false if the login replaces another session of the user
-      #   written  the keys that the request has assigned, even if their values did not change
-      def login(user, began: nil, fresh: true, capped: true, written: [])
-        @login = Login.new(user, began, fresh, capped, written)
-      end
+      # Schedules a Login under a new session id, even if its user is already logged in. The old id has no grace period.
+      def login(login) = @login = login
 
       # Schedules a session id renewal. The old id stays valid for +grace+ more seconds.
       def renew(grace = @config.grace) = @grace = grace
@@ -112,10 +113,10 @@ module Cloakroom
         destroy
       end
 
-      # Invalidates the session id and drops the data. A logged-in session moves to an id that no browser knows, so that
-      # #renew or #login can continue it as the same device. Otherwise that session ends with the request.
+      # Invalidates the session id and drops the data. The session moves to an id that no browser knows, so that #renew
+      # or #login can continue it as the same device. Otherwise it ends with the request.
       def reset
-        user ? settle { @storage.park } : destroy
+        record.token ? settle { @storage.park } : destroy
       rescue Redis::CommandError
         destroy
       end
@@ -123,10 +124,16 @@ module Cloakroom
       def destroy = settle { @storage.destroy }
 
       # The identifier that links "remember me" cookies to the session, or nil.
-      def mark = (terms[Client::REMEMBER].split.first if user && !new_user?)
+      def mark = (terms.mark if user && !new_user?)
 
-      # Keeps the session alive as long as its "remember me" cookies, so that ending it can invalidate them.
-      def remember(mark, seconds) = @remember = "#{mark} #{seconds}"
+      # Goes on with the Record of a remembered device.
+      def resume(found) = settle { @storage.resume(found) }
+
+      # Stores that "remember me" cookies are tied to the committed session. Terms#remember describes the arguments.
+      def remember(...)
+        @storage.remember(...)
+        ScopeIndex.new(@config.client).add(@config.users.names(data) - [user], user, terms)
+      end
 
       # Saves the changes that do not need a new cookie. A new user is logged in on a copy of the session, so that the
       # server can reject the login right away, and #close can undo it.
@@ -144,7 +151,6 @@ module Cloakroom
       def commit(data, seconds: nil, keep_empty: false)
         @storage.destroy if parked? && !pending?
         @storage.terms = terms.after_login(anonymous: !user) if new_user?
-        terms[Client::REMEMBER] = @remember if @remember
         owner = next_user
         chosen = terms.choose(seconds, keep_short: owner && !@login)
         index_scopes(owner, data, chosen) if owner
@@ -166,15 +172,15 @@ module Cloakroom
       def index_scopes(owner, data, chosen)
         others = @config.users.names(data) - [owner]
         note = ScopeIndex.dump(others)
-        return if note == terms[ScopeIndex::NOTE] && (others.empty? || !(@login || @remember || chosen))
+        return if note == terms[ScopeIndex::NOTE] && (others.empty? || !(@login || chosen))
 
         terms[ScopeIndex::NOTE] = note
-        others.each { |other| terms.cover(ScopeIndex.new(@config.client).add(other, owner)) }
+        ScopeIndex.new(@config.client).add(others, owner, terms)
       end
 
       # Saves the session, and returns whether the cookie was extended.
       def write(fields, chosen, keep_empty)
-        if record.token.nil? then create(fields) if fields.any? || keep_empty || new_user?
+        if record.token.nil? && !@login then create(fields) if fields.any? || keep_empty
         elsif new_id? then replace_id(fields, chosen)
         elsif chosen || terms.notes_changed? || lifetime.due? then return prolong(fields, chosen)
         else
@@ -188,22 +194,20 @@ module Cloakroom
       def prolong(fields, chosen)
         wanted = chosen || lifetime.due?
         current = @storage.prolong(fields)
-        terms.cover(record) if chosen || @remember
+        terms.cover(record) if chosen
         rotate(fields, renew) if chosen && !current && !@storage.undelivered?
         wanted && current
       end
 
       def replace_id(fields, chosen)
-        return create(fields) if user && new_user?
-
-        @storage.unpark(fields, @login) if parked?
+        @storage.unpark(fields, @login) if parked? && !(user && new_user?)
         return settle { @storage.log_in(id, fields, @login) } if @login
 
         rotate(fields, @grace)
-        terms.cover(record) if chosen || @remember
+        terms.cover(record) if chosen
       end
 
-      def create(fields) = settle { @storage.create(id, fields, @login) }
+      def create(fields) = settle { @storage.create(id, fields) }
 
       # Renews the session id. Unless the application has already seen the next id, it stays in the same cluster slot,
       # because a move to another shard allows no grace period.

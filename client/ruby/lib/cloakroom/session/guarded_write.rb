@@ -21,8 +21,8 @@ module Cloakroom
         end
       end
 
-      # In +changes+, nil deletes a field. The block receives the stored session, and returns a Grace with the values
-      # that requests with a replaced session id should see after the write.
+      # In +changes+, nil deletes a field. The block receives the stored session and the changes that may be written. It
+      # returns a Grace with the values that requests with a replaced session id should see after the write.
       def initialize(record, base, changes, &grace)
         @record = record
         @base = base
@@ -34,7 +34,8 @@ module Cloakroom
       def run(&block)
         GuardedWrite.retrying do |again|
           @base = @record.latest if again
-          attempt(@grace.call(base).expire, &block)
+          @changes = @record.writable(@changes)
+          attempt(@grace.call(base, @changes).expire, &block)
         end
       end
 

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "openssl"
 require "securerandom"
 
 module Cloakroom
@@ -24,10 +25,23 @@ module Cloakroom
 
       # Generates an id with more than 192 random bits, in the same cluster slot as +home+ if that is given.
       def self.generate(home = nil)
-        wanted = home && slot(home)
-        loop do
-          id = SecureRandom.urlsafe_base64(27)
-          suffix = home ? SUFFIXES[slot("#{id}\0\0") ^ wanted] : ""
+        home ? in_slot(home) { SecureRandom.urlsafe_base64(27) } : SecureRandom.urlsafe_base64(27)
+      end
+
+      # Derives an id from +parts+, in the cluster slot of +home+. Without +secret+, it looks like a generated one.
+      def self.derive(secret, parts, home)
+        in_slot(home) do |attempt|
+          message = ["cloakroom session id", attempt, *parts].map { |part| part.to_s.b.dump }.join(" ")
+          [OpenSSL::HMAC.digest("SHA256", secret, message)[0, 27]].pack("m0").tr("+/", "-_")
+        end
+      end
+
+      # Yields 0, 1 and so on, until a suffix can put the block's result in the cluster slot of +home+. Returns that id.
+      def self.in_slot(home)
+        wanted = slot(home)
+        0.step do |attempt|
+          id = yield attempt
+          suffix = SUFFIXES[slot("#{id}\0\0") ^ wanted]
           return id + suffix if suffix
         end
       end

@@ -4,43 +4,45 @@ module Cloakroom
   module Session
     # Selects the data that a login copies into a new session, without restoring outdated values.
     class Inheritance
-      def initialize(client, record)
-        @client = client
+      # +record+ is the session as the request has read it. +current+ is its present state, or nil if its id is invalid.
+      def initialize(record, current, login)
         @record = record
+        @current = current
+        @login = login
       end
 
       # Returns the fields to copy, with the server's current values for keys that the request has not changed.
-      def fields(wanted, login)
-        return wanted unless login && @record.token
-        return from_user(wanted, login) if @record.user
+      def fields(wanted)
+        return from_visitor(wanted) unless @record.user
 
-        found = current
-        found ? found.fields.except(*(@record.fields.keys - wanted.keys)).merge(changed(wanted)) : wanted
+        @current ? from_user(wanted) : wanted.except(*outdated(wanted))
       end
 
       private
 
-      def current = (@record.current unless State.lost?(@record.state))
+      def same_user? = @login.user == @record.user
 
       def changed(wanted) = wanted.reject { |name, bytes| @record.fields[name] == bytes }
 
-      # Chooses the fields that a login copies from a logged-in session. The request's values win for keys that the
-      # login assigned (the user may differ) and for Warden's keys (its hooks change them in place). If the request's
-      # token is invalid, keys that changed on the server are dropped, so that their new values do not leak.
-      def from_user(wanted, login)
-        names = (wanted.keys - changed(wanted).keys - login.written).reject { |name| name.start_with?("warden.") }
-        return wanted if names.empty?
-
-        found = current
-        found&.user ? wanted.except(*names).merge(found.fields.slice(*names)) : wanted.except(*outdated(names))
+      def from_visitor(wanted)
+        @current ? @current.fields.except(*(@record.fields.keys - wanted.keys)).merge(changed(wanted)) : wanted
       end
 
-      def outdated(names)
-        stored = @client.reader.by_handle(@record.user, @record.handle)&.fields or return []
-        names.reject { |name| stored[name] == @record.fields[name] }
-      rescue Redis::CommandError => e
-        # If SESSION.READ is unavailable, update_all_devices is too, so there are no updates to merge.
-        e.message.match?(/\A(?:ERR|NOPERM)|needs version/) ? [] : raise
+      # The keys that the login only carries over. Warden's are not among them, since its hooks change them in place.
+      def carried(wanted) = without_warden(wanted.keys - changed(wanted).keys - @login.written)
+
+      def without_warden(names) = names.reject { |name| name.start_with?("warden.") }
+
+      def from_user(wanted)
+        names = carried(wanted) | (same_user? ? @record.learn_updates : [])
+        wanted.except(*names).merge(@current.fields.slice(*names))
+      end
+
+      # The keys that have changed on the server. An invalid id must not learn their new values, so they are dropped.
+      def outdated(wanted)
+        names = same_user? ? without_warden(wanted.keys & @record.fields.keys) : carried(wanted)
+        stored = @record.fields_by_handle if names.any?
+        stored ? names.reject { |name| [@record.fields[name], wanted[name]].include?(stored[name]) } : []
       end
     end
   end

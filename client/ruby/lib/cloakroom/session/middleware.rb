@@ -6,10 +6,13 @@ require_relative "core"
 require_relative "adapter/browser"
 require_relative "adapter/changes"
 require_relative "adapter/contents"
+require_relative "adapter/credentials"
+require_relative "adapter/edits"
 require_relative "adapter/exchange"
 require_relative "adapter/hooks"
 require_relative "adapter/logins"
 require_relative "adapter/other_session"
+require_relative "adapter/own_calls"
 require_relative "adapter/response"
 require_relative "adapter/visit"
 
@@ -40,7 +43,7 @@ module Cloakroom
         outer = env.slice(*ENV_KEYS) if earlier&.surrounds?(browser)
         exchange = env[Exchange::KEY] = Exchange.new(@config, browser, earlier&.core_for(@config, browser))
         env[Visit::KEY] = Visit.new(exchange)
-        Client.reporting_to(exchange.logins) { super }
+        Client.reporting_to(OwnCalls.new(exchange)) { super }
       ensure
         exchange&.close
         env.update(outer) if outer
@@ -85,6 +88,8 @@ module Cloakroom
       attr_reader :setup
 
       def namespace = @config.client.namespace
+
+      def secret = @config.secret
 
       def exchange(request) = request&.get_header(Exchange::KEY)
 

@@ -4,28 +4,19 @@ module Cloakroom
   module Session
     # Fetches sessions with SESSION.GET JOINED: redis-rb parses an array many times slower than Ruby splits a string.
     class Reader
-      # How many seconds to wait before retrying JOINED on a server that rejected it, in case of an upgrade.
-      PAUSE = 60
-      private_constant :PAUSE
+      # The options of a read that does not extend the session, and raises Replaced instead of counting as token reuse.
+      PEEK = %w[NOTOUCH NOREUSE].freeze
 
       def initialize(connection, namespace)
         @connection = connection
         @namespace = namespace
+        @joined = Feature.new(/\AERR unknown option '(?:JOINED|NOREUSE)'/)
       end
 
       # Reads a session. Returns nil, or these binary strings: user, version, handle, number of metadata pairs, the
-      # pairs, and the fields' names and values. A socket passes NOREUSE or FOLLOW as +for_socket+, and its read does
-      # not extend the session. +from+ is the client address to record, if the server supports that.
-      def read(token, for_socket = nil, from: nil)
-        options = for_socket ? ["NOTOUCH"] : []
-        return read_named(token, options) if older_server?
-
-        read_joined(token, [*options, *for_socket, *(["FROM", from] if from)])
-      rescue Redis::CommandError => e
-        raise unless e.message.start_with?("ERR unknown option 'JOINED'")
-
-        @refused_at = now
-        read_named(token, options)
+      # pairs, and the fields' names and values. A server before version 0.4.0 gets no option but NOTOUCH.
+      def read(token, options = [])
+        @joined.use { |supported| supported ? read_joined(token, options) : read_named(token, options & %w[NOTOUCH]) }
       end
 
       # The Revision of a user's session, or nil. This does not extend the session, and needs version 0.5.0.
@@ -36,11 +27,9 @@ module Cloakroom
       end
 
       # Whether the server is too old for JOINED, and therefore also for NOREUSE and FOLLOW.
-      def older_server? = !@refused_at.nil? && now < @refused_at + PAUSE
+      def older_server? = @joined.missing?
 
       private
-
-      def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
 
       def read_joined(token, options)
         reply = @connection.call("SESSION.GET", token, "JOINED", *options, "NS", @namespace)

@@ -1,5 +1,8 @@
 # frozen_string_literal: true
 
+require_relative "kept_updates"
+require_relative "record_rotations"
+require_relative "record_state"
 require_relative "record_writes"
 require_relative "revision"
 require_relative "state"
@@ -9,10 +12,16 @@ module Cloakroom
     # One request's copy of a stored session. +token+ is nil until the session is stored, and +user+ is nil if it is
     # anonymous. +fields+ holds the data that is visible with that token.
     class Record
+      include KeptUpdates
+      include RecordRotations
+      include RecordState
       include RecordWrites
 
+      NO_REUSE = %w[NOREUSE].freeze
+      private_constant :NO_REUSE
+
       attr_reader :token, :user, :handle, :notes
-      attr_accessor :fields, :state
+      attr_accessor :fields
 
       def self.find(client, token, from = nil) = new(client, token).reload(from)
 
@@ -47,7 +56,10 @@ module Cloakroom
         @state = State::NEW
       end
 
-      # Reads the session again, and records the client address +from+. Returns nil if it has ended.
+      def blank = Record.new(@client)
+
+      # Reads the session again, and records the client address +from+. Returns nil if it has ended, and raises Replaced
+      # if it has another token.
       def reload(from = nil)
         elements = read(from) or return
         revision = Revision.parse(elements)
@@ -65,13 +77,16 @@ module Cloakroom
         raise Gone, "the session has ended" unless revision && [nil, revision.handle].include?(handle)
 
         @state = State::SUPERSEDED if revision.grace.state_of(viewer)
+        learn_updates
         revision
       end
 
-      def superseded? = @state == State::SUPERSEDED
-
       # Fetches the session's current state from the server, or returns nil.
-      def current = Record.find(@client, token)
+      def current
+        copy.reload
+      rescue Replaced
+        nil
+      end
 
       def held? = false
 
@@ -80,20 +95,7 @@ module Cloakroom
 
       def inspect = "#<#{self.class} #{handle}>"
 
-      # Ends the session, by handle if its token has been replaced. Returns whether it was live.
-      def destroy
-        return true if @connection.insist(*command("DESTROY")).positive?
-        return false unless user && handle
-
-        @client.log_out_handles(user, [handle]).positive?
-      end
-
-      def live? = !head.nil?
-
-      # Whether the user still has this session, under any token.
-      def device?
-        user && handle && !@connection.call("SESSION.CHECK", @client.namespace, "USERS", 1, user, handle).first.nil?
-      end
+      def authenticated_within?(seconds) = peek("MAXAUTHAGE", seconds)&.fetch("reauth")&.zero?
 
       # Extends the absolute timeout if it would expire within +seconds+. Returns false if a preset does not let the
       # session live so long. Only the decision to ask the server depends on the clock of this machine.
@@ -112,7 +114,17 @@ module Cloakroom
 
       private
 
-      def read(from) = @client.reader.read(token, from: from)
+      def copy = Record.new(@client, token)
+
+      def read(from) = @client.reader.read(token, from ? ["NOREUSE", "FROM", from] : NO_REUSE)
+
+      # Reads the session without its data, and without extending it. Returns nil if the token is invalid.
+      def peek(*options)
+        options += NO_REUSE unless held? || @client.reader.older_server?
+        head("NOTOUCH", *options)
+      rescue Gone
+        nil
+      end
 
       # The session id used to look up values that were preserved from before an id renewal, or nil.
       def viewer = token
@@ -120,6 +132,7 @@ module Cloakroom
       def adopt(revision)
         @revision = revision
         @version = revision.version
+        @seen ||= @version
         @user = revision.user
         @handle = revision.handle
         @notes = revision.notes
@@ -133,6 +146,7 @@ module Cloakroom
 
       def stored(reply, user, fields)
         @token, @handle, @version, @deadline = reply.values_at("token", "handle", "version", "deadline")
+        @seen ||= @version
         @user = user
         @revision = Revision.new(@version, @fields = fields)
         @state = State.of(user)
@@ -147,7 +161,7 @@ module Cloakroom
         @deadline = nil
       end
 
-      def head = call("GET", "NODATA")&.then { |reply| Client.pairs(reply) }
+      def head(*options) = call("GET", "NODATA", *options)&.then { |reply| Client.pairs(reply) }
 
       def call(*words) = @connection.call(*command(*words))
     end

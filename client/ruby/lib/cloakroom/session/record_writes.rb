@@ -7,10 +7,11 @@ module Cloakroom
     # The methods that write a stored session. They take the desired fields, and send only the difference. They raise
     # Gone if the session has ended. Each is safe to resend, except for #increment, which is never resent.
     module RecordWrites
-      # Creates the session. Its id is random, so a nil reply means that an earlier attempt already stored it.
+      # Creates the session. If its id is random, a nil reply means that an earlier attempt already stored it.
       def create(id, user, fields, *options, began: nil)
         reply = @connection.insist("SESSION.PUT", @client.namespace, id, user, "NX", *options,
                                    *Record.counted("FIELDS", fields), began: began)
+        @existed = reply.nil?
         stored({ "token" => id, "version" => 1 }.merge(Client.pairs(reply || [])), user, fields)
       rescue Redis::CommandError => e
         # After NOREPLICAS, the session is stored despite the error.
@@ -18,19 +19,20 @@ module Cloakroom
         raise
       end
 
-      # Replaces the session id, and invalidates all earlier ids immediately.
-      def rotate(id, user, fields, *options, began: nil)
-        stored(versioned(options + without_grace(fields)) { |words| rotate_to(id, words, began) }, user, fields)
-      end
+      # Whether #create has found a session under its id.
+      def existed? = @existed
 
-      # Replaces the session id. For +seconds+, the old id still gives access to the data from before the renewal.
-      def renew(id, seconds, fields, *options)
-        write = guarded(changes(fields), seconds)
-        reply = write.run do |version, words|
-          rotate_to(id, ["GRACE", (seconds * 1000).ceil, "IFVER", version, *options, *words])
-        end
-        stored(reply, user, fields)
-        @revision = write.result(@version)
+      # Makes +wanted+ the fields from which later writes take their difference.
+      def assume(wanted) = @fields = wanted.merge(@fields.slice(Lifetime::FIELD))
+
+      # Lets this record save the changes of a request that has read +earlier+.
+      def continue(earlier)
+        assume(earlier.fields.except(Lifetime::FIELD))
+        return unless earlier.seen && earlier.handle == handle
+
+        @seen = earlier.seen
+        @updated = earlier.updated
+        learn_updates
       end
 
       # Saves the changed fields. Returns false if a concurrent request changed the cookie lifetime field, which means
@@ -43,7 +45,7 @@ module Cloakroom
         if grace || @revision.grace.views? || options.any? || changes.key?(Lifetime::FIELD)
           base = set(guarded(changes, grace), changes.keys, options)
         else
-          @version = versioned(Record.changing(changes)) { |words| call("SET", *words) }
+          @version = versioned(Record.changing(changes)) { |words| send_set(words) }
         end
         alone = base.nil? || [@fields, fields].any? { |each| each[Lifetime::FIELD] == base.stamp }
         written(fields, changes)
@@ -52,22 +54,26 @@ module Cloakroom
 
       def log_out(fields, *options)
         begin
-          @version = call("SET", "LOGOUT", *options, *without_grace(fields))
+          @version = send_set(["LOGOUT", *options, *without_grace(fields)])
         rescue Redis::CommandError => e
           # A version conflict means that an earlier attempt or another request has already logged the user out.
           @version = Integer(e.message[/\AVERCONFLICT (\d+)/, 1] || raise)
         end
         @revision = Revision.new(@version, @fields = fields)
-        @user = @handle = @earlier = nil
+        @user = @handle = @earlier = @updated = nil
+        @seen = @version
         @state = State::ANONYMOUS unless superseded?
       end
 
       def increment(name, step)
-        seen = prepare_increment(name, step) if @revision.grace.views?
+        check_token
+        own = prepare_increment(name, step) if @revision.grace.views?
         total = @connection.once(*command("INCR", name, step))
-        change = { name => (seen || total).to_s }
+        # Another request has changed the counter. It may have renewed the id, and the total is then hidden from it.
+        own ||= prepare_increment(name, step) if user && total != fields[name].to_i + step
+        change = { name => (own || total).to_s }
         written(fields.merge(change), change)
-        seen || total
+        own || total
       end
 
       private
@@ -75,8 +81,11 @@ module Cloakroom
       # Returns the changed fields. A nil value deletes its field.
       def changes(wanted)
         changes = wanted.reject { |name, value| @fields[name] == value }
-        (@fields.keys - wanted.keys).each { |name| changes[name] = nil }
-        changes
+        removed = @fields.keys - wanted.keys
+        removed.each { |name| changes[name] = nil }
+        # SEEN must not keep a user's key, even if SESSION.UPDATE has written it.
+        learn_updates if user && removed.any? { |name| @client.users.key?(name) }
+        writable(changes)
       end
 
       def without_grace(wanted) = Record.changing(@revision.with_grace(changes(wanted), Grace::NONE))
@@ -85,31 +94,27 @@ module Cloakroom
       # exceptions: a logout is visible to all ids, and a write that is not a renewal is visible to the id that made it.
       # A renewal passes its grace period as +seconds+.
       def guarded(changes, seconds)
-        logouts = changes.select { |name, value| value.nil? && @client.users.key?(name) }
         writer = viewer unless seconds
-        GuardedWrite.new(self, @revision, changes) do |base|
+        GuardedWrite.new(self, @revision, changes) do |base, allowed|
+          logouts = allowed.select { |name, value| value.nil? && @client.users.key?(name) }
           grace = seconds ? base.grace.add(token, seconds, replaced_values) : base.grace
-          grace = grace.show(changes, only: writer) if writer
-          grace.keep(base.values(changes.keys), except: writer).show(logouts)
+          grace = grace.show(allowed, only: writer) if writer
+          grace.keep(base.values(allowed.keys), except: writer).show(logouts)
         end
       end
-
-      # Returns the previous values of the keys that this request overwrote. Omits the keys that identify a logged-in
-      # user, so that a logout also applies to requests with the replaced session id.
-      def replaced_values = @earlier.to_h.reject { |name, _| name == Lifetime::FIELD || @client.users.key?(name) }
 
       # Saves a counter's current value before an increment, because requests with a replaced session id must keep
       # seeing it. If this request uses such an id and has a saved value, adds +step+ to that value and returns it.
       def prepare_increment(name, step)
-        seen = nil
+        own = nil
         write = GuardedWrite.new(self, @revision, {}) do |base|
           grace = base.grace.keep(base.values([name]), except: viewer)
           earlier = grace.earlier(viewer)
-          seen = (earlier[name].to_i + step if earlier.key?(name))
-          seen ? grace.show({ name => seen.to_s }, only: viewer) : grace
+          own = (earlier[name].to_i + step if earlier.key?(name))
+          own ? grace.show({ name => own.to_s }, only: viewer) : grace
         end
         set(write, [], [])
-        seen
+        own
       end
 
       # Sends a SESSION.SET that applies only if the fields in +names+ and the cookie lifetime field are unchanged, and
@@ -117,18 +122,15 @@ module Cloakroom
       def set(write, names, options)
         names |= [Lifetime::FIELD]
         @version = write.run do |version, words|
-          call("SET", "SINCE", version, "UNCHANGED", names.size, *names, *options, *words)
+          send_set(["SINCE", version, "UNCHANGED", names.size, *names, *options, *words])
         end
         @revision = write.result(@version)
         write.base
       end
 
-      def rotate_to(id, words, began = nil)
-        words = command("ROTATE", "TO", id, *words)
-        Client.pairs(@connection.insist(*words, despite: %w[UNCERTAIN NOREPLICAS], began: began))
-      rescue Redis::BaseConnectionError
-        @state = State::UNKNOWN
-        raise
+      def send_set(words)
+        check_token
+        keeping_updates(words) { |all| call("SET", *all) }
       end
 
       # Runs a write, and retries it once with IFVER after a version conflict. Once a session is logged out, the server

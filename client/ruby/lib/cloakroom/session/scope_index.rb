@@ -22,9 +22,12 @@ module Cloakroom
         @client = client
       end
 
-      # Adds an index entry from +user+ to +owner+, and returns its Record.
-      def add(user, owner)
-        Record.internal(@client, Client.reserved("scope", user), "IDLE", Lifetime::LONGEST, "META", 1, "owner", owner)
+      # Adds an index entry from each of +users+ to +owner+, for as long as the +terms+ of the session demand.
+      def add(users, owner, terms)
+        users.each do |user|
+          name = Client.reserved("scope", user)
+          terms.cover_index(Record.internal(@client, name, "IDLE", Lifetime::LONGEST, "META", 1, "owner", owner))
+        end
       end
 
       # Returns the handles of the sessions that have +user+ in a secondary scope, by owner.

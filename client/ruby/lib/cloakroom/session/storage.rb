@@ -4,14 +4,13 @@ module Cloakroom
   module Session
     # Performs the Core's writes. It holds the request's session record, and tracks which token the browser has.
     class Storage
-      attr_reader :record
+      attr_reader :record, :origin
       attr_accessor :terms
 
-      def initialize(config, record, browser)
+      def initialize(config, record, origin)
         @config = config
-        @browser = browser
-        @delivered = record&.token # The token that the browser has received.
-        @replaced = []             # Replaced sessions, which end once the new cookie is sent.
+        @origin = origin
+        @handover = Handover.new(config, origin, record)
         start(record)
       end
 
@@ -22,9 +21,12 @@ module Cloakroom
       def baseline = parked? ? @before_reset : record.fields
 
       # Applies the changes of update_all_devices to the request's copy of the session, so they are not saved again.
-      def updated(update) = parked? ? @before_reset = update.apply(baseline) : record.fields = update.apply(baseline)
+      def updated(update)
+        parked? ? @before_reset = update.apply(baseline) : record.fields = update.apply(baseline)
+        record.learn_updates(update.keys)
+      end
 
-      def undelivered? = !record.token.nil? && record.token != @delivered
+      def undelivered? = @handover.undelivered?(record)
 
       def parked? = !@parked.nil? && @parked == record.token
 
@@ -41,33 +43,29 @@ module Cloakroom
         true
       end
 
-      # Stores a new session, which is anonymous unless +login+ is given. It inherits changes of concurrent requests,
-      # which this request has not seen and must not undo.
-      def create(id, wanted, login, replace: true)
-        raise Gone, "the session has ended" if login && !login.fresh && ended?
+      # Stores a new anonymous session.
+      def create(id, wanted)
+        raise Gone, "the browser has a newer session id" if origin.outdated?
 
-        inherited = Inheritance.new(@config.client, record).fields(wanted, login)
-        successor = put(id, stamped(inherited), login)
-        @replaced << record if replace && record.token
-        terms.cover(@record = successor)
-        record.fields = with_old_stamp(wanted)
+        @record = record.blank.create(id, nil, terms.stamped(wanted), *terms.options_for_new_id(nil))
+        terms.cover(record)
       end
 
       def update(wanted)
-        wanted = with_old_stamp(wanted)
+        wanted = wanted.merge(record.fields.slice(Lifetime::FIELD))
         record.update(wanted) if wanted != record.fields
       end
 
       # Saves the fields, timeouts and metadata. Returns false if the lifetime field has changed meanwhile, because
       # another request may then have replaced the token.
       def prolong(wanted)
-        record.update(stamped(wanted), *terms.options(record.user)) && !record.superseded?
+        record.update(terms.stamped(wanted), *terms.options(record.user)) && !record.superseded?
       end
 
       # Renews the session id. If renewals race, one wins, and the others save their changes without getting the new id.
       def renew(id, wanted, grace)
         @config.forget(record.token)
-        change = [stamped(wanted, grace), *terms.options_for_new_id(record.user)]
+        change = [terms.stamped(wanted, grace), *terms.options_for_new_id(record.user)]
         grace.positive? ? record.renew(id, grace, *change) : record.rotate(id, record.user, *change, "GRACE", 0)
       rescue Gone
         grace.positive? ? record.update(*change, grace: grace) : raise
@@ -75,24 +73,32 @@ module Cloakroom
 
       def log_in(id, wanted, login)
         @config.forget(record.token)
-        return if !record.superseded? && log_in_in_place(id, wanted, login)
-        # Start a new session if the old one has ended, as after a double submit. A revoked login still fails.
-        return create(id, wanted, login, replace: parked?) unless record.superseded?
-
-        # Create a new session, because the existing one holds data that was written after this request's id was
-        # replaced, and that this request must not see.
-        terms.resend_notes
-        login.capped &&= login.user != record.user
-        create(id, wanted, login)
+        writer = LoginWriter.new(origin, record, terms, login)
+        in_place = record.token && [nil, login.user].include?(record.user)
+        logged_in(in_place ? writer.promote(id, wanted) : writer.copy(id, wanted))
       end
 
       def log_in_copy(id, wanted, login)
-        kept = terms
-        @terms = terms.after_login(anonymous: !record.user)
-        create(id, wanted, login)
-      rescue Redis::BaseError
-        @terms = kept
-        raise
+        fresh = terms.after_login(anonymous: !record.user)
+        result = LoginWriter.new(origin, record, fresh, login).copy(id, wanted)
+        @terms = fresh
+        logged_in(result)
+      end
+
+      # Goes on with a session that a "remember me" cookie has resumed. Other tabs may have got the same token.
+      def resume(found)
+        parked? ? destroy : @handover.replace(record)
+        start(found)
+        @handover.shared(found)
+        origin.resumed(found.token)
+        terms.resend_notes # This makes the commit write, and so notice if another tab has replaced the token.
+        terms.cover(found) unless found.lost?
+      end
+
+      def remember(...)
+        terms.remember(...)
+        record.update(record.fields, *terms.options(record.user))
+        terms.cover(record)
       end
 
       def log_out(keys, partly:)
@@ -100,45 +106,46 @@ module Cloakroom
         return update(fields.except(*keys)) if partly
 
         @terms = terms.after_logout
-        record.log_out(stamped(fields.except(*keys)), *terms.options(nil))
+        record.log_out(terms.stamped(fields.except(*keys)), *terms.options(nil))
       end
 
-      # Resets a logged-in session by moving it to an id that no browser knows. The request sees empty data. The server
-      # keeps the fields until the commit, so that concurrent changes survive if the request restores its old values.
+      # Resets the session by moving it to an id that no browser knows. The request sees empty data. The server keeps
+      # the fields until the commit, so that concurrent changes survive if the request restores its old values. If the
+      # id is replaced already, the session may be a twin's, so it ends only if the request does not log in.
       def park
         end_predecessors
         @before_reset = baseline
-        @parked = record.rotate(Ids.generate(record.token), record.user, record.fields, "GRACE", 0).token
+        begin
+          record.rotate(Ids.generate(record.token), record.user, record.fields, "GRACE", 0)
+        rescue Replaced
+          origin.recheck
+        end
+        @parked = record.token
         record.fields = {}
       end
 
       # Prepares the first write after a session reset, so that it also deletes keys that other requests added. Those
       # keys are kept if the request restored all of its data without logging in, which only renews the id.
       def unpark(wanted, login)
-        record.reload if login || baseline.except(Lifetime::FIELD, *wanted.keys).any?
+        drops_keys = login || baseline.except(Lifetime::FIELD, *wanted.keys).any?
+        record.reread if drops_keys
         record.fields = record.fields.merge(baseline)
       end
 
       def destroy
-        end_replaced
-        ended = record.token ? !finish(record) : record.state == State::ENDED
+        @handover.end_predecessors
+        missed = record.token ? !@handover.finish(record) : record.lost?
+        origin.recheck if missed
         start(nil)
-        record.state = State::ENDED if ended
+        record.state = State::ENDED if missed
       end
 
       # Finishes the session just before the response is sent. Returns whether the browser needs a new cookie.
-      def deliver
-        end_replaced
-        @delivered = record.token
-        !@delivered.nil? && @delivered != @browser.cookie && !record.superseded?
-      end
+      def deliver = @handover.deliver(record)
 
+      # Ends the session if it was reset, or if no browser will get its id.
       def close
-        return unless undelivered?
-
-        record.destroy
-        start(@replaced.find { |each| each.token == @delivered })
-        (@replaced.slice!(0..) - [record]).each(&:destroy)
+        start(@handover.undo(record)) if parked? || undelivered?
       end
 
       private
@@ -146,36 +153,19 @@ module Cloakroom
       def start(found)
         @record = found || Record.new(@config.client)
         lifetime = Lifetime.new(@config.lifetime, record.fields[Lifetime::FIELD])
-        @terms = Terms.new(@config, @browser, lifetime, notes: record.notes)
+        @terms = Terms.new(@config, origin.browser, lifetime, notes: record.notes)
       end
 
-      def with_old_stamp(wanted) = wanted.merge(record.fields.slice(Lifetime::FIELD))
-
-      def stamped(wanted, grace = 0) = wanted.except(Lifetime::FIELD).merge(terms.lifetime.stamp(grace))
-
-      def put(id, wanted, login)
-        blank = Record.new(@config.client)
-        login ? login.create(blank, id, wanted, terms) : blank.create(id, nil, wanted, *terms.options_for_new_id(nil))
+      def logged_in(result)
+        @handover.replace(record) if result.replaces
+        @record = result.record
+        @handover.logged_in(record, joined: result.way == :joined)
+        terms.cover(record)
       end
 
-      # Logs the existing session in. Returns false if its id is no longer current.
-      def log_in_in_place(id, wanted, login)
-        terms.cover(login.promote(record, id, stamped(wanted), terms))
-        true
-      rescue Gone
-        record.state = record.current&.superseded? ? State::SUPERSEDED : State::ENDED
-        false
-      end
-
-      def ended? = State.lost?(record.state) || (record.token && !record.live?)
-
-      def end_predecessors = end_replaced.then { @config.forget(record.token) }
-
-      def end_replaced = @replaced.each { |each| finish(each) }.clear
-
-      def finish(target)
-        @config.forget(target.token)
-        target.destroy
+      def end_predecessors
+        @handover.end_predecessors
+        @config.forget(record.token)
       end
     end
   end

@@ -38,13 +38,34 @@ module Cloakroom
         true
       end
 
-      # Marks all internal metadata as unsaved, so that a successor session gets it too.
+      # Marks all internal metadata as unsaved.
       def resend_notes = @changes = @notes.dup
+
+      # Prepares the metadata for a successor session. No "remember me" cookie is tied to that yet.
+      def start_over
+        @notes = @notes.except(Client::REMEMBER)
+        resend_notes
+      end
+
+      # Goes on with the internal metadata of another session.
+      def adopt(notes) = @notes = notes.merge(@changes)
+
+      # The identifier that ties "remember me" cookies to the session, or nil.
+      def mark = self[Client::REMEMBER].split.first
+
+      # Ties "remember me" cookies that last +seconds+ to the session. The note is "mark [secret] seconds". Versions
+      # before 0.6.0 read only its first and last word.
+      def remember(mark, seconds, has_secret)
+        self[Client::REMEMBER] = mark ? [mark, *("secret" if has_secret), seconds].join(" ") : ""
+      end
+
+      # Returns +fields+ with the lifetime field for a cookie that is sent now.
+      def stamped(fields, grace = 0) = fields.except(Lifetime::FIELD).merge(lifetime.stamp(grace))
 
       def notes_changed? = @changes.any?
 
       # The session's idle timeout in seconds, or nil for the policy's default.
-      def idle(user) = [*lifetime.seconds, *(self[Client::REMEMBER].split.last&.to_i if user)].max
+      def idle(user) = [*lifetime.seconds, *(remembered_seconds if user)].max
 
       # Builds the timeout and metadata options. An anonymous session has no absolute limit and follows its cookie.
       def options(user, meta = {})
@@ -58,6 +79,19 @@ module Cloakroom
 
       # Extends the absolute timeout of +record+ if it would cut the session's lifetime short.
       def cover(record) = @config.cover(record, idle(record.user), @browser)
+
+      # Lets an entry of the ScopeIndex last as long as the session can be used or resumed.
+      def cover_index(entry)
+        @config.cover(entry, [*lifetime.seconds, *self[Client::REMEMBER].split.last&.to_i].max, @browser)
+      end
+
+      private
+
+      # A session without a secret must last as long as its "remember me" cookies, so that ending it invalidates them.
+      def remembered_seconds
+        words = self[Client::REMEMBER].split
+        words.last.to_i if words.size == 2
+      end
     end
   end
 end

@@ -29,6 +29,8 @@ module Cloakroom
         raise e.exception([e.message, *advice(e.message)].join(". ")), cause: nil
       end
 
+      def keys = @fields.keys + @removed
+
       def apply(fields) = fields.except(*@removed).merge(@fields)
 
       def apply_to_data(data) = data.except(*@removed).merge(values)
@@ -43,8 +45,6 @@ module Cloakroom
 
       # The owner and handle of each session in which the user is logged in under a secondary scope.
       def shared_sessions = ScopeIndex.new(@client).find(user).flat_map { |owner, handles| [owner].product(handles) }
-
-      def keys = @fields.keys + @removed
 
       # The new values, decoded as a request will load them.
       def values = @client.codec.load(@fields)

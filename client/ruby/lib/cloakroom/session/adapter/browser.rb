@@ -25,6 +25,14 @@ module Cloakroom
 
       def cookie = request.cookies[@store.key]
 
+      # What a form that is sent twice has in common.
+      def form = [request.request_method, request.path]
+
+      # The key from which a login's id is derived: the option +secret+, or else one made from that of Rails.
+      def secret
+        @store.send(:secret) || request.get_header("action_dispatch.key_generator")&.generate_key("cloakroom twins")
+      end
+
       def socket? = request.get_header("HTTP_UPGRADE").to_s.casecmp?("websocket")
 
       # Records how many seconds ago the cookie's id was replaced.

@@ -22,8 +22,8 @@ module Cloakroom
 
           before = @contents.data if late? && !@contents.options[:skip]
           result = yield
-          @logins.written(written)
-          @logins.assigned(assigned) if assigned
+          @logins.edits.write(written)
+          @logins.edits.assign(assigned) if assigned
           @logins.deleted(deleted) if deleted
           write_through(before) if before
           result
@@ -58,10 +58,34 @@ module Cloakroom
         false
       end
 
-      # Whether a write to an ended session may be dropped silently instead of raising.
-      def droppable?(data) = !@logins.made? && !(@exchange.sent? && data.any?)
+      # Handles the error of a save before the commit. Drops a write to an ended session, unless it is a login or comes
+      # after the response. Otherwise removes any unsaved login from the session object, and raises.
+      def save_failed(error, data)
+        is_dropped = error.is_a?(Gone) && !@logins.made? && !(@exchange.sent? && data.any?)
+        report(error, (data if is_dropped)) if error.is_a?(Gone)
+        return if is_dropped
+
+        @logins.withdraw
+        raise error
+      end
+
+      # Handles a commit whose session has ended. Returns false, or raises if the request has logged in.
+      def commit_failed(error, data)
+        is_login = @logins.made?
+        report(error, (data unless is_login))
+        is_login ? raise(error) : false
+      end
 
       private
+
+      # Logs a revoked login, even if the application rescues the error, and changes that are +dropped+.
+      def report(error, dropped)
+        if error.revoked?
+          @exchange.browser.warn("a login was refused: #{error.message}")
+        elsif dropped && @exchange.core.changed?(dropped)
+          @exchange.browser.warn("the changes of a request were dropped: #{error.message}")
+        end
+      end
 
       def logged_in? = @contents.session.loaded? && @logins.made?
 

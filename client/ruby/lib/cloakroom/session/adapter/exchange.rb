@@ -20,7 +20,7 @@ module Cloakroom
 
       attr_reader :logins, :changes, :contents, :browser, :response
 
-      def_delegators :@config, :client, :users, :watcher
+      def_delegators :@config, :client, :users, :watcher, :lifetime
 
       def initialize(config, browser, core = nil)
         @lock = Monitor.new
@@ -121,10 +121,7 @@ module Cloakroom
 
           core.save(data)
         rescue LimitReached, Blocked, Gone, NoCookie => e
-          next if e.is_a?(Gone) && changes.droppable?(data)
-
-          logins.withdraw
-          raise
+          changes.save_failed(e, data)
         end
       end
 
@@ -148,8 +145,8 @@ module Cloakroom
 
         @cookie = core.commit(data, seconds: changes.lifetime(@config.lifetime), keep_empty: @shown)
         true
-      rescue Gone
-        logins.made? ? raise : false
+      rescue Gone => e
+        changes.commit_failed(e, data)
       end
 
       def close

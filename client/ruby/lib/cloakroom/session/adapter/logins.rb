@@ -7,32 +7,29 @@ module Cloakroom
     # Warden's +set_user+ assigns its key and sets +renew+, and Devise's +bypass_sign_in+ only assigns it. Both
     # are seen here, whereas Warden's callbacks miss the second and can be switched off.
     class Logins
-      # The user whose earlier session is replaced by this request's "remember me" login.
-      attr_writer :resumed
+      # A user whom a "remember me" cookie has added to the session. +issued+ is the Time from which revocations count,
+      # if that is not the request's start. +replaces+ is whether the cookie's earlier session belongs to this user.
+      Remembered = Struct.new(:user, :issued, :replaces)
+
+      attr_reader :credentials, :edits
 
       def initialize(config, exchange)
         @exchange = exchange
         @contents = exchange.contents
         @config = config
         @users = config.users
-        @began = AuthAge.now
-        @revoked = []
+        @credentials = Credentials.new
         stored({})
       end
 
-      # Records +data+ as the baseline for detecting changes. The session object has its own copy.
+      # Records +data+ as the baseline for detecting changes.
       def stored(data)
-        @before = data
-        @names = @users.names(data)
-        @assigned = []
-        @written = []
+        @edits = Edits.new(@config, data)
+        @remembered = nil
       end
 
-      def written(keys) = @written |= keys.map(&:to_s)
-
-      def assigned(key)
-        @assigned |= [key] if @users.key?(key)
-      end
+      # Notes that a "remember me" cookie has added a user. That needs a new id, but is no password check.
+      def remembered(login) = @remembered = [*@remembered, login]
 
       def deleted(key)
         return unless @users.key?(key) && core.user && core.record.fields.key?(key)
@@ -40,11 +37,16 @@ module Cloakroom
         log_out([key, key.sub(/\.key\z/, ".session")] - data.keys)
       end
 
+      # Whether the request has logged the session's owner out.
+      def logged_out? = @logged_out
+
       # Whether the request has made a login, including one in another scope or a repeated one by the same user.
       def made?(data = @contents.data, names = @users.names(data))
-        options[:reauth] || (names - @names).any? ||
-          @assigned.any? { |key| data.key?(key) && (again?(key, data) || dump(data[key]) != dump(@before[key])) }
+        explicit?(data, names) || @edits.assigned(data).any? { |key| bypassed?(key, data) }
       end
+
+      # Whether a user has logged in with an own credential, such as a password.
+      def authenticated?(data = @contents.data) = made?(data) && (@users.names(data) - carried(data)).any?
 
       # Schedules any login or id renewal implied by +data+, and returns the resulting user. Sends no command.
       def declare(data = @contents.data)
@@ -53,7 +55,7 @@ module Cloakroom
         owner = names.include?(user) ? user : names.first
         core.cancel
         made = made?(data, names)
-        if owner && (owner != user || made) then log_in(owner)
+        if owner && (owner != user || made) then core.login(login(owner, data, made))
         elsif (seconds = grace(owner, data, made)) then core.renew(seconds)
         end
         owner
@@ -75,34 +77,10 @@ module Cloakroom
         @contents.restore(@users.strip(data).merge(known.except(*@users.strip(known).keys)))
         stored(data)
         @contents.forget_renewal
+        @withdrawn = true
       end
 
-      def namespace = @config.client.namespace
-
-      # Returns the stored token for +id+, if +id+ refers to this request's session.
-      def stored_token(id) = (core.record.token if core.id?(id))
-
-      def device_ended(handle)
-        @exchange.discard if @exchange.opened? && handle == core.record.handle
-      end
-
-      # Records this request's own "log out everywhere", so that it does not reject a later login in the request.
-      def all_ended(user, except)
-        @revoked << user
-        return unless @exchange.opened? && [core.user, *@users.names(data)].include?(user)
-
-        @exchange.discard unless except && core.id?(except)
-      end
-
-      # Applies update_all_devices to the request's own session. An unopened session loads the change later.
-      def all_updated(update)
-        @exchange.synchronize do
-          next unless @exchange.opened? && @users.names(data).include?(update.user)
-
-          core.updated(update)
-          @contents.restore(update.apply_to_data(data))
-        end
-      end
+      def withdrawn? = @withdrawn
 
       private
 
@@ -112,10 +90,33 @@ module Cloakroom
 
       def options = @contents.options
 
-      def log_in(owner)
-        core.login(owner, began: (@began unless @revoked.include?(owner)), capped: owner != @resumed,
-                          fresh: carried.empty?, written: @written)
+      def login(owner, data, made)
+        cookie = @remembered&.find { |each| each.user == owner }
+        proof = made ? proof(data) : (cookie && :cookie) || :session
+        Login.new(user: owner, proof: proof, began: credentials.began(owner, (cookie&.issued unless made)),
+                  capped: !cookie&.replaces, written: @edits.written)
       end
+
+      def proof(data)
+        return :credential if carried(data).empty?
+
+        explicit?(data, @users.names(data)) ? :reauth : :session
+      end
+
+      # The users whom only the session authenticates.
+      def carried(data) = @edits.carried(data, anew: announced?) - credentials.passwords
+
+      # Whether assigning a user is a login even if the value stays the same.
+      def announced? = options[:renew] || credentials.announced?
+
+      def explicit?(data, names)
+        options[:reauth] || @edits.new_user?(names) ||
+          @edits.assigned(data).any? { |key| announced? || @edits.changed?(key, data) }
+      end
+
+      # Two-factor gems update the session and then call +bypass_sign_in+. Other gems call it on every request, which is
+      # harmless while the data is unchanged.
+      def bypassed?(key, data) = @users.warden_key?(key) && !core.parked? && core.changed?(data)
 
       def log_out(keys)
         @logged_out = @users.names(data).none?(core.user)
@@ -124,22 +125,11 @@ module Cloakroom
         @contents.restore(@users.strip(data)) if @logged_out && @exchange.sent?
       end
 
-      # Whether reassigning the same user counts as a login. Two-factor gems update the session and then call
-      # +bypass_sign_in+. Other gems call it on every request, which is harmless while the data is unchanged.
-      def again?(key, data) = options[:renew] || (@users.warden_key?(key) && !core.parked? && core.changed?(data))
-
-      def dump(value) = @config.codec.dump("" => value)
-
-      # The users carried over from the loaded session, as opposed to those who logged in during this request.
-      def carried
-        @users.names(options[:renew] ? data.except(*@assigned) : data) & @names
-      end
-
       # The old id's grace period, or nil if the id stays. An old id can still write, so it gets no grace period if an
       # anonymous session changes: that may be a login which the option +user+ does not detect.
       def grace(owner, data, made)
         return owner && 0 if core.parked?
-        return 0 if made
+        return 0 if made || @remembered
         return unless options[:renew]
 
         owner || !core.changed?(data) ? @config.grace : 0

@@ -22,7 +22,7 @@ module Cloakroom
       def inspect = "#<#{self.class}>"
 
       # Returns the session's data, or nil if there is no such session.
-      def data = (@core.data.tap { @seen = @core.record.fields } if reopen.record.token)
+      def data = (@core.data.tap { remember_read } if reopen.record.token)
 
       # Saves the session's data, and returns whether it was stored.
       def write(data)
@@ -54,10 +54,12 @@ module Cloakroom
 
       def reopen = @core = Core.open(@config, @id, self)
 
+      def remember_read = @read = @core.record
+
       def save(data)
-        @core.record.fields = @seen if @seen
+        @core.record.continue(@read) if @read
         @core.save(@core.user && @users.names(data).none?(@core.user) ? log_out(data) : data)
-        @seen &&= @core.record.fields
+        remember_read if @read
       end
 
       # Logs out all Warden scopes, because keeping one would need a new session id. Returns the remaining data, which

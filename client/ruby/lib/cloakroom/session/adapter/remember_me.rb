@@ -1,170 +1,167 @@
 # frozen_string_literal: true
 
-require "devise/strategies/rememberable"
+require_relative "devise/hooks"
+require_relative "devise/remember_cookie"
+require_relative "devise/remembered_devices"
+require_relative "devise/ties"
 
 module Cloakroom
   module Session
-    # Invalidates a Devise "remember me" cookie whenever its device is logged out, even remotely.
+    # Lets a Devise "remember me" cookie log in only while its device exists, for one request.
     #
-    # The signed cookie gets a fourth element, which Devise ignores. It holds the session's user and a unique identifier
-    # ("mark") that is also in the session's metadata. The cookie is valid only while that session exists, and logging
-    # in with it replaces the session.
+    # A cookie with a secret resumes its device. Any other logs in to a new session, which then replaces the device: it
+    # has no secret yet, or its session belongs to the user of another scope.
     class RememberMe
       KEY = "cloakroom.remember_me"
 
-      # Overrides methods of Devise's "remember me" strategy.
-      module Strategy
-        # Where no cookie can be set, as on a WebSocket, the user is authenticated for this request only.
-        def store? = super && (!env[KEY] || env[KEY].storable?)
+      # An accepted cookie. +device+ is nil if it is untied, and +renew+ is the session option from before its login.
+      Admission = Struct.new(:cookie, :user, :device, :renew)
 
-        # Links the cookie to the session again, because Devise rewrites it under +extend_remember_period+.
-        def remember_me(resource)
-          super.tap { env[KEY]&.tie(mapping, remember_cookie[3]) }
-        end
-
-        private
-
-        def validate(resource)
-          return super if !env[KEY] || env[KEY].admit(mapping, resource, remember_cookie)
-
-          cookies.delete(remember_key, RememberMe.cookie_options(mapping))
-          false
-        end
-      end
-      ::Devise::Strategies::Rememberable.prepend(Strategy)
-
-      def self.cookie_options(mapping)
-        { httponly: true, **::Devise::Controllers::Rememberable.cookie_values, **mapping.to.rememberable_options }
-      end
-
-      # The user and session handle linked to the "remember me" cookie that authenticated this request, or nil.
-      attr_reader :device
+      attr_reader :ties
 
       def initialize(exchange)
         @exchange = exchange
-        @client = exchange.client
         @request = exchange.browser.request
-        @admitted = {} # The user and identifier from each accepted "remember me" cookie, by Devise scope.
+        @devices = RememberedDevices.new(exchange.client)
+        @ties = Ties.new(exchange, @devices)
+        @admitted = {}
       end
 
-      def storable? = @exchange.cookie_possible? && !@request.get_header("HTTP_UPGRADE")&.casecmp?("websocket")
+      def inspect = "#<#{self.class}>"
 
-      # Whether the store allows a login with a "remember me" cookie that Devise has already validated.
-      def admit(mapping, resource, cookie)
-        user, = @exchange.users.names(session_key(mapping) => mapping.to.serialize_into_session(resource))
-        owner, mark = cookie[3]
-        return false if mark && !(handle = remembered(owner, mark).first)
-        return false if user && user != owner && revoked?(user, cookie)
+      def storable? = @exchange.cookie_possible? && !@exchange.browser.socket?
 
-        @admitted[mapping] = cookie[3] if mark
-        @device = [owner, handle] if mark
-        @exchange.logins.resumed = owner
+      # The user and handle of the device whose cookie has authenticated this request, or nil.
+      def device = @admitted.values.filter_map(&:device).last&.then { |found| [found.user, found.handle] }
+
+      # Whether the store allows a login with the scope's cookie, which Devise has validated. Deletes an ended cookie.
+      def admit(mapping, resource)
+        cookie = RememberCookie.read(@request.cookie_jar, mapping) or return true
+        return false if logged_out?
+
+        user = DeviseHooks.user_name(@exchange.users, mapping, resource)
+        device = @devices.find(cookie.tie, user) if cookie.tie
+        return refuse(cookie) if ended?(cookie, user, device)
+
+        log_in_owner(cookie, device.user) if device&.secret && device.user != user
+        @admitted[cookie.scope] = Admission.new(cookie, user, device, contents.options[:renew])
         true
       end
 
-      # Ties the browser's remember cookies to the session. The block saves the session, and returns whether it did.
-      def commit
-        owner = @exchange.logins.declare or return yield
-        resumed = resumed_ties | stray_ties
-        mark = @exchange.core.mark || resumed.dig(0, 1) || new_mark
-        mappings = to_tie([owner, mark], resumed)
-        @exchange.core.remember(mark, seconds(mappings)) if mappings.any?
-        return unless yield
+      # The tie of the cookie that has logged this scope in, or nil.
+      def admitted_tie(scope) = @admitted[scope]&.cookie&.tie
 
-        mappings.each { |mapping| tie(mapping, [owner, mark]) }
-        resumed.each { |old| end_predecessors(old, [owner, mark]) }
+      # Handles a user that Warden has just stored in the session, by a "remember me" cookie or by any other means.
+      def stored(scope, by_cookie:)
+        return unless storable?
+        return restore(@admitted[scope]) if by_cookie && @admitted.key?(scope)
+
+        continue_device(scope) unless core.user || core.origin.outdated?
       end
 
-      def tie(mapping, tie)
-        cookie = cookie(mapping)
-        return if cookie[3] == tie
+      # Ends the remembered devices that the request's session does not reach, as when its id has timed out. With
+      # +scope+, a device stays if the cookie of another scope is tied to it too.
+      def log_out(scope = nil)
+        return if @unverified
 
-        @exchange.response.personal!
-        @request.cookie_jar.signed[name(mapping)] =
-          RememberMe.cookie_options(mapping).merge(value: [*cookie.first(3), tie],
-                                                   expires: issued(cookie) + mapping.to.remember_for)
+        @reset = true unless scope
+        leaving, staying = ties.sent.select(&:tie).partition { |cookie| [nil, cookie.scope].include?(scope) }
+        leaving.map(&:tie).uniq.each do |tie|
+          @devices.forget(tie) unless ties.own?(tie) || staying.any? { |cookie| cookie.mark == tie.mark }
+        end
+      end
+
+      # Notes that the request lacks its CSRF token, as after the id has timed out. Its reset is then no logout.
+      def unverified = @unverified = true
+
+      # Devise's logout action does nothing if the session has no user. The device must end all the same.
+      def complete_logout
+        mapping = @request.get_header("devise.mapping") or return
+        controller = @request.controller_instance
+        return unless controller.is_a?(::Devise::SessionsController) && controller.action_name == "destroy"
+
+        log_out((mapping.name unless ::Devise.sign_out_all_scopes))
       end
 
       private
 
-      # Generates the identifier that links "remember me" cookies to a session. Concurrent requests must generate the
-      # same one.
-      def new_mark = (@exchange.core.record.handle unless @exchange.core.new_id?) || SecureRandom.hex(16)
+      def core = @exchange.core
 
-      def session_key(mapping) = "warden.user.#{mapping.name}.key"
+      def contents = @exchange.contents
 
-      def name(mapping) = mapping.to.rememberable_options.fetch(:key, "remember_#{mapping.name}_token")
+      def logged_out? = @reset || @exchange.logins.logged_out?
 
-      def cookie(mapping) = @request.cookie_jar.then { |jar| jar.signed[name(mapping)] if jar.key?(name(mapping)) }
+      def ended?(cookie, user, device)
+        return true if cookie.tie && !device
 
-      def issued(cookie) = Time.at(cookie[2].to_f)
-
-      def seconds(mappings) = mappings.map { |mapping| mapping.to.remember_for.to_i }.max.clamp(1, Lifetime::LONGEST)
-
-      def logged_in?(mapping)
-        cookie(mapping).first.to_json == Array(@exchange.contents.session[session_key(mapping)]).first.to_json
+        user && user != device&.user && @devices.revoked?(user, cookie)
       end
 
-      def resumed_ties
-        used = @admitted.select { |mapping, _| cookie(mapping) && logged_in?(mapping) }.values.uniq
-        raise Gone, "the device has been logged out" if used.any? { |tie| remembered(*tie).empty? }
-
-        used
-      end
-
-      # Finds "remember me" cookies whose user logged in another way (by password, or on a 0.2.0 worker), and returns
-      # the user and identifier from each. Deletes cookies whose session has ended, to avoid repeated lookups.
-      def stray_ties
-        (ties.compact.to_a - @admitted.to_a).filter_map do |mapping, tie|
-          next if tie.last == @exchange.core.loaded_mark || !logged_in?(mapping)
-          next tie if remembered(*tie).any?
-
-          @request.cookie_jar.delete(name(mapping), RememberMe.cookie_options(mapping))
-          nil
-        end
-      end
-
-      # Maps each Devise scope to the user and identifier in its "remember me" cookie, or to nil if it has none.
-      def ties
-        mappings = ::Devise.mappings.values.select { |mapping| mapping.rememberable? && cookie(mapping) }
-        mappings.to_h { |mapping| [mapping, cookie(mapping)[3]] }
-      end
-
-      # Returns the Devise scopes whose "remember me" cookie is new, or is linked to a session being replaced.
-      def to_tie(current, resumed)
-        ties.select do |mapping, tie|
-          next logged_in?(mapping) unless tie
-
-          resumed.include?(tie) || (tie != current && tie.last == @exchange.core.loaded_mark)
-        end.keys
-      end
-
-      # The handles of the user's sessions that are tied to a remember cookie, most recently used first.
-      def remembered(user, mark)
-        @client.meta_by_handle(user).select { |_, meta| meta[Client::REMEMBER]&.start_with?("#{mark} ") }.keys
-      end
-
-      # Ends the sessions that a "remember me" login replaces. If several tabs log in at once, the most recently used
-      # session is kept.
-      def end_predecessors(old, current)
-        handles = remembered(*old).drop(old == current ? 1 : 0)
-        return if handles.empty?
-
-        @client.log_out_handles(old.first, handles)
-      rescue Redis::BaseError => e
-        # Only warn, because the new cookie must still be sent.
-        @exchange.browser.warn("a remembered device may be listed twice: #{e.message}")
-      end
-
-      # Whether the user is blocked, or was revoked after the remember cookie was issued. This takes a trial login,
-      # because the server reveals it only by rejecting one.
-      def revoked?(user, cookie)
-        options = ["AUTHAT", (issued(cookie).to_r * 1000).ceil, "IDLE", 1, "META", 1, Client::PROBE, 1]
-        names = cookie[3] ? [user] : [user, Client.reserved("untied", user)]
-        names.each { |name| Record.internal(@client, name, *options).destroy }
+      # A request with an outdated id must not delete the cookie that the browser has got with its new id.
+      def refuse(cookie)
+        cookie.delete unless core.origin.outdated? || core.record.superseded?
         false
-      rescue Gone, Blocked
+      end
+
+      # Lets the cookie of the device's owner log in first, so that the device is resumed instead of replaced.
+      def log_in_owner(cookie, owner)
+        return if core.user || !storable?
+
+        other = ties.sent.find do |each|
+          each.scope != cookie.scope && each.mark == cookie.mark && @exchange.users.names(each.as_session) == [owner]
+        end
+        @request.get_header("warden").authenticate(:rememberable, scope: other.scope) if other
+      end
+
+      # Warden has stored the user as for a password login. This takes that back, and restores the earlier login.
+      def restore(admission)
+        key = admission.cookie.session_key
+        @exchange.logins.edits.restore(key, contents.session[key])
+        contents.options[:renew] = admission.renew
+        core.user || !admission.user ? add(admission) : start_session(admission)
+      end
+
+      def start_session(admission)
+        return strand(admission) if core.origin.outdated?
+        return add(admission) unless resumable?(admission.device, admission.user)
+
+        is_resumed = resume(admission.device, admission.cookie.mark)
+        is_resumed ? @exchange.save : strand(admission)
+      end
+
+      def resumable?(device, user) = device&.secret && device.user == user
+
+      # Goes on with the device's session, and returns whether it still exists. The visitor's data move into it.
+      def resume(device, mark)
+        found = @devices.resume(device, @exchange.lifetime.nonzero?, @exchange.browser.address) or return false
+        core.resume(found)
+        contents.restore(@exchange.users.strip(core.data).merge(contents.data))
+        ties.own(mark)
         true
+      end
+
+      # Authenticates the user for this request only. Nothing is stored unless the request checks a credential.
+      def strand(admission)
+        core.resume(Record.new(@exchange.client, Ids.generate, admission.user).replaced(admission.device&.handle))
+        ties.own(admission.cookie.mark)
+      end
+
+      # Schedules the login of a cookie that resumes no session.
+      def add(admission)
+        cookie, user, device = admission.to_a
+        # "Log out other devices" may have spared the device, and its login then counts from this request.
+        spared = device && !core.user && user && @devices.revoked?(user, cookie)
+        @exchange.logins.remembered(Logins::Remembered.new(user, (cookie.issued unless spared), device&.user == user))
+        ties.admitted(cookie, user)
+      end
+
+      # Lets a password login continue the browser's remembered device, whose session id is gone.
+      def continue_device(scope)
+        tie = ties.sent.find { |cookie| cookie.scope == scope }&.tie
+        return unless tie&.secret && @exchange.users.names(contents.data) == [tie.owner]
+
+        device = @devices.find(tie)
+        resume(device, tie.mark) if resumable?(device, tie.owner)
       end
     end
   end

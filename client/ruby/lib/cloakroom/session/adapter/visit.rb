@@ -24,7 +24,7 @@ module Cloakroom
       def devices
         as_user([]) do
           record = core.record
-          next client.devices(user, current: record.token) unless record.held?
+          next client.devices(user, current: record.token) unless record.handle
 
           client.devices(user).each { |device| device.current = device.handle == record.handle }
         end
@@ -35,11 +35,11 @@ module Cloakroom
       def end_other_devices
         as_user(0) do
           record = core.record
-          handle = record.handle if record.held? && !client.reader.older_server?
-          # Raise if the current token was replaced, or the server would end the current session along with the others.
-          raise Gone, "the session has ended, or has another id" unless handle || record.live?
+          # A server that cannot spare a handle would end this session too, if its token has been replaced.
+          spared = record.live? || (!client.reader.older_server? && record.device?)
+          raise Gone, "the session has ended, or has another id" unless spared
 
-          client.end_all_devices(user, except: record.token, handle: handle)
+          client.end_all_devices(user, except: record.token)
         end
       end
 
@@ -72,6 +72,13 @@ module Cloakroom
         end
       end
 
+      # Restarts the request's age, so that only a later "log out everywhere" refuses its login. Call this after another
+      # service or a job has reset the password, or just before checking one. Assigning the user is then a login.
+      def begin_login = @exchange.logins.credentials.begin_login.then { nil }
+
+      # Logs the same user in again, as after a second factor. The id changes, and the old one has no grace period.
+      def reauth = (@exchange.contents.options[:reauth] = true).then { nil }
+
       # Saves now instead of after the response is made, so that the application can rescue a refused login.
       def save = @exchange.save
 
@@ -86,7 +93,8 @@ module Cloakroom
         @exchange.synchronize do
           @exchange.logins.declare
           save if core.new_user?
-          user ? Client.reporting_to(@exchange.logins, &block) : otherwise
+          core.record.check_grace
+          user ? Client.reporting_to(OwnCalls.new(@exchange), &block) : otherwise
         end
       end
 

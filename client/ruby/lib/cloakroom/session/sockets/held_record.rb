@@ -7,13 +7,10 @@ module Cloakroom
     module Held
       def held? = true
 
-      def current
-        clone.reload
-      rescue Replaced
-        nil
+      # An id that was superseded at the handshake may be stolen, so it ends with its grace period.
+      def check_grace
+        raise Gone, "the session has ended" if superseded? && !read(nil)
       end
-
-      def live? = !current.nil?
 
       # Ends the session. Raises Replaced if the socket is anonymous and its browser has logged in since.
       def destroy = super || (!user && !head.nil?)
@@ -27,7 +24,11 @@ module Cloakroom
       # A socket sees data saved after later id renewals, unless its id was already replaced at the handshake.
       def viewer = (token if @version.nil? || superseded?)
 
-      def read(from) = @client.reader.read(token, @version ? "FOLLOW" : "NOREUSE", from: from)
+      def copy = clone.tap(&:forget_updates)
+
+      def read(from)
+        @client.reader.read(token, ["NOTOUCH", viewer ? "NOREUSE" : "FOLLOW", *(["FROM", from] if from)])
+      end
     end
 
     # A WebSocket's copy of its session.
