@@ -1,7 +1,11 @@
 import type { Client } from './core.js';
 
 /** The plugin: `betterAuth({ database, plugins: [cloakroom({ client, namespace })] })`. */
-declare function cloakroom(options: cloakroom.Options): { id: 'cloakroom' };
+declare function cloakroom(options: cloakroom.Options): {
+  id: 'cloakroom';
+  /** Keeps earlier revocations from refusing a login of the running request. */
+  beginLogin(): void;
+};
 
 declare namespace cloakroom {
   export interface Options {

@@ -96,6 +96,11 @@ export interface SessionsOptions extends WatchOptions, Pick<DeviceOptions, 'reco
    * too, and the cookie lasts until the browser closes.
    */
   maxAge?: number | null;
+  /**
+   * A random text that all workers share. With it, a login form that is sent twice logs in one
+   * device, whichever reply the browser keeps.
+   */
+  secret?: string;
   /** Extracts the user from the session data, so that a data change can log in or out. */
   user?: (data: SessionData) => Id | null | undefined;
   /**
@@ -120,6 +125,11 @@ export interface OpenOptions {
    * cannot be opened without this cookie.
    */
   deviceCookie?: string | null;
+  /**
+   * Identifies the request's form, for the option `secret`. Only the path of `url` counts, and
+   * `action` tells apart forms that share it.
+   */
+  form?: { method: string; url: string; action?: string };
   /** Whether a cookie can still be set. If not, calls that need one fail with `NOCOOKIE`. */
   canSetCookie?: () => boolean;
   /** Called as soon as there is a new cookie to set, even if the operation then fails. */
@@ -131,6 +141,8 @@ export class Sessions {
   constructor(options: SessionsOptions);
   /** Loads the session of a cookie. A missing or unknown value gives an empty session. */
   open(cookieValue?: string | null, options?: OpenOptions): Promise<Session>;
+  /** Does the same as `Session.beginLogin`, for the running request. */
+  beginLogin(): void;
   devices(user: Id): Promise<Device[]>;
   /** Logs out one device. Resolves to whether it was logged in. */
   endDevice(user: Id, handle: string): Promise<boolean>;
@@ -179,9 +191,14 @@ export interface Session extends SessionData {
    * Pass `extendCookie: false` for a response that shared caches may keep.
    */
   commit(options?: { extendCookie?: boolean }): Promise<Cookie | undefined>;
+  /**
+   * Keeps earlier revocations from refusing this request's login. Call it after another service has
+   * reset the password, or just before you check one.
+   */
+  beginLogin(): void;
   /** Logs in under a new id, and ends all earlier ids. Clears `data` if it is another user's. */
   login(user: Id, options?: { maxAge?: number | null; meta?: Meta }): Promise<void>;
-  /** Logs the current user in again. Fails with `NOSESSION` if the session has ended. */
+  /** Logs the current user in again. Fails with `NOSESSION` if the login has ended. */
   reauth(): Promise<void>;
   /**
    * Replaces the session id. In a logged-in session, the old id stays valid for `graceMs`, but

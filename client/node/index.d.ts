@@ -68,6 +68,11 @@ export class CloakroomStore extends Store {
   middleware(options: Omit<SessionOptions, 'store'>): RequestHandler;
   /** Atomically adds to an integer in the session, so that no concurrent increment is lost. */
   increment(req: IncomingMessage, key: string, by?: number): Promise<number>;
+  /**
+   * Keeps earlier revocations from refusing the request's login. Call it after another service has
+   * reset the password, or just before you check one. The default is the running request.
+   */
+  beginLogin(req?: IncomingMessage): void;
   /** Replaces the session id and restarts the absolute timeout. Call it after a password check. */
   reauth(req: IncomingMessage): Promise<void>;
   /** Lists the user's sessions. The list is empty if nobody is logged in. */
@@ -142,6 +147,8 @@ export class DropInStore extends Store {
   length(callback?: (error: any, length?: number) => void): Promise<number>;
   clear(callback?: (error?: any) => void): Promise<null>;
 
+  /** Works as in CloakroomStore. */
+  beginLogin(req?: { headers: object }): void;
   /** The device methods work as in CloakroomStore, and need the option `user`. */
   devices(who: DropInWho): Promise<Device[]>;
   endDevice(who: DropInWho, handle: string): Promise<boolean>;

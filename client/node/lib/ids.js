@@ -1,8 +1,9 @@
 // Session ids. A user's ids hash to the user's slot, so one shard holds all of their sessions.
 'use strict';
-const { randomBytes } = require('node:crypto');
+const { createHmac, randomBytes } = require('node:crypto');
 
 const PREFIX = 'cr_';
+const ID_BYTES = 24;
 const SLOT_MASK = 16383;
 const LETTERS = Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_');
 
@@ -22,13 +23,13 @@ const crc16 = (text) => Buffer.from(text).reduce(step, 0);
 const slotOf = (name) => crc16(/^[^{]*\{([^}]+)\}/.exec(name)?.[1] ?? name) & SLOT_MASK;
 
 /**
- * Generates an id of 192 random bits. A three-character suffix makes it hash to the same cluster
- * slot as `home`.
+ * Builds an id, with a three-character suffix that makes it hash to the cluster slot of `home`.
+ * @param {(attempt: number) => Buffer} draw is called again if no suffix fits
  * @param {string} [home]
  */
-function newId(home) {
-  for (;;) {
-    const id = PREFIX + randomBytes(24).toString('base64url');
+function placedId(draw, home) {
+  for (let attempt = 0; ; attempt++) {
+    const id = PREFIX + draw(attempt).toString('base64url', 0, ID_BYTES);
     if (!home) return id;
     const slot = slotOf(home);
     const crc = crc16(id);
@@ -45,8 +46,18 @@ function newId(home) {
   }
 }
 
+/** Generates an id of 192 random bits. @param {string} [home] */
+const newId = (home) => placedId(() => randomBytes(ID_BYTES), home);
+
 /**
- * Whether `newId` generated the id, in which case connect-redis cannot have a key for it.
+ * Derives an id that only holders of the secret can compute or tell from a random one.
+ * @param {string | Buffer} secret @param {string} message @param {string} home
+ */
+const derivedId = (secret, message, home) => placedId((attempt) => (
+  createHmac('sha256', secret).update(`cloakroom id ${attempt} ${message}`).digest()), home);
+
+/**
+ * Whether this module generated the id, in which case connect-redis cannot have a key for it.
  * @param {string} id
  */
 const isOwnId = (id) => id.startsWith(PREFIX) && (id.length === 35 || id.length === 38);
@@ -67,4 +78,4 @@ const eitherId = (next, old) => `${next}~${old}`;
 /** The ids in a cookie's value, newest first. @param {string} cookie */
 const idsOf = (cookie) => /^(cr_[\w-]{32,35})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
 
-module.exports = { eitherId, idsOf, isOwnId, newId, slotOf, tokenOf };
+module.exports = { derivedId, eitherId, idsOf, isOwnId, newId, slotOf, tokenOf };

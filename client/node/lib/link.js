@@ -34,6 +34,18 @@ function hasCode(error, ...codes) {
   return error instanceof CloakroomError && codes.includes(error.code);
 }
 
+/**
+ * Returns an error handler that ignores the given codes, and throws any other error.
+ * @param {...string} codes @returns {(error: unknown) => undefined}
+ */
+const unless = (...codes) => (error) => {
+  if (!hasCode(error, ...codes)) throw error;
+  return undefined;
+};
+
+/** @param {{cause?: unknown}} [options] */
+const noSession = (options) => new CloakroomError('NOSESSION the session has ended', options);
+
 /** @param {any} error */
 const isUnknownCommand = (error) => /^ERR unknown command/i.test(error?.message);
 
@@ -114,4 +126,6 @@ async function* pages(page) {
   } while (cursor !== '0');
 }
 
-module.exports = { CloakroomError, counted, hasCode, option, pages, record, sender, text };
+module.exports = {
+  CloakroomError, counted, hasCode, noSession, option, pages, record, sender, text, unless,
+};

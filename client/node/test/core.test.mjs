@@ -114,18 +114,40 @@ test('commit returns the new cookie if a failed login has replaced the id', asyn
   assert.equal((await sees((await ana.commit()).value))[0], 'ana');
 });
 
-test('commit extends an aging cookie, unless its id has been replaced', async (t) => {
-  const { sessions, ana, cookie } = await start(t);
+test('commit extends the cookie as precisely as the server extends the session', async (t) => {
   let now = Date.now();
   t.mock.method(Date, 'now', () => now);
-  for (const [days, wanted] of [[6, undefined], [2, cookie], [6, undefined]]) {
-    now += days * DAY * 1000;
-    assert.deepEqual(await (await sessions.open(ana.id)).commit(), wanted);
+  for (const [maxAge, precision] of [[20, 1], [14 * DAY, 60], [undefined, 3600]]) {
+    const { proxy, sessions, ana, cookie } = await start(t, { maxAge });
+    for (const [share, data, wanted, commands] of [[0.6, {}, undefined, 1], [0.6, {}, cookie, 2],
+      [0.6, { a: 1 }, undefined, 2], [0.6, { a: 2 }, cookie, 2]]) {
+      now += share * precision * 1000;
+      proxy.commands = [];
+      assert.deepEqual(await Object.assign(await sessions.open(ana.id), data).commit(), wanted);
+      assert.equal(proxy.commands.length, commands);
+    }
+    now += 2 * precision * 1000;
+    const slow = await sessions.open(ana.id);
+    await ana.renew();
+    assert.equal(await slow.commit(), undefined);
   }
-  now += 2 * DAY * 1000;
-  const slow = await sessions.open(ana.id);
-  await ana.renew();
-  assert.equal(await slow.commit(), undefined);
+});
+
+test('a logout that ends nothing neither deletes nor replaces the cookie', async (t) => {
+  const { sessions, ana } = await start(t);
+  for (const call of ['logout', 'regenerate']) {
+    const slow = await sessions.open(ana.id);
+    await ana.reauth();
+    await slow[call]();
+    assert.equal(await Object.assign(slow, { flash: 'bye' }).commit(), undefined);
+  }
+});
+
+test('open reads a session whose metadata hold every ASCII character', async (t) => {
+  const { ana, sees } = await start(t);
+  const agent = `${String.fromCharCode(...Array(128).keys())}\ufffd\ufffdrole\ufffd1`;
+  await ana.login('ana', { meta: { agent } });
+  assert.deepEqual(await sees(ana.id), ['ana', { cart: [1] }]);
 });
 
 test('device methods still work under their 0.3.0 names', async (t) => {

@@ -5,14 +5,9 @@ const { test } = require('node:test');
 const { UNDO } = require('../lib/core/fields');
 const { slotOf } = require('../lib/ids');
 const { record } = require('../lib/link');
-const { call, codeOf, login, put, read, renew, site } = require('./site');
+const { call, codeOf, inTurn, login, put, read, renew, site } = require('./site');
 
 const ANA = { passport: { user: 'ana' } };
-const inTurn = (...pages) => async (req, res) => {
-  let result;
-  for (const page of pages) result = await page(req, res);
-  return result;
-};
 const flush = (req, res) => res.flushHeaders();
 
 function both(name, check, options) {
@@ -100,6 +95,40 @@ both('reauth grants nothing to a concurrent renewal', async ({ store, browser, a
     await ana.run(inTurn(() => other.run(renew), renew, put({ sudo: true }), announce));
     assert.equal((await other.run(read)).sudo, undefined);
   }
+});
+
+both('increment shows an old id nothing that a renewal hid', async ({ store, browser, after }) => {
+  const add = (key) => (req) => store.increment(req, key);
+  const ana = await after(put({ ...ANA, credit: 1, tries: 1 }));
+  const old = browser(ana.cookie);
+  const grant = inTurn(renew, put({ code: 4711 }), (req) => store.increment(req, 'credit', 100));
+  assert.equal(await old.run(inTurn(() => ana.run(grant), add('code'))), 1);
+  await ana.run(add('tries'));
+  assert.deepEqual([await old.run(add('credit')), await old.run(add('tries'))], [2, 3]);
+  assert.deepEqual(await old.run(read), { ...ANA, credit: 1, tries: 3 });
+}, { graceMs: 600000 });
+
+both('a replaced id sets no cookie, and is no reuse', async ({ store, browser, after, send }) => {
+  await send('SESSION.POLICY', 'shop', 'SET', 'on-reuse', 'revoke');
+  const flash = put({ flash: 'bye' });
+  const head = (req, res) => void res.writeHead(200);
+  for (const start of [put({ cart: 1 }), login('ana')]) {
+    for (const page of [flash, inTurn(flash, head), inTurn(renew, flash), inTurn(renew, flush),
+      (req) => store.increment(req, 'n'), inTurn((req) => call(req, 'logout'), flash),
+      (req) => { req.session = null; }]) {
+      const ana = await after(start);
+      const [slow, late] = [browser(ana.cookie), browser(ana.cookie)];
+      await slow.open(inTurn(() => ana.run(login('ana')), page)).catch(() => {});
+      await late.open(page);
+      const cookies = [slow, late].map(({ headers }) => headers?.get('set-cookie') ?? null);
+      assert.deepEqual([...cookies, (await ana.run(read)).passport], [null, null, ANA.passport]);
+    }
+  }
+}, { middleware: { saveUninitialized: true, unset: 'destroy' } });
+
+both("Passport's logout leaves the cookie alone if it ends nothing", async ({ store, after }) => {
+  const ana = await after(login('ana'), () => store.endAll('ana'), (req) => call(req, 'logout'));
+  assert.deepEqual([ana.status, ana.headers.get('set-cookie')], [200, null]);
 });
 
 both('a response and its cookie arrive although the route throws afterwards', async ({ after }) => {

@@ -18,7 +18,7 @@ import session from 'express-session';
 import Fastify from 'fastify';
 import { Hono } from 'hono';
 import { connect } from './server.js';
-import { user } from './site.js';
+import { call, put, read, site, user } from './site.js';
 
 globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18 has no global `crypto`.
 const secret = 'made up for the tests, and long enough';
@@ -81,7 +81,7 @@ const SITES = {
 
 for (const [name, make] of Object.entries(SITES)) {
   test(`endAllDevices refuses only the logins of other requests, with ${name}`, async (t) => {
-    const options = { client: await connect(t), namespace: 'shop' };
+    const options = { client: await connect(t), namespace: 'shop', warn() {} };
     const sessions = new Sessions(options);
     let check;
     const logIn = await make(options, () => check(), t);
@@ -102,3 +102,54 @@ for (const [name, make] of Object.entries(SITES)) {
     assert.equal(await overlap(ms, { own: endAll }), 1);
   });
 }
+
+// The user is still logged in on the browser that resets her password.
+for (const Store of [CloakroomStore, DropInStore]) {
+  test(`${Store.name} reports a login after a reset, unless beginLogin allows it`, async (t) => {
+    const warnings = [];
+    const warn = (line) => warnings.push(line);
+    const { store, after, send } = await site(t, { Store, user, warn });
+    for (const begins of [true, false]) {
+      const ana = await after(put({ userId: 'ana' }));
+      const reply = await ana.run(async (req) => {
+        await send('SESSION.REVOKE', 'shop', 'ana', 'ALL');
+        if (begins) store.beginLogin(req);
+        await call(req.session, 'regenerate');
+        req.session.userId = 'ana';
+      });
+      assert.equal((await ana.run(read)).userId, begins ? 'ana' : undefined, reply);
+      assert.equal(/beginLogin/.test(warnings.join()), !begins);
+    }
+  });
+}
+
+for (const isDropIn of [false, true]) {
+  test(`Fastify logs in after a reset with beginLogin, drop-in: ${isDropIn}`, async (t) => {
+    const options = { client: await connect(t), namespace: 'shop', user };
+    const store = new DropInStore(options);
+    const app = isDropIn ? Fastify().register(fastifyCookie)
+      .register(fastifySession, { store, secret, cookie: { secure: false } })
+      : Fastify().register(fastifyPlugin, options);
+    app.get('/', async (request) => {
+      await options.client.sendCommand(['SESSION.REVOKE', 'shop', 'ana', 'ALL']);
+      (isDropIn ? store : request.session).beginLogin(request);
+      await request.session.regenerate();
+      return (request.session.userId = 'ana');
+    });
+    let cookie = '';
+    for (const browser of ['logged out', 'logged in']) {
+      cookie = (await app.inject({ url: '/', headers: { cookie } })).headers['set-cookie'];
+      assert.equal((await store.devices('ana')).length, 1, browser);
+    }
+  });
+}
+
+test("Better Auth's sign-in counts only revocations after its own start", async (t) => {
+  const options = { client: await connect(t), namespace: 'shop' };
+  const signIn = await SITES['Better Auth'](options, () => {});
+  const request = await listen(t, createServer(async (req, res) => {
+    await options.client.sendCommand(['SESSION.REVOKE', 'shop', 'ana', 'ALL']);
+    res.end((await signIn())?.user.id);
+  }));
+  assert.equal(await request(), 'ana');
+});

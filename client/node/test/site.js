@@ -11,7 +11,7 @@ async function site(t, {
   kind, link, express = 'express', passport = 'passport', middleware, Store = CloakroomStore,
   ...options
 } = {}) {
-  const client = await connect(t, kind, link);
+  const client = options.client ?? await connect(t, kind, link);
   const store = new Store({ client, namespace: 'shop', ...options });
   const logins = new (require(passport).Passport)();
   logins.serializeUser((who, done) => done(null, who));
@@ -24,9 +24,9 @@ async function site(t, {
   const server = require(express)()
     .set('env', 'test')
     .use(stack)
-    .get('/:page', async (req, res, next) => {
+    .get('/:path', async (req, res, next) => {
       try {
-        const result = await pages[req.params.page](req, res) ?? null;
+        const result = await pages[req.query.page](req, res) ?? null;
         if (!res.headersSent) res.json(result);
         else if (!res.writableEnded) res.end(JSON.stringify(result));
       } catch (error) {
@@ -48,7 +48,8 @@ async function site(t, {
       return /s%3A([^.]*)/.exec(this.cookie)?.[1];
     },
     async open(page) {
-      const response = await fetch(`${url}/${pages.push(page) - 1}`,
+      const number = pages.push(page) - 1;
+      const response = await fetch(`${url}/${this.path ?? number}?page=${number}`,
         { headers: { cookie: this.cookie }, redirect: 'manual' });
       this.status = response.status;
       this.headers = response.headers;
@@ -73,6 +74,11 @@ const call = (object, method, ...args) => promisify(object[method]).call(object,
 const codeOf = (promise) => promise.then(() => 'ok', (error) => error.code ?? error.message);
 const user = (data) => data.userId;
 
+const inTurn = (...pages) => async (req, res) => {
+  let result;
+  for (const page of pages) result = await page(req, res);
+  return result;
+};
 const put = (data) => (req) => void Object.assign(req.session, data);
 const read = (req) => ({ ...req.session, cookie: undefined });
 const login = (name) => (req) => call(req, 'login', name, { keepSessionInfo: true });
@@ -82,4 +88,4 @@ const renew = async (req) => {
   Object.assign(req.session, before);
 };
 
-module.exports = { call, codeOf, login, put, read, renew, site, user };
+module.exports = { call, codeOf, inTurn, login, put, read, renew, site, user };

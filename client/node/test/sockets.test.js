@@ -86,6 +86,23 @@ for (const [name, serve] of Object.entries(LIBRARIES)) {
     assert.deepEqual([req.session.role, late.session.role], ['guest', 'admin']);
   });
 
+  test(`a socket with a superseded id ends with that id, with ${name}`, async (t) => {
+    const options = { graceMs: 600000, checkEvery: 20, link: { args: ['--test-mode', 'yes'] } };
+    const { store, after, connect, send } = await socketSite(t, options);
+    await send('SESSION.POLICY', 'shop', 'SET', 'on-reuse', 'revoke');
+    const ana = await after(login('ana'), (req) => { req.session.cookie.maxAge = 3600000; });
+    const { cookie } = ana;
+    await ana.run(renew);
+    const req = await connect({ cookie });
+    const closed = new Promise((resolve) => store.watch(req, resolve));
+    const write = (cart) => codeOf(call(Object.assign(req.session, { cart }), 'save'));
+    assert.equal(await write(1), 'ok');
+    await send('TEST.ADVANCE', 600000);
+    assert.deepEqual([await codeOf(store.increment(req, 'n')), await write(2), await closed],
+      ['NOSESSION', 'NOSESSION', 'reauth']);
+    assert.deepEqual(await ana.run(read), { passport: { user: 'ana' }, cart: 1 });
+  });
+
   test(`socket calls that need a cookie fail without losing data, with ${name}`, async (t) => {
     const { store, browser, after, connect } = await socketSite(t);
     const visitor = await after(put({ cart: 1 }));

@@ -1,4 +1,4 @@
-// Tests updateAllDevices in the stores for Express, and in the core, which the adapters share.
+// Tests the cases of updateAllDevices that tests/stores/contract/updates.py cannot reach.
 'use strict';
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
@@ -14,17 +14,21 @@ const ofPassport = (data) => data.passport?.user;
 const demote = (store, who = 'ana') => store.updateAllDevices(who, GUEST, ['canRefund']);
 
 for (const Store of [CloakroomStore, DropInStore]) {
-  test(`updateAllDevices of ${Store.name} reaches each device and the caller`, async (t) => {
-    const { store, after } = await site(t, { Store, user: ofPassport });
-    const [ana, phone, bob] = await Promise.all(
-      ['ana', 'ana', 'bob'].map((name) => after(login(name), put(ADMIN))));
-    assert.deepEqual(await ana.run(async (req) => {
-      req.session.role = 'unsaved';
-      return [await demote(store, req), read(req)];
-    }), [2, { passport, ...GUEST }]);
-    for (const each of [ana, phone]) assert.deepEqual(await each.run(read), { passport, ...GUEST });
-    assert.equal((await bob.run(read)).role, 'admin');
-    assert.equal(await demote(store, 'nobody'), 0);
+  test(`updateAllDevices of ${Store.name} lets its caller write the keys again`, async (t) => {
+    const { client, store, after } = await site(t, { Store, user: ofPassport });
+    const worker = new Store({ client, namespace: 'shop', user: ofPassport });
+    for (const isById of [false, true]) {
+      const ana = await after(login('ana'), put({ ...ADMIN, plan: 'gold' }));
+      assert.deepEqual(await ana.run(async (req) => {
+        req.session.role = 'unsaved';
+        await worker.updateAllDevices('ana', { plan: 'free' });
+        await demote(store, isById ? 'ana' : req);
+        const shown = read(req);
+        await call(Object.assign(req.session, { role: 'cook', plan: 'silver' }), 'save');
+        return shown;
+      }), { passport, ...GUEST, plan: 'gold' });
+      assert.deepEqual(await ana.run(read), { passport, ...GUEST, role: 'cook', plan: 'free' });
+    }
   });
 
   test(`updateAllDevices of ${Store.name} is not undone by a running request`, async (t) => {
@@ -37,12 +41,19 @@ for (const Store of [CloakroomStore, DropInStore]) {
         await call(Object.assign(req.session, { passport }), 'save');
         Object.assign(req.session, before);
       },
+      async (req) => {
+        const before = req.session;
+        await call(before, 'regenerate');
+        await call(req.session, 'save');
+        Object.assign(req.session, before);
+      },
       Store === DropInStore ? (req) => store.endAllDevices(req).then(() => renew(req))
         : (req) => browser(req.headers.cookie).run(renew).then(() => login('ana')(req))];
     for (const step of steps) {
-      const ana = await after(login('ana'), put(ADMIN));
+      const ana = await after(login('ana'), put({ ...ADMIN, limits: { daily: 9 } }));
       await ana.run(async (req) => {
         await demote(worker);
+        req.session.limits.seen = true;
         await step(req);
         await call(req.session, 'save');
         req.session.cart = 1;
@@ -102,7 +113,7 @@ async function core(t, kind) {
     await session.login('ana');
     return session;
   };
-  return { client, sessions, admin, dataOf: async (id) => (await sessions.open(id)).data };
+  return { sessions, admin, dataOf: async (id) => (await sessions.open(id)).data };
 }
 
 test('updateAllDevices of the core is not undone by requests or sockets', async (t) => {
@@ -116,6 +127,7 @@ test('updateAllDevices of the core is not undone by requests or sockets', async 
     copyOver(['user']), (s) => s.regenerate(['role', 'canRefund']).then(() => s.login('ana'))]) {
     const session = await admin();
     await demote(sessions);
+    session.role = 'owner';
     await step(session);
     await session.commit();
     await Object.assign(session, { cart: 1 }).commit();
@@ -125,7 +137,7 @@ test('updateAllDevices of the core is not undone by requests or sockets', async 
   const socket = await sessions.open(session.id, { socket: true });
   await session.updateAllDevices(GUEST, ['canRefund']);
   assert.deepEqual([session.data, session.isModified()], [GUEST, false]);
-  await Object.assign(socket, { cart: 1 }).commit();
+  await Object.assign(socket, { cart: 1, role: 'owner' }).commit();
   assert.deepEqual(await dataOf(session.id), { ...GUEST, cart: 1 });
   for (const key of ['user', '.lifetime']) {
     await assert.rejects(session.updateAllDevices({ [key]: 'bob' }), /reserved/);
@@ -148,9 +160,3 @@ for (const kind of ['node-redis 5', 'node-redis 5 with RESP3', 'ioredis 5']) {
     assert.deepEqual(await dataOf(running.id), { ...GUEST, sudo: true, a: 2, b: 1 });
   });
 }
-
-test('updateAllDevices names the rights that an account lacks', async (t) => {
-  const { client, sessions } = await core(t);
-  await client.sendCommand(['ACL', 'SETUSER', 'default', '-session.update']);
-  await assert.rejects(demote(sessions), { code: 'NOPERM', message: /\+session.update/ });
-});

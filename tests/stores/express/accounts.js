@@ -25,7 +25,10 @@ const OPEN_PAGES = {
     req.session.cookie.maxAge = 14 * 86400 * 1000;
     await call(req.session, 'save');
   },
-  reset: (req) => OPEN_PAGES.login(req),
+  reset(req) {
+    req.sessionStore.beginLogin?.(req); // Neither connect-redis nor version 0.5.0 has it.
+    return OPEN_PAGES.login(req);
+  },
   logout: (req) => call(req, 'logout'),
 };
 

@@ -39,6 +39,7 @@ const PAGES = {
     delete req.session[req.query.key];
   },
   async login(req) {
+    if (req.query.begin) req.sessionStore.beginLogin(req);
     await call(req, 'login', req.query.user, { keepSessionInfo: true });
     if (req.query.remember) {
       req.session.cookie.maxAge = req.query.remember * 1000;
@@ -62,6 +63,7 @@ const PAGES = {
 
 const STORE_PAGES = {
   incr: async (req) => void await req.sessionStore.increment(req, 'count'),
+  reauth: (req) => req.sessionStore.reauth(req).then(() => PAGES.set(req)),
   devices: (req) => req.sessionStore.devices(req),
   end: async (req) => void await req.sessionStore.endDevice(req, req.query.handle),
   'end-others': async (req) => void await req.sessionStore.endOthers(req),
@@ -101,7 +103,7 @@ connect().then((client) => {
   app.get('/calls', makeCalls);
   app.use((error, req, res, next) => {
     const isRefused = ['SESSLIMIT', 'BLOCKED', 'REVOKED'].includes(error.code);
-    if (!isRefused) console.error(error);
+    console.error(error);
     if (res.headersSent) next(error);
     else res.status(isRefused ? 409 : 503).json({ error: error.message });
   });

@@ -13,7 +13,7 @@ const timeOf = (request) => Number(request.headers['x-time']);
 
 const OURS = {
   register: (app, client) => app.register(cloakroom, {
-    client, namespace: STORE_NAMESPACE, maxAge: LIFETIME,
+    client, namespace: STORE_NAMESPACE, maxAge: LIFETIME, secret: 'only for tests',
   }),
   data: ({ session }) => session.data,
   login: ({ session }, user, maxAge) => session.login(user, { maxAge }),
@@ -54,7 +54,10 @@ const OPEN_PAGES = {
   },
   login: (request) => (
     store.login(request, request.body.username, request.body.remember && REMEMBERED)),
-  reset: (request) => OPEN_PAGES.login(request),
+  reset(request) {
+    request.session.beginLogin?.(); // Neither @fastify/session nor version 0.5.0 has it.
+    return OPEN_PAGES.login(request);
+  },
   logout: store.logout,
 };
 

@@ -3,7 +3,9 @@
 const { once } = require('node:events');
 const net = require('node:net');
 
-const OPTIONS = { namespace: process.env.STORE_NAMESPACE, maxAge: 14 * 86400 };
+const OPTIONS = {
+  namespace: process.env.STORE_NAMESPACE, maxAge: 14 * 86400, secret: 'only for tests',
+};
 
 const KEYS = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];
 
@@ -18,7 +20,11 @@ const PAGES = {
     delete session.data[key];
   },
   incr: async (session) => void await session.increment('count'),
-  login: (session, { user, remember }) => session.login(user, { maxAge: remember && +remember }),
+  login(session, { user, remember, begin }) {
+    if (begin) session.beginLogin();
+    return session.login(user, { maxAge: remember && +remember });
+  },
+  reauth: (session, query) => session.reauth().then(() => PAGES.set(session, query)),
   async renew(session, query) {
     await session.renew();
     if (query.key) PAGES.set(session, query);
@@ -48,11 +54,10 @@ async function answer(page, session, query, sessions) {
   return await PAGES[page](session, query, sessions) ?? {};
 }
 
-/** Logs an error, unless it is a refused login, and returns the response's status. */
+/** Logs an error, and returns the response's status. */
 function report(error) {
-  if (['SESSLIMIT', 'BLOCKED', 'REVOKED'].includes(error.code)) return 409;
   console.error(error);
-  return 503;
+  return ['SESSLIMIT', 'BLOCKED', 'REVOKED'].includes(error.code) ? 409 : 503;
 }
 
 module.exports = { OPTIONS, answer, report };

@@ -4,7 +4,7 @@
 'use strict';
 const { unescape } = require('node:querystring');
 const { lazyClient } = require('../clients');
-const { currentScope, newScope, runIn, runningScope } = require('../core/scope');
+const { beginLogin, currentScope, newScope, runIn, runningScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { refuseDeviceOptions } = require('../device');
 const { SessionModel } = require('./adapter');
@@ -13,6 +13,9 @@ const { Rows, SCOPE, UNLIMITED, parseReference } = require('./rows');
 /** @import * as api from '../../better-auth' */
 
 const REVOKING_PATHS = ['/revoke-session', '/revoke-other-sessions', '/admin/revoke-user-session'];
+// The endpoints that read a password's hash themselves, and then log the user in.
+const PASSWORD_PATHS =
+  ['/sign-in/email', '/sign-in/username', '/sign-in/phone-number', '/change-password'];
 
 /**
  * Lets `findSession` accept a public session id in place of a token during this request, once the
@@ -93,13 +96,15 @@ function exemptFromLimit(context, { path, headers }) {
 
 /**
  * Sets up the request context for logins and revocations, even in runtimes without node:http.
- * @param {any} context
+ * @param {any} context @param {any} request
  */
-function enterRequest(context) {
+function enterRequest(context, { path }) {
   const outer = currentScope();
   // A hook may call another endpoint, so nested requests share one record of revoked users.
   const revoked = outer && (outer.revoked ??= new Map());
-  const scope = runningScope() ?? { ...newScope(), revoked };
+  // Only a revocation after the hash was read concerns a login, whatever the caller did before.
+  const running = PASSWORD_PATHS.includes(path) ? undefined : runningScope();
+  const scope = running ?? { ...newScope(), revoked };
   const calls = Object.entries(context.internalAdapter);
   const internal = Object.fromEntries(calls.map(([name, call]) => (
     [name, (/** @type {unknown[]} */ ...args) => runIn(scope, () => call(...args))])));
@@ -134,6 +139,7 @@ function cloakroom({ client, namespace, ...others }) {
   const sessions = new Sessions({ client: lazyClient(client, namespace), namespace });
   return {
     id: 'cloakroom',
+    beginLogin: () => beginLogin(currentScope()),
     init(/** @type {any} */ { adapter, options, tables }) {
       if (!options.database || options.secondaryStorage) {
         throw new TypeError('cloakroom-session needs Better Auth with a database and without '

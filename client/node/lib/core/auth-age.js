@@ -3,28 +3,35 @@
 'use strict';
 const { isReady } = require('../clients');
 const { monotonicNow, realNow } = require('../clock');
-const { CloakroomError, hasCode, option, sender } = require('../link');
+const { CloakroomError, hasCode, option, sender, unless } = require('../link');
+const { Feature } = require('./feature');
 const { revokedAt } = require('./scope');
 
 /** @import { Send, Word } from '../link' */
 /** @typedef {{user: string, scope: import('./scope').Scope}} Login */
 
-const ASK_AGAIN_MS = 60000; // How often to check whether an old server has been upgraded.
 // A margin for login times. Client and server both round to milliseconds, and the server rejects a
 // login that has the same time as a revocation.
 const ROUNDING_MS = 2;
+const ADVICE = 'If another service has reset the password, call beginLogin after that';
+
+/** The log line for a login that the store has not saved. */
+const droppedLogin = (why = "the request's session had ended") => (
+  `cloakroom-session: a login was refused, because ${why}. ${ADVICE}`);
 
 class AuthAge {
   #client;
   #send;
   #namespace;
-  #isUnknownUntil = 0;
+  #warn;
+  #option = new Feature('AUTHAGE');
 
-  /** @param {unknown} client @param {string} namespace */
-  constructor(client, namespace) {
+  /** @param {unknown} client @param {string} namespace @param {(message: string) => void} warn */
+  constructor(client, namespace, warn) {
     this.#client = client;
     this.#send = sender(client);
     this.#namespace = namespace;
+    this.#warn = warn;
   }
 
   /** @param {Login} login @param {boolean} isRetry @param {Parameters<Send>} command */
@@ -37,22 +44,32 @@ class AuthAge {
     }
     const send = (/** @type {Word[]} */ more) => this.#send(key, [...words, ...more], recognize);
     const start = Math.max(scope.start, revokedAt(scope, this.#namespace, user));
-    if (monotonicNow() >= this.#isUnknownUntil) {
-      try {
-        return await send(['AUTHAGE', Math.floor(monotonicNow() - start)]);
-      } catch (error) {
-        if (!hasCode(error, 'ERR') || !error.message.includes('AUTHAGE')) throw error;
-        this.#isUnknownUntil = monotonicNow() + ASK_AGAIN_MS;
-      }
+    try {
+      return await this.#option.use(async (isKnown) => {
+        if (isKnown) return send(['AUTHAGE', Math.floor(monotonicNow() - start)]);
+        // Omit AUTHAT if this request revoked the user itself. TIME may come from another node's
+        // clock, which could date the login before that revocation.
+        return send(start > scope.start ? [] : await this.#authAt(start, key, words[0]));
+      });
+    } catch (cause) {
+      if (!hasCode(cause, 'REVOKED')) throw cause;
+      // Log the refusal here, because an automatic save has no caller that would see the error.
+      const why = 'the user was logged out everywhere after the request began';
+      this.#warn(droppedLogin(why));
+      throw new CloakroomError(`REVOKED ${why}. ${ADVICE}`, { cause });
     }
-    // Omit AUTHAT if this request revoked the user itself. TIME may come from another node's clock,
-    // which could date the login before that revocation.
-    if (start > scope.start) return send([]);
+  }
+
+  /**
+   * Builds the option that replaces AUTHAGE on a server before 0.5.0.
+   * @param {number} start @param {Word | undefined} key @param {Word} command
+   */
+  async #authAt(start, key, command) {
     const age = monotonicNow() - start;
     // If the account may not run TIME, the drop-in store uses the local clock, and the other stores
     // omit AUTHAT.
-    const now = await this.#serverTime(key) ?? (words[0] === 'SESSION.SAVE' ? realNow() : null);
-    return send(option('AUTHAT', now && Math.floor(now - age) + ROUNDING_MS));
+    const now = await this.#serverTime(key) ?? (command === 'SESSION.SAVE' ? realNow() : null);
+    return option('AUTHAT', now && Math.floor(now - age) + ROUNDING_MS);
   }
 
   /**
@@ -61,8 +78,8 @@ class AuthAge {
    */
   #serverTime(key) {
     return this.#send(key, ['TIME']).then(([seconds, micros]) => seconds * 1000 + micros / 1000,
-      (error) => (hasCode(error, 'NOPERM') ? undefined : Promise.reject(error)));
+      unless('NOPERM'));
   }
 }
 
-module.exports = { ASK_AGAIN_MS, AuthAge };
+module.exports = { AuthAge, droppedLogin };

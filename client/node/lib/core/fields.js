@@ -1,8 +1,8 @@
 // The stored form of a session: one JSON field per top-level key, plus hidden fields.
 'use strict';
-const { realNow } = require('../clock');
+const { monotonicNow, realNow } = require('../clock');
 const { isOwnId } = require('../ids');
-const { counted } = require('../link');
+const { counted, record } = require('../link');
 const { State, liveState } = require('./state');
 
 /** @typedef {Map<string, string>} Fields */
@@ -11,6 +11,10 @@ const { State, liveState } = require('./state');
  *   deletes the field.
  */
 /** @typedef {Record<string, any>} Data */
+/**
+ * @typedef {{user: string, version: string, handle: string, fields: Fields, updated?: string[]}}
+ *   Found A reply to SESSION.GET.
+ */
 /**
  * @typedef {object} Undo
  * @property {string} tag identifies the id that the renewal created
@@ -53,12 +57,17 @@ function decode(fields) {
   return data;
 }
 
-/** Checks a `GET ... BRIEF` reply against the session id. Returns undefined if inconclusive.
- * @param {any} reply @param {string} id */
+/** @param {unknown} reply a map of field names and values @returns {Fields} */
+const fieldsOf = (reply) => new Map(Object.entries(record(reply)));
+
+/** Checks a `GET ... JOINED` reply against the session id. Returns undefined if inconclusive.
+ * @param {unknown} reply @param {string} id */
 function hasTag(reply, id) {
-  const at = Array.isArray(reply) ? reply.indexOf(NEWEST, 2) : -1;
+  if (typeof reply !== 'string') return undefined;
+  const name = reply[0] + NEWEST + reply[0];
+  const at = reply.lastIndexOf(name);
   if (at < 0) return undefined;
-  return isOwnId(id) && reply[at + 1] === tagOf(id);
+  return isOwnId(id) && reply.startsWith(tagOf(id), at + name.length);
 }
 
 /** @returns {Undo[]} */
@@ -67,41 +76,64 @@ const parseUndo = (undo = '[]') => JSON.parse(undo);
 /** @param {string} [undo] */
 const liveUndo = (undo) => parseUndo(undo).filter(({ until }) => until > realNow());
 
+/** @param {Fields} fields @param {string} id */
+const isSuperseded = (fields, id) => fields.has(NEWEST) && fields.get(NEWEST) !== tagOf(id);
+
 /**
- * Reverts the field changes of all renewals that came after the given id.
- * @param {Fields} fields @param {string} id @param {boolean} isHeld
+ * Returns the fields that renewals after the given id have changed, with their earlier values.
+ * @param {Fields} fields must include NEWEST and UNDO @param {string} id
+ * @param {boolean} isFollowed whether the server accepts the id beyond its grace period
+ * @returns {Changes}
  */
-function undoLater(fields, id, isHeld) {
+function hiddenFields(fields, id, isFollowed) {
+  if (!isSuperseded(fields, id)) return new Map();
   // If the server accepts a page's old id, the grace period is not over, whatever the local clock
   // says. It accepts an open socket's id for longer, so only the clock can tell in that case.
   const all = parseUndo(fields.get(UNDO));
-  const isInGrace = !isHeld && all.at(-1)?.tag === fields.get(NEWEST);
+  const isInGrace = !isFollowed && all.at(-1)?.tag === fields.get(NEWEST);
   const entries = isInGrace ? all : liveUndo(fields.get(UNDO));
   const later = entries.slice(entries.findIndex(({ tag }) => tag === tagOf(id)) + 1);
-  for (const [name, json] of later.reverse().flatMap((entry) => entry.fields)) {
-    if (json === null) fields.delete(name);
-    else fields.set(name, json);
-  }
+  return new Map(later.reverse().flatMap((entry) => entry.fields)
+    .map(([name, json]) => [name, json ?? undefined]));
 }
 
-/** Parses a reply to `GET ... BRIEF`. @param {any} reply @param {string} id
- * @param {boolean} isHeld whether an open socket has read the session
- * @returns {import('./state').Stored} */
-function parseBrief(reply, id, isHeld = false) {
-  const version = Number(reply[1]);
-  if (!Array.isArray(reply) || !version) throw new Error('unexpected reply to SESSION.GET');
+/**
+ * Parses a reply to `GET ... JOINED`.
+ * @param {string | string[]} reply @returns {Found}
+ */
+function parseJoined(reply) {
+  const items = typeof reply === 'string' ? reply.slice(1).split(reply[0]) : reply;
+  const [user, version, handle, metaCount] = items;
   /** @type {Fields} */
   const fields = new Map();
-  for (let i = 2; i < reply.length; i += 2) fields.set(reply[i], reply[i + 1]);
-  const tag = tagOf(id);
-  const newest = fields.get(NEWEST) ?? tag;
-  const isSuperseded = newest !== tag;
-  const undo = fields.get(UNDO);
-  if (isSuperseded) undoLater(fields, id, isHeld);
+  for (let i = 4 + 2 * Number(metaCount); i < items.length; i += 2) {
+    fields.set(items[i], items[i + 1]);
+  }
+  return { user, version, handle, fields };
+}
+
+/** Parses a full reply to `GET`. @param {unknown} reply @returns {Found} */
+function parseFull(reply) {
+  const { user, version, handle, fields, updated } = record(reply);
+  return { user, version, handle, fields: fieldsOf(fields), updated };
+}
+
+/**
+ * Returns a session as the given id may see it.
+ * @param {Found} found @param {string} id @param {boolean} isFollowed see `hiddenFields`
+ * @returns {import('./state').Stored}
+ */
+function viewOf({ user, handle, updated, fields: all, version: given }, id, isFollowed) {
+  const version = Number(given);
+  if (!version || typeof user !== 'string') throw new Error('unexpected reply to SESSION.GET');
+  const newest = all.get(NEWEST);
+  const undo = all.get(UNDO);
+  const state = isSuperseded(all, id) ? State.SUPERSEDED : liveState(user);
+  const fields = state === State.SUPERSEDED
+    ? withChanges(all, hiddenFields(all, id, isFollowed)) : all;
   for (const name of RESERVED) fields.delete(name);
-  const user = String(reply[0]);
-  const state = isSuperseded ? State.SUPERSEDED : liveState(user);
-  return { state, id, user, version, fields, newest, undo };
+  const readAt = monotonicNow();
+  return { state, id, user, handle, version, seen: version, readAt, fields, newest, undo, updated };
 }
 
 /** @param {Fields} from @param {Fields} to */
@@ -170,6 +202,7 @@ function changeOptions(changes) {
 }
 
 module.exports = {
-  LIFETIME, NEWEST, UNDO, WHOLE, changeOptions, changedNames, decode, encode, hasTag, liveUndo,
-  nextUndo, parseBrief, tagOf, undoWith, withChanges,
+  LIFETIME, NEWEST, UNDO, WHOLE, changeOptions, changedNames, decode, encode, fieldsOf, hasTag,
+  hiddenFields, isSuperseded, liveUndo, nextUndo, parseFull, parseJoined, tagOf, undoWith, viewOf,
+  withChanges,
 };

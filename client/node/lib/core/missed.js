@@ -1,6 +1,6 @@
 // Tracks concurrent changes made to a session after a request read it. If the request copies its
 // data to a new session, or removes a key and restores it, these changes replace its outdated
-// values.
+// values. The server cannot do that with SEEN, which protects updates only within one session.
 'use strict';
 const { WHOLE, changedNames, withChanges } = require('./fields');
 
@@ -10,17 +10,22 @@ class MissedChanges {
   #user = '';
   /** Concurrent changes, by field name. @type {Map<string, {known?: string, current?: string}>} */
   #changes = new Map();
+  /** The values that `updateAllDevices` has set. @type {import('./fields').Changes} */
+  #updates = new Map();
 
   /**
    * Records how the server's session differs from the request's copy.
    * @param {{user: string, fields: Fields}} known the request's copy of the session
-   * @param {{user: string, fields: Fields}} [current] the same session on the server
+   * @param {{user: string, fields: Fields, updated?: string[]}} [current] the session on the server
    */
   note(known, current) {
     if (!known.user || known.user !== current?.user || current.fields.has(WHOLE)) return;
     if (known.user !== this.#user) this.forget();
     this.#user = known.user;
-    this.forget(known.fields.keys());
+    for (const name of [...this.#updates.keys(), ...current.updated ?? []]) {
+      this.#updates.set(name, current.fields.get(name));
+    }
+    for (const name of known.fields.keys()) this.#changes.delete(name);
     for (const name of changedNames(known.fields, current.fields)) {
       this.#changes.set(name, { known: known.fields.get(name), current: current.fields.get(name) });
     }
@@ -30,8 +35,11 @@ class MissedChanges {
    * Discards the recorded concurrent changes to the given fields.
    * @param {Iterable<string>} names the fields for which the request now has current values
    */
-  forget(names = this.#changes.keys()) {
-    for (const name of names) this.#changes.delete(name);
+  forget(names = [...this.#changes.keys(), ...this.#updates.keys()]) {
+    for (const name of names) {
+      this.#changes.delete(name);
+      this.#updates.delete(name);
+    }
   }
 
   /**
@@ -40,11 +48,17 @@ class MissedChanges {
    * @param {Fields} [stored] the fields that the request has already saved; omitted for a new login
    */
   applyTo(user, fields, stored) {
-    if (user !== this.#user) return fields;
-    const outdated = [...this.#changes].filter(([name, { known }]) => fields.get(name) === known
-      && (!stored || (fields.has(name) && !stored.has(name))));
-    if (!outdated.length) return fields;
-    return withChanges(fields, new Map(outdated.map(([name, { current }]) => [name, current])));
+    if (!user || user !== this.#user) return fields;
+    /** @type {import('./fields').Changes} */
+    const corrections = new Map();
+    for (const [name, { known, current }] of this.#changes) {
+      const isCopied = !stored || (fields.has(name) && !stored.has(name));
+      if (isCopied && fields.get(name) === known) corrections.set(name, current);
+    }
+    for (const [name, current] of this.#updates) {
+      if (!stored || fields.get(name) !== stored.get(name)) corrections.set(name, current);
+    }
+    return corrections.size ? withChanges(fields, corrections) : fields;
   }
 }
 

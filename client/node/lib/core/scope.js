@@ -8,11 +8,13 @@ const { monotonicNow } = require('../clock');
 
 /**
  * @typedef {object} Scope A request's context. Times come from `monotonicNow`.
- * @property {number} start
+ * @property {number} start when the request began, or last called `beginLogin`
+ * @property {boolean} [hasBegunLogin] whether the request has called `beginLogin`
  * @property {Map<string, number>} [revoked] the time of the request's latest revocation, by
  *   namespace and user
  * @property {Scope} [outer] the enclosing context, whose revocations this one inherits
  * @property {import('./session').Session} [session] the request's session, in a managed store
+ * @property {object} [explicit] the application's view of that session, in the adapters
  * @property {any} [req] Node's request
  * @property {import('node:http').ServerResponse} [res]
  */
@@ -59,6 +61,14 @@ function enterScope(scope) {
   return scope;
 }
 
+/**
+ * Restarts a request's age, so that only later revocations refuse its login.
+ * @param {Scope | undefined} scope
+ */
+function beginLogin(scope) {
+  if (scope) Object.assign(scope, { start: monotonicNow(), hasBegunLogin: true });
+}
+
 /** Gives each request of node:http a scope, before any middleware can check a password. */
 function trackRequests() {
   if (shared.isTracking) return;
@@ -90,6 +100,6 @@ const revokedAt = (scope, namespace, user) => (!scope ? 0 : Math.max(
   revokedAt(scope.outer, namespace, user)));
 
 module.exports = {
-  asOwnRevocation, callerScope, currentScope, enterScope, newScope, revokedAt, runIn, runningScope,
-  scopeOf, trackRequests,
+  asOwnRevocation, beginLogin, callerScope, currentScope, enterScope, newScope, revokedAt, runIn,
+  runningScope, scopeOf, trackRequests,
 };

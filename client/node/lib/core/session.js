@@ -2,20 +2,21 @@
 // and calls must not overlap. The caller must then send `cookie` to the browser, even after an
 // error.
 'use strict';
-const { realNow } = require('../clock');
+const { monotonicNow, realNow } = require('../clock');
 const { eitherId, newId } = require('../ids');
-const { CloakroomError, hasCode, option, record } = require('../link');
-const { changedNames, decode, encode, withChanges } = require('./fields');
+const { hasCode, noSession, unless } = require('../link');
+const { changedNames, decode, encode, hiddenFields, withChanges } = require('./fields');
+const { logIn, logInDevice } = require('./login');
 const { MissedChanges } = require('./missed');
-const { State, nothing } = require('./state');
+const { State, isRecent, nothing } = require('./state');
 const { showChanges } = require('./update');
 const {
-  checkNewest, dropExpiredUndo, metaOption, outlastCookie, put, secondsOf, update,
+  Change, checkNewest, create, dropExpiredUndo, failWrite, idleOption, update,
 } = require('./writes');
 
 /** @import { Word } from '../link' */
 /** @import { Changes, Data } from './fields' */
-/** @import { Sessions } from './sessions' */
+/** @import { Purpose, Sessions } from './sessions' */
 /** @import { Stored } from './state' */
 
 const CLOCK_SKEW_MS = 60000; // The tolerated clock difference between workers.
@@ -24,6 +25,12 @@ const COOKIE_IN_TRANSIT_MS = 30000;
 class Session {
   /** Returns the metadata for the device list. @type {() => import('../../core').Meta} */
   meta = () => ({});
+  /** Describes the request, if it can have twins. @type {() => import('./twins').Form | void} */
+  form = () => {};
+  /** The id with which the request arrived, whether or not it has a session. */
+  cookieId = '';
+  /** The id from the cookie, if that session is bound to another device. */
+  refusedId = '';
   /** Whether the next commit must write the device metadata. */
   lacksMeta = false;
   /** The latest time until which the previous session id may work, or 0 without a renewal. */
@@ -31,31 +38,20 @@ class Session {
   /** Whether a socket or stream uses this session, possibly even after its id is renewed. */
   isHeld = false;
   /**
-   * The session id from the request's cookie, set only if that id has been replaced.
-   * @type {{id: string, agoMs: number} | undefined}
-   */
-  replaced;
-  /**
    * The device binding, which is notified of logins and logouts.
    * @type {import('../device').Device | undefined}
    */
   device;
   /** The request context, required for logins. @type {import('./scope').Scope | undefined} */
   scope;
-  /** The session id from the cookie, if that session is bound to another device. */
-  refusedId = '';
   missed = new MissedChanges();
 
   /** @param {Sessions} sessions @param {Stored} [stored] */
   constructor(sessions, stored = nothing()) {
     this.sessions = sessions;
     this.stored = stored;
-    /**
-     * How a socket rereads this session. An id that was superseded from the start may be stolen, so
-     * it must not see the renewed session.
-     * @type {import('./sessions').Purpose}
-     */
-    this.heldPurpose = stored.state === State.SUPERSEDED ? 'outdated' : 'reload';
+    /** The id, if it was already superseded when the request arrived. It may then be stolen. */
+    this.outdatedId = stored.state === State.SUPERSEDED ? stored.id : undefined;
     /** The data that `commit`, `login`, `logout` and `renew` store. */
     this.data = decode(stored.fields);
   }
@@ -64,10 +60,6 @@ class Session {
   join(scope) {
     this.scope = scope;
     scope.session = this;
-  }
-
-  get isRefused() {
-    return Boolean(this.refusedId);
   }
 
   get id() {
@@ -84,6 +76,23 @@ class Session {
     return this.stored.user;
   }
 
+  get replaced() {
+    return this.stored.replaced;
+  }
+
+  get isRefused() {
+    return Boolean(this.refusedId);
+  }
+
+  get isOutdated() {
+    return this.id === this.outdatedId;
+  }
+
+  /** Whether this is a socket that opened in time, and so outlasts the grace period. */
+  get followsRenewals() {
+    return this.isHeld && !this.isOutdated;
+  }
+
   get hasEnded() {
     return this.stored.state === State.ENDED;
   }
@@ -93,66 +102,80 @@ class Session {
     return this.stored.state === State.SUPERSEDED || this.hasEnded;
   }
 
-  /** Whether the id was replaced so recently that the browser may lack the new cookie. */
+  /** Whether a new session's cookie could overwrite the one that has just replaced this id. */
+  get isJustReplaced() {
+    return isRecent(this.replaced);
+  }
+
+  /** Whether a socket should reconnect, because the browser may not have had its new cookie yet. */
   get awaitsCookie() {
     return Number(this.replaced?.agoMs) < COOKIE_IN_TRANSIT_MS;
   }
 
-  /**
-   * Marks the session as held by a socket, and fetches its user and handle. Fails with REPLACED if
-   * the id no longer opens the session.
-   * @param {...string} options
-   * @returns {Promise<Record<string, any>>} the session's metadata, which is empty if the session
-   *   has ended
-   */
-  async hold(id = this.id, ...options) {
-    this.isHeld = true;
-    const found = record(await this.sessions.follow('GET', id, 'NODATA', 'NOTOUCH', ...options));
-    if (id === this.id && found.user) this.stored.handle ??= found.handle;
-    return found;
+  /** How a socket rereads this session. @returns {Purpose} */
+  get heldPurpose() {
+    return this.isOutdated ? 'outdated' : 'reload';
   }
 
-  /** Marks the session as held by a socket, and returns its handle, fetching it if needed. */
-  async holdHandle() {
-    this.isHeld = true;
-    if (this.user && !this.stored.handle) await this.hold();
+  /** Returns the handle of the user's session. Only a new session has to fetch it. */
+  async handle() {
+    if (!this.user) return undefined;
+    this.stored.handle ??= (await this.sessions.peek(this.id, 'NODATA', 'NOTOUCH')).handle;
     return this.stored.handle;
   }
 
-  /** Rereads a replaced session id so that the server detects token reuse. Not for sockets. */
+  /** Lets the server detect token reuse, unless the id was only just replaced. Not for sockets. */
   async reportReuse() {
-    const id = this.replaced?.id;
-    this.replaced = undefined;
-    if (id) await this.sessions.read(id);
+    const { replaced } = this;
+    if (!replaced || isRecent(replaced)) return;
+    this.stored.replaced = undefined;
+    await this.sessions.onToken('GET', replaced.id, 'NODATA');
+  }
+
+  /** Records that the id no longer opens the session, and finds out whether it was replaced. */
+  async noteEnded() {
+    this.stored.state = State.ENDED;
+    this.stored.replaced = await this.sessions.replacementOf(this.id);
+    if (!this.isHeld) await this.reportReuse();
   }
 
   /** Reads the session again. Fails with NOSESSION if the id no longer opens it. */
   async reload() {
     const stored = await this.read();
-    if (!stored) throw new CloakroomError('NOSESSION the session has ended');
+    if (!stored) throw noSession();
     this.stored = stored;
     this.data = decode(stored.fields);
     this.missed.forget();
   }
 
   /**
-   * Records concurrent changes before the data are copied to another session. Resolves to whether
-   * the user is still logged in.
+   * Records concurrent changes before the data are copied to another session.
+   * @returns {Promise<Stored | undefined>} the session, if its user is still logged in
    */
   async noteMissed() {
-    const found = this.user ? await this.read('socket') : undefined;
+    if (!this.user) return undefined;
+    const purpose = this.isHeld ? this.heldPurpose : 'socket';
+    const found = await this.sessions.readUpdates(this.id, purpose, this.stored.seen);
     this.missed.note(this.stored, found);
-    return found?.user === this.user;
+    return found?.user === this.user ? found : undefined;
+  }
+
+  /** Like `noteMissed`, but `missed` then protects the updates so far, in place of SEEN. */
+  async catchUp() {
+    const found = await this.noteMissed();
+    if (found) this.stored.seen = found.version;
+    return found;
   }
 
   /**
-   * Applies changes that are already stored on the server.
+   * Applies the request's own `updateAllDevices`, and lets it write those keys again.
    * @param {Changes} changes @param {...Data} copies other copies of the data to update
    */
-  adopt(changes, ...copies) {
+  async adopt(changes, ...copies) {
     this.stored.fields = withChanges(this.stored.fields, changes);
-    this.missed.forget(changes.keys());
     for (const data of [this.data, ...copies]) showChanges(data, changes, this.storedData());
+    await this.catchUp();
+    this.missed.forget(changes.keys());
   }
 
   /** The keys in which `data` differs from what is stored. @param {Data} data */
@@ -171,77 +194,53 @@ class Session {
     delete this.data[key];
   }
 
-  /** Stores the changes. Fails with NOSESSION if the session has ended.
-   * @param {string} [id] the id to use if the session is new */
+  /**
+   * Stores the changes. Fails with NOSESSION if the session has ended. If the request must not
+   * start a session, its data last only until the response.
+   * @param {string} [id] the id to use if the session is new
+   */
   async commit(id) {
-    // If the request failed the device check, its data can only go into an anonymous guest session.
-    // Store nothing if that session's cookie cannot be set.
-    if (this.isRefused && !this.id && (!this.device || (this.isHeld && !id))) {
-      return void (this.stored.fields = encode(this.data));
+    if (!this.id) {
+      // After a failed device check, data can only go into a guest session, which needs a cookie.
+      const lacksGuestCookie = this.isRefused && (!this.device || (this.isHeld && !id));
+      if (this.isJustReplaced || lacksGuestCookie) this.stored.fields = encode(this.data);
+      else await create(this, '', id ?? newId());
+      return;
     }
-    if (!this.id) return this.#create('', id ?? newId());
     if (!this.lacksMeta && !this.changedKeys(this.data).length) return;
     const { version } = this.stored;
-    await update(this, this.user, this.id, []);
+    await update(this, Change.SAVE);
     if (this.stored.version !== version + 1) await checkNewest(this);
     else await dropExpiredUndo(this);
   }
 
-  /** Logs in under a new id. Earlier ids stop working at once. @param {string} user
-   * @param {Word[]} options for the rotation of an existing session */
-  async login(user, id = newId(user), options = []) {
-    try {
-      await this.#login(user, id, options);
-    } catch (error) {
-      // If a browser lost its device key, its old session still counts towards the session limit.
-      // End that session and retry, so that the user is not locked out.
-      const { refusedId, sessions } = this;
-      const mayBeInTheWay = refusedId && hasCode(error, 'SESSLIMIT');
-      if (!mayBeInTheWay || await sessions.userOf(refusedId) !== user) throw error;
-      await sessions.destroy(refusedId);
-      await this.#login(user, id, options);
-    } finally {
-      if (this.cookie.startsWith(id)) {
-        this.refusedId = '';
-        this.device?.endGuest();
-      }
-      // Offer device binding even after an error, if the login itself took effect.
-      if (this.id === id) await this.device?.offer(id);
-    }
+  /**
+   * Logs in under a new id. Earlier ids stop working at once.
+   * @param {string} user @param {string} [id] the new id, if it is already decided
+   * @param {Word[]} [options] for the rotation of an existing session
+   */
+  login(user, id, options) {
+    return logInDevice(this, { call: 'login', user, id, options });
   }
 
-  /** @param {string} user @param {string} id @param {Word[]} options */
-  async #login(user, id, options) {
-    if (this.id && (!this.user || this.user === user)) {
-      const rotation = update(this, user, id, ['USER', user, ...options]);
-      // If rotating a device-bound session fails, do not fall back to a new, unbound session: the
-      // application may not have checked a password for this login.
-      if (this.user && this.device?.cookie) return void await rotation;
-      if (await this.#ifLive(rotation)) return;
-      await this.noteMissed();
-      // Another request replaced the session id, so this login needs a new session. End the old
-      // session, or it would be listed as a second device.
-      if (this.user) await this.end();
-    }
-    // End the previous user's session last, so that a rejected login leaves it intact.
-    const replaced = this.user && this.user !== user && this.id;
-    try {
-      await this.#create(user, id);
-    } finally {
-      if (replaced && this.id === id) await this.sessions.destroy(replaced);
-    }
-  }
-
-  /** Logs the current user in again. Fails with NOSESSION if the session has ended. */
-  reauth(id = newId(this.user)) {
-    return update(this, this.user, id, ['USER', this.user]);
+  /**
+   * Logs the current user in again. Fails with NOSESSION if the login has ended.
+   * @param {string} [id] the new id, if it is already decided
+   */
+  reauth(id) {
+    return logIn(this, { call: 'reauth', user: this.user, id });
   }
 
   /** Logs the user out. The session keeps its id and data, unless it has already ended. */
   async logout() {
     if (this.isRefused) return void await this.destroy();
     await this.logOutDevice();
-    if (await this.#ifLive(update(this, '', this.id, ['LOGOUT']))) return;
+    await this.noteMissed(); // The request may log the same user in again, with copied data.
+    try {
+      return await update(this, Change.LOGOUT, { user: '' });
+    } catch (error) {
+      unless('NOSESSION')(error);
+    }
     const found = await this.read();
     // Another request, or an earlier attempt of this command, has already logged out.
     if (found && !found.user) {
@@ -261,13 +260,12 @@ class Session {
     const grace = this.user ? this.sessions.graceMs : 0;
     if (grace) this.graceUntil = realNow() + grace + CLOCK_SKEW_MS;
     try {
-      await update(this, this.user, id, ['GRACE', grace]);
+      await update(this, Change.RENEWAL, { id, options: ['GRACE', grace] });
     } catch (error) {
-      if (!hasCode(error, 'NOSESSION')) throw error;
-      const found = await this.sessions.read(this.id);
+      const found = hasCode(error, 'NOSESSION') ? await this.read() : undefined;
       if (found?.user !== this.user) throw error;
-      const { fields } = this.stored;
-      this.stored = { ...found, fields, state: State.SUPERSEDED, isBehind: true };
+      const { fields, seen } = this.stored;
+      this.stored = { ...found, fields, seen, state: State.SUPERSEDED, isBehind: true };
       await this.commit();
     }
   }
@@ -288,99 +286,100 @@ class Session {
 
   /** Ends the session. Unlike `destroy`, it leaves a session bound to another device intact. */
   async discard() {
-    const wasLive = Boolean(this.id) && await this.end();
-    this.stored = nothing();
-    this.lacksMeta = false;
+    const wasLive = await this.end();
+    if (wasLive) this.stored.replaced = undefined;
+    else if (this.id) await this.noteEnded();
+    this.abandon();
     return wasLive;
   }
 
-  /** Restarts the session's idle timeout. @param {string} id */
-  async touch(id = this.id) {
-    await this.onToken('TOUCH', id, ...option('IDLE', secondsOf(this) || undefined));
+  /** Continues without a session, and sends no command. */
+  abandon() {
+    this.stored = { ...nothing(), replaced: this.replaced };
+    this.lacksMeta = false;
+  }
+
+  /** Ends the session, even under a renewed id. This object keeps the id and the data. */
+  async end() {
+    const { user, stored: { handle } } = this;
+    const id = this.id || (this.isJustReplaced && this.replaced?.id);
+    if (!id) return false;
+    const wasLive = await this.sessions.destroy(id, true);
+    // A socket may have outlasted more renewals than the server can follow.
+    const needsHandle = !wasLive && this.isHeld && user && handle;
+    return needsHandle ? this.sessions.logOutHandle(user, handle) : wasLive;
+  }
+
+  /** Restarts the session's idle timeout. @param {Data} data determines the new timeout */
+  async touch(data = this.data) {
+    await this.send('TOUCH', idleOption(this.sessions, data));
   }
 
   /** Lists the user's sessions, and marks the request's own session as `current`. */
   async devices() {
-    if (!this.isHeld) return this.sessions.devices(this.user, this.id);
-    const own = await this.holdHandle();
+    const own = await this.handle();
     const devices = await this.sessions.devices(this.user);
     return devices.map((device) => ({ ...device, current: device.handle === own }));
   }
 
   async endOtherDevices() {
-    if (!this.isHeld || !this.user) return this.sessions.endAll(this.user, this.id, this.scope);
-    const handle = await this.holdHandle();
-    if (!handle) throw new CloakroomError('NOSESSION the session has ended');
-    return this.sessions.endAllButHandle(this.user, handle, this.id);
+    if (!this.user) return 0;
+    const handle = await this.handle();
+    if (!handle) throw noSession();
+    return this.sessions.endOthers(this.user, { handle, id: this.id }, this.scope);
   }
 
   /** @param {string} key @param {number} by */
   async increment(key, by) {
-    if (this.isRefused && !this.id) return (this.data[key] = Number(this.data[key] ?? 0) + by);
-    const value = Number(await this.onToken('INCR', this.id, key, by));
+    const expected = Number(this.stored.fields.get(key) ?? 0) + by;
+    const isUnstored = !this.id && (this.isRefused || this.isJustReplaced);
+    const value = isUnstored ? expected : await this.#incrementStored(key, by) ?? expected;
     this.stored.fields.set(key, String(value));
     this.data[key] = value;
-    await this.confirmId();
     return value;
+  }
+
+  /**
+   * Resolves to the counter's new value, or to undefined if a renewal may hide it from this id.
+   * @param {string} key @param {number} by
+   */
+  async #incrementStored(key, by) {
+    if (this.graceUntil) {
+      this.data = this.storedData();
+      await update(this, Change.SAVE, { alsoHidden: [key] });
+    }
+    const total = await this.send('INCR', [key, by]).catch((error) => failWrite(this, error));
+    const marks = await this.confirmId();
+    const isHidden = !marks || hiddenFields(marks, this.id, this.followsRenewals).has(key);
+    return isHidden ? undefined : Number(total);
   }
 
   /** Checks that no other request has replaced the session id. On failure, no cookie is sent. */
   confirmId() {
-    return checkNewest(this).catch(() => { this.stored.state = State.SUPERSEDED; });
+    return checkNewest(this).catch(() => void (this.stored.state = State.SUPERSEDED));
   }
 
   /**
-   * Migrates a session from another library, unless it has already migrated.
-   * @param {string} user @param {string} id @param {number} authAt
+   * Sends a command for this session, so that a login that has overtaken it causes no token reuse.
+   * SEEN ensures that by itself. FOLLOW also ignores the end of a grace period, so a doubtful id is
+   * checked first.
+   * @param {string} name @param {Word[]} words @param {Word[]} seen the option SEEN, if any
    */
-  async takeOver(user, id, authAt) {
-    try {
-      await put(this, user, id, ['AUTHAT', authAt]);
-      await outlastCookie(this);
-    } catch (error) {
-      if (!hasCode(error, 'NOSESSION', 'VERCONFLICT')) throw error;
-    }
-  }
-
-  /** @param {string} name @param {string} id @param {...Word} words */
-  onToken(name, id, ...words) {
-    return this.sessions[this.isHeld ? 'follow' : 'onToken'](name, id, ...words);
+  async send(name, words, seen = []) {
+    const { id, sessions, stored } = this;
+    if (seen.length && !this.followsRenewals) return sessions.onToken(name, id, ...words, ...seen);
+    const mayBePastGrace = this.isStale || monotonicNow() - stored.readAt >= sessions.graceMs;
+    const isDoubtful = this.user && !this.followsRenewals && mayBePastGrace;
+    if (isDoubtful && await sessions.replacementOf(id)) throw noSession();
+    return sessions.follow(name, id, ...words, ...seen);
   }
 
   /**
    * Reads the stored session, or returns undefined if its id is no longer valid.
-   * @param {import('./sessions').Purpose} purpose the kind of read; ignored for sockets
+   * @param {Purpose} purpose the kind of read; ignored for sockets
    */
-  async read(purpose = 'page') {
-    return this.sessions.read(this.id, this.isHeld ? this.heldPurpose : purpose).catch((error) => (
-      hasCode(error, 'REPLACED') ? undefined : Promise.reject(error)));
-  }
-
-  /** Ends the session on the server, but keeps the id and the data in this object. */
-  async end() {
-    const { id, user, isHeld } = this;
-    if (await this.sessions.destroy(id, isHeld)) return true;
-    if (!isHeld) return false;
-    // `hold` fetches the session handle. It throws if the socket's id no longer opens the session.
-    if (!this.stored.handle) await this.hold(id);
-    const { handle } = this.stored;
-    return handle && user ? this.sessions.logOutHandle(user, handle) : false;
-  }
-
-  /**
-   * Waits for a write, and resolves to false if the session had ended.
-   * @param {Promise<void>} write
-   */
-  #ifLive(write) {
-    return write.then(() => true, (error) => (
-      hasCode(error, 'NOSESSION') ? false : Promise.reject(error)));
-  }
-
-  /** @param {string} user @param {string} id */
-  async #create(user, id) {
-    const leftMs = await put(this, user, id, metaOption(this));
-    await outlastCookie(this, leftMs);
-    await this.commit(); // This commit writes only if the session already existed with other data.
+  read(purpose = 'page') {
+    return this.sessions.find(this.id, this.isHeld ? this.heldPurpose : purpose);
   }
 }
 

@@ -1,19 +1,18 @@
 // Framework-independent access to the sessions of one namespace, with no per-request state.
 'use strict';
-const { monotonicNow, sleep } = require('../clock');
 const { idsOf, tokenOf } = require('../ids');
-const { CloakroomError, hasCode, option, pages, record, sender, text } = require('../link');
-const { ASK_AGAIN_MS, AuthAge } = require('./auth-age');
-const { hasTag, parseBrief } = require('./fields');
+const { CloakroomError, hasCode, noSession, option, pages, record, unless } = require('../link');
+const { Commands } = require('./commands');
+const { hasTag, parseFull, parseJoined, viewOf } = require('./fields');
 const { asOwnRevocation, currentScope, trackRequests } = require('./scope');
 const { Session } = require('./session');
+const { idleOption } = require('./writes');
 
 /** @import * as api from '../../core' */
-/** @import { Recognize } from '../connection' */
 /** @import { Word } from '../link' */
-/** @import { Login } from './auth-age' */
 /** @import { Data } from './fields' */
 /** @import { Scope } from './scope' */
+/** @import { Replacement, Stored } from './state' */
 
 /**
  * @typedef {object} Options
@@ -27,26 +26,25 @@ const { Session } = require('./session');
  */
 
 /**
- * @typedef {'page' | 'unknown' | 'cookieless' | 'socket' | 'reload' | 'outdated'} Purpose Why a
- *   session is read. An `unknown` or `cookieless` request may be a page or a socket. A socket
- *   rereads its session with `reload`, or with `outdated` if it opened with a superseded id.
+ * @typedef {'page' | 'unknown' | 'socket' | 'reload' | 'outdated'} Purpose Why a session is read.
+ *   An `unknown` request may be a page or a socket. A socket rereads its session with `reload`, or
+ *   with `outdated` if it opened with a superseded id.
  */
 
-// The SESSION.GET options for each kind of read. Sockets omit BRIEF because they need the session
-// handle to log out after the id has been renewed.
+// The SESSION.GET options for each kind of read. The last one of each needs server 0.4.0.
 const READ_OPTIONS = {
-  page: ['BRIEF'],
-  unknown: ['BRIEF', 'NOREUSE'],
-  cookieless: ['NOREUSE'],
+  page: ['NOREUSE'],
+  unknown: ['NOREUSE'],
   socket: ['NOTOUCH', 'NOREUSE'],
   reload: ['NOTOUCH', 'FOLLOW'],
   outdated: ['NOTOUCH', 'NOREUSE'],
 };
-const REFUSED_OPTION = /^ERR unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'/;
-// The commands that have the same effect when they are sent again after a lost reply.
-const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE', 'UPDATE'];
-const RETRY_FOR_MS = 3000;
-const RETRY_PAUSE_MS = 20;
+
+/** @param {string} id @param {unknown} error rethrown unless it is REPLACED */
+function replacementIn(id, error) {
+  if (!hasCode(error, 'REPLACED')) throw error;
+  return { id, agoMs: parseInt(error.message.split(' ')[1]) };
+}
 
 /** @param {any} reply @param {string} time @returns {any} */
 function loginOf(reply, time) {
@@ -79,21 +77,12 @@ function explainUnavailable(cause) {
   throw new CloakroomError(`${cause.message}. To reach other sessions, ${remedy}`, { cause });
 }
 
-class Sessions {
-  #send;
-  #namespace;
-  #authAge;
-  /** The warning callback, which is cleared after its first use. @type {Options['warn']} */
-  #warn;
-  #lacksSocketOptionsUntil = 0;
+class Sessions extends Commands {
+  #hasWarnedOfPreset = false;
 
   /** @param {Options} options */
-  constructor({ client, namespace, graceMs, warn = console.warn, lifetime, retire }) {
-    this.#send = sender(client);
-    if (typeof namespace !== 'string' || !namespace) throw new TypeError('namespace is required');
-    this.#namespace = namespace;
-    this.#authAge = new AuthAge(client, namespace);
-    this.#warn = warn;
+  constructor({ client, namespace, graceMs, warn, lifetime, retire }) {
+    super({ client, namespace, warn });
     this.graceMs = graceMs ?? 10000;
     this.lifetime = lifetime;
     this.retire = retire;
@@ -110,21 +99,23 @@ class Sessions {
    * @param {string} [cookie] @param {Purpose} [purpose]
    * @param {() => Word[]} [check] the options of GET that describe the request's device
    */
-  async open(cookie, purpose, check) {
-    let stored;
-    /** @type {Session['replaced']} */
-    let replaced;
-    for (const id of cookie ? idsOf(cookie) : []) {
+  async open(cookie, purpose = 'page', check = undefined) {
+    const ids = cookie ? idsOf(cookie) : [];
+    let stored, replaced;
+    for (const id of ids) {
       try {
         stored ??= await this.read(id, purpose, check?.());
       } catch (error) {
         if (hasCode(error, 'WRONGDEVICE')) return Object.assign(this.blank(), { refusedId: id });
-        if (!hasCode(error, 'REPLACED')) throw error;
-        replaced = { id, agoMs: parseInt(error.message.split(' ')[1]) };
+        const replacement = replacementIn(id, error);
+        replaced ??= replacement;
       }
     }
     const session = new Session(this, stored);
-    if (!stored) session.replaced = replaced;
+    session.cookieId = ids.at(-1) ?? '';
+    if (stored) return session;
+    session.stored.replaced = replaced;
+    if (purpose === 'page') await session.reportReuse();
     return session;
   }
 
@@ -143,37 +134,74 @@ class Sessions {
    * @returns {Promise<string | undefined>}
    */
   async userOf(id) {
-    const reply = await this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE')
-      .catch((error) => (hasCode(error, 'REPLACED') ? null : Promise.reject(error)));
-    return record(reply).user;
+    const reading = this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE');
+    return record(await reading.catch(unless('REPLACED'))).user;
   }
 
   /**
-   * Reads a session. Except for page requests, fails with REPLACED if the id was replaced.
+   * Finds out whether a login or renewal has invalidated an id, and its session lives on.
+   * @param {string} id @returns {Promise<Replacement | undefined>}
+   */
+  replacementOf(id) {
+    return this.oldIdOptions.use(async (isKnown) => {
+      if (isKnown) await this.onToken('GET', id, 'NODATA', 'NOTOUCH', 'NOREUSE');
+      return undefined;
+    }).catch((error) => replacementIn(id, error));
+  }
+
+  /**
+   * Reads a session. Fails with REPLACED if a login or renewal has invalidated the id.
    * @param {string} id @param {Purpose} purpose @param {Word[]} check
+   * @returns {Promise<Stored | undefined>}
    */
   read(id, purpose = 'page', check = []) {
-    const token = tokenOf(id);
-    const options = READ_OPTIONS[purpose];
-    const isBrief = options[0] === 'BRIEF';
-    const get = (/** @type {string[]} */ words) => this.#call('GET', token,
-      [token, ...words, ...check, 'NS', this.#namespace],
-      isBrief ? (found) => hasTag(found, id) : undefined);
-    const reading = purpose === 'page' ? get(options)
-      : this.#orOnOlderServer(() => get(options), () => get(options.slice(0, -1)));
-    return reading.then((reply) => {
+    return this.oldIdOptions.use(async (isKnown) => {
+      if (!isKnown) return this.#readFull(id, purpose, check);
+      const token = tokenOf(id);
+      const words = [token, 'JOINED', ...READ_OPTIONS[purpose], ...check, 'NS', this.namespace];
+      const reply = await this.call('GET', token, words, (found) => hasTag(found, id));
       if (reply === null) return undefined;
-      if (isBrief) return parseBrief(reply, id);
-      const { user, version, handle, fields } = record(reply);
-      const brief = [user, version, ...Object.entries(record(fields)).flat()];
-      return { ...parseBrief(brief, id, purpose === 'reload'), handle: String(handle) };
+      // The client decodes replies as UTF-8, which only an ASCII separator survives.
+      if (typeof reply === 'string' && reply[0] > '\x7f') return this.#readFull(id, purpose, check);
+      return viewOf(parseJoined(reply), id, purpose === 'reload');
     });
   }
 
-  /** Ends a session, and resolves to whether it existed. @param {string} id */
-  async destroy(id, isHeld = false) {
+  /** Like `read`, but a replaced id has no session. @param {string} id @param {Purpose} purpose */
+  find(id, purpose = 'page') {
+    return this.read(id, purpose).catch(unless('REPLACED'));
+  }
+
+  /**
+   * Like `find`, but also lists the fields that SESSION.UPDATE has changed after a version.
+   * @param {string} id @param {Purpose} purpose @param {number} seen
+   */
+  readUpdates(id, purpose, seen) {
+    return this.withSeen(seen, (words) => this.#readFull(id, purpose, words))
+      .catch(unless('REPLACED'));
+  }
+
+  /** @param {string} id @param {Purpose} purpose @param {Word[]} more */
+  async #readFull(id, purpose, more) {
+    const options = READ_OPTIONS[purpose];
+    const reply = await this.oldIdOptions.use((isKnown) => (
+      this.onToken('GET', id, ...(isKnown ? options : options.slice(0, -1)), ...more)));
+    return reply === null ? undefined : viewOf(parseFull(reply), id, purpose === 'reload');
+  }
+
+  /** Restarts a session's idle timeout. @param {string} id @param {Data} data sets that timeout */
+  async touch(id, data) {
+    await this.onToken('TOUCH', id, ...idleOption(this, data));
+  }
+
+  /**
+   * Ends a session, and resolves to whether it existed.
+   * @param {string} id @param {boolean} isOwn whether the caller has opened the session with this
+   *   id, so that the id counts as no token reuse
+   */
+  async destroy(id, isOwn = false) {
     await this.retire?.(id);
-    return Number(await (isHeld ? this.follow('DESTROY', id) : this.onToken('DESTROY', id))) > 0;
+    return Number(await (isOwn ? this.follow('DESTROY', id) : this.onToken('DESTROY', id))) > 0;
   }
 
   /** @param {string} user @param {string} [currentId] @returns {Promise<api.Device[]>} */
@@ -212,9 +240,10 @@ class Sessions {
    * @param {string} user @param {string} handle
    */
   logOutHandle(user, handle) {
-    return this.#orOnOlderServer(
-      async () => Number(await this.inNamespace('REVOKE', user, 'HANDLE', 1, handle, 'NOSYNC')) > 0,
-      () => this.endDevice(user, handle));
+    return this.oldIdOptions.use(async (isKnown) => {
+      const words = ['HANDLE', 1, handle, ...(isKnown ? ['NOSYNC'] : [])];
+      return Number(await this.inNamespace('REVOKE', user, ...words)) > 0;
+    });
   }
 
   /**
@@ -231,25 +260,26 @@ class Sessions {
     if (own?.user === user) await own.noteMissed();
     const except = option('EXCEPT', exceptId && tokenOf(exceptId));
     const revoking = this.inNamespace('REVOKE', user, 'ALL', ...except);
-    return Number(await asOwnRevocation(revoking, this.#namespace, user, scope));
+    return Number(await asOwnRevocation(revoking, this.namespace, user, scope));
   }
 
   /** Ends all sessions of the namespace. @param {Scope} [scope] the caller's request context */
   async clear(scope) {
-    await asOwnRevocation(this.inNamespace('REVOKEALL'), this.#namespace, '', scope);
+    await asOwnRevocation(this.inNamespace('REVOKEALL'), this.namespace, '', scope);
   }
 
   /**
-   * Ends all of the user's sessions but one. Takes a handle, as a socket's id may be outdated.
-   * @param {string} user @param {string} handle @param {string} id
+   * Ends all of the user's sessions but one, even if that one has got a new id meanwhile.
+   * @param {string} user @param {{handle: string, id: string}} spared
+   * @param {Scope} [scope] the caller's request context
    */
-  endAllButHandle(user, handle, id) {
-    return this.#orOnOlderServer(
-      () => this.inNamespace('REVOKE', user, 'ALL', 'EXCEPTHANDLE', handle).then(Number),
-      async () => {
-        if (!await this.read(id)) throw new CloakroomError('NOSESSION the session has another id');
-        return this.endAll(user, id);
-      });
+  endOthers(user, { handle, id }, scope) {
+    const revoking = this.oldIdOptions.use(async (isKnown) => {
+      if (!isKnown && !await this.find(id)) throw noSession();
+      const except = isKnown ? ['EXCEPTHANDLE', handle] : ['EXCEPT', tokenOf(id)];
+      return Number(await this.inNamespace('REVOKE', user, 'ALL', ...except));
+    });
+    return asOwnRevocation(revoking, this.namespace, user, scope);
   }
 
   /** @param {string} [id] */
@@ -265,90 +295,10 @@ class Sessions {
 
   /** @param {number} seconds */
   warnOfPreset(seconds) {
-    this.#warn?.(`cloakroom-session: the preset of the namespace ${this.#namespace} ends sessions `
+    if (this.#hasWarnedOfPreset) return;
+    this.#hasWarnedOfPreset = true;
+    this.warn(`cloakroom-session: the preset of the namespace ${this.namespace} ends sessions `
       + `before their cookie of ${seconds} seconds`);
-    this.#warn = undefined;
-  }
-
-  /**
-   * Sends a command whose first argument is the namespace.
-   * @param {string} name @param {...Word} words
-   */
-  inNamespace(name, ...words) {
-    return this.#call(name, words[0], [this.#namespace, ...words]);
-  }
-
-  /**
-   * Sends a command that may log a user in.
-   * @param {'CREATE' | 'PUT' | 'ROTATE'} name
-   * @param {Word[]} words the command's arguments, without the namespace @param {Login} [login]
-   */
-  issue(name, words, login) {
-    const all = name === 'ROTATE' ? [...words, 'NS', this.#namespace] : [this.#namespace, ...words];
-    return this.#call(name, words[0], all, undefined, login);
-  }
-
-  /**
-   * Sends SESSION.LOAD or SESSION.SAVE, whose replies begin with the session id.
-   * @param {string} name @param {string} id
-   * @param {Word[]} words @param {Login} [login]
-   */
-  onId(name, id, words = [], login = undefined) {
-    return this.#call(name, id, [this.#namespace, id, ...words], (reply) => {
-      if (!Array.isArray(reply)) return undefined;
-      return reply[0] === id && (reply.length === 2) === (name === 'SAVE');
-    }, login);
-  }
-
-  /**
-   * Sends a command whose first argument is a token.
-   * @param {string} name @param {string} id
-   * @param {...Word} words
-   */
-  onToken(name, id, ...words) {
-    const token = tokenOf(id);
-    return this.#call(name, token, [token, ...words, 'NS', this.#namespace]);
-  }
-
-  /**
-   * Sends a command for a socket. With FOLLOW, the server accepts a replaced session id and does
-   * not treat it as token reuse.
-   * @param {string} name @param {string} id @param {...Word} words
-   */
-  follow(name, id, ...words) {
-    return this.#orOnOlderServer(
-      () => this.onToken(name, id, ...words, 'FOLLOW'), () => this.onToken(name, id, ...words));
-  }
-
-  /**
-   * Runs `call`, or `fallback` if the server is too old for it.
-   * @template T @param {() => Promise<T>} call a command that uses NOREUSE or FOLLOW
-   * @param {() => Promise<T>} fallback
-   */
-  #orOnOlderServer(call, fallback) {
-    if (monotonicNow() < this.#lacksSocketOptionsUntil) return fallback();
-    return call().catch((error) => {
-      if (!REFUSED_OPTION.test(error?.message)) throw error;
-      this.#lacksSocketOptionsUntil = monotonicNow() + ASK_AGAIN_MS;
-      return fallback();
-    });
-  }
-
-  /** @param {string} name @param {Word | undefined} key @param {Word[]} words
-   * @param {Recognize} [recognize] @param {Login} [login] */
-  async #call(name, key, words, recognize, login) {
-    const command = [`SESSION.${name}`, ...words.map(text)];
-    for (let giveUp; ; await sleep(RETRY_PAUSE_MS)) {
-      try {
-        return await (login ? this.#authAge.send(login, Boolean(giveUp), key, command, recognize)
-          : this.#send(key, command, recognize));
-      } catch (error) {
-        const isLost = !(error instanceof CloakroomError) || error.code === 'UNCERTAIN';
-        const mayRetry = isLost ? IDEMPOTENT.includes(name) : hasCode(error, 'TRYAGAIN');
-        giveUp ??= monotonicNow() + RETRY_FOR_MS;
-        if (!mayRetry || monotonicNow() > giveUp) throw error;
-      }
-    }
   }
 }
 

@@ -1,6 +1,10 @@
 // A request's view of its stored session. docs/stores.md defines the rules for each state.
 'use strict';
 
+// For how long after a login or renewal a request with the old id counts as one that left the
+// browser before the new cookie arrived.
+const JUST_REPLACED_MS = 10000;
+
 const State = Object.freeze({
   /** The session is not stored yet. */
   NEW: 'new',
@@ -14,23 +18,33 @@ const State = Object.freeze({
   UNKNOWN: 'unknown',
 });
 
+/** @typedef {{id: string, agoMs: number}} Replacement */
+
 /**
  * @typedef {object} Stored
  * @property {typeof State[keyof State]} state
  * @property {string} id the session id, or empty if the session is not stored
  * @property {string} user the user id, or empty for an anonymous session
- * @property {number} version
+ * @property {number} version the latest version that the request knows
+ * @property {number} seen the version that the request has read. Its writes spare later updates.
+ * @property {number} readAt when the id was last known to be valid, on the monotonic clock
  * @property {import('./fields').Fields} fields
- * @property {string} [handle] the session handle, which is only fetched for sockets
+ * @property {string} [handle] the session handle, unless the request has created the session
+ * @property {Replacement} [replaced] set if a login or renewal has invalidated the request's id
  * @property {string} [newest] the NEWEST field, which identifies the latest session id
  * @property {string} [undo] the UNDO field, which holds values from before recent id renewals
  * @property {string} [unconfirmedId] a new id that may have replaced `id`, if the reply was lost
  * @property {boolean} [isBehind] whether `fields` and `undo` may be missing concurrent writes made
  *   before `version`
+ * @property {string[]} [updated] the fields that SESSION.UPDATE has changed, if the read asked
  */
 
 /** @returns {Stored} */
-const nothing = () => ({ state: State.NEW, id: '', user: '', version: 0, fields: new Map() });
+const nothing = () => (
+  { state: State.NEW, id: '', user: '', version: 0, seen: 0, readAt: 0, fields: new Map() });
+
+/** @param {Replacement} [replaced] */
+const isRecent = (replaced) => replaced !== undefined && replaced.agoMs < JUST_REPLACED_MS;
 
 /** The state of a stored session that no other request has renewed or ended.
  * @param {string} user @param {string} [unconfirmedId] */
@@ -39,4 +53,4 @@ function liveState(user, unconfirmedId) {
   return user ? State.LOGGED_IN : State.ANONYMOUS;
 }
 
-module.exports = { State, liveState, nothing };
+module.exports = { JUST_REPLACED_MS, State, isRecent, liveState, nothing };

@@ -2,7 +2,7 @@
 'use strict';
 const { CloakroomError, hasCode, pages, record } = require('../link');
 const {
-  LIFETIME, NEWEST, UNDO, WHOLE, changeOptions, decode, encode, undoWith, withChanges,
+  LIFETIME, NEWEST, UNDO, WHOLE, changeOptions, decode, encode, fieldsOf, undoWith, withChanges,
 } = require('./fields');
 const { keyChangingUser } = require('./users');
 
@@ -119,9 +119,6 @@ async function updateOldIds(sessions, found, changes) {
     found = await sessions.readDevice(user, handle);
   }
 }
-
-/** @param {unknown} reply @returns {Fields} */
-const fieldsOf = (reply) => new Map(Object.entries(record(reply)));
 
 /** @param {Sessions} sessions @param {Format} format @param {string} user
  * @param {unknown} set @param {unknown} remove

@@ -1,28 +1,53 @@
 // The commands that save a request's session. Each updates `session.stored` from its reply.
 'use strict';
-const { realNow } = require('../clock');
+const { monotonicNow, realNow } = require('../clock');
 const { isOwnId, tokenOf } = require('../ids');
-const { CloakroomError, counted, hasCode, record } = require('../link');
+const { counted, hasCode, noSession, option, record, unless } = require('../link');
 const {
-  NEWEST, UNDO, changeOptions, changedNames, encode, liveUndo, nextUndo, tagOf,
+  NEWEST, UNDO, changeOptions, changedNames, encode, fieldsOf, isSuperseded, liveUndo, nextUndo,
+  tagOf,
 } = require('./fields');
+const { revokedAt } = require('./scope');
 const { State, liveState } = require('./state');
 
 /** @import { Word } from '../link' */
+/** @import { Data } from './fields' */
 /** @import { Session } from './session' */
+/** @import { Sessions } from './sessions' */
 /** @import { Stored } from './state' */
 /** @typedef {(more: Word[]) => Promise<any>} Command sends SET or ROTATE with further options */
+/**
+ * @typedef {(base: Stored) => {changes: (string | undefined)[][], undo?: string,
+ *   isCorrected: boolean}} Plan Works out a write from the latest known state of the session.
+ */
 
 const SECONDS_MAX = 315360000;
 const UNDO_CONFLICTS_MAX = 8;
 // The error codes which guarantee that a command had no effect.
 const REFUSALS = ['NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED', 'QUOTA', 'TOOBIG', 'EXISTS'];
 
-/** @param {Session} session @param {string} user */
+/** The kinds of write to an existing session. */
+const Change = Object.freeze({
+  SAVE: 'save', RENEWAL: 'renewal', LOGIN: 'login', LOGOUT: 'logout',
+});
+
+/**
+ * @typedef {object} Details
+ * @property {string} [user] the user after the write
+ * @property {string} [id] the new id, for a login or renewal
+ * @property {boolean} [isShared] whether a twin may rotate the session to the same id
+ * @property {Word[]} [options]
+ * @property {string[]} [alsoHidden] unchanged fields whose present values older ids keep seeing
+ */
+
+/**
+ * Returns what the server needs to refuse a login that began before a revocation.
+ * @param {Session} session @param {string} user
+ */
 const loginOf = ({ scope }, user) => (user && scope ? { user, scope } : undefined);
 
 /**
- * Creates the session on the server.
+ * Sends SESSION.PUT, which leaves an existing session as it is.
  * @param {Session} session @param {string} user @param {string} id @param {Word[]} options
  * @returns {Promise<number>} the session's remaining lifetime in milliseconds, or 0 if unknown
  */
@@ -35,84 +60,133 @@ async function put(session, user, id, options) {
     ...changeOptions([...sent, ...tag])];
   const reply = await session.sessions.issue('PUT', words, loginOf(session, user))
     .catch((error) => recover(session, id, error));
-  const { version, deadline = began } = record(reply);
-  const stored = reply ? { state: liveState(user), id, user, version: Number(version), fields }
-    : await session.sessions.read(id);
-  if (stored?.user !== user) throw new CloakroomError('NOSESSION the session has ended');
+  const { version: text, deadline = began } = record(reply);
+  const version = Number(text);
+  const stored = reply
+    ? { state: liveState(user), id, user, version, seen: version, readAt: monotonicNow(), fields }
+    : await session.sessions.find(id);
+  if (stored?.user !== user) throw noSession();
   session.stored = sent === fields ? stored : { ...stored, fields, isBehind: true };
   session.graceUntil = 0;
   return deadline - began;
 }
 
+/** Creates a session with the request's data. @param {Session} session @param {string} user
+ * @param {string} id */
+async function create(session, user, id) {
+  const leftMs = await put(session, user, id, metaOption(session));
+  await outlastCookie(session, leftMs);
+  await session.commit(); // This commit writes only if the session already existed with other data.
+}
+
+/**
+ * Migrates a session from another library, unless it has already migrated.
+ * @param {Session} session @param {string} user @param {string} id @param {number} authAt
+ */
+function takeOver(session, user, id, authAt) {
+  return put(session, user, id, ['AUTHAT', authAt]).then(() => outlastCookie(session))
+    .catch(unless('NOSESSION', 'VERCONFLICT'));
+}
+
+/**
+ * Builds the command that replaces the session's id.
+ * @param {Session} session @param {string} id @param {Details} details @returns {Command}
+ */
+function rotation(session, id, { user = '', isShared }) {
+  const { sessions, scope, stored } = session;
+  // A session that has survived the request's own revocation needs no age. The age would let a twin
+  // refuse this login, by ending the other devices too.
+  const isSpared = user === stored.user && revokedAt(scope, sessions.namespace, user) > 0;
+  const login = isSpared ? undefined : loginOf(session, user);
+  return (words) => {
+    const send = (/** @type {boolean} */ noReuse) => sessions.issue('ROTATE',
+      [tokenOf(stored.id), 'TO', id, ...(noReuse ? ['NOREUSE'] : []), ...words], login);
+    return isShared ? send(true) : sessions.overlapOptions.use(send);
+  };
+}
+
 /**
  * Saves the changes, the user and the id in one command.
- * @param {Session} session @param {string} user @param {string} id @param {Word[]} options
+ * @param {Session} session @param {typeof Change[keyof Change]} change @param {Details} details
  */
-async function update(session, user, id, options) {
-  const old = session.stored;
-  const isRotation = id !== old.id;
-  const isLoginOrLogout = options[0] === 'USER' || options[0] === 'LOGOUT';
+async function update(session, change, details = {}) {
+  const { sessions, stored: old } = session;
+  const { user = old.user, id = old.id, options = [], alsoHidden = [] } = details;
+  const isRotation = change === Change.LOGIN || change === Change.RENEWAL;
+  const endsOldIds = change === Change.LOGIN || change === Change.LOGOUT;
   const fields = encode(session.data);
-  const sent = session.missed.applyTo(user, fields, old.fields);
-  const names = changedNames(old.fields, sent);
-  const changes = names.map((name) => [name, sent.get(name)]);
-  if (isRotation) changes.push([NEWEST, tagOf(id)]);
-  const gained = secondsOf(session) - secondsOf(session, session.storedData());
-  const words = [...options, ...lifetimeOptions(session, user, isLoginOrLogout || gained !== 0),
-    ...(isRotation || session.lacksMeta ? metaOption(session) : [])];
-  if (isRotation || isLoginOrLogout) await session.sessions.retire?.(old.id);
+  const gained = secondsOf(sessions, session.data) - secondsOf(sessions, session.storedData());
+  const words = [
+    ...(change === Change.LOGIN ? ['USER', user] : []),
+    ...(change === Change.LOGOUT ? ['LOGOUT'] : []),
+    ...options,
+    ...lifetimeOptions(session, user, endsOldIds || gained !== 0),
+    ...(isRotation || session.lacksMeta ? metaOption(session) : []),
+  ];
+  if (change !== Change.SAVE) await sessions.retire?.(old.id);
   const began = realNow();
   const newestIn = (/** @type {Stored} */ base) => (!isRotation && base.newest) || tagOf(id);
-  const undoAfter = (/** @type {Stored} */ base) => {
-    if (isLoginOrLogout) return undefined;
+  /** @type {Plan} */
+  const plan = (base) => {
+    const sent = session.missed.applyTo(user, fields, old.fields);
+    const names = changedNames(old.fields, sent);
+    const changes = names.map((name) => [name, sent.get(name)]);
+    if (isRotation) changes.push([NEWEST, tagOf(id)]);
     const { graceUntil } = session;
-    return graceUntil ? nextUndo(base, names, newestIn(base), graceUntil) : base.undo;
+    const kept = graceUntil ? nextUndo(base, [...names, ...alsoHidden], newestIn(base), graceUntil)
+      : base.undo;
+    return { changes, undo: endsOldIds ? undefined : kept, isCorrected: sent !== fields };
   };
-  const login = isLoginOrLogout ? loginOf(session, user) : undefined;
+  const rotate = isRotation && rotation(session, id, details);
+  // Only a user's session can have been updated, and a logout must be able to remove any field.
+  const keepsUpdates = user !== '' && old.user !== '';
   /** @type {Command} */
-  const command = (more) => (isRotation
-    ? session.sessions.issue('ROTATE', [tokenOf(old.id), 'TO', id, ...words, ...more], login)
-    : session.onToken('SET', id, ...words, ...more));
-  const { reply, undo } = await writeWithUndo(session, command, changes, undoAfter)
+  const command = (more) => sessions.withSeen(keepsUpdates ? old.seen : undefined, (seen) => (
+    rotate ? rotate([...words, ...more, ...seen])
+      : session.send('SET', [...words, ...more], seen)));
+  const { reply, undo, isCorrected } = await writeWithUndo(session, command, plan, keepsUpdates)
     .catch((error) => (isRotation ? recover(session, id, error) : Promise.reject(error)));
-  const { version, deadline = began } = isRotation ? record(reply) : { version: reply };
+  const { version, handle, deadline = began } = isRotation ? record(reply)
+    : { version: reply, handle: change === Change.SAVE ? old.handle : undefined };
   const unconfirmedId = isRotation ? undefined : old.unconfirmedId;
   // A logout also invalidates a replaced session id that was still in its grace period.
-  const staleState = isLoginOrLogout ? State.ENDED : State.SUPERSEDED;
+  const staleState = endsOldIds ? State.ENDED : State.SUPERSEDED;
   session.stored = {
     state: session.isStale && !isRotation ? staleState : liveState(user, unconfirmedId),
-    id, user, version: Number(version), fields, newest: newestIn(old), undo, unconfirmedId,
-    isBehind: old.isBehind || Number(version) > old.version + 1,
-    handle: user === old.user ? old.handle : undefined,
+    id, user, handle, fields, undo, unconfirmedId,
+    version: Number(version),
+    seen: old.seen,
+    readAt: isRotation ? monotonicNow() : old.readAt,
+    newest: newestIn(old),
+    isBehind: old.isBehind || isCorrected || Number(version) > old.version + 1,
   };
   session.lacksMeta = false;
-  if (isLoginOrLogout) session.graceUntil = 0;
-  if (user && (isLoginOrLogout || gained > 0)) await outlastCookie(session, deadline - began);
+  if (endsOldIds) session.graceUntil = 0;
+  if (user && (endsOldIds || gained > 0)) await outlastCookie(session, deadline - began);
 }
 
 /**
  * Writes the changes together with the UNDO field, which keeps values from before an id renewal.
- * `updateAllDevices` may change that field too, so the write checks the session version. After too
- * many conflicts, it writes unconditionally.
- * @param {Session} session @param {Command} command
- * @param {(string | undefined)[][]} changes
- * @param {(base: Stored) => string | undefined} undoAfter
+ * `updateAllDevices` may change that field too, and SEEN would then leave it out. So the write
+ * checks the session version. After too many conflicts, it writes unconditionally.
+ * @param {Session} session @param {Command} command @param {Plan} plan
+ * @param {boolean} keepsUpdates whether the command has the option SEEN
  */
-async function writeWithUndo(session, command, changes, undoAfter) {
+async function writeWithUndo(session, command, plan, keepsUpdates) {
   let base = session.stored;
   for (let triesLeft = UNDO_CONFLICTS_MAX; ; triesLeft--) {
-    const undo = undoAfter(base);
+    const planned = plan(base);
+    const { changes, undo } = planned;
     const isChanged = undo !== base.undo;
     const words = changeOptions(isChanged ? [...changes, [UNDO, undo]] : changes);
-    if (!isChanged || !undo || triesLeft <= 0) {
-      return { undo, reply: await write(session, command, words) };
+    if (!isChanged || !keepsUpdates || triesLeft <= 0) {
+      return { ...planned, reply: await write(session, command, words) };
     }
     const reply = !base.isBehind && await command([...words, 'IFVER', base.version])
       .catch((error) => (hasCode(error, 'VERCONFLICT') ? undefined : failWrite(session, error)));
-    if (reply) return { undo, reply };
-    const found = await session.read('socket');
-    session.missed.note(session.stored, found);
-    if (found?.user === session.user) base = found;
+    if (reply) return { ...planned, reply };
+    const found = await session.catchUp();
+    if (found) base = found;
     else triesLeft = 0; // The next write will report that the login has ended.
   }
 }
@@ -130,11 +204,11 @@ function write(session, command, words) {
   }).catch((error) => failWrite(session, error));
 }
 
-/** @param {Session} session @param {unknown} cause @returns {never} */
-function failWrite(session, cause) {
-  if (!hasCode(cause, 'NOSESSION', 'VERCONFLICT')) throw cause;
-  session.stored.state = State.ENDED;
-  throw new CloakroomError('NOSESSION the session has ended', { cause });
+/** @param {Session} session @param {unknown} cause @returns {Promise<never>} */
+async function failWrite(session, cause) {
+  if (!hasCode(cause, 'NOSESSION', 'VERCONFLICT', 'REPLACED')) throw cause;
+  await session.noteEnded().catch(() => {}); // The write has failed for certain in any case.
+  throw noSession({ cause });
 }
 
 /**
@@ -142,10 +216,10 @@ function failWrite(session, cause) {
  * @param {Session} session @param {string} id @param {unknown} error @returns {Promise<never>}
  */
 async function recover(session, id, error) {
-  if (!hasCode(error, ...REFUSALS)) {
+  if (!hasCode(error, ...REFUSALS) && !session.sessions.overlapOptions.isRefusal(error)) {
     const state = session.isStale ? session.stored.state : State.UNKNOWN;
     const unconfirmed = () => ({ ...session.stored, state, unconfirmedId: id });
-    session.stored = await session.sessions.read(id).catch(unconfirmed) ?? session.stored;
+    session.stored = await session.sessions.find(id).catch(unconfirmed) ?? session.stored;
   }
   throw error;
 }
@@ -156,16 +230,20 @@ async function recover(session, id, error) {
  * @param {Session} session
  */
 async function dropExpiredUndo(session) {
-  const { id, undo, version } = session.stored;
+  const { undo, version } = session.stored;
   if (!undo || liveUndo(undo).length) return;
-  await session.onToken('SET', id, 'IFVER', version, 'DEL', 1, UNDO).catch(() => {});
+  await session.send('SET', ['IFVER', version, 'DEL', 1, UNDO]).catch(() => {});
 }
 
-/** Finds out whether another request has renewed the id. @param {Session} session */
+/**
+ * Finds out whether another request has renewed the id.
+ * @param {Session} session @returns the fields NEWEST and UNDO, unless the id is no longer valid
+ */
 async function checkNewest(session) {
-  const reply = await session.onToken('GET', session.id, 'FIELDS', 1, NEWEST);
-  const newest = reply && (record(record(reply).fields)[NEWEST] ?? tagOf(session.id));
-  if (newest !== tagOf(session.id)) session.stored.state = State.SUPERSEDED;
+  const { fields } = await session.sessions.peek(session.id, 'FIELDS', 2, NEWEST, UNDO);
+  const marks = fields ? fieldsOf(fields) : undefined;
+  if (!marks || isSuperseded(marks, session.id)) session.stored.state = State.SUPERSEDED;
+  return marks;
 }
 
 /** @param {Session} session */
@@ -174,10 +252,11 @@ function metaOption(session) {
   return counted('META', /** @type {string[][]} */ (meta));
 }
 
-/** The lifetime of the cookie, or 0 if it has none. @param {Session} session */
-function secondsOf(session, data = session.data) {
-  return Math.min(session.sessions.lifetime?.(data) ?? 0, SECONDS_MAX);
-}
+/** The cookie's lifetime, or 0 if it has none. @param {Sessions} sessions @param {Data} data */
+const secondsOf = (sessions, data) => Math.min(sessions.lifetime?.(data) ?? 0, SECONDS_MAX);
+
+/** @param {Sessions} sessions @param {Data} data */
+const idleOption = (sessions, data) => option('IDLE', secondsOf(sessions, data) || undefined);
 
 /**
  * Builds the timeout options. An anonymous session gets the longest absolute timeout, because a
@@ -185,7 +264,7 @@ function secondsOf(session, data = session.data) {
  * @param {Session} session @param {string} user @param {boolean} withIdle
  */
 function lifetimeOptions(session, user, withIdle) {
-  const seconds = secondsOf(session);
+  const seconds = secondsOf(session.sessions, session.data);
   if (!seconds) return [];
   return [...(withIdle ? ['IDLE', seconds] : []), ...(user ? [] : ['ABS', SECONDS_MAX])];
 }
@@ -197,15 +276,15 @@ function lifetimeOptions(session, user, withIdle) {
  *   short, the server is asked.
  */
 async function outlastCookie(session, leftMs = 0) {
-  const seconds = secondsOf(session);
+  const seconds = secondsOf(session.sessions, session.data);
   if (!seconds || leftMs >= seconds * 1000) return;
-  const times = async () => record(await session.onToken('GET', session.id, 'NODATA'));
+  const times = () => session.sessions.peek(session.id, 'NODATA');
   const isCut = (/** @type {any} */ { deadline, seen }) => deadline - seen < seconds * 1000 - 999;
   const found = await times();
   if (!isCut(found)) return;
   if (session.user) {
     const age = Math.ceil((found.seen - Math.max(found.created, found.auth_at)) / 1000);
-    await write(session, (words) => session.onToken('SET', session.id, ...words),
+    await write(session, (words) => session.send('SET', words),
       ['ABS', Math.min(age + seconds, SECONDS_MAX)]);
     if (!isCut(await times())) return;
   }
@@ -213,5 +292,5 @@ async function outlastCookie(session, leftMs = 0) {
 }
 
 module.exports = {
-  checkNewest, dropExpiredUndo, metaOption, outlastCookie, put, secondsOf, update,
+  Change, checkNewest, create, dropExpiredUndo, failWrite, idleOption, takeOver, update,
 };

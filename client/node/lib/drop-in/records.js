@@ -19,6 +19,8 @@ const { counted, option } = require('../link');
  * @property {string} [handle] the session handle, or undefined if no session was found
  * @property {string} user the user id recorded on the server
  * @property {Fields} fields
+ * @property {number} [seen] the version that was read, if the store protects updates
+ * @property {string[]} [updated] the fields that SESSION.UPDATE has changed since an earlier read
  * @property {number} time when the snapshot was taken, on the monotonic clock
  * @property {number} serial a sequence number that increases with each read or write
  * @property {number} [idle] the idle timeout in seconds
@@ -86,10 +88,10 @@ class Records {
 
   /** @param {api.DropInOptions} options */
   constructor(options) {
-    const { client, namespace, serializer = JSON, prefix, takeOver } = options;
+    const { client, namespace, serializer = JSON, prefix, takeOver, warn } = options;
     this.#options = options;
     this.#serializer = serializer;
-    this.sessions = new Sessions({ client, namespace });
+    this.sessions = new Sessions({ client, namespace, warn });
     this.oldKeys = takeOver
       && new OldKeys({ serializer, prefix, ...takeOver }, this.sessions, options);
     this.hasUser = options.user !== undefined;
@@ -180,12 +182,15 @@ class Records {
   /**
    * Sends SESSION.SAVE.
    * @param {string} id @param {number} idle @param {Word[]} options
-   * @param {import('../core/auth-age').Login} [login]
+   * @param {{login?: import('../core/auth-age').Login, seen?: number}} [request]
    * @returns {Promise<string | undefined>} the session handle, or undefined if a precondition
    *   failed
    */
-  async save(id, idle, options, login) {
-    return (await this.sessions.onId('SAVE', keyOf(id), ['IDLE', idle, ...options], login))?.[1];
+  async save(id, idle, options, { login, seen } = {}) {
+    const { sessions } = this;
+    const reply = await sessions.withSeen(seen, (last) => (
+      sessions.onId('SAVE', keyOf(id), ['IDLE', idle, ...options, ...last], login)));
+    return reply?.[1];
   }
 
   /** @param {string} id */
@@ -194,13 +199,37 @@ class Records {
     await this.sessions.destroy(keyOf(id));
   }
 
-  /** @param {string} id @returns {Promise<Read>} */
-  async find(id) {
+  /**
+   * Reads a session again, and lists the fields that were updated meanwhile.
+   * @param {string} id @param {Read} [earlier]
+   */
+  async findAgain(id, earlier) {
+    const { sessions } = this;
+    const current = await this.find(id);
+    const seen = earlier?.user && earlier.handle === current.handle ? earlier.seen : undefined;
+    if (seen === undefined || !(Number(current.seen) > seen)) return current;
+    const { updated } = await sessions.withSeen(seen, (last) => (
+      sessions.peek(keyOf(id), 'NODATA', 'NOTOUCH', ...last)));
+    return { ...current, updated };
+  }
+
+  /** Without the option `user`, the store could not omit SEEN from a logout, so it sends none.
+   * @param {string} id */
+  find(id) {
+    if (!this.hasUser) return this.#find(id, false);
+    return this.sessions.overlapOptions.use((isKnown) => this.#find(id, isKnown));
+  }
+
+  /** @param {string} id @param {boolean} withVersion @returns {Promise<Read>} */
+  async #find(id, withVersion) {
     const read = nothing(id);
-    const reply = await this.sessions.onId('LOAD', keyOf(id));
+    const reply = await this.sessions.onId('LOAD', keyOf(id), withVersion ? ['WITHVERSION'] : []);
     if (reply === null) return read;
-    const [, idle, quietMs, handle, user] = reply;
-    for (let at = 5; at < reply.length; at += 2) read.fields.set(reply[at], reply[at + 1]);
+    const [, idle, quietMs, handle, user, version] = reply;
+    if (withVersion) read.seen = Number(version);
+    for (let at = withVersion ? 6 : 5; at < reply.length; at += 2) {
+      read.fields.set(reply[at], reply[at + 1]);
+    }
     read.fields.delete(UNDO);
     const quietUntil = read.time + Number(quietMs);
     const isManaged = read.fields.delete(NEWEST);

@@ -1,7 +1,8 @@
 // Performs one request's session writes, without affecting a later session that reuses the same id.
 'use strict';
+const { droppedLogin } = require('../core/auth-age');
 const { MissedChanges } = require('../core/missed');
-const { hasCode } = require('../link');
+const { unless } = require('../link');
 const { changesTo, labelOf, nothing } = require('./records');
 
 /** @import { Fields } from '../core/fields' */
@@ -85,15 +86,20 @@ class Request {
     const records = this.#records;
     const { fields, idle, restarts } = write;
     const user = await records.userOf(fields);
+    // After `beginLogin`, a login that another service has ended is no obstacle to the next one.
+    const hasBegunLogin = Boolean(this.scope?.hasBegunLogin);
+    if (hasBegunLogin && read?.user) read.isRevoked = await this.#hasEnded(read);
     const base = !read || (read.isRevoked && user !== read.user) ? nothing(id) : read;
     const mayLogIn = !base.handle || base.isNew || user !== base.user;
-    if (mayLogIn && await this.#continuesEndedLogin(base, user, write)) return undefined;
+    if (mayLogIn && !hasBegunLogin && await this.#continuesEndedLogin(base, user, write)) {
+      if (user) records.sessions.warn(droppedLogin());
+      return undefined;
+    }
     const relabels = records.hasUser && (!read || restarts
       || (user !== base.user && user !== await records.userOf(base.fields)));
     const endsLogin = relabels && base.user !== '';
     const replaces = !read || restarts || (write.isCopy && !base.user) || endsLogin;
-    // Call #hasEnded for its side effect of recording concurrent changes.
-    if (restarts && base.user) await this.#hasEnded(base);
+    if ((restarts || endsLogin) && base.user) await this.#noteMissed(base);
     const sent = this.missed.applyTo(user, fields, relabels ? undefined : base.fields);
     /**
      * With RESTART, the strict-login policy accepts a login on a newly created session. That is
@@ -104,27 +110,34 @@ class Request {
     if (relabels) label.push(...labelOf(user), ...(user ? write.meta() : []));
     const login = relabels && user && this.scope ? { user, scope: this.scope } : undefined;
     if (endsLogin || (!read && !write.isOwn)) await records.oldKeys?.delete(id);
+    // A change of the user writes all fields, whether or not they were updated.
+    const seen = user && user === base.user ? base.seen : undefined;
     const save = (/** @type {boolean} */ isWhole) => (
-      records.save(id, idle, [...label, ...changesTo(base, sent, isWhole)], login));
+      records.save(id, idle, [...label, ...changesTo(base, sent, isWhole)], { login, seen }));
     let handle;
     try {
       handle = await save(replaces);
       // Replace the data instead of merging, because another user may have logged in meanwhile.
       if (relabels && !replaces) handle ??= await save(true);
     } catch (error) {
-      if (!hasCode(error, 'REVOKED')) throw error;
+      return unless('REVOKED')(error); // The refusal has been logged.
     }
-    if (!handle) return undefined;
+    if (!handle) {
+      if (user && (relabels || hasBegunLogin)) records.sessions.warn(droppedLogin());
+      return undefined;
+    }
     const isNew = base.isNew || restarts || (!base.handle && (Boolean(read) || write.isOwn));
     return Object.assign(read ?? base, nothing(id), {
       handle, user: relabels ? user : base.user, fields, idle: undefined, isNew, isRevoked: false,
+      seen: handle === base.handle ? base.seen : 0, // A new handle has had no earlier updates.
     });
   }
 
   /** Ends sessions, and discards their snapshots. @param {string[]} ids
    * @param {() => Promise<unknown>} end */
   async destroy(ids, end) {
-    const found = await Promise.all((this.req ? ids : []).map((id) => this.#records.find(id)));
+    const found = await Promise.all((this.req ? ids : []).map((id) => (
+      this.#records.findAgain(id, this.reads.get(id)))));
     await end();
     for (const current of found) {
       const { id, handle } = current;
@@ -154,14 +167,27 @@ class Request {
   }
 
   /**
-   * Whether the session has ended since it was read. If not, records its concurrent changes.
-   * @param {Read} read
+   * Lets the request write the fields of its own `updateAllDevices` again.
+   * @param {Read} read @param {Iterable<string>} names
    */
+  async release(read, names) {
+    // From here on `missed`, and no longer SEEN, protects the earlier updates of other callers.
+    const current = await this.#noteMissed(read);
+    if (current) read.seen = current.seen;
+    this.missed.forget(names);
+  }
+
+  /** Records concurrent changes, and returns the session unless it has ended. @param {Read} read */
+  async #noteMissed(read) {
+    const current = await this.#records.findAgain(read.id, read);
+    if (current.handle !== read.handle) return undefined;
+    this.missed.note(read, current);
+    return current;
+  }
+
+  /** Whether the session has ended since it was read. @param {Read} read */
   async #hasEnded(read) {
-    if (read.handle === undefined) return false;
-    const current = await this.#records.find(read.id);
-    if (current.handle === read.handle) this.missed.note(read, current);
-    return current.handle !== read.handle;
+    return read.handle !== undefined && !await this.#noteMissed(read);
   }
 
   /** Whether the session was ended outside of this request. @param {Read} read */

@@ -5,7 +5,7 @@ const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
 const { monotonicNow } = require('../clock');
 const { withChanges } = require('../core/fields');
-const { runningScope } = require('../core/scope');
+const { beginLogin, runningScope } = require('../core/scope');
 const { showChanges, updateAll } = require('../core/update');
 const { refuseDeviceOptions } = require('../device');
 const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
@@ -205,6 +205,11 @@ class DropInStore extends Store {
     if (!this.#options.disableTTL) keepAlive(this.#records, read, res, touches);
   }
 
+  /** @type {api.DropInStore['beginLogin']} */
+  beginLogin(req) {
+    beginLogin(this.#origins.revoker(req).scope);
+  }
+
   /** @type {api.DropInStore['devices']} */
   async devices(who) {
     const { user, key } = await this.#identify(who);
@@ -238,11 +243,16 @@ class DropInStore extends Store {
     const { count, changes } = await updateAll(codec.sessions, format, user, set, remove);
     const req = typeof who === 'object' ? who : request.req;
     const fields = req?.session && codec.encode(req.session);
-    if (fields && await codec.userOf(fields) === user) {
+    const isShown = fields && await codec.userOf(fields) === user;
+    if (isShown) {
       showChanges(req.session, changes, await codec.decode(withChanges(fields, changes)));
-      const read = request.reads.get(req.session.sessionStoreId ?? req.sessionID);
-      if (read?.user === user) read.fields = withChanges(read.fields, changes);
-      request.missed.forget(changes.keys());
+    }
+    for (const read of [...request.reads.values()].filter((each) => each.user === user)) {
+      if (isShown) read.fields = withChanges(read.fields, changes);
+      // If the request still has the old value of an object, changing a part would undo the update.
+      const names = [...changes.keys()]
+        .filter((name) => isShown || !/^[[{]/.test(read.fields.get(name) ?? ''));
+      await request.release(read, names);
     }
     return count;
   }

@@ -4,7 +4,7 @@ const { CookieFormat } = require('../cookie');
 const { newScope, runIn, runningScope, scopeOf } = require('../core/scope');
 const { Binding, guestNameOf } = require('../device');
 const { addAtWriteHead, isEventStream, isShared, isStreamed } = require('../headers');
-const { hasCode } = require('../link');
+const { unless } = require('../link');
 const { Sessions } = require('./sessions');
 
 /** @import * as api from '../../core' */
@@ -15,6 +15,7 @@ const { Sessions } = require('./sessions');
  * @property {() => string | undefined} ip
  * @property {import('node:http').ServerResponse} [raw] Node's response, if the runtime has one
  * @property {import('../core/scope').Scope} [scope] the request context, if it already exists
+ * @property {api.OpenOptions['form'] | null} [form] if the method and URL do not identify it
  * @property {() => boolean} [canSetCookie]
  * @property {(added: () => import('../headers').Header[]) => void} [onAdded] receives a getter for
  *   the response headers to add. It is called before the session is read, because the read can
@@ -36,7 +37,7 @@ function exchangesFor(options) {
 
   /** @param {Request} request @param {Http} http */
   async function open(request, http) {
-    const { method, header, isHttps, ip, raw } = http;
+    const { method, url, header, isHttps, ip, raw, form = { method, url } } = http;
     const scope = http.scope ?? (raw?.req ? scopeOf(raw.req, raw) : runningScope() ?? newScope());
     const device = binding?.begin(http);
     const isWebSocket = header('upgrade')?.toLowerCase() === 'websocket';
@@ -58,6 +59,7 @@ function exchangesFor(options) {
       isSkipped,
       device,
       scope,
+      form: form ?? undefined,
       deviceCookie: device?.cookie,
       socket: isWebSocket || isEventStream(method, header('accept')),
       meta: () => options.meta?.(request)
@@ -77,7 +79,7 @@ function exchangesFor(options) {
     // Some libraries, such as tRPC, send the headers before they run the application's code.
     const saveLate = async () => {
       if (!session.isModified()) return;
-      await session.save().catch((error) => hasCode(error, 'NOSESSION') || Promise.reject(error));
+      await session.save().catch(unless('NOSESSION'));
     };
     raw?.once('close', () => {
       if (!raw.headersSent || raw.chunkedEncoding === false) return;
@@ -107,10 +109,7 @@ function exchangesFor(options) {
         const saving = !isFinished && session.needsCommit
           ? session.commit({ extendCookie: headers ? !isShared(headers()) : false }) : undefined;
         isFinished = true;
-        return saving?.catch((error) => {
-          // Drop the changes silently if the session has ended.
-          if (!hasCode(error, 'NOSESSION')) throw error;
-        });
+        return saving?.catch(unless('NOSESSION')); // Drop the changes if the session has ended.
       },
     };
   }

@@ -4,6 +4,8 @@ const { Stream } = require('node:stream');
 const { passportId } = require('../core/users');
 const { isPageHeader } = require('../headers');
 const { exchangesFor } = require('./exchange');
+const { sessionOf } = require('./facade');
+const { Session } = require('./session');
 
 /** @import { FastifyInstance, FastifyReply } from 'fastify' */
 /** @import { Options } from '../../fastify' */
@@ -38,6 +40,17 @@ function discard(reply, payload) {
   (payload?.body ?? payload)?.cancel?.().catch(() => {});
 }
 
+/**
+ * Intercepts the login of @fastify/passport. Its calls of the session do not show that it has
+ * checked a credential, if the same user was logged in before.
+ * @param {any} request
+ */
+function announceLogins(request) {
+  const { logIn } = request;
+  request.login = request.logIn = (/** @type {unknown[]} */ ...args) => (
+    Session.runPassportLogin(sessionOf(request.session), () => logIn.apply(request, args)));
+}
+
 /** @param {FastifyInstance} app @param {Options} options */
 async function cloakroom(app, options) {
   const { user = (data) => passportId(data.passport) } = options;
@@ -66,6 +79,7 @@ async function cloakroom(app, options) {
     open(request, http).then((exchange) => {
       exchanges.set(request, exchange);
       request.session = exchange.session;
+      if ('logIn' in request && 'passport' in request) announceLogins(request);
       exchange.run(done);
     }).catch(done);
   });

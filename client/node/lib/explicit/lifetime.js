@@ -9,7 +9,11 @@ const { LIFETIME } = require('../core/fields');
 
 // The cookie's lifetime if maxAge is unset. The policy then sets the session's lifetime.
 const DEFAULT_COOKIE_AGE = 14 * 86400;
-const BROWSER_AGE_MAX = 400 * 86400; // Browsers cap Max-Age at 400 days (RFC 6265bis).
+// How much earlier than its session a cookie may expire. The server's idle timeout has the same
+// precision by default. The default cookie usually outlasts the policy's timeout by far.
+const EARLY_SHARE_MAX = 0.05;
+const EARLY_SECONDS_MAX = 60;
+const DEFAULT_COOKIE_EARLY_SECONDS = 3600;
 
 /** @param {import('../core/fields').Data} data @returns {number | undefined} */
 const maxAgeOf = (data) => data[LIFETIME]?.maxAge;
@@ -20,11 +24,14 @@ const startingNow = (maxAge) => (maxAge === null ? undefined : { maxAge, sentAt:
 /** @param {Lifetime} [lifetime] */
 const cookieAgeOf = (lifetime) => lifetime && (lifetime.maxAge ?? DEFAULT_COOKIE_AGE);
 
-/** Whether half of the time for which browsers keep the cookie has passed.
+/** Whether the cookie must be sent again, to last as long as its session.
  * @param {Lifetime} [lifetime] */
 function isAging(lifetime) {
-  const seconds = Math.min(cookieAgeOf(lifetime) ?? 0, BROWSER_AGE_MAX);
-  return lifetime !== undefined && Date.now() - lifetime.sentAt > seconds * 1000 / 2;
+  if (!lifetime) return false;
+  const { maxAge, sentAt } = lifetime;
+  const seconds = maxAge ? Math.min(maxAge * EARLY_SHARE_MAX, EARLY_SECONDS_MAX)
+    : DEFAULT_COOKIE_EARLY_SECONDS;
+  return Date.now() - sentAt > seconds * 1000;
 }
 
 /** @param {number | null} [maxAge] */

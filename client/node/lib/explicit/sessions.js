@@ -1,6 +1,6 @@
 // Implements the `Sessions` class of cloakroom-session/core, documented in core.d.ts.
 'use strict';
-const { callerScope } = require('../core/scope');
+const { beginLogin, callerScope, currentScope } = require('../core/scope');
 const core = require('../core/sessions');
 const { updateAll } = require('../core/update');
 const { hideFalseUser, userFinder } = require('../core/users');
@@ -24,6 +24,7 @@ class Sessions {
   #core;
   #check;
   #maxAge;
+  #secret;
   #userOf;
   #sockets;
   /**
@@ -35,11 +36,15 @@ class Sessions {
   /** @param {api.SessionsOptions & api.DeviceOptions} options
    * @param {boolean} [hasAdapter] whether a framework adapter is used, as device binding requires
    */
-  constructor({ maxAge, user, ...options }, hasAdapter) {
+  constructor({ maxAge, secret, user, ...options }, hasAdapter) {
     if (!hasAdapter) refuseDeviceOptions('the core', options, ['bindToDevice']);
     this.#check = deviceCheck(options);
     this.#core = new core.Sessions({ ...options, lifetime: maxAgeOf });
     this.#maxAge = checkMaxAge(maxAge);
+    if (secret !== undefined && (typeof secret !== 'string' || !secret)) {
+      throw new TypeError('the option secret must be a string that is not empty');
+    }
+    this.#secret = secret;
     if (user !== undefined && typeof user !== 'function') {
       throw new TypeError("the option user must be a function of the session's data");
     }
@@ -49,11 +54,11 @@ class Sessions {
 
   /** @param {string | null} [value] @param {import('./session').Options} [options] */
   async open(value, options = {}) {
-    const { device, isSkipped, onCookie, socket, scope = callerScope() } = options;
+    const { device, form, isSkipped, onCookie, socket, scope = callerScope() } = options;
     const cookie = validCookie(value);
     const isCookieless = options.canSetCookie?.() === false;
     const meta = () => (typeof options.meta === 'function' ? options.meta() : options.meta);
-    const purpose = socket ? 'socket' : isCookieless ? 'cookieless' : 'page';
+    const purpose = socket ? 'socket' : 'page';
     let stored = await this.#core.open(cookie, purpose,
       () => this.#check(options.deviceCookie, meta));
     if (device && !stored.id && !isSkipped) {
@@ -61,12 +66,19 @@ class Sessions {
     }
     stored.join(scope);
     stored.isHeld = socket || isCookieless;
-    if (stored.replaced && !socket) await stored.reportReuse();
+    const secret = this.#secret;
+    if (secret && form) stored.form = () => ({ ...form, secret });
     if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf);
-    return facadeOf(new Session(this.#core, stored, {
+    const session = new Session(stored, {
       canSetCookie: options.canSetCookie ?? (() => !socket),
       cookie, device, isSkipped, meta, onCookie, socket, maxAge: this.#maxAge, userOf: this.#userOf,
-    }));
+    });
+    scope.explicit = session;
+    return facadeOf(session);
+  }
+
+  beginLogin() {
+    beginLogin(currentScope());
   }
 
   /** @type {api.Sessions['devices']} */
@@ -85,8 +97,13 @@ class Sessions {
   }
 
   /** @type {api.Sessions['updateAllDevices']} */
-  async updateAllDevices(user, set, remove) {
-    return (await updateAll(this.#core, formatOf(this.#userOf), text(user), set, remove)).count;
+  async updateAllDevices(who, set, remove) {
+    const [user, caller] = [text(who), currentScope()?.explicit];
+    const format = formatOf(this.#userOf);
+    const { count, changes } = await updateAll(this.#core, format, user, set, remove);
+    const isOwn = caller instanceof Session && Session.coreOf(caller).sessions === this.#core;
+    if (isOwn) await Session.adopt(caller, user, changes);
+    return count;
   }
 
   /** @type {api.Sessions['endedDevices']} */

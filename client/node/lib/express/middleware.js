@@ -9,7 +9,7 @@ const { isPoll } = require('./sockets');
 
 /** @import * as api from '../../index' */
 /** @import { Callback } from '../answer' */
-/** @import { Site } from './visit' */
+/** @import { Site } from './store' */
 
 /**
  * @typedef {object} Opening The request details that are needed to read a session.

@@ -1,9 +1,11 @@
 // Implements `req.session`, `req.sessionID` and the hook for Passport's login. They delegate to the
 // Visit object, which holds the per-request state.
 'use strict';
-const { Session } = /** @type {any} */ (require('express-session'));
+const { Cookie, Session } = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
 const { nextTick } = require('../clock');
+const { noteHandshakeCookie } = require('./cookie');
+const { withExpiry } = require('./data');
 
 /** @import * as core from '../core/session' */
 /** @import { Visit } from './visit' */
@@ -11,6 +13,7 @@ const { nextTick } = require('../clock');
 
 const VISIT = Symbol('visit');
 const CORE = Symbol('core session');
+const MANAGER = Symbol("Passport's session manager");
 
 /** @param {any} req @returns {Visit} */
 const visitOf = (req) => req?.[VISIT];
@@ -31,6 +34,8 @@ class RequestSession extends Session {
   /** @param {Callback} [callback] */
   save(callback) {
     const visit = visitOf(this.req);
+    // express-session wraps `save` in a function that reads the id, but only for its debug log.
+    if (this === this.req.session && Object.hasOwn(this, 'save')) visit.ids.countReads(-1);
     this.req.sessionStore.set(visit.idToSave(this), this, callback ?? visit.failResponse);
     return this;
   }
@@ -39,8 +44,8 @@ class RequestSession extends Session {
   reload(callback) {
     const { req } = this;
     const { core } = visitOf(req);
-    // A request that failed the device check has no stored session to reload.
-    if (core.isRefused && !core.id) nextTick(callback);
+    // A request that may start no session has none to reload, even after a save.
+    if (!core.id && (core.isRefused || core.isJustReplaced)) nextTick(callback);
     else visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
     return this;
   }
@@ -53,7 +58,7 @@ class RequestSession extends Session {
   }
 
   touch() {
-    visitOf(this.req).touched();
+    noteHandshakeCookie(visitOf(this.req));
     return super.touch();
   }
 }
@@ -67,6 +72,15 @@ function attachSession(req, data, from) {
   return session;
 }
 
+/** Gives `req.session` the stored data again. @param {any} session @param {core.Session} from */
+function resetSession(session, from) {
+  const { cookie, ...data } = withExpiry(from.storedData());
+  for (const key of Object.keys(session)) if (key !== 'cookie') delete session[key];
+  for (const key of Object.keys(data)) if (!(key in session)) session[key] = data[key];
+  const { originalMaxAge } = cookie;
+  if (from.id) session.cookie = Object.assign(new Cookie(cookie), { originalMaxAge });
+}
+
 /** @type {PropertyDescriptorMap & ThisType<any>} */
 const ACCESSORS = {
   sessionID: {
@@ -74,10 +88,10 @@ const ACCESSORS = {
     enumerable: true,
     get() {
       const visit = visitOf(this);
-      return visit.assigned ? visit.assigned.id : visit.id;
+      return visit.ids.assigned ? visit.ids.assigned.id : visit.id;
     },
     set(id) {
-      visitOf(this).assigned = { id };
+      visitOf(this).ids.assigned = { id };
     },
   },
   // Intercept Passport's session manager to detect logins. Passport emits no login event, and a
@@ -86,7 +100,7 @@ const ACCESSORS = {
   _sessionManager: {
     configurable: true,
     get() {
-      const manager = visitOf(this).passport;
+      const manager = this[MANAGER];
       if (!manager || !this.session) return manager;
       const logIn = (/** @type {any[]} */ ...args) => {
         const callback = args.pop();
@@ -99,16 +113,16 @@ const ACCESSORS = {
       return Object.assign(Object.create(manager), { logIn, logOut });
     },
     set(manager) {
-      visitOf(this).passport = manager;
+      this[MANAGER] = manager;
     },
   },
 };
 
 /** @param {any} req @param {Visit} visit */
 function attachVisit(req, visit) {
-  visit.passport = visitOf(req) ? visitOf(req).passport : req._sessionManager;
+  if (!visitOf(req) && req._sessionManager) req[MANAGER] = req._sessionManager;
   Object.defineProperties(req, ACCESSORS);
   req[VISIT] = visit;
 }
 
-module.exports = { attachSession, attachVisit, coreOf, setCore, visitOf };
+module.exports = { attachSession, attachVisit, coreOf, resetSession, setCore, visitOf };

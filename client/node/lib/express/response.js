@@ -3,8 +3,8 @@
 // this module delays a response until its changes are saved, while making it appear sent.
 'use strict';
 const { setTimeout } = require('../clock');
-const { guestNameOf } = require('../device');
-const { headersOf, isCacheHeader, isPageHeader, isShared, makePrivate } = require('../headers');
+const { isPageHeader } = require('../headers');
+const { sendEnd, sendHeaders } = require('./cookie');
 
 /** @import { Visit } from './visit' */
 
@@ -100,45 +100,20 @@ function responseOf(req) {
  */
 const canSetCookie = (req, res = req.stream) => Boolean(res) && !res.headersSent;
 
-/**
- * Adjusts the cookie that express-session sets in `writeHead`. By itself, express-session always
- * uses the same cookie name, and sets it even on publicly cacheable responses.
- * @param {any} res @param {Visit} visit @param {() => unknown} writeHead */
-function adjustCookie(res, { device }, writeHead) {
-  const { setHeader } = res;
-  res.setHeader = (/** @type {string} */ name, /** @type {string | string[]} */ value) => {
-    const isCookie = /^set-cookie$/i.test(name) && String(value).includes('=s%3A');
-    if (isCookie && isShared(res.getHeaders())) makePrivate(headersOf(res));
-    if (!isCookie || !device?.isGuest) return setHeader.call(res, name, value);
-    const { sessionName } = device;
-    return setHeader.call(res, name, [value].flat().map((line) => (
-      line.startsWith(`${sessionName}=s%3A`) ? line.replace(sessionName, guestNameOf) : line)));
-  };
-  try {
-    return writeHead();
-  } finally {
-    res.setHeader = setHeader;
-  }
-}
-
 /** @param {any} req @param {any} res @param {Visit} visit */
 function saveBeforeSending(req, res, visit) {
   const { end, writeHead } = res;
   /** @type {'open' | 'waiting' | 'failed' | 'ended'} */
   let state = 'open';
-  res.writeHead = (/** @type {unknown[]} */ ...args) => {
-    const send = () => writeHead.apply(res, args);
-    const mayAdjust = args.length > 1 || visit.device?.isGuest
-      || res.getHeaderNames().some(isCacheHeader);
-    return visit.sendHeaders(mayAdjust ? () => adjustCookie(res, visit, send) : send);
-  };
+  res.writeHead = (/** @type {unknown[]} */ ...args) => (
+    sendHeaders(visit, args.length > 1, () => writeHead.apply(res, args)));
   res.end = (/** @type {unknown[]} */ ...args) => {
     if (state === 'waiting') return res;
     if (state === 'ended') return end.apply(res, args);
     const saving = visit.finish();
     const send = () => {
       state = 'ended';
-      return visit.sendEnd(() => end.apply(res, args), Boolean(saving));
+      return sendEnd(visit, Boolean(saving), () => end.apply(res, args));
     };
     if (!saving) return send();
     const isErrorPage = state === 'failed';

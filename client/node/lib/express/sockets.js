@@ -6,7 +6,7 @@ const { visitOf } = require('./request');
 const { canSetCookie } = require('./response');
 
 /** @import { Purpose } from '../core/sessions' */
-/** @import { Site } from './visit' */
+/** @import { Site } from './store' */
 
 /** Whether the request belongs to an open connection of Socket.IO. @param {any} req */
 const isPoll = (req) => Boolean(req._query?.sid);

@@ -2,13 +2,14 @@
 'use strict';
 const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
-const { currentScope } = require('../core/scope');
+const { beginLogin, currentScope, runningScope, scopeOf } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { updateAll } = require('../core/update');
 const { hideFalseUser, passportId, userFinder } = require('../core/users');
+const { takeOver } = require('../core/writes');
 const { deviceCheck } = require('../device');
 const { isOwnId } = require('../ids');
-const { CloakroomError, hasCode, record, text } = require('../link');
+const { CloakroomError, record, text, unless } = require('../link');
 const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { stopOnClose } = require('../sockets/watcher');
@@ -19,6 +20,7 @@ const { HeldIds } = require('./held-ids');
 const { showingRequests } = require('./middleware');
 const { OldKeys } = require('./old-keys');
 const { coreOf, setCore, visitOf } = require('./request');
+const { Secret } = require('./secret');
 const { forSockets } = require('./sockets');
 const { Visit } = require('./visit');
 const { write } = require('./write');
@@ -27,7 +29,22 @@ const { write } = require('./write');
 /** @import { Callback } from '../answer' */
 /** @import { Purpose } from '../core/sessions' */
 /** @import { Opening } from './middleware' */
-/** @import { Site } from './visit' */
+
+/**
+ * @typedef {object} Site The state shared by all requests of one store.
+ * @property {import('../core/users').UserOf} userOf
+ * @property {(message: string) => void} warn
+ * @property {(req: any) => Record<string, string | undefined>} meta
+ * @property {Secret} secret
+ * @property {(req: any) => void} generate express-session's function that creates a session
+ * @property {{req: any, isSaved: boolean}} [ending] set only during the synchronous `res.end` of
+ *   express-session, to tell its calls of the store from the application's
+ * @property {Purpose} [purpose] the reason for the upcoming `get` call
+ * @property {Opening} [opening] the request details for the upcoming `get`
+ * @property {import('./presented').PresentedTokens} [presented] checks session ids found in
+ *   requests, if `bindToDevice` is on
+ * @property {WeakMap<object, import('../device').Device>} devices each request's device binding
+ */
 
 class CloakroomStore extends expressSession.Store {
   #options;
@@ -60,6 +77,7 @@ class CloakroomStore extends expressSession.Store {
       userOf: userFinder(options.user ?? ((data) => passportId(data.passport?.user))),
       warn: options.warn ?? console.warn,
       meta: options.meta ?? defaultMeta,
+      secret: new Secret(this),
       devices: new WeakMap(),
       generate() {
         throw new Error('the store is not in use: pass it to express-session as `store`');
@@ -84,6 +102,7 @@ class CloakroomStore extends expressSession.Store {
     this.#isMakingMiddleware = true;
     try {
       const middleware = expressSession({ ...options, store: this });
+      this.#site.secret.middleware = middleware;
       return showingRequests(this.#site, this.#options, options ?? {}, middleware);
     } finally {
       this.#isMakingMiddleware = false;
@@ -144,7 +163,7 @@ class CloakroomStore extends expressSession.Store {
     const isOwn = opening || purpose === 'page' || purpose === 'reload' || purpose === 'outdated';
     const found = isOwn ? this.#open(sid, purpose, opening) : this.#openById(sid, purpose);
     const reading = found.then((core) => {
-      if (core.replaced || (opening && core.isRefused)) missed = core;
+      if (!core.id && (opening || !core.isRefused)) missed = core;
       return core.id ? setCore(withExpiry(core.data), core) : null;
     });
     return answer(reading, callback && ((error, data) => {
@@ -192,7 +211,7 @@ class CloakroomStore extends expressSession.Store {
       { data: snapshot(old), user: this.#site.userOf(old) });
     const hadKey = await oldKeys.move(id, convert, async ({ data, user }) => {
       const moving = Object.assign(this.#sessions.blank(), { data });
-      if (!isExpired(data)) await moving.takeOver(user, id, oldKeys.since);
+      if (!isExpired(data)) await takeOver(moving, user, id, oldKeys.since);
     });
     // Reread the session even if it had no connect-redis key: another worker may have migrated it.
     const core = await this.#sessions.open(id, 'page', check);
@@ -218,7 +237,9 @@ class CloakroomStore extends expressSession.Store {
       throw new CloakroomError('NOSESSION the session was destroyed or regenerated');
     }
     const core = loaded?.id === sid ? loaded : await this.#openById(sid);
-    if (core.isRefused && !core.id) throw new CloakroomError('NOSESSION no such session');
+    if (!core.id && (core.isRefused || core.replaced)) {
+      throw new CloakroomError('NOSESSION no such session');
+    }
     await write(core, { data, user: this.#site.userOf(data), id: sid });
   }
 
@@ -228,14 +249,14 @@ class CloakroomStore extends expressSession.Store {
     if (this.#site.ending?.req.sessionID === sid) return callback?.();
     const data = { cookie: session?.cookie };
     if (isExpired(data)) return this.destroy(sid, callback);
-    const isHeld = Boolean(this.#held.get(sid));
-    const core = Object.assign(this.#sessions.blank(), { data, isHeld });
-    const touching = !this.#site.presented ? core.touch(sid)
-      : this.#openById(sid, 'socket').then(({ isRefused }) => (
-        isRefused ? undefined : core.touch(sid)));
-    return answer(touching.catch((error) => {
-      if (!hasCode(error, 'NOSESSION')) throw error;
-    }), callback);
+    return answer(this.#touchById(sid, data).catch(unless('NOSESSION')), callback);
+  }
+
+  /** @param {string} sid @param {import('../core/fields').Data} data */
+  async #touchById(sid, data) {
+    const isRefused = this.#site.presented && (await this.#openById(sid, 'socket')).isRefused;
+    if (isRefused) return;
+    await (this.#held.get(sid)?.touch(data) ?? this.#sessions.touch(sid, data));
   }
 
   /** @param {string} sid @param {Callback} [callback] */
@@ -244,7 +265,7 @@ class CloakroomStore extends expressSession.Store {
     const unset = req && !req.session ? this.#findVisit(req) : undefined;
     unset?.device?.deleteCookie();
     unset?.device?.endGuest();
-    const destroying = unset?.core.isRefused ? unset.destroy()
+    const destroying = unset?.core.isRefused || unset?.core.id === sid ? unset.destroy()
       : this.#held.get(sid)?.end() ?? this.#sessions.destroy(sid);
     // With `unset: 'destroy'`, express-session writes the response before the logout completes.
     // Cork the socket until `res.end`, so that a failed logout cannot look like a success.
@@ -268,6 +289,11 @@ class CloakroomStore extends expressSession.Store {
   /** @type {api.CloakroomStore['increment']} */
   async increment(req, key, by = 1) {
     return this.#visit(req).increment(key, by);
+  }
+
+  /** @type {api.CloakroomStore['beginLogin']} */
+  beginLogin(req) {
+    beginLogin(req ? scopeOf(req) : currentScope());
   }
 
   /** @type {api.CloakroomStore['reauth']} */
@@ -316,10 +342,11 @@ class CloakroomStore extends expressSession.Store {
 
   /** @type {api.CloakroomStore['updateAllDevices']} */
   async updateAllDevices(who, set, remove) {
-    const { user, core } = await this.#identify(who);
+    const { user } = await this.#identify(who);
     const format = { userOf: this.#site.userOf, reserved: RESERVED_KEYS };
     const { count, changes } = await updateAll(this.#sessions, format, user, set, remove);
-    if (core) await this.#visit(who).adopt(user, changes);
+    const caller = this.#findVisit(typeof who === 'object' ? who : runningScope()?.req);
+    await caller?.adopt(user, changes);
     return count;
   }
 

@@ -1,12 +1,24 @@
 // express-session uses `save` for logins, logouts and ordinary changes alike. This module works out
 // which one is meant, and calls the matching session method.
 'use strict';
+const { droppedLogin } = require('../core/auth-age');
 const { noCookie } = require('../headers');
-const { CloakroomError } = require('../link');
+const { noSession } = require('../link');
 const { isEmpty, isExpired } = require('./data');
 
 /** @import { Data } from '../core/fields' */
 /** @import { Session } from '../core/session' */
+
+/** What Passport or the application has announced. */
+const Announced = Object.freeze({ LOGIN: 'login', REAUTH: 'reauth' });
+
+/** Where the data of a write come from. */
+const Origin = Object.freeze({
+  /** They continue the stored session, or begin the request's first one. */
+  STORED: 'stored',
+  /** `regenerate` has emptied the session since the last write. */
+  REGENERATED: 'regenerated',
+});
 
 /**
  * @typedef {object} Write
@@ -14,32 +26,43 @@ const { isEmpty, isExpired } = require('./data');
  * @property {string} user the user id found in the session data
  * @property {string} [id] the new session id for the browser, required to create a session or log
  *   in
- * @property {'login' | 'reauth'} [event] the event reported by Passport or the application
- * @property {boolean} [isRegenerated] whether this is the first write after `regenerate`
+ * @property {typeof Announced[keyof Announced]} [event]
+ * @property {typeof Origin[keyof Origin]} [origin]
+ * @property {boolean} [hadUser] whether the request was logged in at any time
  * @property {boolean} [isImplicit] whether this is the automatic save at the end of the response
  * @property {boolean} [isDiscarded] whether the session can be deleted after a logout
  */
 
-/** @param {Session} session @param {Write} wanted */
-async function write(session, wanted) {
-  const { data, user, event, isRegenerated, isImplicit } = wanted;
+/**
+ * @param {Session} session @param {Write} wanted
+ * @param {boolean} isIdFinal if not, a login may use the id that it shares with its twins
+ */
+async function write(session, wanted, isIdFinal = true) {
+  const { data, user, event, isImplicit } = wanted;
   const id = wanted.id === session.id ? undefined : wanted.id;
   session.data = data;
   if (isExpired(data) || wanted.isDiscarded) return session.destroy();
   if (user && (event || user !== session.user)) {
     if (!id) throw noCookie('a login');
-    const isReauth = event === 'reauth' && user === session.user;
-    return isReauth ? session.reauth(id) : session.login(user, id);
+    const finalId = isIdFinal ? id : undefined;
+    const isReauth = event === Announced.REAUTH && user === session.user;
+    return isReauth ? session.reauth(finalId) : session.login(user, finalId);
   }
   if (user !== session.user) await session.logout();
-  if (isRegenerated && session.hasEnded) {
+  if (wanted.origin === Origin.REGENERATED && session.hasEnded) {
     // The session has ended, so saving its user under a new id would undo a concurrent logout.
-    if (user) throw new CloakroomError('NOSESSION the session has ended');
-    await (session.isRefused ? session.discard() : session.destroy());
+    if (user) {
+      session.sessions.warn(droppedLogin());
+      throw noSession();
+    }
+    // After a logout, the data may live on under a newer id, and must go too.
+    if (wanted.hadUser) await session.destroy();
+    else session.abandon();
   }
   if (id) return session.renew(id);
   if (session.id) return session.commit();
-  if (!isImplicit && !isEmpty(data) && !session.isRefused) throw noCookie('a new session');
+  const mayStayUnstored = isImplicit || isEmpty(data) || session.isRefused;
+  if (!mayStayUnstored) throw noCookie('a new session');
 }
 
-module.exports = { write };
+module.exports = { Announced, Origin, write };

@@ -6,7 +6,7 @@ const { NextResponse } = require('next/server');
 const { lazyClient } = require('../clients');
 const { exchangesFor } = require('../explicit/exchange');
 const { responseFor } = require('../explicit/fetch');
-const { hasCode } = require('../link');
+const { unless } = require('../link');
 const { trackResponses } = require('./responses');
 const { Visit } = require('./visit');
 
@@ -41,7 +41,7 @@ const httpOf = ({ headers, method = '', url = BASE_PATH }) => ({
  * @param {import('../../core').Session} session */
 async function save(session) {
   if (!session.needsCommit) return;
-  await session.save().catch((error) => hasCode(error, 'NOSESSION') || Promise.reject(error));
+  await session.save().catch(unless('NOSESSION'));
 }
 
 /** @param {api.Options} options @returns {api.Adapter} */

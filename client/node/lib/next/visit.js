@@ -68,6 +68,8 @@ class Visit {
     const opening = this.#opening = this.#exchanges.open({ headers }, {
       ...http,
       method,
+      // All Server Actions of a page share its path, which is unknown without Node's request.
+      form: res ? { method, url: String(res.req.url), action: http.header('next-action') } : null,
       scope: this.#scope,
       header: (name) => (name === 'cookie' ? cookie : http.header(name)),
       canSetCookie: () => !res?.headersSent && (this.#isSending || !this.#renderCalls),

@@ -7,7 +7,7 @@
 const { sendToNode } = require('../clients');
 const { clearInterval, monotonicNow, setImmediate, setInterval, setTimeout, sleep } =
   require('../clock');
-const { hasCode, sender } = require('../link');
+const { hasCode, record, sender } = require('../link');
 const { SideConnection } = require('./side-connection');
 const { Subscription } = require('./subscription');
 
@@ -30,6 +30,7 @@ const TICK_MS = 250;
 const PROBES_PER_OUTAGE = 60;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const OPEN_RETRY_MS = 3000;
+const ID_CHECK_MS = 500;
 
 /** Removes and returns as many entries as fit in one SESSION.CHECK. @param {Set<Entry>} entries */
 function takeBatch(entries) {
@@ -116,7 +117,9 @@ class Watcher {
         this.#end(entry, 'unavailable');
       } else if (session.user) {
         this.#open(entry, session).then(() => {
-          onOpen?.({ user: entry.user, handle: entry.handle, mark: entry.mark });
+          // A superseded id must not outlast its grace period, not even by recovering the socket.
+          if (session.isOutdated) this.#endWithId(entry, session);
+          else onOpen?.({ user: entry.user, handle: entry.handle, mark: entry.mark });
           resolve(watch);
         });
       } else { // Delay the close, to slow down a client that reconnects immediately.
@@ -137,14 +140,15 @@ class Watcher {
 
   /** @param {Entry} entry @param {Session} session */
   async #open(entry, session) {
-    const { id } = session;
+    const { id, sessions } = session;
+    session.isHeld = true;
     this.#expectAnswer(entry);
     this.#start();
     const giveUp = monotonicNow() + OPEN_RETRY_MS;
     let found;
     while (entry.onEnd && !found) {
       try {
-        found = await session.hold(id, 'MARK');
+        found = record(await sessions.follow('GET', id, 'NODATA', 'NOTOUCH', 'MARK'));
       } catch (error) {
         if (hasCode(error, 'REPLACED')) return this.#end(entry, 'reauth');
         this.#warnIfRefused(error);
@@ -156,10 +160,26 @@ class Watcher {
     if (!entry.onEnd || found?.user !== Buffer.from(entry.user).toString()) {
       return this.#end(entry, 'ended');
     }
+    if (id === session.id) session.stored.handle ??= found.handle;
     Object.assign(entry, { handle: found.handle, mark: Number(found.mark) });
     this.#byHandle.set(entry.handle, (this.#byHandle.get(entry.handle) ?? new Set()).add(entry));
     this.#unanswered.delete(entry);
     this.#prompt(entry); // Check again, because an end event may have arrived before the reply.
+  }
+
+  /**
+   * Ends a watch once the session's id has stopped working. The server sends no message for that.
+   * @param {Entry} entry @param {Session} session
+   */
+  async #endWithId(entry, { id, sessions }) {
+    while (entry.onEnd) {
+      const isValid = await sessions.userOf(id).then(Boolean, () => true);
+      if (!isValid) break;
+      await sleep(Math.min(this.#options.checkEvery, ID_CHECK_MS), undefined, { ref: false });
+    }
+    // If the whole session has ended, the check reports that reason first.
+    if (entry.onEnd) await this.#check([entry], (words) => this.#send(entry.user, words));
+    this.#end(entry, 'reauth');
   }
 
   /** @param {Entry} entry */

@@ -24,5 +24,6 @@ export const { getSession, withSession, createProxy, sessions } = cloakroom({
   client: connect,
   namespace: STORE_NAMESPACE,
   maxAge: 14 * 86400,
+  secret: 'only for tests',
   bindToDevice: DEVICE_MAX_AGE ? { maxAge: Number(DEVICE_MAX_AGE) } : false,
 });
