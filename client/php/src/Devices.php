@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom;
 
 use Cloakroom\Internal\Keys;
+use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Update;
 use Cloakroom\Internal\Users;
@@ -12,6 +13,18 @@ use Cloakroom\Internal\Users;
 /** Methods that list and end a user's sessions. `$user` defaults to the logged-in user. */
 trait Devices
 {
+    /**
+     * Lets the request log in although the user was logged out everywhere since it began. Call it after another service
+     * has reset the password, or just before you check one. If the request's own login has ended, its data is cleared.
+     */
+    public function beginLogin(): void
+    {
+        RequestStart::beginLogin(hrtime(true));
+        if ($this->loaded()?->login()->leaveEnded()) {
+            $this->clear();
+        }
+    }
+
     /**
      * Lists the user's sessions, most recently used first.
      *
@@ -25,19 +38,24 @@ trait Devices
     /** Logs out one of the user's devices, and returns whether it was logged in. */
     public function endDevice(string $handle, string|int|null $user = null): bool
     {
-        return $this->revoke($user, ['HANDLE', 1, $handle]) > 0;
+        return $this->revoke($user, $handle) > 0;
     }
 
     /** Logs out the user's other devices, and returns the number of ended sessions. */
     public function endOtherDevices(): int
     {
-        return $this->revoke(null, ['ALL'], exceptOwn: true);
+        $session = $this->current();
+        if ($session->user === '') {
+            return 0;
+        }
+        $this->beforeRevoking($session->user);
+        return $session->site->users()->revokeOthers($session->user, $session->findHandle(), $session->id);
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
     public function endAllDevices(string|int|null $user = null): int
     {
-        return $this->revoke($user, ['ALL']);
+        return $this->revoke($user, null);
     }
 
     /**
@@ -51,7 +69,7 @@ trait Devices
         $session = $this->current();
         $user = (string) ($user ?? $session->user);
         $update = new Update($this->sessionKeys(), $session->site->codec, $set, $remove);
-        [$count, $changes] = $update->run(self::usersOf($session), $user, $session->site->userOf(...));
+        [$count, $changes] = $update->run($session->site->users(), $user, $session->site->userOf(...));
         if ($changes && $user === $session->user) {
             $session->afterUpdate($changes);
             $this->afterUpdate($changes);
@@ -75,11 +93,14 @@ trait Devices
     public function endedDevices(string|int|null $user = null): array
     {
         $session = $this->current();
-        return self::usersOf($session)->ended((string) ($user ?? $session->user));
+        return $session->site->users()->ended((string) ($user ?? $session->user));
     }
 
     /** Returns the request's session, after saving any pending login. */
     abstract private function current(): Session;
+
+    /** Returns the request's session if it has been read. Unlike current(), this saves nothing. */
+    abstract private function loaded(): ?Session;
 
     /** Invalidates other credentials, such as "remember me" cookies, that could log the devices in again. */
     abstract private function beforeRevoking(string $user): void;
@@ -96,11 +117,11 @@ trait Devices
     private static function devicesOf(Session $session, string|int|null $user): array
     {
         $user = (string) ($user ?? $session->user);
-        return self::usersOf($session)->devices($user, $user === $session->user ? $session->id : null);
+        return $session->site->users()->devices($user, $user === $session->user ? $session->id : null);
     }
 
-    /** @param list<string|int> $which */
-    private function revoke(string|int|null $user, array $which, bool $exceptOwn = false): int
+    /** Ends the user's session with this handle, or all of them. */
+    private function revoke(string|int|null $user, ?string $handle): int
     {
         $session = $this->current();
         $user = (string) ($user ?? $session->user);
@@ -108,18 +129,16 @@ trait Devices
             return 0;
         }
         $this->beforeRevoking($user);
-        if (!$exceptOwn && $user === $session->user) {
+        $endsOwn = $user === $session->user && ($handle === null || $handle === $session->findHandle());
+        if ($endsOwn) {
             $session->login()->beforeOwnEnd();
         }
-        $count = self::usersOf($session)->revoke($user, $exceptOwn ? [...$which, 'EXCEPT', $session->id] : $which);
-        if (!$session->login()->survivesRevocation($user)) {
+        $count = $session->site->users()->revoke($user, $handle === null ? ['ALL'] : ['HANDLE', 1, $handle]);
+        if ($endsOwn) {
+            $session->site->oldKeys?->delete($session->id);
+            $session->reset();
             $this->clear();
         }
         return $count;
-    }
-
-    private static function usersOf(Session $session): Users
-    {
-        return new Users($session->site->connection, $session->site->namespace);
     }
 }

@@ -144,9 +144,11 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     {
         $request = $this->request();
         try {
-            $this->isCalledByPhp($id, $data) && $request->needsWrite($id)
-                ? $request->write($id, $data, $_SESSION)
-                : $request->touch($id);
+            if ($this->isCalledByPhp($id, $data) && $request->needsWrite($id)) {
+                $request->write($id, $data, $_SESSION);
+            } else {
+                $request->touch($id);
+            }
             return true;
         } catch (\Throwable $e) {
             $this->fail($id, $e);
@@ -179,6 +181,18 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     }
 
     /**
+     * Lets the request log in although the user was logged out everywhere since it began. Call it after another service
+     * has reset the password, or just before you check one. If the request's own login has ended, its data is cleared.
+     */
+    public function beginLogin(): void
+    {
+        RequestStart::beginLogin(hrtime(true));
+        if ($this->request !== null) {
+            $this->request()->leaveEnded();
+        }
+    }
+
+    /**
      * Lists a user's sessions. In all device methods, `$user` defaults to the user of `$_SESSION`.
      *
      * @return list<Device> the user's sessions, most recently used first
@@ -198,7 +212,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Logs out the user's other devices, and returns the number of ended sessions. */
     public function endOtherDevices(): int
     {
-        return $this->request()->revoke($this->named(null), ['ALL', 'EXCEPT', $this->records->storedId(session_id())]);
+        return $this->request()->revokeOthers($this->named(null), session_id());
     }
 
     /** Logs the user out everywhere, and returns the number of ended sessions. */
@@ -278,7 +292,9 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Releases the lock and throws, because PHP does not call close() after an exception in the handler. */
     private function fail(#[\SensitiveParameter] string $id, \Throwable $error): never
     {
-        $this->lock?->id === $id && $this->releaseLock();
+        if ($this->lock?->id === $id) {
+            $this->releaseLock();
+        }
         throw $error;
     }
 
@@ -309,11 +325,12 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
             $isOpen = session_id() === $id && \is_array($_SESSION ?? null);
             // Save only if encoding twice gives the same text. Otherwise a __sleep() method modifies its object, and
             // running it again may have corrupted the data.
-            if ($isOpen && ($text = (string) @session_encode()) !== $written && $text === (string) @session_encode()) {
-                $this->lock?->allowsWrite() === false || $this->request->write($id, $text, $_SESSION);
+            $text = $isOpen ? (string) @session_encode() : $written;
+            if ($text !== $written && $text === (string) @session_encode() && $this->lock?->allowsWrite() !== false) {
+                $this->request->write($id, $text, $_SESSION);
             }
         } finally {
-            $this->lock && $this->releaseLock();
+            $this->releaseLock();
         }
     }
 

@@ -14,7 +14,6 @@ use Cloakroom\Native\AfterDestructors;
 use Cloakroom\Native\ById;
 use Cloakroom\Native\Caller;
 use Cloakroom\Native\Format;
-use Cloakroom\Native\Input;
 use Cloakroom\Native\Request;
 use Cloakroom\Native\SessionKeys;
 use Cloakroom\Native\Visit;
@@ -59,15 +58,13 @@ final class SessionHandler extends HandlerBase implements
 {
     use Devices;
 
-    /** Whether strict mode is on only because this handler enabled it. The application may then choose its own ids. */
-    private static bool $forcedStrict = false;
-
     /** @internal A callback that runs before each device method. Symfony\SecurityListener sets it. */
     public ?\Closure $beforeDeviceCall = null;
     /** @internal The request's start, which PHP does not know in a worker. Symfony\SecurityListener sets it. */
     public ?RequestStart $requestStart = null;
+    /** @internal */
+    public readonly Site $site;
 
-    private readonly Site $site;
     private readonly AfterDestructors $lastSave;
     private readonly ?RequestStart $processStart;
     private Request $request;
@@ -87,6 +84,8 @@ final class SessionHandler extends HandlerBase implements
      *     version 0.2.0 share the sessions
      * @param bool $recordAddresses whether to record recent client addresses; `$meta` then runs before each read
      * @param Takeover|null $takeOver the options for migrating existing phpredis sessions
+     * @param string|null $secret a random string of the application, with which a login that is sent twice makes one
+     *     device
      */
     public function __construct(
         \Redis|\Predis\Client|\Closure $redis,
@@ -101,19 +100,12 @@ final class SessionHandler extends HandlerBase implements
         private readonly bool $splitBags = true,
         bool $recordAddresses = false,
         ?Takeover $takeOver = null,
+        #[\SensitiveParameter] ?string $secret = null,
     ) {
         parent::__construct();
         $this->processStart = RequestStart::ofProcess();
         $takeOver ??= $takeover;
         $connection = Connection::to($redis);
-        $oldKeys = $takeOver === null ? null : new OldKeys(
-            $takeOver,
-            $takeOver->redis ? Connection::to($takeOver->redis) : $connection,
-            static fn (string $text) => ($data = Format::decode($text)) && $splitBags ? Bags::split($data) : $data,
-            $connection,
-            $namespace,
-            error_log(...),
-        );
         $device = static fn (): array => ($meta ? $meta() : [])
             + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
         $this->site = new Site(
@@ -126,14 +118,12 @@ final class SessionHandler extends HandlerBase implements
             $device,
             error_log(...),
             $grace,
-            $oldKeys,
+            $takeOver === null ? null : $this->oldKeys($takeOver, $connection, $namespace),
             housekeeping: [Bags::METADATA],
             address: $recordAddresses ? static fn (): mixed => $device()['ip'] : null,
         );
-        // Only in strict mode does PHP let a handler replace an unknown id.
-        if (!self::isStrict() && session_status() === PHP_SESSION_NONE && !headers_sent()) {
-            self::$forcedStrict = ini_set('session.use_strict_mode', '1') !== false;
-        }
+        $this->site->secret = $secret ?? '';
+        Request::forceStrictMode();
         // Register the header callback early, so that the application's own callback can replace it.
         $this->request();
     }
@@ -144,22 +134,23 @@ final class SessionHandler extends HandlerBase implements
         $this->opened()->rememberFor($seconds);
     }
 
-    /** Replaces the session id and restarts the absolute timeout. Call it after a password check. */
+    /** Logs the user in again, which ends the old id at once. Call it after a password check or a second factor. */
     public function reauth(): void
     {
+        $this->beforeDeviceCall?->__invoke();
         $this->opened()->reauth();
     }
 
     /** Atomically adds to the integer `$_SESSION[$key]`, or to Symfony's attribute of that name. */
     public function increment(string $key, int $amount = 1): int
     {
-        [$session, $field] = [$this->opened()->session, $key];
+        [$visit, $field] = [$this->opened(), $key];
         $values = &$_SESSION;
         if (isset($values[Bags::ATTRIBUTES]) && !isset($values[$key])) {
             $values = &$values[Bags::ATTRIBUTES];
             $field = Bags::ATTRIBUTES . "/$key";
         }
-        $sum = $session->increment($field, $values[$key] ?? null, $amount);
+        $sum = $visit->increment($field, $values[$key] ?? null, $amount);
         return $values[$key] = $sum ?? ($values[$key] ?? 0) + $amount;
     }
 
@@ -169,24 +160,11 @@ final class SessionHandler extends HandlerBase implements
         return $this->request()->visit;
     }
 
-    /**
-     * @internal Lists a user's sessions. Unlike devices(), it does not save a pending login first.
-     * @return list<Device>
-     */
-    public function storedDevices(string $user): array
-    {
-        return self::devicesOf(new Session($this->site), $user);
-    }
-
     public function open(mixed $path, mixed $name): bool
     {
-        if (($caller = Caller::find())->starts()) {
-            $request = $this->request();
-            if ($caller !== Caller::Reset) {
-                PHP_SAPI === 'cli' && $request->forgetVisits();
-                $request->bySymfony = $caller === Caller::SymfonyStart && ($this->chooseIds || PHP_SAPI !== 'cli');
-            }
-            [$request->givenId, $request->visit, $request->headers] = [session_id(), null, headers_list()];
+        $caller = Caller::find();
+        if ($caller->starts()) {
+            $this->request()->beforeStart($caller, $this->requestStart);
         }
         return true;
     }
@@ -196,7 +174,7 @@ final class SessionHandler extends HandlerBase implements
     {
         [$caller, $visit] = [Caller::find(), $this->request->visit];
         return match (true) {
-            $caller->regenerates() && $visit => $visit->session->makeId($visit->user()),
+            $caller->regenerates() && $visit => $visit->idChange()->makeId(),
             $caller->starts() => $visit?->id() ?? Ids::make(),
             default => $this->request->createdId = Ids::make(),
         };
@@ -209,43 +187,26 @@ final class SessionHandler extends HandlerBase implements
             // Outside of session_start(), PHP calls validateId() only to check a new id for collisions.
             return !$caller->regenerates() && $caller !== Caller::CreateId && $this->byId()->exists($id);
         }
-        $visit = $this->request->visit = $this->find($id);
+        $visit = $this->request->visit = $this->request->find($id);
         // Defer errors to read(), because PHP would respond to an exception here by sending a new cookie.
         return $visit->failure !== null || $visit->id() === $id || $visit->hasOldKey;
     }
 
     public function read(#[\SensitiveParameter] mixed $id): string
     {
-        $request = $this->request;
-        if ($request->givenId === null || $id !== session_id()) {
-            if ($id !== session_id() || !($caller = Caller::find())->regenerates()) {
-                return $this->byId()->read($id);
-            }
-            unset($request->visits[$request->visit->phpId]);
-            ($request->visits[$id] = $request->visit)->takeId($id);
-            $caller === Caller::Invalidate || $request->visit->allowLogin();
-            return '';
+        $isOwn = $id === session_id();
+        if ($isOwn && $this->request->givenId !== null) {
+            return $this->start($id);
         }
-        [$madeByPhp, $request->givenId] = [$id !== $request->givenId, null];
-        $visit = $request->visit ??= $madeByPhp ? $this->newVisit(null) : $this->find($id);
-        if ($madeByPhp && !$visit->session->isStored()) {
-            $visit->session->id = $id;
-            ini_get('redis.session.locking_enabled')
-                && error_log('Cloakroom: redis.session.locking_enabled is ignored: only DropInHandler takes locks');
+        $caller = $isOwn ? Caller::find() : Caller::Application;
+        if (!$caller->regenerates()) {
+            return $this->byId()->read($id);
         }
-        try {
-            $visit->start($id, $request->headers);
-        } catch (StoreException $e) {
-            Tokens::keepAfterFailedRead();
-            throw $e;
+        $this->request->takeId($id);
+        if ($caller !== Caller::Invalidate) {
+            $this->request->visit->allowLogin();
         }
-        $request->visits[$id] = $visit;
-        if ($visit->chooseIds && $visit->cookie->canSend()) {
-            $request->holdOutput($this->buffer);
-        }
-        $this->lastSave ??= new AfterDestructors($this->saveAfterDestructors(...));
-        // The `php_serialize` format replaces $_SESSION with the returned data. Other formats merge into it.
-        return ini_get('session.serialize_handler') === 'php_serialize' ? serialize($_SESSION) : '';
+        return '';
     }
 
     public function write(#[\SensitiveParameter] mixed $id, mixed $data): bool
@@ -263,7 +224,8 @@ final class SessionHandler extends HandlerBase implements
 
     public function updateTimestamp(#[\SensitiveParameter] mixed $id, mixed $data): bool
     {
-        if (($caller = $this->callerFor($id)) === Caller::Application) {
+        $caller = $this->callerFor($id);
+        if ($caller === Caller::Application) {
             return $this->site->call('GET', $id, ['NODATA']) !== null;
         }
         $this->finish($caller);
@@ -273,14 +235,16 @@ final class SessionHandler extends HandlerBase implements
     public function destroy(#[\SensitiveParameter] mixed $id): bool
     {
         $visit = $id === session_id() ? $this->request->visits[$id] ?? null : null;
-        if ($visit === null && $id === $this->request->firstLogin?->id) {
-            $this->request->firstLogin->login()->beforeOwnEnd();
+        if ($visit === null) {
+            if ($id === $this->request->firstLogin?->id) {
+                $this->request->firstLogin->login()->beforeOwnEnd();
+            }
+            $this->site->destroy($id);
+        } elseif (Caller::find()->regenerates()) {
+            $visit->leaveId(delete: true);
+        } else {
+            $visit->destroy();
         }
-        match (true) {
-            $visit === null => $this->site->destroy($id),
-            Caller::find()->regenerates() => $visit->leaveId(delete: true),
-            default => $visit->destroy(),
-        };
         return true;
     }
 
@@ -289,7 +253,8 @@ final class SessionHandler extends HandlerBase implements
         if ($this->request->visit?->stateAtShutdown !== null) {
             return true;
         }
-        if (($caller = Caller::find()) === Caller::Close || $caller->starts()) {
+        $caller = Caller::find();
+        if ($caller === Caller::Close || $caller->starts()) {
             $this->request->givenId = null;
             if ($this->request->visit?->open) {
                 $this->request->visit->abort();
@@ -306,47 +271,32 @@ final class SessionHandler extends HandlerBase implements
         return 0;
     }
 
-    /** Loads the session for an id that the client or the application supplied. */
-    private function find(#[\SensitiveParameter] string $id): Visit
+    /** Fills `$_SESSION` for session_start(), and returns the text that PHP must decode. */
+    private function start(#[\SensitiveParameter] string $id): string
     {
         $request = $this->request;
-        $known = $request->visits[$id] ?? null;
-        $visit = $known ?? $this->newVisit(preg_match('/^[\w,-]{22,256}$/D', $id) ? $id : null);
-        [$session, $old] = [$visit->session, $this->site->oldKeys];
-        try {
-            if ($known || $session->origin === null) {
-                $session->reopen();
-            } elseif (!$session->open($id, $this->site->from())) {
-                if ($successor = Ids::successor($id)) {
-                    return $request->visits[$id] = $this->find($successor);
-                }
-                $visit->hasOldKey = $old?->exists($id) ?? false;
-                // Read the session again, because another request may just have migrated it from phpredis.
-                if (!$visit->hasOldKey && !($old && $session->open($id)) && $this->isOwnId($id)) {
-                    $visit = $this->newVisit(null);
-                    $visit->session->id = $id;
-                }
-            } elseif ($session->chosenLifetime() !== null && Bags::isDormant($session->data(), $this->site)) {
-                $session->reset();
+        $madeByPhp = $id !== $request->givenId;
+        $request->givenId = null;
+        $visit = $request->visit ??= $madeByPhp ? $request->newVisit(null) : $request->find($id);
+        if ($madeByPhp && !$visit->session->isStored()) {
+            $visit->session->id = $id;
+            if (ini_get('redis.session.locking_enabled')) {
+                error_log('Cloakroom: redis.session.locking_enabled is ignored: only DropInHandler takes locks');
             }
-            if (!in_array($request->previousUser, ['', $session->user], true)) {
-                $session->endedUser = $request->previousUser;
-            }
-            $request->visits[$id] = $visit;
-            $request->firstLogin ??= $session->user === '' ? null : $session;
-        } catch (StoreException $e) {
-            $visit->failure = $e;
         }
-        return $visit;
-    }
-
-    /** Whether the application has made this id, as in `session_id(session_create_id())`. */
-    private function isOwnId(#[\SensitiveParameter] string $id): bool
-    {
-        $wantsStrict = self::isStrict() && (!self::$forcedStrict || $this->request->bySymfony);
-        // Compare only the end of the id, because session_create_id() adds its prefix after calling the handler.
-        return ($this->request->createdId !== null && str_ends_with($id, $this->request->createdId))
-            || (!$wantsStrict && !Input::mayContain($id));
+        try {
+            $visit->start($id, $request->headers);
+        } catch (StoreException $e) {
+            Tokens::keepAfterFailedRead();
+            throw $e;
+        }
+        $request->visits[$id] = $visit;
+        if ($visit->chooseIds && $visit->cookie->canSend()) {
+            $request->holdOutput($this->buffer);
+        }
+        $this->lastSave ??= new AfterDestructors($this->saveAfterDestructors(...));
+        // The `php_serialize` format replaces $_SESSION with the returned data. Other formats merge into it.
+        return ini_get('session.serialize_handler') === 'php_serialize' ? serialize($_SESSION) : '';
     }
 
     /** Identifies who called the handler. PHP only writes its open session, so other ids come from the application. */
@@ -374,10 +324,15 @@ final class SessionHandler extends HandlerBase implements
     private function saveAfterDestructors(): void
     {
         $visit = $this->request->visit;
-        if ($visit?->open) {
-            ($state = $visit->state()) === $visit->stateAtShutdown ? $visit->open = false : $this->save(true);
-            $visit->stateAtShutdown = $state;
+        if (!$visit?->open) {
+            return;
         }
+        $state = $visit->state();
+        $visit->open = false;
+        if ($state !== $visit->stateAtShutdown) {
+            $this->save(atShutdown: true);
+        }
+        $visit->stateAtShutdown = $state;
     }
 
     private function byId(): ById
@@ -385,12 +340,14 @@ final class SessionHandler extends HandlerBase implements
         return new ById($this->site, $this->splitBags);
     }
 
-    private function newVisit(?string $origin): Visit
+    private function oldKeys(Takeover $takeOver, Connection $connection, string $namespace): OldKeys
     {
-        $start = $this->requestStart ?? $this->request->start;
-        $session = new Session($this->site, $origin, $this->request->firstLogin, $start);
-        $bySymfony = $this->request->bySymfony;
-        return new Visit($session, $this->chooseIds && !$bySymfony, $bySymfony, $this->splitBags);
+        $decode = function (string $text): ?array {
+            $data = Format::decode($text);
+            return $data && $this->splitBags ? Bags::split($data) : $data;
+        };
+        $old = $takeOver->redis ? Connection::to($takeOver->redis) : $connection;
+        return new OldKeys($takeOver, $old, $decode, $connection, $namespace, error_log(...));
     }
 
     /** Saves the session. An uncaught error results in the status 500. */
@@ -413,7 +370,8 @@ final class SessionHandler extends HandlerBase implements
     protected function request(): Request
     {
         if (!isset($this->request) || $this->request->isOver()) {
-            $this->request = new Request(RequestStart::current($this->processStart));
+            $start = RequestStart::current($this->processStart);
+            $this->request = new Request($this->site, $this->chooseIds, $this->splitBags, $start);
             if (PHP_SAPI !== 'cli' && !headers_sent()) {
                 header_register_callback($this->request->beforeHeaders(...));
             }
@@ -435,6 +393,11 @@ final class SessionHandler extends HandlerBase implements
         return $visit->session ?? new Session($this->site);
     }
 
+    private function loaded(): ?Session
+    {
+        return $this->visit()?->session;
+    }
+
     private function beforeRevoking(string $user): void
     {
     }
@@ -452,10 +415,5 @@ final class SessionHandler extends HandlerBase implements
     private function clear(): void
     {
         $this->request->visit->clear();
-    }
-
-    private static function isStrict(): bool
-    {
-        return filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL);
     }
 }

@@ -30,4 +30,10 @@ final class StoreException extends \RuntimeException
     {
         return in_array($this->reason, $reasons, true);
     }
+
+    /** @internal Returns the option that the server does not know, or an empty string for any other error. */
+    public function unknownOption(): string
+    {
+        return preg_match("/^ERR unknown option '(\w+)'/", $this->getMessage(), $option) ? $option[1] : '';
+    }
 }

@@ -135,6 +135,57 @@ class Cookies(Pages):
             self.page(f"start(); session_regenerate_id(); {FACTOR}")
         self.assertEqual(self.session(old), {"user": "ana"})
 
+    def test_increment_shows_an_old_id_no_hidden_value(self) -> None:
+        increment = "return start()->increment('n');"
+        for code in ("$_SESSION['n'] = 700;", "$store->increment('n', 700);"):
+            self.page(self.LOGIN, browser := Browser(self.app))
+            old, slow = browser.copy(), self.words(f"$store = start(); {WAIT}"
+                                                   "$store->increment('n') === 1 || throw 0;")
+            with old.slow("/", **slow) as status:
+                self.page(f"$store = start(); {RENEW} {code}", browser)
+            self.assertEqual((status, self.page(increment, old), self.page(increment, old)),
+                             ([200], 1, 2), code)
+            self.assertEqual(self.page(increment, browser), 704, code)
+
+    def test_late_request_counts_as_no_reuse_and_leaves_the_cookie(self) -> None:
+        self.policy("on-reuse", "revoke")
+        self.addCleanup(self.policy, "on-reuse", "count")
+        for code in (FACTOR, RENEW, "session_destroy(); setcookie(session_name(), '', 1);",
+                     f"session_destroy(); session_start(); {FACTOR}"):
+            self.page("start(); $_SESSION['cart'] = 3;", browser := Browser(self.app))
+            tab = browser.copy()
+            with tab.slow("/", **self.words(f"start(); {WAIT} {code}")):
+                self.page(self.LOGIN, browser)
+            self.assertEqual((tab.got_cookie, self.session(browser)["user"]), (False, "ana"), code)
+
+    def test_login_that_is_sent_twice_is_one_device_only_with_a_secret(self) -> None:
+        for options, renew, count in (("secret: 'x'", RENEW, 1), ("secret: 'x'", "", 1),
+                                      ("", RENEW, 2)):
+            self.setUp()
+            self.page("start(); $_SESSION['cart'] = 3;")
+            for browser in (self.browser.copy(), self.browser):
+                shown = self.page(f"""start({options}); $_SESSION['user'] = 'ana'; {renew}
+                    return session_id();""", browser)
+                self.assertEqual(self.session(browser)["user"], "ana")
+                self.assertEqual(browser.cookie.endswith(shown), bool(renew))
+            self.assertEqual(self.stats()["live"], count)
+
+    def test_password_never_joins_a_second_factor_on_the_same_path(self) -> None:
+        self.page(self.LOGIN)
+        thief = self.browser.copy()
+        self.page(f"start(secret: 'x')->reauth(); {FACTOR}")
+        self.page(f"start(secret: 'x'); $_SESSION['user'] = 'ana'; {RENEW}", thief)
+        self.assertEqual(self.session(thief), {"user": "ana"})
+
+    def test_login_from_before_a_revocation_joins_no_later_login(self) -> None:
+        self.page("start(); $_SESSION['cart'] = 3;")
+        thief = self.browser.copy()
+        login = "start(secret: 'x'); %s $_SESSION['user'] = 'ana';"
+        with thief.slow("/", **self.words("$_SERVER['REQUEST_TIME_FLOAT'] -= 10;" + login % WAIT)):
+            self.place.call("SESSION.REVOKE", "shop", "ana", "ALL")
+            self.page(login % "")
+        self.assertEqual((self.session(thief), self.session()["user"]), ([], "ana"))
+
     def test_frequent_renewals_do_not_grow_the_session(self) -> None:
         browsers, sizes = [], []
         for count in range(12):

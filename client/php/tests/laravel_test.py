@@ -5,6 +5,8 @@ import time
 
 from pages import DAY, NAMESPACE, ROOT, Browser, Pages, named
 
+WAIT = "stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $_GET['gate']));"
+COMMAND = "app('redis')->connection()->client()->rawCommand"
 LARAVEL = f"""
 require '{ROOT}/tests/stores/laravel/bootstrap.php';
 class_alias(Illuminate\\Support\\Facades\\Auth::class, 'Auth');
@@ -15,6 +17,9 @@ Auth::provider('anybody', fn () => new class extends Illuminate\\Auth\\DatabaseU
         return new Illuminate\\Auth\\GenericUser(
             ['id' => $id, 'password' => 'x', 'remember_token' => $token]);
     }}
+    public function retrieveByCredentials($given) {{ return $this->retrieveById($given['id']); }}
+    public function validateCredentials($user, $given) {{ return $given['check'](); }}
+    public function rehashPasswordIfRequired($user, $given, $force = false) {{}}
     public function retrieveByToken($id, $token) {{
         $user = $this->retrieveById($id);
         return $user->remember_token === $token ? $user : null;
@@ -23,6 +28,11 @@ Auth::provider('anybody', fn () => new class extends Illuminate\\Auth\\DatabaseU
         file_put_contents("$user->id.token", $token);
     }}
 }});
+if (isset($_GET['clock'])) {{
+    $_SERVER['REQUEST_TIME_FLOAT'] -= 10;
+    eval('namespace Cloakroom\\Internal;
+        function hrtime() {{ return \\hrtime(true) + ($GLOBALS["late"] ?? 0); }}');
+}}
 config(json_decode($_GET['config'], true));
 use Illuminate\\Session\\Middleware\\StartSession;
 class OwnStartSession extends StartSession {{
@@ -37,6 +47,7 @@ match ($_GET['own'] ?? '') {{
     'listed' => $web = str_replace(StartSession::class, OwnStartSession::class, $web),
     'bound' => $app->singleton(StartSession::class, OwnStartSession::class),
     'public' => $kernel->pushMiddleware(MakePublic::class),
+    'unencrypted' => array_shift($web),
     '' => null,
 }};
 $app['router']->middleware($web)->get('/', fn () => json_encode(require $_GET['page']));
@@ -46,10 +57,12 @@ $response->send();
 """
 
 
-class Laravel(Pages):
+class LaravelCase(Pages):
     frame, query, cookie = LARAVEL, {"config": "{}"}, {"cookie": "shop_session"}
     LOGIN, REMEMBER = "Auth::loginUsingId('ana');", "Auth::loginUsingId('ana', true);"
 
+
+class Laravel(LaravelCase):
     def test_csrf_token_is_stored_only_if_a_page_shows_it(self) -> None:
         self.page("return null;")
         self.assertEqual((self.browser.cookie, self.stats()["live"]), ("", 0))
@@ -89,90 +102,49 @@ class Laravel(Pages):
         self.browser.cookie_end = 0
         self.page("session(['a' => 1]);")
         self.assertEqual(self.browser.cookie_end, 0)
-        self.place.call("SESSION.INCR", token, "_cloakroom_cookie", -DAY)
-        self.page("return null;")
+        self.place.call("SESSION.INCR", token, "_cloakroom_cookie", -61)
+        self.page(f"{COMMAND}('SESSION.SET', '{token}', 'FIELDS', 1, 'concurrent', 1);")
         self.assertAlmostEqual(self.browser.cookie_end, time.time() + 14 * DAY, delta=60)
+
+    def test_replaced_id_gets_no_cookie_from_other_middleware(self) -> None:
+        self.page("session(['cart' => 3]);")
+        tab = self.browser.copy()
+        self.page(self.LOGIN)
+        for own in ("", "listed"):
+            self.page("cookie()->queue('XSRF-TOKEN', csrf_token());", tab, own=own)
+            self.assertNotIn("Set-Cookie", dict(tab.headers))
+
+    def test_login_at_a_second_guard_can_be_sent_twice(self) -> None:
+        login = "auth('admin')->loginUsingId('chief');"
+        self.page("session(['cart' => 3]);")
+        slow, late = self.browser.copy(), self.browser.copy()
+        with slow.slow("/", **self.words(WAIT + login)):
+            self.page(login)
+        self.page(login, late)
+        self.assertEqual([self.page("return auth('admin')->id();", each)
+                          for each in (self.browser, slow, late)], ["chief"] * 3)
+
+    def test_login_counts_from_a_successful_attempt_or_a_password_reset(self) -> None:
+        """The request seems to have begun ten seconds ago, and a slow check to take as long."""
+        revoke = f"{COMMAND}('SESSION.REVOKE', 'shop', 'ana', 'ALL')"
+        attempt = "Auth::attempt(['id' => 'ana', 'check' => fn () => %s]);"
+        reset = "event(new Illuminate\\Auth\\Events\\PasswordReset(null));"
+        for code, status in ((f"{revoke}; {attempt % 'true'}", 200),
+                             (f"{revoke}; {reset} {self.LOGIN}", 200),
+                             (attempt % f"[{revoke}, $GLOBALS['late'] = 1e10]", 500),
+                             (f"{revoke}; {attempt % 'false'} {self.LOGIN}", 500)):
+            self.assertEqual(Browser(self.app).status("/", **self.words(code, clock="1")), status)
 
     def test_error_after_login_still_sends_the_new_cookie(self) -> None:
         words = self.words("Auth::loginUsingId('ana'); session(['a' => str_repeat('x', 2 << 20)]);")
         self.assertEqual(self.browser.status("/", **words), 500)
         self.assertEqual(self.page("return Auth::id();"), "ana")
 
-    def remembered(self, browser: Browser) -> str | None:
-        """Returns the user who is logged in after the browser loses its session cookie."""
-        browser = browser.copy()
-        browser.cookie = ""
-        return self.page("return Auth::id();", browser)
-
-    def test_remember_me_cannot_log_an_ended_device_in_again(self) -> None:
-        for cap, code in ((0, "session()->endOtherDevices();"), (1, ""),
-                          (0, "session()->endAllDevices(); Auth::login(Auth::user(), true);"),
-                          (0, "foreach (session()->devices() as $d) "
-                              "$d->current || session()->endDevice($d->handle);")):
-            self.setUp()
-            self.policy("max", cap, "history", 0)
-            self.page(self.REMEMBER)
-            self.page(self.REMEMBER + code, other := Browser(self.app))
-            self.assertIsNone(self.page("return Auth::id();"), code)
-            self.assertEqual(self.remembered(other), "ana", code)
-
-    def test_remember_me_of_another_guard_cannot_log_an_ended_device_in_again(self) -> None:
-        for name in ("chief", "ana"):
-            both = f"auth('admin')->loginUsingId('{name}', true); {self.LOGIN}"
-            for cap, code, kept in ((0, "session()->endOtherDevices();", name), (1, "", name),
-                                    (0, "session()->endAllDevices();", None)):
-                self.setUp()
-                self.policy("max", cap, "history", 0)
-                self.page(both)
-                self.page(both + code, other := Browser(self.app))
-                other.cookie = ""
-                self.assertEqual([self.page("return auth('admin')->id();", each)
-                                  for each in (self.browser, other)], [None, kept], code)
-
     def test_renewal_keeps_the_old_id_valid_but_hides_its_changes(self) -> None:
         self.page(self.LOGIN)
         old = self.browser.copy()
         self.page("session()->regenerate(true); session(['mfa' => true]);")
         self.assertEqual(self.page("return [Auth::id(), session('mfa')];", old), ["ana", None])
-
-    def test_login_below_the_session_limit_keeps_other_devices_remembered(self) -> None:
-        self.policy("max", 2)
-        self.page(self.REMEMBER)
-        self.page(self.REMEMBER, Browser(self.app))
-        self.assertEqual(self.remembered(self.browser), "ana")
-
-    def test_remember_me_is_rejected_after_a_revocation_in_the_history(self) -> None:
-        for own in ("", "listed"):
-            self.page(self.REMEMBER + "Auth::guard('admin')->loginUsingId('chief', true);")
-            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
-            self.assertEqual(self.page("return [Auth::id(), auth('admin')->id()];", own=own),
-                             [None, None])
-
-    def test_remember_me_cannot_bypass_a_block(self) -> None:
-        show = """app('events')->listen('Illuminate\\Auth\\Events\\Login', fn () => abort(500));
-            return [Auth::id(), Auth::viaRemember(), auth('admin')->id(), session('cart')];"""
-        self.page("session(['cart' => 3]);", visitor := Browser(self.app))
-        for history, cookie, cart in ((600, None, None), (0, None, None), (0, "", None),
-                                      (0, visitor.cookie, 3)):
-            self.policy("history", history)
-            self.page(self.REMEMBER + "auth('admin')->loginUsingId('chief', true);")
-            stolen = self.browser.copy()
-            self.place.call("SESSION.BLOCK", NAMESPACE, "ana")
-            self.browser.cookie = self.browser.cookie if cookie is None else cookie
-            self.assertEqual([self.page(show) for _ in range(2)], [[None, False, None, cart]] * 2)
-            self.assertFalse(any(self.browser.other_cookies.values()))
-            self.assertIsNone(self.remembered(stolen))
-            self.place.call("SESSION.UNBLOCK", NAMESPACE, "ana")
-            self.assertIsNone(self.remembered(stolen))
-
-    def test_remembered_user_cannot_switch_to_a_blocked_user(self) -> None:
-        self.place.call("SESSION.BLOCK", NAMESPACE, "bob")
-        self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "bob")
-        self.page(self.REMEMBER)
-        self.browser.cookie = ""
-        self.assertEqual(self.page("""Auth::id(); try { Auth::loginUsingId('bob'); }
-            catch (Cloakroom\\StoreException $e) { return [$e->reason, Auth::id()]; }"""),
-                         ["BLOCKED", "ana"])
 
     def test_login_ends_the_old_id_without_a_grace_period(self) -> None:
         for code in (self.LOGIN, f"Auth::logout(); {self.LOGIN}",

@@ -5,7 +5,6 @@ import itertools
 
 from drop_in_test import SETUP
 from pages import PHP, Browser, Pages
-from tap import RESET
 
 HANDLERS = ("start", "begin")
 REVOKE = "command('SESSION.REVOKE', 'shop', 'ana', 'ALL');"
@@ -45,24 +44,24 @@ class LoginAge(Pages):
                                  (f"{REVOKE} {start}()->endAllDevices('bob');", False)):
                 self.assertEqual(self.logs_in(EARLIER + code), wanted, (kind, code))
 
-    def test_login_works_with_a_wrong_or_jumping_clock(self):
-        lagging = "eval('namespace Cloakroom\\Internal; function microtime() { return 1e9; }');"
-        for kind, start in self.servers():
-            self.page(REVOKE)
-            code = "$_SERVER['REQUEST_TIME_FLOAT'] -= 600;" + lagging * (kind != "no TIME")
-            self.assertTrue(self.logs_in(f"{code} {start}();"), (kind, start))
+    def test_login_works_if_the_clock_jumps_during_the_request(self):
+        self.page(REVOKE)
+        for start in HANDLERS:
+            self.assertTrue(self.logs_in(f"$_SERVER['REQUEST_TIME_FLOAT'] -= 600; {start}();"))
 
-    def test_login_retry_recomputes_authage(self):
-        clock = """eval('namespace Cloakroom\\Internal;
-            function hrtime() { static $calls = 0; return \\hrtime(true) + ++$calls * 1e7; }');"""
+    def test_begin_login_clears_an_ended_login_and_allows_a_new_one(self):
+        """A page may call it before a password check that then fails."""
+        for start, user in itertools.product(HANDLERS, ("ana", None)):
+            login = f"$_SESSION['user'] = '{user}';" if user else ""
+            self.page(f"{start}(); $_SESSION = ['user' => 'ana', 'role' => 'admin'];")
+            self.page(f"""{EARLIER} $store = {start}(); {REVOKE} $store->beginLogin(); {login}
+                session_regenerate_id(true);""")
+            self.assertEqual(self.session(), {"user": user} if user else [], start)
 
-        def lose_the_first(name):
-            if b"AUTHAGE" in (words := self.app.tap.last[name]):
-                ages.append(int(words[-1]))
-                return reply if len(ages) == 1 else None
-
-        for start, reply in itertools.product(HANDLERS, (b"-UNCERTAIN\r\n", RESET)):
-            ages = []
-            with self.app.tap.calling(lose_the_first):
-                self.assertTrue(self.logs_in(f"{clock} {start}();"))
-            self.assertLess(*ages)
+    def test_login_that_continues_an_ended_one_is_logged(self):
+        for start, code in itertools.product(HANDLERS, ("", "session_commit(); session_start();")):
+            self.page(f"{start}(); $_SESSION['user'] = 'ana';")
+            known = len(self.app.log())
+            self.status(f"""{start}(); {REVOKE} {code} $_SESSION['user'] = 'ana';
+                session_regenerate_id(true);""")
+            self.assertIn("beginLogin", self.app.log()[known:], (start, code))

@@ -54,6 +54,30 @@ if (!headers_sent() && !ob_get_length()) echo json_encode($answer);
 """
 
 
+def restarted(browser: Browser, app: App | None = None) -> Browser:
+    """A copy of the browser without its session cookie."""
+    other = browser.copy(app)
+    other.cookie = ""
+    return other
+
+
+def refusing(app: App, error: str, *commands: str) -> contextlib.AbstractContextManager[None]:
+    """Meanwhile the server answers these commands with an error, in which `%s` is their name."""
+    return app.tap.calling(lambda name: f"-{error}\r\n".encode().replace(b"%s", name)
+                           if name.decode().removeprefix("SESSION.") in commands else None)
+
+
+def without_secrets(app: App) -> typing.Iterator[None]:
+    """Yields for an older server, an account with fewer rights, and a partly upgraded cluster."""
+    all_three = ("REMEMBER", "RESUME", "FORGET")
+    for error, commands in (
+            ("ERR unknown command '%s', with args beginning with: (redacted)", all_three),
+            ("NOPERM this user has no permissions to run the '%s' command", all_three),
+            ("ERR %s needs version 0.6.0 on all nodes: upgrade 127.0.0.1:1", ("REMEMBER",))):
+        with refusing(app, error, *commands):
+            yield
+
+
 class Pages(unittest.TestCase):
     frame, query, cookie = PHP, {"strict": "0"}, {}
     LOGIN = "$store = start(); $_SESSION['user'] = 'ana';"

@@ -9,7 +9,7 @@ import time
 import typing
 import unittest
 
-from pages import DAY, NAMESPACE, ROOT, App, Browser, Place, named
+from pages import NAMESPACE, ROOT, App, Browser, Place, named
 from released import checkout
 
 
@@ -18,14 +18,20 @@ def serialized(fields: dict[bytes, bytes]) -> bytes:
     return b"a:%d:{%s}" % (len(fields), entries)
 
 
-class Symfony(unittest.TestCase):
+class SymfonyCase(unittest.TestCase):
     worker = False
+    variables: dict[str, str] = {}
 
     @classmethod
     def setUpClass(cls) -> None:
         cls.place = cls.enterClassContext(Place())
-        cls.app = cls.enterClassContext(
-            App(ROOT / "tests/stores/symfony", cls.place.port, "cloakroom", worker=cls.worker))
+        cls.app = cls.enterClassContext(cls.start(worker=cls.worker))
+
+    @classmethod
+    def start(cls, mode: str = "cloakroom", more: dict[str, str] | None = None,
+              **options: typing.Any) -> App:
+        return App(ROOT / "tests/stores/symfony", cls.place.port, mode,
+                   more=cls.variables | (more or {}), **options)
 
     def setUp(self) -> None:
         self.place.call("FLUSHALL")
@@ -56,11 +62,8 @@ class Symfony(unittest.TestCase):
         self.place.call("SESSION.SET", browser.cookie[4:], "FIELDS", 1, "_sf2_meta", meta)
         return meta
 
-    def restarted(self, browser: Browser) -> Browser:
-        other = browser.copy()
-        other.cookie = ""
-        return other
 
+class Symfony(SymfonyCase):
     def test_impersonated_session_still_belongs_to_the_impersonator(self) -> None:
         browser, before = self.login(), self.handles()
         for target, user in (("bob", "bob"), ("_exit", "ana"), ("cy", "cy")):
@@ -73,8 +76,7 @@ class Symfony(unittest.TestCase):
     def test_record_addresses_stores_the_client_address(self) -> None:
         browser = self.login()
         self.place.call("SESSION.SET", browser.cookie[4:], "META", 1, "ip", "192.0.2.1")
-        with App(ROOT / "tests/stores/symfony", self.place.port, "cloakroom",
-                 more={"RECORD_ADDRESSES": "1"}) as recording:
+        with self.start(more={"RECORD_ADDRESSES": "1"}) as recording:
             self.assertEqual(browser.copy(recording).user, "ana")
         device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
         self.assertEqual(named(device)["addresses"][::2], [b"127.0.0.1", b"192.0.2.1"])
@@ -149,66 +151,12 @@ class Symfony(unittest.TestCase):
                 self.assertEqual(len(self.handles()), int(bool(user)))
                 self.assertNotIn(b"_sf2_attributes", self.fields(browser))
 
-    def test_remember_me_login_replaces_its_previous_session_at_the_session_limit(self) -> None:
-        self.policy("max", 2)
-        other, browser = self.login(), self.login(_remember_me=1)
-        self.assertLess(browser.cookie_end, time.time() + 15 * DAY)
-        for _ in range(2):
-            browser = self.restarted(browser)
-            self.assertEqual((browser.user, other.user, len(self.handles())), ("ana", "ana", 2))
-        stored = named(self.place.call("SESSION.GET", browser.cookie[4:]))
-        self.assertGreater(stored["deadline"] / 1000, time.time() + 364 * DAY)
-
-    def test_remember_me_cannot_log_an_ended_device_in_again(self) -> None:
-        other = self.login(_remember_me=1)
-        for way in ("/end", "/logout", "/leave"):
-            browser = self.login(_remember_me=1)
-            stolen = browser.copy()
-            handle, = (each["handle"] for each in browser.get("/devices") if each["current"])
-            (other if way == "/end" else browser).get(way, handle=handle)
-            browser.get("/login", user="ana")
-            self.assertEqual((self.restarted(stolen).user, stolen.user), (None, None), way)
-        other = self.restarted(other)
-        self.assertEqual(other.user, "ana")
-        other = self.restarted(other)
-        other.get("/end-all")
-        self.assertEqual((other.user, self.handles()), (None, []))
-
-    def remembered_before_the_listener(self) -> dict[str, str]:
-        with App(ROOT / "tests/stores/symfony", self.place.port, "usual") as usual:
-            browser = Browser(usual)
-            browser.get("/login", user="ana", _remember_me=1)
-            return browser.other_cookies
-
-    def test_legacy_remember_me_cookie_is_linked_to_the_session_at_login(self) -> None:
-        browser = Browser(self.app)
-        browser.get("/set", key="cart", value="3")
-        browser.other_cookies = self.remembered_before_the_listener()
-        self.assertEqual([browser.sees("cart") for _ in range(2)], [("ana", "3")] * 2)
-        stored = named(self.place.call("SESSION.GET", browser.cookie[4:]))
-        self.assertGreater(stored["deadline"] / 1000, time.time() + 364 * DAY)
-        browser = self.restarted(browser)
-        self.assertEqual((browser.user, len(self.handles())), ("ana", 1))
-        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
-        self.assertIsNone(browser.user)
-
-    def test_revokeall_ends_a_legacy_remember_me_cookie_during_migration(self) -> None:
-        cookies = self.remembered_before_the_listener()
-        with App(ROOT / "tests/stores/symfony", self.place.port, "move") as app:
-            for user in ("ana", None):
-                browser = Browser(app)
-                browser.other_cookies = dict(cookies)
-                self.assertEqual(browser.user, user)
-                self.place.call("SESSION.REVOKEALL", NAMESPACE)
-
-    def test_remember_me_cookie_from_after_a_revocation_works_during_migration(self) -> None:
-        with App(ROOT / "tests/stores/symfony", self.place.port, "move",
-                 more={"USER_ID": "7"}) as app:
-            browser = Browser(app)
-            browser.get("/login", user="ana")
-            browser.get("/end-all")
-            browser.get("/login", user="ana", _remember_me=1)
-            self.assertEqual((self.restarted(browser).user, len(self.handles("7"))), ("ana", 1))
+    def test_dropped_login_of_the_same_user_is_logged(self) -> None:
+        browser, known = self.login(), len(self.app.log())
+        with browser.slow("/login", user="ana"):
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        self.assertEqual((browser.user, self.handles()), (None, []))
+        self.assertIn("beginLogin", self.app.log()[known:])
 
     def test_login_age_includes_the_password_check_of_a_lazy_firewall(self) -> None:
         browser, gate = Browser(self.app), self.enterContext(socket.create_server(("127.0.0.1", 0)))
@@ -220,39 +168,6 @@ class Symfony(unittest.TestCase):
                 time.sleep(0.3)  # Simulate a slow password check.
             browser.answer(sent)
         self.assertGreaterEqual(int(words[words.index(b"AUTHAGE") + 1]), 300)
-
-    def test_remember_me_cannot_bypass_a_block(self) -> None:
-        tied, untied = self.login(_remember_me=1), self.remembered_before_the_listener()
-        self.place.call("SESSION.BLOCK", NAMESPACE, "ana")
-        self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "ana")
-        for cookies, cart in itertools.product((tied.other_cookies, untied), (None, "3")):
-            browser = Browser(self.app)
-            if cart:
-                browser.get("/set", key="cart", value=cart)
-            browser.other_cookies = dict(cookies)
-            self.assertEqual([browser.sees("cart") for _ in range(2)], [(None, cart)] * 2)
-            self.assertFalse(any(browser.other_cookies.values()))
-
-    def test_slow_remember_me_login_does_not_undo_a_revocation(self) -> None:
-        browser = self.restarted(self.login(_remember_me=1))
-        with browser.slow("/me"):
-            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
-        self.assertEqual((browser.user, self.handles()), (None, []))
-
-    def test_session_cookie_of_a_remembered_device_expires_when_idle(self) -> None:
-        browser = self.login(_remember_me=1)
-        self.set_last_use(browser, 15 * DAY)
-        old = browser.copy()
-        old.other_cookies.clear()
-        self.assertEqual((old.user, browser.user, len(self.handles())), (None, "ana", 1))
-
-    def test_password_login_replaces_the_id_of_a_remembered_login(self) -> None:
-        browser = self.restarted(self.login(_remember_me=1))
-        browser.get("/me")
-        old = browser.copy()
-        old.other_cookies.clear()
-        browser.get("/login", user="ana")
-        self.assertEqual((old.user, browser.user), (None, "ana"))
 
 
 class SymfonyWorker(Symfony):

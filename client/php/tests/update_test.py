@@ -9,6 +9,7 @@ from pages import NAMESPACE, PHP, ROOT, App, Browser, Pages, Place
 from user_test import FLUSH, RENEW, WAIT
 
 CHANGE = "['role' => 'guest', 'level' => 0], ['teams']"
+STALE = "$_SESSION['teams'][] = 2; $_SESSION['role'] = 'owner';"
 BEFORE, AFTER = {"role": "admin", "teams": [1]}, {"role": "guest", "level": 0}
 
 
@@ -19,11 +20,16 @@ class Cases:
     DATA, RENEW = "$_SESSION", RENEW
     LOGIN = "$_SESSION = ['user' => 'ana', 'role' => 'admin', 'teams' => [1]];"
     REFUSED = ["user", "_cloakroom_id", "_security_main", "_sf2_attributes", "a|b"]
-    WRITES = [f"{WAIT} $_SESSION['a'] = 1;", WAIT + RENEW, RENEW + WAIT, RENEW + WAIT + RENEW,
+    WRITES = [f"{WAIT} $_SESSION['a'] = 1;", RENEW + WAIT, RENEW + WAIT + RENEW,
               f"{WAIT} session_regenerate_id();", f"session_regenerate_id(); {WAIT}",
               f"{WAIT} $all = $_SESSION; session_destroy(); session_start(); $_SESSION = $all;",
               f"{WAIT} unset($_SESSION['user']);",
               f"session_commit(); {WAIT} session_start(); $_SESSION['a'] = 1;",
+              f"{WAIT} {STALE} {RENEW}", f"{WAIT} session_regenerate_id(); {STALE}",
+              f"{WAIT} {RENEW} session_commit(); session_start(); $_SESSION['a'] = 1;",
+              f"{WAIT} {STALE} $all = $_SESSION; session_destroy(); session_start();"
+              "$_SESSION = $all;",
+              f"{WAIT} $store->updateAllDevices(['a' => 1]); {STALE}",
               f"{WAIT} $_SESSION['a'] = $_SESSION['b'] = new stdClass();",
               f"session_commit(); $text = $store->read(session_id()); {WAIT}"
               "$store->write(session_id(), $text . 'a|i:1;');"]
@@ -41,8 +47,7 @@ class Cases:
             return $store->updateAllDevices({change}, user: 'ana');
         }} catch (Exception $e) {{ return $e->getMessage(); }}""")
 
-    def test_update_reaches_all_sessions_and_the_calling_request(self):
-        self.assertEqual(self.update(), 0)
+    def test_update_reaches_the_calling_request(self):
         for end in ("", self.RENEW):
             own, other = self.login(), self.login()
             self.assertEqual(self.seen(own, f"$store->updateAllDevices({CHANGE}); {end}"), AFTER)
@@ -69,13 +74,11 @@ class Cases:
         self.assertIn("list of strings", self.update("[], ['role' => 'guest']"))
         self.assertEqual(self.seen(browser), BEFORE)
 
-    def test_update_by_an_operator_neither_extends_nor_breaks_a_session(self):
+    def test_update_by_an_operator_does_not_break_a_session(self):
         browser = self.login()
         with browser.slow("/", **self.words(self.START + self.WRITES[0])) as status:
-            before = self.listed()
             self.place.call("SESSION.UPDATE", NAMESPACE, "ana", "ALL", "DEL", 1, "teams",
                             "FIELDS", 1, "note", "not serialized")
-            self.assertEqual(self.listed(), before)
         self.assertEqual((status, self.seen(browser)), ([200], {"role": "admin"}))
 
 
@@ -113,31 +116,20 @@ class HandlerCases(Cases):
 
 class Managed(HandlerCases, Pages):
     START = "$store = start();"
-    WRITES = [*Cases.WRITES, f"{WAIT} $store->reauth();", f"{WAIT} $store->rememberFor(9999);",
-              f"{WAIT} {RENEW} session_abort();"]
+    WRITES = [*Cases.WRITES, f"{WAIT} $store->rememberFor(9999);",
+              f"{WAIT} {RENEW} session_abort();",
+              f"{WAIT} {STALE} $all = $_SESSION; $_SESSION = []; {RENEW} $_SESSION = $all;"]
 
-    def test_update_is_visible_to_an_old_session_id_but_other_changes_stay_hidden(self):
+    def test_slow_renewal_preserves_no_earlier_value_for_the_old_id(self):
         old = (browser := self.login()).copy()
-        self.seen(browser, f"{RENEW} $_SESSION['role'] = $_SESSION['teams'] = $_SESSION['a'] = 1;")
-        self.update()
-        self.assertEqual(self.session(old), AFTER | {"user": "ana"})
-        stored = repr(self.place.call("SESSION.READ", NAMESPACE, "ana", self.listed()["handle"]))
-        for each in (old, browser):
-            self.assertNotIn(each.cookie[-20:], stored)
+        with browser.slow("/", **self.words(f"{self.START} {WAIT} {RENEW} {STALE}")):
+            self.update()
+        self.assertEqual(self.seen(old), AFTER)
 
     def test_update_survives_session_abort_after_an_early_save(self):
         self.page(f"{self.START} {RENEW} {FLUSH} $store->updateAllDevices({CHANGE});"
                   "session_abort();", browser := self.login())
         self.assertEqual(self.seen(browser), AFTER)
-
-    def test_update_error_names_the_missing_permission_or_version(self):
-        self.login()
-        self.place.call("ACL", "SETUSER", "default", "-session.update")
-        self.addCleanup(self.place.call, "ACL", "SETUSER", "default", "+@all")
-        self.assertRegex(self.update(), r"^NOPERM .* \+session.update")
-        old = b"-ERR unknown command 'SESSION.READ', with args beginning with: (redacted)\r\n"
-        with self.app.tap.calling(lambda _: old):
-            self.assertIn("needs version 0.5.0", self.update())
 
 
 class DropIn(HandlerCases, Pages):
@@ -167,7 +159,10 @@ class Laravel(Cases, Pages):
     AUTH = "Auth::loginUsingId('ana');"
     LOGIN = AUTH + "session(['role' => 'admin', 'teams' => [1]]);"
     REFUSED = ["login_admin_" + "0" * 40, "_cloakroom_cookie", "profile.role"]
-    WRITES = [f"{WAIT} session(['a' => 1]);", WAIT + RENEW, WAIT + AUTH,
+    WRITES = [f"{WAIT} session(['a' => 1]);", f"{WAIT} $store->push('teams', 2);",
+              f"{WAIT} $all = $store->all(); $store->flush(); $store->put($all);",
+              f"{WAIT} $all = $store->all(); $store->invalidate(); $store->put($all); {RENEW}"
+              "$store->push('teams', 2);",
               f"$store->save(); {WAIT} $store->start();"]
 
     def test_update_is_not_undone_by_a_login_with_an_old_id(self):
@@ -188,7 +183,7 @@ class Symfony(unittest.TestCase):
         place = self.enterContext(Place())
         app = self.enterContext(App(ROOT / "tests/stores/symfony", place.port, "cloakroom"))
         look = [["get", "role"], ["has", "teams"]]
-        for write in (["set", "a", 1], ["migrate", True], ["login", "ana"]):
+        for write in (["set", "teams", [1, 2]], ["replace", {"role": "owner"}]):
             place.call("FLUSHALL")
             own, other = Browser(app), Browser(app)
             for each in (own, other):

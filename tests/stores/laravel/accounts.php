@@ -78,7 +78,7 @@ Route::middleware('web')->group(static function () use ($credentials, $now, $wai
     });
     Route::post('reset', static function () use ($credentials, $waitAtGate, $show): array {
         $waitAtGate();
-        Auth::attempt($credentials);
+        Auth::attempt($credentials);    // The store begins the login by itself.
         return $show();
     });
     Route::post('update', static function () use ($credentials, $now): array {

@@ -40,14 +40,20 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
             $session->regenerate(true);
             $request->has('key') && $session->put($request->query('key'), $request->query('value'));
             break;
+        case 'reauth':
+            $session->reauth();
+            $session->put($request->query('key'), $request->query('value'));
+            break;
         case 'reset':
             $session->endAllDevices($request->query('user'));
             // no break
         case 'login':
+            $request->has('begin') && $session->beginLogin();
             try {
                 Auth::loginUsingId($request->query('user'));
             } catch (Cloakroom\StoreException $e) {
-                return $e->is('SESSLIMIT', 'BLOCKED', 'REVOKED') ? new Illuminate\Http\Response('{}', 409) : throw $e;
+                $e->is('SESSLIMIT', 'BLOCKED', 'REVOKED') ? report($e) : throw $e;
+                return new Illuminate\Http\Response('{}', 409);
             }
             $session->regenerate();
             if ($seconds = (int) $request->query('remember')) {
@@ -68,8 +74,9 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
                 'set' => $session->put($request->query('key'), $request->query('value')),
                 'unset' => $session->forget($request->query('key')),
                 'incr' => $session->increment('count'),
-                'update-all' => $session
-                    ->updateAllDevices([$request['key'] => $request['value']], [], $request['user']),
+                'update-all' => $request->has('value')
+                    ? $session->updateAllDevices([$request['key'] => $request['value']], [], $request['user'])
+                    : $session->updateAllDevices([], [$request['key']], $request['user']),
                 'end' => $session->endDevice($request->query('handle')),
                 'end-others' => $session->endOtherDevices(),
                 'end-all' => $session->endAllDevices(),

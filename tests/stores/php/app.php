@@ -43,8 +43,10 @@ if ($mode === 'plain' || $mode === 'usual') {
     ini_set('session.save_path', "tcp://127.0.0.1:$port?timeout=4&read_timeout=4");
 } else {
     $takeover = $mode === 'cloakroom' ? null : new Cloakroom\Takeover((int) getenv('SWITCHED_AT'), $mode === 'keep');
-    $handler = getenv('STORE_KIND') === 'drop-in' ? Cloakroom\DropInHandler::class : Cloakroom\SessionHandler::class;
-    $store = new $handler(connect($client, $port), getenv('STORE_NAMESPACE'), 'user', $takeover);
+    $arguments = [connect($client, $port), getenv('STORE_NAMESPACE'), 'user', $takeover];
+    $store = getenv('STORE_KIND') === 'drop-in'
+        ? new Cloakroom\DropInHandler(...$arguments)
+        : new Cloakroom\SessionHandler(...$arguments, secret: 'only for tests');
     session_set_save_handler($store, false);
 }
 if (isset($_GET['early'])) {
@@ -78,6 +80,7 @@ switch ($path) {
         $store->endAllDevices($_GET['user']);
         // no break
     case '/login':
+        isset($_GET['begin']) && $store->beginLogin();
         $_SESSION['user'] = $_GET['user'];
         session_regenerate_id(true);
         if (isset($_GET['remember'])) {
@@ -90,6 +93,10 @@ switch ($path) {
     case '/renew':
         session_regenerate_id(true);
         isset($_GET['key']) && $_SESSION[$_GET['key']] = $_GET['value'];
+        break;
+    case '/reauth':
+        $store->reauth();
+        $_SESSION[$_GET['key']] = $_GET['value'];
         break;
     case '/logout':
         session_destroy();
@@ -108,7 +115,9 @@ switch ($path) {
             '/end' => $store->endDevice($_GET['handle']),
             '/end-others' => $store->endOtherDevices(),
             '/end-all' => $store->endAllDevices(),
-            '/update-all' => $store->updateAllDevices([$_GET['key'] => $_GET['value']], user: $_GET['user']),
+            '/update-all' => isset($_GET['value'])
+                ? $store->updateAllDevices([$_GET['key'] => $_GET['value']], user: $_GET['user'])
+                : $store->updateAllDevices(remove: [$_GET['key']], user: $_GET['user']),
             '/why' => $answer->reason = $store->whyEnded()?->reason,
         };
 }
@@ -117,6 +126,7 @@ try {
     session_write_close();
 } catch (Cloakroom\StoreException $e) {
     $e->is('SESSLIMIT', 'BLOCKED', 'REVOKED') ? http_response_code(409) : throw $e;
+    error_log((string) $e);
 }
 header('Content-Type: application/json');
 echo json_encode($answer);

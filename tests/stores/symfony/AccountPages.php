@@ -56,6 +56,9 @@ final class AccountPages implements EventSubscriberInterface
             $profile = $session->get('profile', ['since' => $now]);
         }
         $this->waitAtGate();
+        if ($page === 'reset' && $this->store && method_exists($this->store, 'beginLogin')) {
+            $this->store->beginLogin();
+        }
         match ($page) {
             'view', 'private' => null,
             'save' => $session->set('profile', ['seen' => $now] + $profile),

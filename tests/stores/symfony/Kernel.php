@@ -69,12 +69,17 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
                 'name' => 'sid', 'cookie_lifetime' => 14 * 86400,
             ],
         ]);
+        $rememberMe = ['secret' => 'only for tests'];
+        if (getenv('TOKENS')) {
+            $services->set($rememberMe['token_provider'] = RememberMeTokens::class);
+        }
         $firewall = ['lazy' => true, 'custom_authenticators' => [Login::class]];
         $container->extension('security', [
             'providers' => ['all' => ['id' => Login::class]],
             'firewalls' => [
-                'staff' => $firewall + ['pattern' => '^/staff/'],
-                'main' => $firewall + ['switch_user' => true, 'remember_me' => ['secret' => 'only for tests']],
+                'staff' => $firewall + ['pattern' => '^/staff/', 'remember_me' => ['name' => 'STAFF'] + $rememberMe],
+                'main' => $firewall + ['switch_user' => true, 'remember_me' => $rememberMe]
+                    + ['logout' => ['path' => '/sign-out', 'invalidate_session' => !getenv('TOKENS')]],
             ],
         ] + (self::MAJOR_VERSION < 6 ? ['enable_authenticator_manager' => true] : []));
     }

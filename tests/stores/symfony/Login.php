@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Shop;
 
+use Cloakroom\SessionHandler;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\Security\Core\Authentication\Token\TokenInterface;
@@ -20,6 +21,10 @@ use Symfony\Component\Security\Http\Authenticator\Passport\SelfValidatingPasspor
 /** Knows every name, and logs it in without a password. */
 final class Login extends AbstractAuthenticator implements UserProviderInterface
 {
+    public function __construct(private ?SessionHandler $store = null)
+    {
+    }
+
     public function supports(Request $request): ?bool
     {
         return $request->attributes->get('page') === 'login';
@@ -29,6 +34,7 @@ final class Login extends AbstractAuthenticator implements UserProviderInterface
     {
         if ($request->query->has('early')) {
             stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $request->query->getInt('early')));
+            $request->query->has('begin') && $this->store->beginLogin();
         }
         return new SelfValidatingPassport(new UserBadge($request->query->get('user')), [new RememberMeBadge()]);
     }

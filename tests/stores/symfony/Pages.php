@@ -31,6 +31,7 @@ final class Pages
         $me = ['user' => $call(['user']), 'flash' => $session->getFlashBag()->peek('notice')[0] ?? null];
         if (isset($query['gate'])) {
             stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $query['gate']));
+            isset($query['begin']) && $this->store->beginLogin();
         }
         match ($page) {
             'me' => $answer = $me + $session->all()
@@ -42,7 +43,10 @@ final class Pages
             'login' => isset($query['remember']) && $this->store->rememberFor((int) $query['remember']),
             'reset' => [$this->store->endAllDevices($query['user']), $call(['login', $query['user']])],
             'renew' => $session->migrate(true) && isset($query['key']) && $session->set($query['key'], $query['value']),
-            'update-all' => $call(['update', [$query['key'] => $query['value']], [], $query['user']]),
+            'reauth' => [$this->store->reauth(), $session->set($query['key'], $query['value'])],
+            'update-all' => isset($query['value'])
+                ? $call(['update', [$query['key'] => $query['value']], [], $query['user']])
+                : $call(['update', [], [$query['key']], $query['user']]),
             'logout' => array_map($call, [['invalidate'], ['leave']]),
             'leave' => array_map($call, [['leave'], ['flash', 'add', 'notice', 'bye']]),
             'devices' => $answer = array_map($row, $this->store->devices()),
@@ -57,7 +61,7 @@ final class Pages
     public static function error(\Throwable $exception): JsonResponse
     {
         $isRefused = $exception instanceof StoreException && $exception->is('SESSLIMIT', 'BLOCKED', 'REVOKED');
-        $isRefused || error_log((string) $exception);
+        error_log((string) $exception);
         return new JsonResponse(null, $isRefused ? 409 : 500);
     }
 

@@ -14,6 +14,7 @@ class_exists(Composer\InstalledVersions::class) || require __DIR__ . '/Installed
 foreach (getenv('USERS') ? ['Accounts', 'AccountPages', 'Users'] : ['Kernel', 'Login', 'Pages'] as $class) {
     require __DIR__ . "/$class.php";
 }
+getenv('TOKENS') && require __DIR__ . '/RememberMeTokens.php';
 
 error_reporting(E_ALL & ~E_DEPRECATED & ~E_USER_DEPRECATED);
 set_error_handler(static function (int $level, string $message, string $file, int $line): bool {

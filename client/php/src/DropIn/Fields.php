@@ -33,11 +33,12 @@ final class Fields
      * Extracts the session's fields from a reply.
      *
      * @param array<mixed> $reply the reply to SESSION.LOAD
+     * @param int $at the position of its first field
      * @return array<string> the fields, except those in unknown formats or private to the managed handler
      */
-    public static function ofReply(array $reply): array
+    public static function ofReply(array $reply, int $at): array
     {
-        for ($fields = [], $at = 5, $count = \count($reply); $at < $count; $at += 2) {
+        for ($fields = [], $count = \count($reply); $at < $count; $at += 2) {
             $value = $reply[$at + 1];
             if (($value[1] ?? '') === ':' || $value === 'N;' || $reply[$at] === self::WHOLE) {
                 $fields[$reply[$at]] = $value;

@@ -16,6 +16,10 @@ final class Read
     public ?string $text = '';
     /** @var array<string>|null the fields on the server, when the request last checked that the session is live */
     public ?array $latest = null;
+    /** The version after which updates are protected from this request's writes by the server, if it can do that. */
+    public ?int $seen = null;
+    /** @var array<true> The fields of earlier updates that this request has not read, as keys. It never writes them. */
+    public array $updated = [];
     /** Whether the id belongs to PHP's current session, rather than to another one accessed by id. */
     public bool $isSession = false;
     /** Whether this request has created the session, so that no browser has had its id before. */
@@ -49,7 +53,8 @@ final class Read
      */
     public function merged(array $fields): array
     {
-        return Changes::apply($fields, Changes::missed($this->fields, $fields, $this->latest ?? $this->fields));
+        $latest = $this->latest ?? $this->fields;
+        return Changes::apply($fields, Changes::missed($this->fields, $fields, $latest, $this->updated));
     }
 
     public function needsTouch(int $idle): bool
@@ -66,13 +71,15 @@ final class Read
     public function changesTo(array $fields, bool $replaces = false): array
     {
         $old = $replaces ? [] : $this->fields;
-        [$names, $gone] = [array_keys($fields), array_keys(array_diff_key($old, $fields))];
+        [$names, $omitted] = [array_keys($fields), $replaces ? [] : $this->updated];
+        $gone = array_keys(array_diff_key($old, $fields, $omitted));
+        $changed = array_diff_assoc($omitted ? array_diff_key($fields, $omitted) : $fields, $old);
         $keepsOrder = $replaces || $this->handle === null || $names === array_keys(array_intersect_key($old, $fields));
         return [
             ...($this->handle === null ? [] : ['IFHANDLE', $this->handle]),
             ...($replaces ? ['REPLACE'] : []),
             ...($gone ? ['DEL', count($gone), ...$gone] : []),
-            ...Connection::pairs('FIELDS', array_map(Fields::stored(...), array_diff_assoc($fields, $old))),
+            ...Connection::pairs('FIELDS', array_map(Fields::stored(...), $changed)),
             ...($keepsOrder ? [] : ['ORDER', count($names), ...$names]),
         ];
     }

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
+use Cloakroom\Internal\Changes;
 use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\OldKeys;
@@ -55,12 +56,18 @@ final class Records
 
     /**
      * @param list<string|int> $options
+     * @param int|null $seen the version after which the fields that an update has changed are left out
      * @return string|null the session's handle, or null if a precondition in `$options` fails
      */
-    public function save(#[\SensitiveParameter] string $id, array $options, ?int $idle = null): ?string
-    {
+    public function save(
+        #[\SensitiveParameter] string $id,
+        array $options,
+        ?int $idle = null,
+        ?int $seen = null,
+    ): ?string {
         $words = ['IDLE', $idle ?? self::lifetime(), ...$options];
-        return $this->call('SESSION.SAVE', $this->storedId($id), $words)[1] ?? null;
+        $optional = $seen === null ? [] : ['SEEN' => [$seen]];
+        return $this->call('SESSION.SAVE', $this->storedId($id), $words, $optional)[1] ?? null;
     }
 
     /**
@@ -75,7 +82,7 @@ final class Records
         array $options,
     ): ?string {
         $words = ['IDLE', self::lifetime(), ...$this->label($user), ...$options];
-        return $this->call('SESSION.SAVE', $this->storedId($id), $words, $start, $user)[1] ?? null;
+        return $this->call('SESSION.SAVE', $this->storedId($id), $words, [], $start, $user)[1] ?? null;
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
@@ -84,12 +91,22 @@ final class Records
         $this->connection->callWithRetry(['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace]);
     }
 
-    /** Whether the session has ended since `$read`. If not, stores its latest fields in `$read`. */
+    /** Whether the session has ended since `$read`. If not, stores its latest fields and its updates in `$read`. */
     public function hasEnded(Read $read): bool
     {
         $now = $read->handle === null ? $read : $this->find($read->id);
-        $read->latest = $now->handle === $read->handle ? $now->fields : $read->latest;
-        return $now->handle !== $read->handle;
+        if ($now->handle !== $read->handle) {
+            return true;
+        }
+        $read->latest = $now->fields;
+        if ($read->user !== '' && $read->seen !== null && $now->seen > $read->seen) {
+            $updates = $this->users()->updatedSince($this->storedId($read->id), $read->seen);
+            // The server cannot list the updates of an id that is not a token. Each changed field may be one.
+            $changed = array_fill_keys(array_keys(Changes::missed($read->fields, $read->fields, $now->fields)), true);
+            $read->updated += $updates[1] ?? $changed;
+            $read->seen = $now->seen;
+        }
+        return false;
     }
 
     /**
@@ -130,12 +147,17 @@ final class Records
 
     private function find(#[\SensitiveParameter] string $id): Read
     {
-        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED']);
+        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED'], ['WITHVERSION' => []]);
         if ($reply === null) {
             return new Read($id);
         }
         [, $idle, $quietMs, $handle, $user] = $reply;
-        return new Read($id, $handle, $user, Fields::ofReply($reply), (int) $idle, (int) $quietMs);
+        // Servers before 0.6.0 send no version, which leaves an odd number of elements.
+        $hasVersion = \count($reply) % 2 === 0;
+        $fields = Fields::ofReply($reply, $hasVersion ? 6 : 5);
+        $read = new Read($id, $handle, $user, $fields, (int) $idle, (int) $quietMs);
+        $read->seen = $hasVersion ? (int) $reply[5] : null;
+        return $read;
     }
 
     /**
@@ -153,7 +175,9 @@ final class Records
             $isSettled = $this->save($id, ['NX', ...$words], $idle) || $this->find($id)->handle;
             // The server rejects an NX write to a recently ended id. If the phpredis key still exists, retry without
             // NX: the id must have ended in another namespace, because a logout in this one deletes that key first.
-            $isSettled || !$old->read($id) || $this->save($id, $words, $idle);
+            if (!$isSettled && $old->read($id)) {
+                $this->save($id, $words, $idle);
+            }
         } catch (\Throwable $e) {
             $old->giveUp($e);
         }
@@ -162,12 +186,14 @@ final class Records
 
     /**
      * @param list<string|int> $options
+     * @param array<string, list<int>> $optional see Connection::call()
      * @return list<string>|null the reply's elements, starting with the session id
      */
     private function call(
         string $command,
         string $id,
         array $options,
+        array $optional = [],
         ?RequestStart $start = null,
         string $user = '',
     ): ?array {
@@ -180,9 +206,11 @@ final class Records
             return \is_string(end($elements)) || throw new StoreException('The reply is incomplete');
         };
         $words = [$command, $this->namespace, $id, ...$options];
-        $start && $user !== ''
-            ? $start->send($this->connection, $words, $user, $expected)
-            : $this->connection->callWithRetry($words, $expected);
+        if ($start && $user !== '') {
+            $start->send($this->connection, $words, $user, $expected);
+        } else {
+            $this->connection->callWithRetry($words, $expected, null, $optional);
+        }
         return $elements;
     }
 }

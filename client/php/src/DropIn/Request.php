@@ -18,6 +18,7 @@ final class Request
     private const MAX_READS = 10000;
     /** The shortest idle timeout in any of the server's security policy presets, in seconds. */
     private const SHORTEST_PRESET = 900;
+    private const FIRST_VERSION = 1;
 
     /** @var array<string, Read> The sessions that this request has read, by id. */
     private array $reads = [];
@@ -27,6 +28,8 @@ final class Request
     private ?Read $login = null;
     /** The session that copyLogin() created, until PHP writes it. */
     private ?Read $copy = null;
+    /** Whether leaveEnded() has discarded the request's data, so that a user in it must have logged in since. */
+    private bool $expectsLogin = false;
 
     /** @param RequestStart|null $start the request's start; if null, the time of each read is used */
     public function __construct(private readonly Records $records, private readonly ?RequestStart $start)
@@ -65,15 +68,18 @@ final class Request
             $handle = $e->is('', 'UNCERTAIN') ? throw $e : null;
         }
         if ($handle !== null) {
-            $this->remember($this->copy = new Read($id, $handle, $user, $old->fields), isNew: true);
-            $this->copy->text = null;
+            $this->copy = new Read($id, $handle, $user, $old->fields);
+            [$this->copy->text, $this->copy->seen, $this->copy->updated] = [null, self::FIRST_VERSION, $old->updated];
+            $this->remember($this->copy, isNew: true);
         }
     }
 
     /** Deletes the session that copyLogin() saved in advance if PHP never wrote it, as after session_abort(). */
     public function discardCopy(): void
     {
-        $this->copy && $this->destroy($this->copy->id);
+        if ($this->copy !== null) {
+            $this->destroy($this->copy->id);
+        }
     }
 
     /** Whether the session must be written even if PHP considers its data unchanged. */
@@ -123,6 +129,7 @@ final class Request
         }
         $mayLogIn = $read?->handle === null || $read->isNew || $user !== $read->user;
         if ($mayLogIn && $this->continuesEndedLogin($id, $user, $fields)) {
+            self::logDroppedLogin('the request\'s session has ended. ' . RequestStart::ADVICE);
             return;
         }
         $relabels = $records->user !== null
@@ -148,30 +155,41 @@ final class Request
         try {
             $words = [...$options, ...($read ?? new Read($id))->changesTo($sent, $replaces)];
             $start = $relabels ? $this->startOf($read) : null;
-            $handle = $relabels ? $records->saveAs($user, $start, $id, $words) : $records->save($id, $words);
+            $handle = $relabels
+                ? $records->saveAs($user, $start, $id, $words)
+                : $records->save($id, $words, seen: $read?->user === '' ? null : $read?->seen);
             // Replace the data instead of merging, because another user may have logged in meanwhile.
             if ($handle === null && $relabels && !$replaces) {
                 $handle = $records->saveAs($user, $start, $id, [...$options, ...$read->changesTo($sent, true)]);
             }
         } catch (StoreException $e) {
             $handle = $e->is('REVOKED') ? null : throw $e;
+            self::logDroppedLogin($e->getMessage());
+        }
+        if ($handle === null && $this->expectsLogin && !$relabels && $user !== '') {
+            self::logDroppedLogin('its id has ended. Call session_regenerate_id() after beginLogin()');
         }
         $this->copy = $isCopy ? null : $this->copy;
         // updateAllDevices() may have run just before the new session was created.
         if ($handle !== null && $source && !$this->hasDestroyedLogin() && !$records->hasEnded($source)) {
             $merged = $source->merged($fields);
-            $merged === $sent || $records->save($id, (new Read($id, $handle, $user, $sent))->changesTo($merged));
+            if ($merged !== $sent) {
+                $records->save($id, (new Read($id, $handle, $user, $sent))->changesTo($merged));
+            }
         }
         if ($handle !== null && $read !== null) {
             $saved = new Read($id, $handle, $relabels ? $user : $read->user, $fields);
             $saved->text = $text;
+            $saved->seen = $read->handle === $handle ? $read->seen : self::FIRST_VERSION;
+            $saved->updated = $read->handle === $handle ? $read->updated : $source->updated ?? [];
             $this->remember($saved, isNew: $read->isNew || $read->handle === null);
         }
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
     {
-        if (($read = $this->reads[$id] ?? null)?->fields && $this->isLost($read)) {
+        $read = $this->reads[$id] ?? null;
+        if ($read?->fields && $this->isLost($read)) {
             $this->lost[] = $read;
         }
         $this->records->destroy($id);
@@ -187,12 +205,21 @@ final class Request
         Fields::isOpaque($read->fields ?? []) && throw Update::storedWhole("this request's has no readable keys");
         $userOf = fn (array $data): string => $this->records->userOf([], Bags::join($data));
         $own = $read && $user !== '' && $userOf($_SESSION ?? []) === $user;
-        $own && $update->changesFor($_SESSION, $userOf);
+        if ($own) {
+            $update->changesFor($_SESSION, $userOf);
+        }
         [$count, $changes] = $update->run($this->records->users(), $user, $userOf);
-        $own && Bags::update($changes);
-        if ($own && ($read = $this->login)?->user === $user) {
+        if ($own) {
+            Bags::update($changes);
+        }
+        $login = $this->login;
+        if ($own && $login?->user === $user) {
             $set = array_map(serialize(...), array_intersect_key($_SESSION, $changes));
-            [$read->fields, $read->latest, $read->text] = [Changes::apply($read->fields, $set + $changes), null, null];
+            $login->fields = Changes::apply($login->fields, $set + $changes);
+            $login->latest = $login->text = null;
+            // The request may change the fields of its own update again, but not those of another.
+            $this->records->hasEnded($login);
+            $login->updated = array_diff_key($login->updated, $changes);
         }
         return $count;
     }
@@ -200,12 +227,43 @@ final class Request
     /** @param list<string|int> $which the options of SESSION.REVOKE */
     public function revoke(string $user, array $which): int
     {
+        return $this->endSessions($user, fn (): int => $this->records->users()->revoke($user, $which));
+    }
+
+    public function revokeOthers(string $user, #[\SensitiveParameter] string $id): int
+    {
+        [$handle, $storedId] = [$this->reads[$id]->handle ?? null, $this->records->storedId($id)];
+        $revoke = fn (): int => $this->records->users()->revokeOthers($user, $handle, $storedId);
+        return $this->endSessions($user, $revoke);
+    }
+
+    /** Allows a login although the request's session may have ended by now. If it has, its data is discarded. */
+    public function leaveEnded(): void
+    {
+        $ended = array_filter($this->reads, fn (Read $read) => $read->isSession && $this->isLost($read));
+        foreach ($ended as $read) {
+            [$read->isRevoked, $read->text] = [true, null];
+        }
+        if ($this->lost || $ended) {
+            Bags::clear();
+            [$this->lost, $this->login, $this->expectsLogin] = [[], null, true];
+        }
+    }
+
+    /** Runs a revocation, and notes which of the request's own sessions it has ended. */
+    private function endSessions(string $user, \Closure $revoke): int
+    {
         $own = array_filter($this->reads, fn (Read $read) => $read->user === $user && !$this->isLost($read));
-        $count = $this->records->users()->revoke($user, $which);
+        $count = $revoke();
         foreach ($own as $read) {
             $read->isRevoked = $this->records->hasEnded($read);
         }
         return $count;
+    }
+
+    private static function logDroppedLogin(string $reason): void
+    {
+        error_log("Cloakroom: a login was not saved: $reason");
     }
 
     private function startOf(?Read $read): ?RequestStart

@@ -8,16 +8,19 @@ namespace Cloakroom\Internal;
 final class Changes
 {
     /**
-     * Returns the concurrent changes made since a request read its session, except to fields that it changed too.
+     * Returns the concurrent changes made since a request read its session. The request's own changes win, except
+     * against an update.
      *
      * @param array<string> $read
      * @param array<string> $own
      * @param array<string> $latest
+     * @param array<true> $updated the fields that SESSION.UPDATE has set or removed since the read, as keys
      * @return array<?string>
      */
-    public static function missed(array $read, array $own, array $latest): array
+    public static function missed(array $read, array $own, array $latest, array $updated = []): array
     {
-        return array_diff_key(self::between($read, $latest), self::between($read, $own));
+        return array_intersect_key(self::between($own, $latest), $updated)
+            + array_diff_key(self::between($read, $latest), self::between($read, $own));
     }
 
     /**

@@ -10,6 +10,8 @@ use Cloakroom\StoreException;
 final class Connection
 {
     private const TOKEN_BYTES_MIN = 22;
+    /** The commands that older servers lack, and that follow others which would have revealed a plain Redis. */
+    private const NEWER = ['SESSION.READ', 'SESSION.UPDATE', 'SESSION.REMEMBER', 'SESSION.RESUME', 'SESSION.FORGET'];
 
     /**
      * @var \WeakMap<object, bool> For each client, whether its last reply was a nil that was accepted without checking
@@ -47,17 +49,24 @@ final class Connection
      * @param (\Closure(mixed): ?bool)|null $expected validates the reply. If it returns null, the reply is accepted
      *     unless the connection may be out of sync.
      * @param (\Closure(): int)|null $age computes the AUTHAGE value just before each attempt
+     * @param array<string, list<int>> $optional options with their arguments. If an older server does not know one, the
+     *     command is sent again without it.
      */
-    public function call(array $words, ?\Closure $expected = null, ?\Closure $age = null): mixed
+    public function call(array $words, ?\Closure $expected = null, ?\Closure $age = null, array $optional = []): mixed
     {
+        $all = $words;
+        foreach ($optional as $name => $arguments) {
+            \array_push($all, $name, ...$arguments);
+        }
         try {
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
-            $reply = $client->send($words, $age);
+            $reply = $client->send($all, $age);
+            $isUnknown = $reply instanceof StoreException && isset($optional[$reply->unknownOption()]);
             // If the last nil reply really belonged to an application command, replies are off by one, and this reply
             // may contain another request's session.
             $suspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
-            $accepted = $expected && ($expected($reply) ?? !$suspect);
+            $accepted = $isUnknown || ($expected && ($expected($reply) ?? !$suspect));
             self::$afterNil[$redis] = $accepted && $reply === null;
             if (!$accepted && !self::isInSync($client)) {
                 throw new StoreException('The connection had an unread reply');
@@ -67,6 +76,9 @@ final class Connection
             $this->discard?->__invoke();
             throw $e instanceof StoreException ? $e : new StoreException($e->getMessage(), $e);
         }
+        if ($isUnknown) {
+            return $this->call($words, $expected, $age, array_diff_key($optional, [$reply->unknownOption() => 0]));
+        }
         return $reply instanceof StoreException ? throw self::withoutIds($reply, $words) : $reply;
     }
 
@@ -75,14 +87,22 @@ final class Connection
      *
      * @param list<string|int> $words
      * @param (\Closure(mixed): ?bool)|null $expected as for call()
+     * @param array<string, list<int>> $optional as for call()
      */
-    public function callWithRetry(array $words, ?\Closure $expected = null, ?\Closure $age = null): mixed
-    {
+    public function callWithRetry(
+        array $words,
+        ?\Closure $expected = null,
+        ?\Closure $age = null,
+        array $optional = [],
+    ): mixed {
         try {
-            return $this->call($words, $expected, $age);
+            return $this->call($words, $expected, $age, $optional);
         } catch (StoreException $e) {
-            return $e->is('', 'UNCERTAIN') ? $this->call($words, $expected, $age) : throw $e;
+            $e->is('', 'UNCERTAIN') || throw $e;
         }
+        // With NOREUSE, SESSION.ROTATE would fail if its first attempt has taken effect.
+        unset($optional['NOREUSE']);
+        return $this->call($words, $expected, $age, $optional);
     }
 
     /**
@@ -125,7 +145,7 @@ final class Connection
         $secrets = array_filter($words, static fn ($word): bool => \strlen("$word") >= self::TOKEN_BYTES_MIN);
         $message = str_replace($secrets, '(redacted)', explode(', with args', $reply)[0]);
         if (preg_match('/^ERR unknown command .SESSION\./i', $reply)) {
-            $message = str_contains($reply, 'with: (redacted)')
+            $message = str_contains($reply, 'with: (redacted)') || \in_array($words[0], self::NEWER, true)
                 ? "$message: this store needs a newer Cloakroom server"
                 : "ERR this is not a Cloakroom server: it has no $words[0]. "
                     . 'Connect the session store to cloakroom-server instead of Redis or Valkey';

@@ -16,6 +16,28 @@ final class Ids
     }
 
     /**
+     * Derives an id in the cluster slot of `$owner`. Only who knows `$secret` can compute it.
+     *
+     * @param list<string|int> $parts what the id depends on, apart from the owner
+     */
+    public static function derive(
+        #[\SensitiveParameter] string $secret,
+        string $owner,
+        #[\SensitiveParameter] array $parts,
+    ): string {
+        $round = 0;
+        return self::inSlotOf($owner, '', 38, static function () use ($secret, $owner, $parts, &$round): string {
+            return hash_hmac('sha384', serialize(['cloakroom id', $round++, $owner, $parts]), $secret, true);
+        });
+    }
+
+    /** Whether the id has the format of make(). The server's own tokens do not. */
+    public static function isOwn(#[\SensitiveParameter] string $id): bool
+    {
+        return (bool) preg_match('/^[A-Za-z0-9]{40}$/D', $id);
+    }
+
+    /**
      * Returns an interim session id in the cluster slot of `$owner`, which embeds the final id `$successor`. Once the
      * session has moved to the final id, a cookie with the interim id still finds it.
      */
@@ -37,7 +59,7 @@ final class Ids
     }
 
     /** Appends `$length` random characters to `$start`, then two that put the id in the cluster slot of `$owner`. */
-    private static function inSlotOf(string $owner, string $start, int $length): string
+    private static function inSlotOf(string $owner, string $start, int $length, ?\Closure $bytes = null): string
     {
         // Run the CRC16 backwards to find the two final bytes that put the id in the wanted cluster slot. Retry until
         // both bytes are alphanumeric, which happens for one in 17 random prefixes.
@@ -46,7 +68,7 @@ final class Ids
             $wanted = $wanted & 1 ? ($wanted ^ self::POLYNOMIAL) >> 1 | 0x8000 : $wanted >> 1;
         }
         do {
-            $id = $start . self::random($length);
+            $id = $start . self::random($length, $bytes);
             $end = pack('n', self::crc($id) ^ $wanted);
         } while (!preg_match('/^[A-Za-z0-9]+$/D', $end));
         return $id . $end;
@@ -69,10 +91,11 @@ final class Ids
         return $crc;
     }
 
-    private static function random(int $length): string
+    /** @param (\Closure(): string)|null $bytes replaces the random generator */
+    private static function random(int $length, ?\Closure $bytes = null): string
     {
         for ($text = ''; strlen($text) < $length;) {
-            $text .= str_replace(['+', '/'], '', base64_encode(random_bytes(48)));
+            $text .= str_replace(['+', '/'], '', base64_encode($bytes ? $bytes() : random_bytes(48)));
         }
         return substr($text, 0, $length);
     }

@@ -15,54 +15,69 @@ final class Login
     public ?int $authAt = null;
     /** The cached result of hasEnded(), for when the session is gone from the server. */
     public ?bool $ended = null;
+    /** @var list<string> The secrets in the browser's "remember me" cookies, if the login has checked a password. */
+    public array $secrets = [];
+    /** @var list<string> The handles of the remembered sessions that a login has ended through these secrets. */
+    public array $forgotten = [];
 
     /**
-     * @var array{string, array<string>, array<string>}|null The user, the request's fields and the server's fields at
-     *     the last isLive().
+     * @var array{string, array<string>, array<string>, array<true>}|null The user, the request's fields, the server's
+     *     fields and the updated fields at the last isLive().
      */
     private ?array $checked = null;
+    private ?Twin $twin = null;
 
     public function __construct(private readonly Session $session)
     {
     }
 
     /**
+     * Returns the id under which a form that is sent twice logs in as one device, or null if it can have no twins.
+     * Only a request that has checked a credential may ask.
+     */
+    public function twinId(string $user, bool $isReauth = false): ?string
+    {
+        $this->twin = Twin::of($this->session, $user, $isReauth);
+        return $this->twin?->id;
+    }
+
+    /**
      * Logs in under `$id`, and invalidates all earlier ids. The current id may be reused only if this request generated
-     * it for an anonymous session.
+     * it for an anonymous session. In place of a twinId(), the session may get a random id.
      *
      * @param array<mixed> $data
      */
     public function store(string $user, array $data, #[\SensitiveParameter] string $id): void
     {
+        $this->logIn($user, $data, $id, $this->authAt ?? $this->session->start);
+    }
+
+    /**
+     * Logs the session's user in again, for example after a second factor. That the session is still there shows that
+     * no revocation was meant for it.
+     *
+     * @param array<mixed> $data
+     */
+    public function reauth(array $data, #[\SensitiveParameter] string $id): void
+    {
+        if ($this->session->user === '') {
+            $this->session->renewal()->renew($data, $id);
+        } else {
+            $this->logIn($this->session->user, $data, $id, null);
+        }
+    }
+
+    /**
+     * Prepares a login that leaves the session anonymous, as at a guard that does not own it. If another request has
+     * just replaced the id, the form may have been sent twice, so this one begins a session of its own.
+     */
+    public function asVisitor(): void
+    {
         $session = $this->session;
-        ($session->state === State::Ended || $this->hasEnded()) && throw Session::ended();
-        // Create an anonymous session first, because only SESSION.ROTATE can log in past the session limit.
-        if ($this->replacesDevice && $session->state === State::New) {
-            $session->create(Ids::make($id), '', []);
+        if ($session->state === State::Anonymous && $session->site->justReplaced($session->id) !== null) {
+            $session->reset();
         }
-        $old = $session->state !== State::New ? $session->id : null;
-        $since = $this->authAt ?? $session->start;
-        if ($id === $old) {
-            $session->put($id, $user, $data, 'XX', $since) || throw Session::ended();
-            return;
-        }
-        $record = $session->draft($id, $user, $data);
-        $options = $session->user === '' ? ['USER', $user] : ['REAUTH'];
-        array_push($options, ...($this->replacesDevice ? ['MAX', 0, 'EVICT'] : []));
-        $continues = $old !== null && in_array($session->user, ['', $user], true);
-        if ($continues && $session->renewal()->rotate($id, $user, $record, $options, $since)) {
-            return;
-        }
-        try {
-            $this->create($id, $user, $data);
-        } finally {
-            if ($old !== null && $session->id === $id) {
-                $session->site->destroy($old);
-            } elseif (!in_array($session->user, ['', $user, $session->userRead], true)) {
-                // End the session, or the browser would stay logged in as a user that the page only set temporarily.
-                $session->destroy();
-            }
-        }
+        $session->keepsCookie = false;
     }
 
     /**
@@ -95,6 +110,16 @@ final class Login
         return $this->ended || $session->first?->login()->hasEnded();
     }
 
+    /** Notes the session's concurrent changes before a logout, in case the request logs in again with stale data. */
+    public function beforeLogout(): void
+    {
+        try {
+            $this->isLive();
+        } catch (StoreException) {
+            // Attempt the logout even though the check failed.
+        }
+    }
+
     /** Checks for a concurrent logout before this request ends the session, after which the check is impossible. */
     public function beforeOwnEnd(): void
     {
@@ -106,19 +131,22 @@ final class Login
         }
     }
 
-    /** Returns whether the request's own session survived its revocation of `$user`'s sessions. */
-    public function survivesRevocation(string $user): bool
+    /**
+     * Allows a login although the request's session may have ended by now. Returns true if it has, in which case the
+     * caller must discard its data.
+     */
+    public function leaveEnded(): bool
     {
         $session = $this->session;
-        $left = $user === $session->user ? $session->site->call('GET', $session->id, ['NODATA']) : null;
-        if ($user !== $session->user || ($left && Connection::map($left)['user'] === $user)) {
-            $this->ended = $this->ended ?: null;
-            return true;
+        if ($session->state !== State::Ended && !$this->hasEnded()) {
+            return false;
         }
-        // If another request's logout left an anonymous session, keep that session on the server.
-        $this->beforeOwnEnd();
-        $left ? $session->reset() : $session->destroy();
-        return false;
+        $this->allow();
+        if ($session->site->justReplaced($session->id) !== null) {
+            return false;
+        }
+        $session->reset();
+        return true;
     }
 
     /** Allows a new login after an ended one, because the framework has authenticated the user again. */
@@ -140,8 +168,91 @@ final class Login
     }
 
     /**
-     * Logs in with a new session. If the same user was already logged in, the data may have been copied from the old
-     * session, so concurrent changes to that session are carried over.
+     * @param array<mixed> $data
+     * @param RequestStart|int|null $since from when a revocation refuses the login, if it continues the session
+     */
+    private function logIn(
+        string $user,
+        array $data,
+        #[\SensitiveParameter] string $id,
+        RequestStart|int|null $since,
+    ): void {
+        $session = $this->session;
+        $twin = $this->twin?->id === $id ? $this->twin : null;
+        if ($twin?->join($user, $data)) {
+            return;
+        }
+        if (($session->state === State::Ended && $this->ended !== false) || $this->hasEnded()) {
+            throw Session::ended();
+        }
+        // Create an anonymous session first, because only SESSION.ROTATE can log in past the session limit.
+        if ($this->replacesDevice && $session->state === State::New) {
+            $session->create(Ids::make($id), '', []);
+        }
+        if ($session->isStored() && $id === $session->id) {
+            $session->put($id, $user, $data, 'XX', $since) || throw Session::ended();
+        } elseif ($this->continueSession($user, $data, $id, $since, hasTwins: $twin !== null)) {
+            $this->carryOver($this->checked);
+        } elseif (!$twin?->join($user, $data)) {
+            $this->replaceSession($user, $data, $twin ? $session->makeId($user) : $id);
+        }
+    }
+
+    /**
+     * Logs in by giving the request's session a new id. Returns false if there is none that `$user` can continue.
+     *
+     * @param array<mixed> $data
+     */
+    private function continueSession(
+        string $user,
+        array $data,
+        #[\SensitiveParameter] string $id,
+        RequestStart|int|null $since,
+        bool $hasTwins,
+    ): bool {
+        $session = $this->session;
+        if (!$session->isStored() || !in_array($session->user, ['', $user], true)) {
+            return false;
+        }
+        if ($session->user === '') {
+            // The browser's remembered session must not count toward the session limit.
+            $this->forgotten = (new Remembered($session))->forgetOwn($user, $this->secrets);
+        }
+        $options = $session->user === '' ? ['USER', $user] : ['REAUTH'];
+        array_push($options, ...($this->replacesDevice ? ['MAX', 0, 'EVICT'] : []));
+        $isLoggedIn = $session->user !== '';
+        $record = $session->draft($id, $user, $data);
+        if (!$session->renewal()->rotate($id, $user, $record, $options, $since, $hasTwins)) {
+            return false;
+        }
+        // The server has merged the changes of a user's session by itself.
+        $this->checked = $isLoggedIn ? null : $this->checked;
+        return true;
+    }
+
+    /**
+     * Logs in with another session than the request's, and ends that one.
+     *
+     * @param array<mixed> $data
+     */
+    private function replaceSession(string $user, array $data, #[\SensitiveParameter] string $id): void
+    {
+        $session = $this->session;
+        $old = $session->isStored() ? $session->id : null;
+        try {
+            $this->create($id, $user, $data);
+        } finally {
+            if ($old !== null && $session->id === $id) {
+                $session->site->destroy($old, isOwn: true);
+            } elseif (!in_array($session->user, ['', $user, $session->userRead], true)) {
+                // End the session, or the browser would stay logged in as a user that the page only set temporarily.
+                $session->destroy();
+            }
+        }
+    }
+
+    /**
+     * Logs in with the browser's remembered session, or else with a new one.
      *
      * @param array<mixed> $data
      */
@@ -153,21 +264,47 @@ final class Login
         $source = $session->user === '' && $this->checked === null ? $session->first?->login() : $source;
         // Read the old session before the new one can evict it, and again afterwards to catch a concurrent update.
         $isLive = $source?->session->user === $user && $source->isLive();
-        $session->create($id, $user, $data, $this->authAt ?? $session->start);
-        $isLive && $source->isLive();
-        [[$owner, $read, $latest], $this->checked] = [$source->checked ?? ['', [], []], null];
-        if ($owner === $user && $missed = Changes::missed($read, $session->fields(), $latest)) {
+        if ($isLive || !$this->secrets || !(new Remembered($session))->logIn($this->secrets, $user, $data, $id)) {
+            $session->create($id, $user, $data, $this->authAt ?? $session->start);
+        }
+        if ($isLive) {
+            $source->isLive();
+        }
+        $this->carryOver($source?->checked);
+    }
+
+    /**
+     * If the same user was logged in before, the data may have been copied from that session. So its concurrent changes
+     * and updates are applied to the new login.
+     *
+     * @param array{string, array<string>, array<string>, array<true>}|null $checked
+     */
+    private function carryOver(?array $checked): void
+    {
+        [$session, $this->checked] = [$this->session, null];
+        [$user, $read, $latest, $updated] = $checked;
+        if ($user !== $session->user) {
+            return;
+        }
+        $session->updated = $updated;
+        $missed = Changes::missed($read, $session->fields(), $latest, $updated);
+        if ($missed) {
             $session->version = $session->write('SET', Changes::options($missed, $session->site->codec));
         }
     }
 
     /** Returns whether the stored session still belongs to this request's user. */
-    private function isLive(): bool
+    public function isLive(): bool
     {
         $session = $this->session;
         $now = new Session($session->site);
-        $isLive = $now->open($session->id, ['NOTOUCH']) && $now->user === $session->user;
-        $this->checked = $isLive ? [$session->user, $session->fields(), $now->fields()] : $this->checked;
-        return $isLive;
+        if (!$now->open($session->id, ['NOTOUCH']) || $now->user !== $session->user) {
+            return false;
+        }
+        if ($now->version > $session->seen) {
+            $session->noteUpdates();
+        }
+        $this->checked = [$session->user, $session->fields(), $now->fields(), $session->updated];
+        return true;
     }
 }

@@ -71,11 +71,15 @@ final class Record
     /**
      * Builds the command options that save the changed fields.
      *
+     * @param array<true> $omitted the fields to leave out, as keys
      * @return list<string|int> the options DEL and FIELDS that turn `$old` into this record
      */
-    public function changesFrom(self $old, Codec $codec): array
+    public function changesFrom(self $old, Codec $codec, array $omitted = []): array
     {
         [$before, $after] = [$old->all(), $this->all()];
+        if ($omitted) {
+            [$before, $after] = [array_diff_key($before, $omitted), array_diff_key($after, $omitted)];
+        }
         $gone = array_keys(array_diff_key($before, $after));
         $changed = Connection::pairs('FIELDS', $codec->encrypted(array_diff_assoc($after, $before)));
         return $gone ? ['DEL', \count($gone), ...$gone, ...$changed] : $changed;

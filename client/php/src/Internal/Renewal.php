@@ -10,7 +10,7 @@ use Cloakroom\StoreException;
 final class Renewal
 {
     /** Whether this request renewed a logged-in session's id, so that its writes must be hidden from the old id. */
-    public bool $hidesWrites = false;
+    private bool $hidesWrites = false;
 
     public function __construct(private readonly Session $session)
     {
@@ -25,41 +25,49 @@ final class Renewal
     public function renew(array $data, #[\SensitiveParameter] string $id): void
     {
         $session = $this->session;
-        if ($session->state === State::Ended) {
+        if ($session->state === State::Ended || $this->replaceId($data, $id)) {
             return;
         }
-        if ($session->user === '') {
-            $this->reauth($data, $id);
-            return;
-        }
-        $this->hidesWrites = true;
-        // An id that this request created needs no grace period, because no browser has it.
-        $seconds = $session->id === $session->origin ? $session->site->grace : 0;
-        $grace = $session->record->grace;
-        $grace = $seconds ? ($grace ?? new Grace())->with($session->id, $seconds) : $grace;
-        $record = $session->draft($id, $session->user, $data, $grace);
-        if (!$this->rotate($id, $session->user, $record, ['GRACE', $seconds * 1000])) {
-            $session->state = State::Superseded;
-            $record = $session->draft($session->id, $session->user, $data, $grace);
-            $session->update($record, $session->user) || throw Session::ended();
+        $session->user === '' && throw Session::ended();
+        $grace = $this->graceOfOldId();
+        $session->state = State::Superseded;
+        $record = $session->draft($session->id, $session->user, $data, $grace);
+        $session->update($record, $session->user) || throw Session::ended();
+    }
+
+    /**
+     * Saves a privilege under a new id, without recording a password check. If another request has replaced the id
+     * first, this request saves nothing any more, because that request may be a thief's.
+     *
+     * @param array<mixed> $data
+     */
+    public function grant(array $data, #[\SensitiveParameter] string $id): void
+    {
+        if ($this->session->state !== State::Ended && !$this->replaceId($data, $id)) {
+            $this->session->state = State::Ended;
         }
     }
 
     /**
-     * Reauthenticates the session's user, for example after a second factor, and invalidates all earlier ids.
+     * Returns the grace-period data to store with a write under `$id`.
      *
-     * @param array<mixed> $data
+     * @param array<string> $fields
      */
-    public function reauth(array $data, #[\SensitiveParameter] string $id): void
+    public function hide(Grace $grace, #[\SensitiveParameter] string $id, array $fields): Grace
     {
         $session = $this->session;
-        if ($session->state === State::New) {
-            $session->id = $id;
-            return;
+        $afterWrite = function () use ($session, $grace, $id, $fields): Grace {
+            $ignored = array_flip($session->site->housekeeping) + $session->updated;
+            [$before, $after] = [array_diff_key($session->fields(), $ignored), array_diff_key($fields, $ignored)];
+            return $grace->afterWrite($id, $before, $after, $this->hidesWrites);
+        };
+        $next = $afterWrite();
+        if (!array_diff_key($next->fields, $grace->fields)) {
+            return $next;
         }
-        $record = $session->draft($id, $session->user, $data);
-        $options = $session->user === '' ? ['GRACE', 0] : ['REAUTH'];
-        $this->rotate($id, $session->user, $record, $options) || throw Session::ended();
+        // A value that is preserved for old ids must not be one that an update has replaced meanwhile.
+        $session->noteUpdates();
+        return $afterWrite();
     }
 
     /** Replaces the session id without saving any other changes. */
@@ -98,6 +106,7 @@ final class Renewal
      *
      * @param list<string|int> $options
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
+     * @param bool $hasTwins whether a twin may move the session to the same id, in which case this returns false too
      */
     public function rotate(
         #[\SensitiveParameter] string $id,
@@ -105,27 +114,79 @@ final class Renewal
         Record $record,
         array $options,
         RequestStart|int|null $since = null,
+        bool $hasTwins = false,
     ): bool {
         [$session, $site] = [$this->session, $this->session->site];
         $retimed = $options[0] !== 'GRACE' || $record->lifetime !== $session->record->lifetime;
         $lifetimes = $retimed ? $site->lifetimes($record, $user) : [];
         array_push($options, 'TO', $id, ...$site->meta(), ...$lifetimes);
-        $send = static fn (string $command, #[\SensitiveParameter] string $old, array $options): mixed => $site
-            ->callAsLogin(["SESSION.$command", $old, ...$options, 'NS', $site->namespace], $user, $since);
+        $attempt = static fn (array $noReuse): array => Connection::map($session->write(
+            'ROTATE',
+            $options,
+            $record,
+            static fn ($command, #[\SensitiveParameter] $old, $options, $expected, $seen) => $site->callAsLogin(
+                ["SESSION.$command", $old, ...$options, 'NS', $site->namespace],
+                $user,
+                $since,
+                $seen + $noReuse,
+            ),
+        ));
         try {
-            $reply = Connection::map($session->write('ROTATE', $options, $record, $send));
+            $reply = $attempt(Site::NO_REUSE);
         } catch (StoreException $e) {
             if ($e->is('', 'UNCERTAIN') && $session->isCurrent()) {
                 $session->state = State::Unknown;
             }
-            return $e->is('NOSESSION', 'VERCONFLICT') ? false : throw $e;
+            $e->is('NOSESSION', 'VERCONFLICT', 'REPLACED') || ($hasTwins && $e->is('EXISTS')) || throw $e;
+            // The Redis client may have sent the command twice, in which case this request has replaced the id itself.
+            if ($hasTwins || !$e->is('REPLACED') || !$site->current($id, $user)) {
+                return false;
+            }
+            $reply = $attempt([]);
         }
         $old = $session->id;
-        $session->adopt($id, $user, $reply['version'], $record);
+        if ($user === $session->user) {
+            $session->adopt($id, $user, $reply['version'], $record);
+        } else {
+            $session->begin($id, $user, $reply['version'], $record);
+        }
+        $session->handle = $reply['handle'];
         $site->oldKeys?->delete($old);
         if ($retimed) {
             $session->prolong($reply['deadline']);
         }
         return true;
+    }
+
+    /**
+     * Renews the id. Returns false if the session has ended or already has a newer id.
+     *
+     * @param array<mixed> $data
+     */
+    private function replaceId(array $data, #[\SensitiveParameter] string $id): bool
+    {
+        $session = $this->session;
+        if ($session->state === State::New) {
+            $session->id = $id;
+            return true;
+        }
+        $this->hidesWrites = $this->hidesWrites || $session->user !== '';
+        $record = $session->draft($id, $session->user, $data, $this->graceOfOldId());
+        return $this->rotate($id, $session->user, $record, ['GRACE', $this->graceSeconds() * 1000]);
+    }
+
+    /** An id that this request has created needs no grace period, because no browser has it. */
+    private function graceSeconds(): int
+    {
+        $session = $this->session;
+        $isKnown = in_array($session->id, [$session->origin, $session->resumedId], true);
+        return $isKnown && $session->user !== '' ? $session->site->grace : 0;
+    }
+
+    /** Returns the grace-period data, extended by the id that the request is about to replace. */
+    private function graceOfOldId(): ?Grace
+    {
+        [$grace, $seconds] = [$this->session->record->grace, $this->graceSeconds()];
+        return $seconds ? ($grace ?? new Grace())->with($this->session->id, $seconds) : $grace;
     }
 }

@@ -12,11 +12,14 @@ final class RequestStart
     /** The maximum plausible request age when the store is first used. A greater age indicates a wall-clock jump. */
     private const MAX_LEAD_SECONDS = 30;
     private const MAX_REVOCATIONS = 1000;
+    public const ADVICE = 'If the page logs in after another service has reset the password, call beginLogin() first';
 
     /** @var array{mixed, self}|null The last seen REQUEST_TIME_FLOAT, and the instance cached for it. */
     private static ?array $current = null;
     /** @var array<int|float> When this process logged each user out everywhere. The key '' means all users. */
     private static array $revocations = [];
+    /** When this process last began a login. That only matters to the request that was running then. */
+    private static int|float $loginBegan = 0;
 
     /** @param int|float $time the request's start, as returned by hrtime() */
     public function __construct(private readonly int|float $time)
@@ -46,6 +49,12 @@ final class RequestStart
         return $began === null || self::$current[1] === $ofProcess ? null : self::$current[1];
     }
 
+    /** @param int|float $time from when the age of the request's logins counts, as returned by hrtime() */
+    public static function beginLogin(int|float $time): void
+    {
+        self::$loginBegan = max(self::$loginBegan, $time);
+    }
+
     /**
      * Records this process's own "log out everywhere", so that any handler in it can still log the user in afterwards,
      * as in a password reset.
@@ -58,25 +67,50 @@ final class RequestStart
         self::$revocations[$user] = hrtime(true);
     }
 
+    /** Returns the age in milliseconds with which `$user` would log in now. */
+    public function age(string $user): int
+    {
+        return max(0, (int) ((hrtime(true) - max($this->time, self::$loginBegan, self::revokedAt($user))) / 1e6));
+    }
+
     /**
      * Sends a command that logs `$user` in, with the request's age.
      *
      * @param list<string|int> $words
      * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
+     * @param array<string, list<int>> $optional see Connection::call()
      */
-    public function send(Connection $connection, array $words, string $user, ?\Closure $expected = null): mixed
-    {
-        $start = max($this->time, self::$revocations[$user] ?? self::$revocations[''] ?? $this->time);
-        $age = static fn (): int => max(0, (int) ((hrtime(true) - $start) / 1e6));
+    public function send(
+        Connection $connection,
+        array $words,
+        string $user,
+        ?\Closure $expected = null,
+        array $optional = [],
+    ): mixed {
         try {
-            return $connection->callWithRetry($words, $expected, $age);
+            return $connection->callWithRetry($words, $expected, fn (): int => $this->age($user), $optional);
         } catch (StoreException $e) {
-            ($e->is('ERR') && preg_match('/AUTHAGE|unknown option/', $e->getMessage())) || throw $e;
+            ($e->is('ERR') && preg_match('/AUTHAGE|unknown option/', $e->getMessage())) || throw self::explained($e);
         }
         // Omit AUTHAT if this request revoked the user's sessions, because the timestamp is too imprecise to show that
         // the login came after the revocation.
-        $authAt = $start > $this->time ? [] : ['AUTHAT', self::timeBefore($age(), $connection)];
-        return $connection->callWithRetry([...$words, ...$authAt], $expected);
+        $hasRevoked = self::revokedAt($user) > $this->time;
+        $authAt = $hasRevoked ? [] : ['AUTHAT', self::timeBefore($this->age($user), $connection)];
+        try {
+            return $connection->callWithRetry([...$words, ...$authAt], $expected, null, $optional);
+        } catch (StoreException $e) {
+            throw self::explained($e);
+        }
+    }
+
+    private static function revokedAt(string $user): int|float
+    {
+        return self::$revocations[$user] ?? self::$revocations[''] ?? 0;
+    }
+
+    private static function explained(StoreException $error): StoreException
+    {
+        return $error->is('REVOKED') ? new StoreException("{$error->getMessage()}. " . self::ADVICE) : $error;
     }
 
     /** Returns the time `$age` ms ago in Unix milliseconds, rounded up. Uses the server's clock if TIME is allowed. */

@@ -12,7 +12,8 @@ use Cloakroom\StoreException;
  * Methods finish their server writes before they return. The caller owns the session data and passes it in; only
  * changed fields are sent. After an exception, `$id` and `$user` still describe the session.
  *
- * The Login, Renewal and Migration classes build on this one. Requests that only read and save do not load them.
+ * Login, Renewal, Remembered, Counter and Migration build on this class. Requests that only read and save do not load
+ * them.
  */
 final class Session
 {
@@ -26,16 +27,26 @@ final class Session
     /** The previous user, if rereading the session showed that it had been logged out. */
     public ?string $endedUser = null;
     public Record $record;
+    /** The session's handle, if a reply has named it. */
+    public ?string $handle = null;
     public int $version = 0;
+    /** The version after which updates are protected from this request's writes by the server. */
+    public int $seen = 0;
+    /** @var array<true> The fields of earlier updates that this request has not read, as keys. It never writes them. */
+    public array $updated = [];
+    /** Whether the browser may have a newer cookie, which a new anonymous session must not replace. */
+    public bool $keepsCookie = false;
+    /** The id under which this request has resumed a remembered session. Other tabs may get it too. */
+    public ?string $resumedId = null;
     /** The number of concurrent writes detected so far. Any of them may have renewed the session id. */
     public int $concurrentWrites = 0;
     /** The new session lifetime in seconds, which is saved with the next write. */
     public ?int $newLifetime = null;
     /** The request's start. A login is rejected if the user was logged out everywhere after it. */
     public readonly RequestStart $start;
-
     /** @var array<string, int>|null The session's timestamps at the last read, until the lifetime is updated. */
-    private ?array $times = null;
+    public ?array $times = null;
+
     private ?Login $login = null;
     private ?Renewal $renewal = null;
 
@@ -77,13 +88,22 @@ final class Session
             $record = Record::parse($row['fields'] ?? null, $this->site->codec);
             return $record || $reply === null ? $record?->belongsTo($id) : false;
         };
-        if ($this->site->call('GET', $id, $options, $expected) === null) {
-            $this->reset();
+        $isLate = false;
+        try {
+            $reply = $this->site->call('GET', $id, $options, $expected, Site::NO_REUSE);
+        } catch (StoreException $e) {
+            $isLate = Site::justReplacedIn($e) !== null;
+            // After the time for late requests, the read is repeated so that the server counts it as reuse.
+            $reply = $isLate ? null : $this->site->call('GET', $id, $options, $expected);
+        }
+        if ($reply === null) {
+            $this->reset(keepsCookie: $isLate);
             return false;
         }
         $record ?? throw new StoreException('The reply is incomplete');
         $record->fields = $record->grace?->view($id, $record->fields) ?? $record->fields;
-        $this->adopt($id, $row['user'], $row['version'], $record);
+        $this->begin($id, $row['user'], $row['version'], $record);
+        $this->handle = $row['handle'];
         $this->times = $row;
         $this->userRead ??= $this->user;
         return true;
@@ -120,11 +140,26 @@ final class Session
         return $this->record->fields;
     }
 
-    /** @param array<?string> $changes the changes that this request has made with SESSION.UPDATE */
+    /** Adds the updates since the version `$seen` to `$updated`. */
+    public function noteUpdates(): void
+    {
+        [$this->seen, $updated] = $this->site->users()->updatedSince($this->id, $this->seen) ?? [$this->seen, []];
+        $this->updated += $updated;
+    }
+
+    /** @param array<?string> $changes this request's own update, whose fields it may change again */
     public function afterUpdate(array $changes): void
     {
         $this->record->fields = Changes::apply($this->record->fields, $changes);
         $this->version++;
+        $this->noteUpdates();
+        $this->updated = array_diff_key($this->updated, $changes);
+    }
+
+    /** Returns the session's handle, or null if it is unknown and the id is no longer the current one. */
+    public function findHandle(): ?string
+    {
+        return $this->handle ??= $this->site->current($this->id, $this->user)?->handle;
     }
 
     /** Generates an id in the cluster slot of `$user`. A stored anonymous session stays in its current slot. */
@@ -134,16 +169,19 @@ final class Session
     }
 
     /**
-     * Saves the changes, creating an anonymous session if none is stored yet.
+     * Saves the changes. If no session is stored yet, creates an anonymous one, unless the browser keeps its cookie.
      *
      * @param array<mixed> $data
      */
     public function commit(array $data): void
     {
-        if ($this->state === State::New) {
+        if ($this->state === State::New && !$this->keepsCookie) {
             $this->create($this->id, '', $data);
-        } elseif ($this->state !== State::Ended && $this->differsFrom($fields = $this->site->codec->encode($data))) {
-            $this->update($this->recordOf($this->id, $this->user, $fields, $this->record->grace), $this->user);
+        } elseif ($this->state !== State::New && $this->state !== State::Ended) {
+            $fields = $this->site->codec->encode($data);
+            if ($this->differsFrom($fields)) {
+                $this->update($this->recordOf($this->id, $this->user, $fields, $this->record->grace), $this->user);
+            }
         }
         $this->followLifetime();
     }
@@ -181,42 +219,24 @@ final class Session
     public function logout(array $data): void
     {
         $this->site->oldKeys?->delete($this->id);
-        $this->newLifetime = null;
+        $this->login()->beforeLogout();
+        [$this->newLifetime, $this->updated] = [null, []];
         if (!$this->update($this->draft($this->id, '', $data), '')) {
             $this->login()->ended ??= true;
         }
         $this->user = '';
     }
 
-    /** Ends the session. The request goes on with a new anonymous session. */
+    /** Ends the session. The request goes on with a new anonymous session, unless nothing has ended. */
     public function destroy(): void
     {
-        if ($this->state !== State::New) {
+        if ($this->isStored()) {
             $this->login()->beforeOwnEnd();
-            $this->site->destroy($this->id);
         }
-        $this->reset();
-    }
-
-    /** Atomically increments a field. Returns null if it cannot, as when `$value` differs from the stored value. */
-    public function increment(string $key, mixed $value, int $amount): ?int
-    {
-        $same = (\is_int($value) ? "$value" : $value) === ($this->record->fields[$key] ?? null) && !\is_string($value);
-        if (!$this->isStored() || $this->site->codec->encrypt || !$same || !\is_int($expected = $value + $amount)) {
-            return null;
-        }
-        try {
-            $sum = $this->site->call('INCR', $this->id, [$key, $amount], static fn ($sum) => $sum === $expected);
-        } catch (StoreException $e) {
-            return $e->is('NOSESSION') ? null : throw $e;
-        }
-        // If the connection closes in the middle of an integer reply, phpredis returns only its first digits.
-        if (\strlen("$sum") < \strlen("$expected")) {
-            $sum = (int) ($this->site->call('GET', $this->id, ['FIELDS', 1, $key, 'BRIEF'])[3] ?? $sum);
-        }
-        $this->record->fields[$key] = "$sum";
-        $this->version++;
-        return $sum;
+        // An id that was just replaced still ends its session, unless a login has replaced it.
+        $id = $this->isStored() ? $this->id : ($this->keepsCookie ? $this->origin : null);
+        $endsNothing = $id !== null && !$this->site->destroy($id, isOwn: true);
+        $this->reset(keepsCookie: $endsNothing);
     }
 
     public function chooseLifetime(int $seconds): void
@@ -249,6 +269,12 @@ final class Session
         };
     }
 
+    /** Whether the response must neither set nor delete the session's cookie. */
+    public function leavesCookie(): bool
+    {
+        return $this->isStored() ? !$this->isCurrent() : $this->keepsCookie;
+    }
+
     /** Whether the server has, or has had, a session under `$id`. */
     public function isStored(): bool
     {
@@ -256,9 +282,10 @@ final class Session
     }
 
     /** Switches to a new anonymous session, without changing the session on the server. */
-    public function reset(): void
+    public function reset(bool $keepsCookie = false): void
     {
-        $this->adopt(Ids::make(), '', 0, new Record());
+        $this->keepsCookie = $keepsCookie;
+        $this->begin(Ids::make(), '', 0, new Record());
         [$this->state, $this->renewal, $this->times, $this->endedUser] = [State::New, null, null, null];
     }
 
@@ -269,7 +296,16 @@ final class Session
         return $fields != $this->record->fields || $this->chosenLifetime() !== $this->record->lifetime;
     }
 
-    /** Switches this object to a session that is stored on the server. */
+    /** Switches this object to a login or anonymous session of which the request has no stale data. */
+    public function begin(#[\SensitiveParameter] string $id, string $user, int $version, Record $record): void
+    {
+        $this->adopt($id, $user, $version, $record);
+        $this->handle = null;
+        $this->seen = $version;
+        $this->updated = [];
+    }
+
+    /** Takes note of what the server has stored. */
     public function adopt(#[\SensitiveParameter] string $id, string $user, int $version, Record $record): void
     {
         $this->id = $id;
@@ -303,13 +339,24 @@ final class Session
             return;
         }
         // The session id already exists: either the command was resent, or another request chose the same id.
-        $twin = new self($this->site);
-        if (!$twin->open($id) || $twin->user !== $user) {
-            throw new StoreException('EXISTS another session has this id');
-        }
-        $this->adopt($id, $user, $twin->version, $twin->record);
-        $this->commit($data);
+        $other = $this->site->current($id, $user) ?? throw new StoreException('EXISTS another session has this id');
+        $this->join($other, $data, new Record());
         $this->prolong();
+    }
+
+    /**
+     * Switches to a session that another request has just stored, and merges this request's changes into it.
+     *
+     * @param array<mixed> $data
+     * @param Record $read the record against which the changes are determined
+     */
+    public function join(self $other, array $data, Record $read): void
+    {
+        [$lifetime, $seen] = [$this->newLifetime, $read->digest === '' ? $other->version : $this->seen];
+        $record = new Record($read->fields, $other->record->lifetime, $other->record->digest, $other->record->grace);
+        $this->adopt($other->id, $other->user, $other->version, $record);
+        [$this->handle, $this->seen, $this->newLifetime, $this->times] = [$other->handle, $seen, $lifetime, null];
+        $this->commit($data);
     }
 
     /**
@@ -331,7 +378,7 @@ final class Session
         ], $user, $since);
         if ($reply) {
             ['version' => $version, 'deadline' => $deadline] = Connection::map($reply);
-            $this->adopt($id, $user, $version, $record);
+            $this->begin($id, $user, $version, $record);
             $this->prolong($deadline);
         }
         return (bool) $reply;
@@ -349,6 +396,9 @@ final class Session
             $version = $this->write('SET', [...($logout ? ['LOGOUT'] : []), ...$lifetimes], $record);
             $this->concurrentWrites += max(0, $version - $this->version - 1);
             $this->adopt($this->id, $user, max($version, $this->version), $record);
+            if ($logout) {
+                [$this->handle, $this->seen] = [null, $version];
+            }
             $this->times = $lifetimes ? null : $this->times;
             if ($retimed) {
                 $this->prolong();
@@ -357,14 +407,15 @@ final class Session
             $this->state = $e->is('NOSESSION', 'VERCONFLICT') ? State::Ended : throw $e;
             if ($logout && $e->is('NOSESSION')) {
                 // Another request may have renewed the id, and only SESSION.DESTROY still accepts the old id.
-                $this->site->destroy($this->id);
+                $this->site->destroy($this->id, isOwn: true);
             }
         }
         return $this->state !== State::Ended;
     }
 
     /**
-     * Sends a write. After a logout, the server accepts writes only from requests that have seen the logout.
+     * Sends a write, which leaves out the fields that an update has changed since the request read the session. After a
+     * logout, the server accepts writes only from requests that have seen the logout.
      *
      * @param list<string|int> $options
      * @param \Closure|null $send a function that sends the command instead of Site::call()
@@ -372,13 +423,15 @@ final class Session
     public function write(string $command, array $options, ?Record $record = null, ?\Closure $send = null): mixed
     {
         $send ??= $this->site->call(...);
-        array_push($options, ...$record?->changesFrom($this->record, $this->site->codec) ?? []);
+        array_push($options, ...$record?->changesFrom($this->record, $this->site->codec, $this->updated) ?? []);
+        // With SEEN, a write under an id that was replaced meanwhile also counts as no reuse.
+        $seen = ['SEEN' => [$this->seen]];
         $expected = fn (mixed $reply): bool => $reply === $this->version + 1;
         try {
-            return $send($command, $this->id, $options, $expected);
+            return $send($command, $this->id, $options, $expected, $seen);
         } catch (StoreException $e) {
             ($e->is('VERCONFLICT') && $this->user === '') || throw $e;
-            return $send($command, $this->id, ['IFVER', $this->version, ...$options], $expected);
+            return $send($command, $this->id, ['IFVER', $this->version, ...$options], $expected, $seen);
         }
     }
 
@@ -394,7 +447,7 @@ final class Session
 
     public static function ended(): StoreException
     {
-        return new StoreException('NOSESSION the session has ended, or has a newer id');
+        return new StoreException('NOSESSION the session has ended, or has a newer id. ' . RequestStart::ADVICE);
     }
 
     /**
@@ -402,12 +455,10 @@ final class Session
      *
      * @param array<string> $fields
      */
-    private function recordOf(#[\SensitiveParameter] string $id, string $user, array $fields, ?Grace $grace): Record
+    public function recordOf(#[\SensitiveParameter] string $id, string $user, array $fields, ?Grace $grace): Record
     {
         if ($grace !== null) {
-            $own = fn (array $fields): array => array_diff_key($fields, array_flip($this->site->housekeeping));
-            $renews = $this->renewal?->hidesWrites ?? false;
-            $grace = $grace->afterWrite($id, $own($this->record->fields), $own($fields), $renews);
+            $grace = $this->renewal()->hide($grace, $id, $fields);
         }
         $lifetime = \in_array($this->user, ['', $user], true) ? $this->chosenLifetime() : $this->newLifetime;
         return new Record($fields, $lifetime, $grace?->has($id) ? $this->record->digest : Ids::digest($id), $grace);

@@ -10,9 +10,17 @@ use Cloakroom\StoreException;
 final class Site
 {
     public const MAX_SECONDS = 315360000;
+    /** How long after an id's replacement a request that left with it may still arrive. */
+    public const LATE_REQUEST_MS = 10000;
+    public const NO_REUSE = ['NOREUSE' => []];
     private const MAX_READS = 256;
 
-    /** @var array<string, array<string>> The fields of logged-in sessions that read() returned, by id digest. */
+    /** The application's secret, from which twins derive their id. Without one, there are no twins. */
+    public string $secret = '';
+    /** @var (\Closure(): string)|null Returns the request's method and path, if `$_SERVER` may not have them. */
+    public ?\Closure $route = null;
+
+    /** @var array<string, array{array<string>, int}> The fields and versions that read() returned, by id digest. */
     private array $reads = [];
 
     /**
@@ -30,7 +38,7 @@ final class Site
         private readonly \Closure $user,
         private readonly \Closure $lifetime,
         private readonly \Closure $meta,
-        private readonly \Closure $log,
+        public readonly \Closure $log,
         public readonly int $grace,
         public readonly ?OldKeys $oldKeys = null,
         public readonly Codec $codec = new Codec(),
@@ -50,13 +58,17 @@ final class Site
      *
      * @param list<string|int> $options
      * @param (\Closure(mixed): ?bool)|null $expected see Connection::call()
+     * @param array<string, list<int>> $optional see Connection::call()
      */
-    public function call(string $command, string $id, array $options = [], ?\Closure $expected = null): mixed
-    {
+    public function call(
+        string $command,
+        string $id,
+        array $options = [],
+        ?\Closure $expected = null,
+        array $optional = [],
+    ): mixed {
         $words = ["SESSION.$command", $id, ...$options, 'NS', $this->namespace];
-        return $command === 'DESTROY'
-            ? $this->connection->callWithRetry($words)
-            : $this->connection->call($words, $expected);
+        return $this->connection->call($words, $expected, null, $optional);
     }
 
     /**
@@ -64,12 +76,45 @@ final class Site
      *
      * @param list<string|int> $words
      * @param RequestStart|int|null $since the request's start, or the login time in Unix milliseconds
+     * @param array<string, list<int>> $optional see Connection::call()
      */
-    public function callAsLogin(array $words, string $user, RequestStart|int|null $since): mixed
+    public function callAsLogin(array $words, string $user, RequestStart|int|null $since, array $optional = []): mixed
     {
-        return $since instanceof RequestStart
-            ? $since->send($this->connection, $words, $user)
-            : $this->connection->callWithRetry($since === null ? $words : [...$words, 'AUTHAT', $since]);
+        if ($since instanceof RequestStart) {
+            return $since->send($this->connection, $words, $user, optional: $optional);
+        }
+        $authAt = $since === null ? [] : ['AUTHAT', $since];
+        return $this->connection->callWithRetry([...$words, ...$authAt], optional: $optional);
+    }
+
+    /** Returns how many milliseconds ago a login or renewal replaced the id, or null if it has not just done so. */
+    public function justReplaced(#[\SensitiveParameter] string $id): ?int
+    {
+        try {
+            $this->call('GET', $id, ['NODATA', 'NOTOUCH'], optional: self::NO_REUSE);
+            return null;
+        } catch (StoreException $e) {
+            return self::justReplacedIn($e);
+        }
+    }
+
+    /** Like justReplaced(), for the error of a command with NOREUSE. Throws any error other than REPLACED. */
+    public static function justReplacedIn(StoreException $error): ?int
+    {
+        $ago = $error->is('REPLACED') ? (int) substr($error->getMessage(), \strlen('REPLACED ')) : throw $error;
+        return $ago < self::LATE_REQUEST_MS ? $ago : null;
+    }
+
+    /** Reads the session of `$user` whose current id is `$id`, if there is one. */
+    public function current(#[\SensitiveParameter] string $id, string $user): ?Session
+    {
+        $session = new Session($this);
+        return $session->open($id, ['NOTOUCH']) && $session->isCurrent() && $session->user === $user ? $session : null;
+    }
+
+    public function users(): Users
+    {
+        return new Users($this->connection, $this->namespace);
     }
 
     /**
@@ -85,7 +130,8 @@ final class Site
         }
         $data = $session->data();
         if ($session->user !== '') {
-            $this->reads = array_slice([Ids::digest($id) => $session->fields()] + $this->reads, 0, self::MAX_READS);
+            $read = [Ids::digest($id) => [$session->fields(), $session->version]];
+            $this->reads = array_slice($read + $this->reads, 0, self::MAX_READS);
         }
         return $data;
     }
@@ -93,19 +139,23 @@ final class Site
     /**
      * Saves `$data` to the existing session with the given id. Throws if that would create a session or log a user in,
      * because both need a new cookie. For a logged-in session, changes that concurrent requests made since read() are
-     * preserved, unless the caller changed the same keys.
+     * preserved, unless the caller changed the same keys and no update did.
      *
      * @param array<mixed> $data
      */
     public function write(#[\SensitiveParameter] string $id, array $data): void
     {
         $session = new Session($this, $id);
-        $session->open($id) || Migration::run($session, $id);
+        if (!$session->open($id)) {
+            Migration::run($session, $id);
+        }
         $session->isStored() || throw new StoreException('NOSESSION no session has this id');
         $user = $this->userOf($data);
-        if ($read = $user === '' ? null : $this->reads[Ids::digest($id)] ?? null) {
+        [$read, $seen] = $user === '' ? null : $this->reads[Ids::digest($id)] ?? null;
+        if ($read) {
             $own = $this->codec->encode($data);
             $data = Changes::apply($data, Changes::missed($read, $own, $session->fields()), $this->codec);
+            $session->seen = $seen;
         }
         match ($user) {
             $session->user => $session->commit($data),
@@ -114,14 +164,21 @@ final class Site
         };
         $session->state === State::Ended && throw new StoreException('NOSESSION the session has ended');
         if ($read) {
-            $this->reads[Ids::digest($id)] = $own;
+            $this->reads[Ids::digest($id)] = [$own, $seen];
         }
     }
 
-    public function destroy(#[\SensitiveParameter] string $id): void
+    /**
+     * Ends the session of an id, and returns whether there was one.
+     *
+     * @param bool $isOwn whether the request has read that session. The id then counts as no reuse if it was replaced.
+     */
+    public function destroy(#[\SensitiveParameter] string $id, bool $isOwn = false): bool
     {
         $this->oldKeys?->delete($id);
-        $this->call('DESTROY', $id);
+        // Servers before 0.4.0 take FOLLOW for another token, which has no session.
+        $words = ['SESSION.DESTROY', $id, ...($isOwn ? ['FOLLOW'] : []), 'NS', $this->namespace];
+        return $this->connection->callWithRetry($words) > 0;
     }
 
     /**

@@ -77,13 +77,45 @@ final class Users
         return array_map(self::endedOf(...), $this->call('ENDED', $user) ?? []);
     }
 
+    /**
+     * Returns a session's version, and the application's fields that SESSION.UPDATE has set or removed after the
+     * version `$seen`. Returns null if the id has no session, or an older server cannot tell.
+     *
+     * @return array{int, array<true>}|null the version, and the fields as keys
+     */
+    public function updatedSince(#[\SensitiveParameter] string $id, int $seen): ?array
+    {
+        $words = ['SESSION.GET', $id, 'NODATA', 'NOTOUCH', 'NS', $this->namespace];
+        try {
+            $reply = $this->connection->call($words, optional: ['NOREUSE' => [], 'SEEN' => [$seen]]);
+        } catch (StoreException $e) {
+            return $e->is('REPLACED', 'NOPERM') ? null : throw $e;
+        }
+        $row = Connection::map($reply ?? []);
+        $names = preg_grep('/^_cloakroom_/', $row['updated'] ?? [], PREG_GREP_INVERT);
+        return isset($row['updated']) ? [$row['version'], array_fill_keys($names, true)] : null;
+    }
+
     /** @param list<string|int> $which the options of SESSION.REVOKE */
     public function revoke(string $user, array $which): int
     {
         try {
             return $this->call('REVOKE', $user, $which) ?? 0;
         } finally {
-            $user !== '' && $which[0] === 'ALL' && RequestStart::restartFor($user);
+            if ($user !== '' && $which[0] === 'ALL') {
+                RequestStart::restartFor($user);
+            }
+        }
+    }
+
+    /** Ends all of a user's sessions but one. Its handle still finds that session after its id has been replaced. */
+    public function revokeOthers(string $user, ?string $handle, #[\SensitiveParameter] string $id): int
+    {
+        try {
+            return $this->revoke($user, $handle === null ? ['ALL', 'EXCEPT', $id] : ['ALL', 'EXCEPTHANDLE', $handle]);
+        } catch (StoreException $e) {
+            // Servers before 0.4.0 lack EXCEPTHANDLE.
+            return $e->unknownOption() === 'EXCEPTHANDLE' ? $this->revokeOthers($user, null, $id) : throw $e;
         }
     }
 

@@ -5,15 +5,22 @@ declare(strict_types=1);
 namespace Cloakroom\Laravel;
 
 use Cloakroom\Device;
-use Illuminate\Auth\SessionGuard;
 use Illuminate\Contracts\Auth\Authenticatable;
 use Illuminate\Contracts\Auth\UserProvider;
 use Illuminate\Support\Str;
 
-/** @internal Prevents a "remember me" cookie from logging a device back in after its session was revoked. */
+/**
+ * @internal Invalidates "remember me" cookies that have no secret, by replacing the user's remember token.
+ *
+ * The new token keeps the first half of the old one. So Ties can still accept the cookie of a device that has not
+ * ended, but none from before the application or Laravel replaced the whole token.
+ */
 final class RememberMe
 {
-    public function __construct(private readonly string $guard)
+    private const TOKEN_CHARS = 60;
+    private const KEPT_CHARS = 30;
+
+    public function __construct(public readonly string $guard)
     {
     }
 
@@ -25,8 +32,19 @@ final class RememberMe
         if (!$user?->getRememberToken()) {
             return null;
         }
-        // Update the guard's own user object with the remember token too, in case the request logs it in again.
-        return (string) $guard?->getUser()?->getAuthIdentifier() === $id ? $guard->getUser() : $user;
+        if ((string) $guard?->getUser()?->getAuthIdentifier() !== $id) {
+            return $user;
+        }
+        // Return the guard's own user object, so that it has the new token in case the request logs it in again.
+        $guard->getUser()->setRememberToken($user->getRememberToken());
+        return $guard->getUser();
+    }
+
+    /** Returns the cookie with its user's present token, unless more than this class has changed that token. */
+    public function updated(Recaller $cookie): ?Recaller
+    {
+        $token = (string) $this->users()?->retrieveById($cookie->user)?->getRememberToken();
+        return self::descends($token, $cookie->token) ? $cookie->withToken($token) : null;
     }
 
     public function hasOtherGuards(): bool
@@ -52,7 +70,7 @@ final class RememberMe
     }
 
     /**
-     * Invalidates the "remember me" cookies of the user, and of other guards' users on the given devices.
+     * Replaces the remember tokens of the user, and of other guards' users on the given devices.
      *
      * @param array<Device> $devices
      */
@@ -67,48 +85,16 @@ final class RememberMe
                 }
             }
         }
-        if ($old = $user?->getRememberToken()) {
-            $user->setRememberToken($token = Str::random(60));
-            $this->users()->updateRememberToken($user, $token);
-            $keepThisDevice && $this->keepThisDevice($user, $old);
+        $old = $user?->getRememberToken();
+        if (!$old) {
+            return;
         }
-    }
-
-    /**
-     * Cancels a blocked user's "remember me" login and invalidates their cookies, because an exception would break
-     * every page that checks the user. Returns whether a login was cancelled.
-     *
-     * @param array<string, mixed> $logins the refused users, by the key of their guard
-     */
-    public function cancelLogin(array $logins): bool
-    {
-        foreach ($logins as $key => $id) {
-            $name = preg_replace('/^login_(.+)_[0-9a-f]{40}$/D', '$1', $key);
-            $guard = config("auth.guards.$name") ? auth()->guard($name) : null;
-            $user = $guard instanceof SessionGuard && $guard->viaRemember() ? $guard->getUser() : null;
-            if ($user && "{$user->getAuthIdentifier()}" === "$id") {
-                // Reset the guard directly: forgetUser() is missing in Laravel 8, and would leave viaRemember() true.
-                (fn () => [$this->user, $this->viaRemember] = [null, false])->call($guard);
-                (new self($name))->forget($user, [], keepThisDevice: false);
-                $this->forgetThisDevice();
-                return true;
-            }
-        }
-        return false;
-    }
-
-    /** Gives this device the new remember token, if it had the old one. */
-    private function keepThisDevice(Authenticatable $user, string $old): void
-    {
-        foreach ($this->names() as $name) {
-            $queued = cookie()->queued($name);
-            $value = $queued ? $queued->getValue() : request()->cookies->all()[$name];
-            $start = $user->getAuthIdentifier() . "|$old|";
-            if (is_string($value) && str_starts_with($value, $start)) {
-                $value = $user->getAuthIdentifier() . "|{$user->getRememberToken()}|" . substr($value, strlen($start));
-                $minutes = config("auth.guards.$this->guard.remember");
-                cookie()->queue($queued?->withValue($value)
-                    ?? ($minutes ? cookie($name, $value, $minutes) : cookie()->forever($name, $value)));
+        $token = substr(substr($old, 0, self::KEPT_CHARS) . Str::random(self::TOKEN_CHARS), 0, self::TOKEN_CHARS);
+        $user->setRememberToken($token);
+        $this->users()->updateRememberToken($user, $token);
+        foreach ($keepThisDevice ? Recaller::queued() + Recaller::received() : [] as $cookie) {
+            if ($cookie?->user === "{$user->getAuthIdentifier()}" && self::descends($token, $cookie->token)) {
+                $cookie->withToken($token)->queue(secret: null);
             }
         }
     }
@@ -116,17 +102,36 @@ final class RememberMe
     /** Deletes this device's "remember me" cookies for all guards. */
     public function forgetThisDevice(): void
     {
-        foreach ($this->names() as $name) {
-            request()->cookies->remove($name);
-            cookie()->queue(cookie()->forget($name));
-        }
+        array_map(Recaller::delete(...), array_keys(Recaller::queued() + Recaller::received()));
     }
 
-    /** @return array<string> the names of the "remember me" cookies in the request and the response */
-    public function names(): array
+    /** Whether the request has a "remember me" cookie without a secret. */
+    public function hasUntied(): bool
     {
-        $queued = array_map(static fn ($cookie): string => $cookie->getName(), cookie()->getQueuedCookies());
-        return preg_grep('/^remember_.+_[0-9a-f]{40}$/D', array_unique([...request()->cookies->keys(), ...$queued]));
+        return in_array(null, array_column(Recaller::received(), 'secret'), true);
+    }
+
+    /**
+     * Takes the cookies without a secret off the queue, so that none is sent unless Ties has seen it.
+     *
+     * @return array<string, Recaller> by name
+     */
+    public function takeQueued(): array
+    {
+        $hasQueued = app()->resolved('cookie') && cookie()->getQueuedCookies();
+        $isUntied = static fn (?Recaller $cookie): bool => $cookie !== null && $cookie->secret === null;
+        $cookies = $hasQueued ? array_filter(Recaller::queued(), $isUntied) : [];
+        foreach (array_keys($cookies) as $name) {
+            cookie()->unqueue($name);
+        }
+        return $cookies;
+    }
+
+    /** Whether `$token` equals `$old`, or forget() has made it from that. */
+    private static function descends(#[\SensitiveParameter] string $token, #[\SensitiveParameter] string $old): bool
+    {
+        $kept = substr($old, 0, self::KEPT_CHARS);
+        return $kept !== '' && hash_equals(substr($token, 0, strlen($kept)), $kept);
     }
 
     private function users(): ?UserProvider

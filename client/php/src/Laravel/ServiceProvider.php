@@ -4,7 +4,13 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Cloakroom\Internal\RequestStart;
+use Illuminate\Auth\Events\Attempting;
+use Illuminate\Auth\Events\CurrentDeviceLogout;
 use Illuminate\Auth\Events\Login;
+use Illuminate\Auth\Events\Logout;
+use Illuminate\Auth\Events\PasswordReset;
+use Illuminate\Auth\Events\Validated;
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Routing\Events\RouteMatched;
@@ -13,6 +19,9 @@ use Illuminate\Session\Middleware\StartSession as LaravelStartSession;
 /** Adds the session driver `cloakroom`. The other drivers work as before. */
 final class ServiceProvider extends \Illuminate\Support\ServiceProvider
 {
+    /** When the guard that owns the session last began an attempt, as returned by hrtime(). */
+    private int|float $attemptBegan = 0;
+
     public function register(): void
     {
         // Read the default guard at registration, because a request can change it later.
@@ -27,17 +36,39 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
                 : $old,
         );
         $store = static fn (): ?Store => app('session')->getDrivers()['cloakroom'] ?? null;
-        $this->app['events']->listen(RouteMatched::class, static fn () => $store()?->visit());
-        $this->app['events']->listen(
+        $events = $this->app['events'];
+        $events->listen(RouteMatched::class, static fn () => $store()?->visit());
+        $events->listen(
             RequestHandled::class,
             static fn (RequestHandled $event) => $store()?->afterResponse($event->request, $event->response),
         );
-        $this->app['events']->listen(
+        $events->listen(
             Login::class,
-            // A guard fires Login even if RememberMe cancelled it. Returning false stops the remaining listeners.
-            static fn (Login $event) => $event->user
-                ? $store()?->afterLogin($event->user, $event->guard === $guard)
-                : false,
+            // A guard fires Login even if the store has cancelled it. Returning false stops the remaining listeners.
+            static fn (Login $event) => $event->user ? $store()?->afterLogin($event, $event->guard === $guard) : false,
         );
+        $events->listen(
+            [Logout::class, CurrentDeviceLogout::class],
+            static fn (Logout|CurrentDeviceLogout $event) => $store()?->visit()?->ties()->afterLogout($event->guard),
+        );
+        $events->listen(
+            [Attempting::class, Validated::class, PasswordReset::class],
+            fn (object $event) => $this->followPasswordCheck($event, $guard),
+        );
+    }
+
+    /**
+     * Counts a login's age from when the password was reset, or from just before the guard read its hash. An attempt
+     * counts only once it has succeeded, because an earlier check in the request may still lead to a login.
+     */
+    private function followPasswordCheck(object $event, string $guard): void
+    {
+        if ($event instanceof PasswordReset) {
+            RequestStart::beginLogin(hrtime(true));
+        } elseif ($event->guard === $guard && $event instanceof Attempting) {
+            $this->attemptBegan = hrtime(true);
+        } elseif ($event->guard === $guard) {
+            RequestStart::beginLogin($this->attemptBegan);
+        }
     }
 }

@@ -58,6 +58,8 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             Store::HOUSEKEEPING,
             ($options['record_addresses'] ?? false) ? $address : null,
         );
+        $site->secret = (string) $this->config['app.key'];
+        $site->route = static fn (): string => request()->method() . ' ' . request()->url();
         return new Store($config['cookie'], $site, new Handler($site, $json), $rememberMe);
     }
 

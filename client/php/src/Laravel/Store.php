@@ -4,9 +4,9 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
-use Cloakroom\Device;
 use Cloakroom\Devices;
 use Cloakroom\Internal\Changes;
+use Cloakroom\Internal\Counter;
 use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\Migration;
 use Cloakroom\Internal\RequestStart;
@@ -14,7 +14,7 @@ use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
 use Cloakroom\Internal\State;
 use Cloakroom\StoreException;
-use Illuminate\Contracts\Auth\Authenticatable;
+use Illuminate\Auth\Events\Login;
 use Illuminate\Http\Request;
 use Symfony\Component\HttpFoundation\Response;
 
@@ -29,6 +29,7 @@ final class Store extends \Illuminate\Session\Store
 
     /** @internal */
     public const HOUSEKEEPING = ['_token', '_flash', '_previous', Visit::COOKIE_SENT];
+    private const CSRF_COOKIE = 'XSRF-TOKEN';
 
     private ?Visit $visit = null;
     /** The request that owns the attributes, when the session is used outside the middleware. */
@@ -55,7 +56,7 @@ final class Store extends \Illuminate\Session\Store
         $this->unanswered()->rememberFor($seconds);
     }
 
-    /** Replaces the session id and restarts the absolute timeout. Call it after a password check. */
+    /** Logs the user in again, which ends the old id at once. Call it after a password check or a second factor. */
     public function reauth(): void
     {
         $this->changeId($this->unanswered(), reauth: true);
@@ -115,30 +116,38 @@ final class Store extends \Illuminate\Session\Store
             return;
         }
         [$session, $headers] = [$this->visit->session, $response->headers];
+        $this->visit->ties?->checkEncrypted($response);
         foreach ($headers->getCookies() as $cookie) {
-            if ($cookie->getName() !== $this->name || $cookie->isCleared()) {
-                continue;
+            $name = $cookie->getName();
+            if (($name === $this->name || $name === self::CSRF_COOKIE) && $session->leavesCookie()) {
+                $headers->removeCookie($name, $cookie->getPath(), $cookie->getDomain());
+            } elseif ($name === $this->name && !$cookie->isCleared()) {
+                $this->visit->answered = true;
+                $seconds = $session->chosenLifetime();
+                $headers->setCookie($seconds ? $cookie->withExpires(time() + $seconds) : $cookie);
+                StartSession::keepFromSharedCaches($response);
             }
-            $this->visit->answered = true;
-            if ($seconds = $session->chosenLifetime()) {
-                $headers->setCookie($cookie->withExpires(time() + $seconds));
-            }
-            StartSession::keepFromSharedCaches($response);
         }
     }
 
     /** @internal Handles a guard's Login event. `$isOwner` is true for the guard whose user owns the session. */
-    public function afterLogin(Authenticatable $user, bool $isOwner): void
+    public function afterLogin(Login $event, bool $isOwner): void
     {
         $visit = $this->visit();
-        if ($visit?->logins) {
-            $isOwner && $visit->session->login()->allow();
+        if ($visit === null) {
+            return;
+        }
+        if ($visit->logins && $isOwner) {
+            $visit->session->login()->allow();
+        }
+        if ($visit->logins) {
             $this->changeId($visit);
         }
-        // A device that the session limit evicted must not log in again through "remember me".
-        $before = $isOwner ? $visit?->otherDevices : null;
-        if ($before && $evicted = array_diff_key($before, array_column($this->devices(), null, 'handle'))) {
-            $this->rememberMe->forget($user, $evicted, keepThisDevice: true);
+        if ($isOwner) {
+            $visit->forgetEvicted($event->user);
+        }
+        if ($event->remember) {
+            $visit->ties()->expectCookie($event->guard);
         }
     }
 
@@ -153,10 +162,12 @@ final class Store extends \Illuminate\Session\Store
         $this->visit();
         $stored = $this->readFromHandler();
         $this->attributes = array_replace($this->attributes, $stored);
-        isset($this->attributes['_token']) || $this->regenerateToken();
+        if (!isset($this->attributes['_token'])) {
+            $this->regenerateToken();
+        }
         $session = $this->visit->session;
         $cookieIsDead = !$session->isStored() && $session->origin === request()->cookies->get($this->name);
-        if ($cookieIsDead && $this->rememberMe->names()) {
+        if ($cookieIsDead && $this->rememberMe->hasUntied()) {
             if (in_array($this->whyEnded()?->reason, ['revoked', 'blocked', 'cap'], true)) {
                 $this->rememberMe->forgetThisDevice();
             }
@@ -171,6 +182,7 @@ final class Store extends \Illuminate\Session\Store
         if ($visit?->answered !== false || $this->id !== $visit->session->id) {
             return $this->id;
         }
+        $visit->loginId = null;
         // Return the pending login's id, because a middleware may build the cookie before saving the session.
         if ($this->hasNewLogin($visit)) {
             $visit->nextId ??= $visit->session->makeId($this->site->userOf($this->attributes));
@@ -178,9 +190,18 @@ final class Store extends \Illuminate\Session\Store
         return $visit->nextId ?? $this->id;
     }
 
+    /** Gets a session value. A guard that does not find its key tries its "remember me" cookie next. */
     public function get($key, $default = null): mixed
     {
-        $key === '_token' ? $this->expose() : $this->visit();
+        $visit = $this->visit();
+        if ($key === '_token') {
+            $this->expose();
+        } elseif ($visit && is_string($key) && !isset($this->attributes[$key]) && str_starts_with($key, 'login_')) {
+            $recaller = 'remember_' . substr($key, strlen('login_'));
+            if (request()->cookies->has($recaller)) {
+                $visit->ties()->beforeRecall($recaller);
+            }
+        }
         return parent::get($key, $default);
     }
 
@@ -205,23 +226,30 @@ final class Store extends \Illuminate\Session\Store
     {
         $plain = is_string($key) && !str_contains($key, '.') && is_int($amount)
             && !request()->attributes->get('precognitive');
-        $sum = $plain ? $this->visit()?->session->increment($key, $this->get($key), $amount) : null;
+        $session = $plain ? $this->visit()?->session : null;
+        $sum = $session ? Counter::add($session, $key, $this->get($key), $amount) : null;
         return $sum === null ? parent::increment($key, $amount) : $this->attributes[$key] = $sum;
     }
 
     public function save(): void
     {
-        $this->visit() ?? $this->start();
+        if ($this->visit() === null) {
+            $this->start();
+        }
         $visit = $this->visit;
         if ($this->id !== $visit->session->id) {
             throw new \LogicException('Call start() after setId(), or migrate() for a new id');
         }
+        $recallers = $this->rememberMe->takeQueued();
         $this->ageFlashData();
         $this->saveLogout($visit);
         if ($this->current()->isStored()) {
             $visit->commit($this->attributes);
         } elseif ($visit->isWorthStoring($this->attributes)) {
             $this->unanswered()->commit($this->attributes);
+        }
+        if ($recallers || $visit->ties) {
+            $visit->ties()->tie($recallers, $this->attributes);
         }
         $this->started = false;
     }
@@ -248,7 +276,7 @@ final class Store extends \Illuminate\Session\Store
             try {
                 return $this->changeId($visit);
             } catch (StoreException $e) {
-                return $e->is('BLOCKED') && $this->rememberMe->cancelLogin($logins) ? false : throw $e;
+                return $visit->ties?->cancelLogin($logins, $e) ? false : throw $e;
             }
         }
         return true;
@@ -275,10 +303,14 @@ final class Store extends \Illuminate\Session\Store
         $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id, $first, $start);
         if ($session->origin === null) {
             $session->id = $this->id;
-        } elseif (!$session->open($this->id, $this->site->from()) && !Migration::run($session, $this->id)) {
-            $this->id === $this->received && $this->rememberMe->forgetThisDevice();
+        } elseif (!$session->open($this->id, $this->site->from())) {
+            $isRevoked = !Migration::run($session, $this->id);
+            if ($isRevoked && $this->id === $this->received) {
+                $this->rememberMe->forgetThisDevice();
+            }
         }
-        [$this->visit, $this->id, $this->madeId] = [new Visit($session, $this->received), $session->id, null];
+        $this->visit = new Visit($session, $this->received, $this->rememberMe);
+        [$this->id, $this->madeId] = [$session->id, null];
         $this->owner = $this->serving ? null : \WeakReference::create(request());
         return $this->visit->attributes();
     }
@@ -295,21 +327,12 @@ final class Store extends \Illuminate\Session\Store
     private function changeId(Visit $visit, #[\SensitiveParameter] ?string $id = null, bool $reauth = false): bool
     {
         [$session, $logins, $visit->logins, $visit->nextId] = [$visit->session, $visit->logins, [], null];
-        $user = $this->site->userOf($this->attributes);
-        $id ??= $session->makeId($user);
+        [$old, $user] = [$session->id, $this->site->userOf($this->attributes)];
         try {
             $this->saveLogout($this->unanswered());
-            $data = $visit->data($this->attributes, sendsCookie: true);
-            // Setting the user's key counts as a login, even for the same user.
-            if ($user !== $session->user || $user !== $this->site->userOf(array_diff_key($data, $logins))) {
-                $mayReturn = $logins && ($this->rememberMe->hasOtherGuards() || $this->rememberMe->find($user));
-                $visit->otherDevices = $mayReturn ? $this->otherDevices($user) : [];
-                $session->login()->store($user, $data, $id);
-            } else {
-                $logins || $reauth ? $session->renewal()->reauth($data, $id) : $session->renewal()->renew($data, $id);
-            }
+            $visit->changeId($this->attributes, $logins, $id, $reauth);
         } catch (\Throwable $e) {
-            if ($session->id !== $id) {
+            if ($session->id === $old || $session->user !== $user) {
                 $previous = array_filter($logins, static fn (mixed $user): bool => $user !== null);
                 $previous += array_diff_key($this->attributes, $logins);
                 $this->attributes = $this->site->onlyOf($session->user, $previous);
@@ -318,18 +341,7 @@ final class Store extends \Illuminate\Session\Store
         } finally {
             $this->id = $session->id;
         }
-        return $this->id === $id;
-    }
-
-    /**
-     * Returns the user's other devices by handle.
-     *
-     * @return array<string, Device>
-     */
-    private function otherDevices(string $user): array
-    {
-        $devices = self::devicesOf($this->visit->session, $user);
-        return array_column(array_filter($devices, static fn (Device $each) => !$each->current), null, 'handle');
+        return $this->id !== $old || $this->id === $visit->loginId;
     }
 
     private function saveLogout(Visit $visit): void
@@ -391,6 +403,11 @@ final class Store extends \Illuminate\Session\Store
     {
         $changed = fn (mixed $old, string $key): bool => ($this->attributes[$key] ?? $old) != $old;
         return array_filter($visit->logins, $changed, ARRAY_FILTER_USE_BOTH);
+    }
+
+    private function loaded(): ?Session
+    {
+        return $this->visit()?->session;
     }
 
     private function beforeRevoking(string $user): void

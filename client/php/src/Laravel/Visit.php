@@ -4,8 +4,10 @@ declare(strict_types=1);
 
 namespace Cloakroom\Laravel;
 
+use Cloakroom\Device;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
+use Illuminate\Contracts\Auth\Authenticatable;
 
 /** @internal The store's per-request state, apart from the session attributes. */
 final class Visit
@@ -13,6 +15,8 @@ final class Visit
     /** The name of the field that records when the session cookie was last sent. */
     public const COOKIE_SENT = '_cloakroom_cookie';
 
+    /** The longest time for which the cookie is not extended. By default, the server extends a session as rarely. */
+    private const MAX_COOKIE_LAG_SECONDS = 60;
     private const NO_FLASH = ['old' => [], 'new' => []];
 
     /** Whether the response is complete, so that no more cookies can be set. */
@@ -23,18 +27,30 @@ final class Visit
     public bool $public = false;
     /** The new session id that getId() has returned for a login that is not saved yet. */
     public ?string $nextId = null;
+    /** The id of a login in this request that the application has not read. Renewing it would only part twins. */
+    public ?string $loginId = null;
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];
-    /** @var array<string, \Cloakroom\Device> the user's other devices before the login, by handle */
-    public array $otherDevices = [];
+    /** The state of the "remember me" cookies, once the request has needed it. */
+    public ?Ties $ties = null;
 
+    /** @var array<string, Device> the user's other devices before the login, by handle */
+    private array $otherDevices = [];
     private int $cookieSent = 0;
     private bool $cookieDue = false;
     private bool $retimed = false;
 
     /** @param string|null $received the id in the request's cookie */
-    public function __construct(public readonly Session $session, private readonly ?string $received)
+    public function __construct(
+        public readonly Session $session,
+        private readonly ?string $received,
+        private readonly RememberMe $rememberMe,
+    ) {
+    }
+
+    public function ties(): Ties
     {
+        return $this->ties ??= new Ties($this->session, $this->rememberMe);
     }
 
     /** @return array<mixed> */
@@ -75,11 +91,58 @@ final class Visit
         $session = $this->session;
         // Resend the cookie if the lifetime has grown, or it would expire before the session.
         $this->cookieSent = $session->followLifetime() ? 0 : $this->cookieSent;
-        $old = time() - $this->cookieSent > max($session->lifetime() / 20, $session->site->grace);
+        $old = time() - $this->cookieSent > min($session->lifetime() / 20, self::MAX_COOKIE_LAG_SECONDS);
         $due = !$this->answered && $session->state !== State::Superseded
             && (($old && !$this->public) || !$session->isStored());
         $session->commit($this->data($attributes, $due));
-        $this->cookieDue = $this->cookieDue || $this->retimed || ($due && !$session->concurrentWrites);
+        $isConfirmed = $due && (!$session->concurrentWrites || $session->site->current($session->id, $session->user));
+        $this->cookieDue = $this->cookieDue || $this->retimed || $isConfirmed;
+    }
+
+    /**
+     * Stores a login or renewal under a new id.
+     *
+     * @param array<mixed> $attributes
+     * @param array<string, mixed> $logins the keys of the guards that have logged in
+     * @param string|null $id the id that the application has already read, if any
+     */
+    public function changeId(array $attributes, array $logins, #[\SensitiveParameter] ?string $id, bool $reauth): void
+    {
+        [$session, $login] = [$this->session, $this->session->login()];
+        $data = $this->data($attributes, sendsCookie: true);
+        $user = $session->site->userOf($data);
+        $recaller = $this->ties?->takeRecaller($logins, $attributes);
+        if ($recaller !== null) {
+            $this->otherDevices = $recaller->secret === null ? $this->devicesBesideLogin($user) : [];
+            $this->ties->logIn($recaller, $user, $data);
+        } elseif ($user !== $session->user || $user !== $session->site->userOf(array_diff_key($data, $logins))) {
+            // Setting the user's key counts as a login, even for the same user.
+            $this->otherDevices = $logins ? $this->devicesBesideLogin($user) : [];
+            $this->ties()->beforeLogin();
+            $login->store($user, $data, $id ?? $login->twinId($user) ?? $session->makeId($user));
+            $this->ties->afterLogin();
+            $this->loginId = $id === null ? $session->id : null;
+        } elseif ($logins || $reauth) {
+            if ($logins) {
+                $login->asVisitor();
+            }
+            $login->reauth($data, $id ?? $login->twinId($user, $reauth) ?? $session->makeId($user));
+            $this->loginId = $id === null ? $session->id : null;
+        } elseif ($session->id !== $this->loginId) {
+            $session->renewal()->renew($data, $id ?? $session->makeId($user));
+        }
+    }
+
+    /** Keeps a device that the session limit has evicted from logging in again with a cookie that has no secret. */
+    public function forgetEvicted(Authenticatable $user): void
+    {
+        [$before, $this->otherDevices, $session] = [$this->otherDevices, [], $this->session];
+        $now = $before ? $session->site->users()->devices($session->user, null) : [];
+        $notEvicted = [...array_column($now, 'handle'), ...$session->login()->forgotten];
+        $evicted = array_diff_key($before, array_flip($notEvicted));
+        if ($evicted) {
+            $this->rememberMe->forget($user, $evicted, keepThisDevice: true);
+        }
     }
 
     /**
@@ -93,5 +156,15 @@ final class Visit
         }
         $this->cookieSent = $sendsCookie ? time() : $this->cookieSent;
         return [self::COOKIE_SENT => $this->cookieSent] + $attributes;
+    }
+
+    /** @return array<string, Device> the user's other devices by handle, if one may have a "remember me" cookie */
+    private function devicesBesideLogin(string $user): array
+    {
+        $session = $this->session;
+        $mayReturn = $user !== '' && ($this->rememberMe->hasOtherGuards() || $this->rememberMe->find($user));
+        $ownId = $user === $session->user ? $session->id : null;
+        $devices = $mayReturn ? $session->site->users()->devices($user, $ownId) : [];
+        return array_column(array_filter($devices, static fn (Device $each) => !$each->current), null, 'handle');
     }
 }

@@ -74,6 +74,14 @@ final class Cookie
         $this->restore([]);
     }
 
+    /** Like withdraw(), but also removes a header by which the application deletes the cookie. */
+    public function leaveAlone(): void
+    {
+        if ($this->isMentioned() && $this->canSend()) {
+            $this->replace([], '/^(?i:Set-Cookie): ' . preg_quote($this->name, '/') . '=/');
+        }
+    }
+
     /**
      * Removes the response's session cookies, and restores those in `$headers` that carry the request's own id.
      *
@@ -114,10 +122,11 @@ final class Cookie
         return '/^(?i:Set-Cookie): ' . preg_quote($this->name, '/') . '=(?!deleted;)([^;]+)/';
     }
 
-    /** @param array<string> $lines */
-    private function replace(array $lines): void
+    /** @param array<string> $lines the headers that replace those that match the pattern */
+    private function replace(array $lines, ?string $pattern = null): void
     {
-        $others = preg_grep($this->pattern(), preg_grep('/^Set-Cookie:/i', headers_list()), PREG_GREP_INVERT);
+        $cookies = preg_grep('/^Set-Cookie:/i', headers_list());
+        $others = preg_grep($pattern ?? $this->pattern(), $cookies, PREG_GREP_INVERT);
         header_remove('Set-Cookie');
         foreach ([...$others, ...$lines] as $line) {
             header($line, false);

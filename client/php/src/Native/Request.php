@@ -4,14 +4,21 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\RequestStart;
 use Cloakroom\Internal\Session;
+use Cloakroom\Internal\Site;
+use Cloakroom\StoreException;
+use Cloakroom\Symfony\Bags;
 
-/** @internal The handler's per-request state, including the output buffer that delays the response. */
+/** @internal The handler's per-request state: the sessions that PHP has used, and the buffer that delays the output. */
 final class Request
 {
     private const HANDLER = self::class . '::passOutput';
     private const DEFAULT_HANDLER = 'default output handler';
+
+    /** Whether strict mode is on only because the handler enabled it. The application may then choose its own ids. */
+    private static bool $forcedStrict = false;
 
     /** The session that was started last. */
     public ?Visit $visit = null;
@@ -25,19 +32,31 @@ final class Request
     public ?string $givenId = null;
     /** @var list<string> The response headers from before session_start() added its cookie. */
     public array $headers = [];
-    /** In a CLI worker, the user who was logged in under the same id at the previous session_start(). */
-    public string $previousUser = '';
-    /** Whether Symfony started the session, in which case it asks the handler for the cookie's id. */
-    public bool $bySymfony = false;
 
+    /** In a CLI worker, the user who was logged in under the same id at the previous session_start(). */
+    private string $previousUser = '';
+    /** Whether Symfony started the session, in which case it asks the handler for the cookie's id. */
+    private bool $bySymfony = false;
     private readonly mixed $time;
     /** The size of PHP's output buffer before the handler enlarged it, or 0 if there was none. */
     private ?int $usualBuffer = null;
 
     /** @param RequestStart|null $start the request's start; if null, each session's start is used */
-    public function __construct(public ?RequestStart $start)
-    {
+    public function __construct(
+        private readonly Site $site,
+        private readonly bool $chooseIds,
+        private readonly bool $splitBags,
+        private ?RequestStart $start,
+    ) {
         $this->time = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
+    }
+
+    /** Turns strict mode on, because only then does PHP let a handler replace an unknown id. */
+    public static function forceStrictMode(): void
+    {
+        if (!self::isStrict() && session_status() === PHP_SESSION_NONE && !headers_sent()) {
+            self::$forcedStrict = ini_set('session.use_strict_mode', '1') !== false;
+        }
     }
 
     public function isOver(): bool
@@ -47,13 +66,56 @@ final class Request
             || $this->time !== ($_SERVER['REQUEST_TIME_FLOAT'] ?? null);
     }
 
-    /** Forgets earlier sessions, because in a CLI worker each session_start() may serve a different browser. */
-    public function forgetVisits(): void
+    /** @param RequestStart|null $start the request's start, if a framework has reported it */
+    public function beforeStart(Caller $caller, ?RequestStart $start): void
     {
-        $this->start = $this->visit ? null : $this->start;
-        $visit = $this->visit?->phpId === session_id() ? $this->visit : null;
-        $this->visits = $visit?->hasPrivateAlias() ? [$visit->phpId => $visit] : [];
-        [$this->previousUser, $this->firstLogin] = [$visit->session->user ?? '', null];
+        if ($caller !== Caller::Reset) {
+            if (PHP_SAPI === 'cli') {
+                $this->forgetVisits();
+            }
+            $this->bySymfony = $caller === Caller::SymfonyStart && ($this->chooseIds || PHP_SAPI !== 'cli');
+        }
+        $this->start = $start ?? $this->start;
+        [$this->givenId, $this->visit, $this->headers] = [session_id(), null, headers_list()];
+    }
+
+    public function newVisit(#[\SensitiveParameter] ?string $origin): Visit
+    {
+        $session = new Session($this->site, $origin, $this->firstLogin, $this->start);
+        return new Visit($session, $this->chooseIds && !$this->bySymfony, $this->bySymfony, $this->splitBags);
+    }
+
+    /** Loads the session for an id that the client or the application supplied. A store's error is deferred. */
+    public function find(#[\SensitiveParameter] string $id): Visit
+    {
+        $known = $this->visits[$id] ?? null;
+        $visit = $known ?? $this->newVisit(preg_match('/^[\w,-]{22,256}$/D', $id) ? $id : null);
+        $session = $visit->session;
+        try {
+            if ($known || $session->origin === null) {
+                $session->reopen();
+            } elseif (!$session->open($id, $this->site->from())) {
+                $visit = $this->findElsewhere($visit, $id);
+            } elseif ($session->chosenLifetime() !== null && Bags::isDormant($session->data(), $this->site)) {
+                $session->reset();
+            }
+            if (!in_array($this->previousUser, ['', $session->user], true)) {
+                $session->endedUser = $this->previousUser;
+            }
+            $this->visits[$id] = $visit;
+            $this->firstLogin ??= $session->user === '' ? null : $session;
+        } catch (StoreException $e) {
+            $visit->failure = $e;
+        }
+        return $visit;
+    }
+
+    /** Moves the open session to the id that session_regenerate_id() has made. */
+    public function takeId(#[\SensitiveParameter] string $id): void
+    {
+        unset($this->visits[$this->visit->phpId]);
+        $this->visits[$id] = $this->visit;
+        $this->visit->takeId($id);
     }
 
     /** Buffers output, or enlarges the buffer of `output_buffering`. The application's own buffers are left alone. */
@@ -92,7 +154,9 @@ final class Request
             }
         }
         $contents = array_map(static fn (): string => ob_get_clean(), [$ours, ...$buffers]);
-        ($this->usualBuffer || $buffers) && ob_start([$this, 'passOutput'], $this->usualBuffer ?: 1);
+        if ($this->usualBuffer || $buffers) {
+            ob_start([$this, 'passOutput'], $this->usualBuffer ?: 1);
+        }
         $this->usualBuffer = null;
         echo array_pop($contents);
         foreach ($buffers as $buffer) {
@@ -129,5 +193,46 @@ final class Request
             header_remove('Location');
             header(($_SERVER['SERVER_PROTOCOL'] ?? 'HTTP/1.1') . ' 500 Internal Server Error', true, 500);
         }
+    }
+
+    /** Handles an id without a session: it may be an interim id, one of phpredis, or the application's own. */
+    private function findElsewhere(Visit $visit, #[\SensitiveParameter] string $id): Visit
+    {
+        $successor = Ids::successor($id);
+        if ($successor !== null) {
+            return $this->find($successor);
+        }
+        $old = $this->site->oldKeys;
+        $visit->hasOldKey = $old?->exists($id) ?? false;
+        // Read the session again, because another request may just have migrated it from phpredis.
+        $isFound = $visit->hasOldKey || ($old && $visit->session->open($id));
+        if (!$isFound && $this->isOwnId($id)) {
+            $visit = $this->newVisit(null);
+            $visit->session->id = $id;
+        }
+        return $visit;
+    }
+
+    /** Whether the application has made this id, as in `session_id(session_create_id())`. */
+    private function isOwnId(#[\SensitiveParameter] string $id): bool
+    {
+        $wantsStrict = self::isStrict() && (!self::$forcedStrict || $this->bySymfony);
+        // Compare only the end of the id, because session_create_id() adds its prefix after calling the handler.
+        return ($this->createdId !== null && str_ends_with($id, $this->createdId))
+            || (!$wantsStrict && !Input::mayContain($id));
+    }
+
+    /** Forgets earlier sessions, because in a CLI worker each session_start() may serve a different browser. */
+    private function forgetVisits(): void
+    {
+        $this->start = $this->visit ? null : $this->start;
+        $visit = $this->visit?->phpId === session_id() ? $this->visit : null;
+        $this->visits = $visit?->hasPrivateAlias() ? [$visit->phpId => $visit] : [];
+        [$this->previousUser, $this->firstLogin] = [$visit->session->user ?? '', null];
+    }
+
+    private static function isStrict(): bool
+    {
+        return filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL);
     }
 }

@@ -5,7 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Native;
 
 use Cloakroom\Internal\Changes;
-use Cloakroom\Internal\Ids;
+use Cloakroom\Internal\Counter;
 use Cloakroom\Internal\Migration;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\State;
@@ -17,11 +17,8 @@ use Cloakroom\Symfony\Tokens;
  * @internal Keeps `$_SESSION` and the cookie in sync with one stored session during one request.
  *
  * PHP has no login function, and pages may set the user before or after session_regenerate_id(). The new id is
- * therefore saved together with the data, when the session is closed or just before the headers are sent.
- *
- * A page may also impersonate another user temporarily. So unless it has renewed the id, a change of user takes effect
- * only when the session is closed. If the headers are sent before that, the cookie gets an interim id from
- * Ids::interim().
+ * therefore saved together with the data, when the session is closed or just before the headers are sent. That is the
+ * job of IdChange, which a page that only reads and saves does not load.
  */
 final class Visit
 {
@@ -38,27 +35,25 @@ final class Visit
     public ?\Throwable $failure = null;
     /** The session id that Symfony's getId() returned. A login keeps this id if the current request generated it. */
     public ?string $shownId = null;
-
     /** The id from session_regenerate_id(), until it is stored. */
-    private ?string $nextId = null;
-    /** Whether the session was anonymous, or its user had changed, when the page called session_regenerate_id(). */
-    private bool $announcesLogin = false;
-    /** The session id to use once the login is saved. It is embedded in the interim id that the cookie carries. */
-    private ?string $successor = null;
-    private bool $endsOldId = false;
+    public ?string $nextId = null;
+    /** @var array<mixed> the fields as they were last loaded or saved */
+    public array $stored = [];
+    /** @var array<mixed>|null The fields from before an automatic early save, kept so that it can be undone. */
+    public ?array $undo = null;
+
+    private ?IdChange $idChange = null;
     private bool $retimed = false;
     private bool $saving = false;
-    /** @var array<mixed> the fields as they were last loaded or saved */
-    private array $stored = [];
-    /** @var array<mixed>|null The fields from before an automatic early save, kept so that it can be undone. */
-    private ?array $undo = null;
+    /** Whether Symfony has invalidated the session although the cookie's id had none. */
+    private bool $invalidatedNothing = false;
     /** @var array<string, string> logins that this request has revoked, and that Symfony's firewall will write back */
     private array $revoked = [];
 
     public function __construct(
         public readonly Session $session,
         public readonly bool $chooseIds,
-        private readonly bool $bySymfony,
+        public readonly bool $bySymfony,
         private bool $splitBags,
     ) {
         $this->cookie = new Cookie();
@@ -67,6 +62,18 @@ final class Visit
     public function id(): string
     {
         return $this->nextId ?? $this->session->id;
+    }
+
+    public function idChange(): IdChange
+    {
+        return $this->idChange ??= new IdChange($this);
+    }
+
+    /** Whether Symfony must neither set nor delete the cookie, because the browser may have a newer one. */
+    public function leavesCookie(): bool
+    {
+        $session = $this->session;
+        return $session->leavesCookie() || ($this->invalidatedNothing && !$session->isStored());
     }
 
     /** Whether PHP still uses a session id that was replaced at login and never sent to a browser. */
@@ -110,20 +117,25 @@ final class Visit
      */
     public function leaveId(bool $delete): void
     {
-        $this->endsOldId = $this->endsOldId || $delete || $this->session->user !== '';
-        $this->announcesLogin = $this->session->user === '' || $this->user() !== $this->session->user;
         $this->open = false;
+        if ($this->idChange()->keepsId) {
+            return;
+        }
+        $session = $this->session;
+        $this->idChange()->leave($delete);
         if ($this->bySymfony && $delete && !$this->fields()) {
-            $this->session->isStored() && $this->session->destroy();
-        } elseif ($this->user() === '' && $this->session->user !== '') {
-            $this->session->logout($this->fields());
+            $this->invalidatedNothing = !$session->isStored() && !$session->keepsCookie;
+            $session->destroy();
+        } elseif ($this->user() === '' && $session->user !== '') {
+            $session->logout($this->fields());
         }
     }
 
     /** Adopts the new id, as the second half of session_regenerate_id(). */
     public function takeId(#[\SensitiveParameter] string $id): void
     {
-        $this->phpId = $this->nextId = $id;
+        $this->phpId = $id;
+        $this->nextId = $this->idChange()->keepsId ? null : $id;
         $this->open = true;
     }
 
@@ -144,18 +156,48 @@ final class Visit
     /** Stores a login that the page has made, and tells PHP the new id. */
     public function saveLogin(): void
     {
-        if ($this->open && !in_array($this->user(), ['', $this->session->user], true)) {
-            if ($this->session->isStored() && $this->nextId === null) {
-                self::regenerate();
-            }
-            $this->saveEarly();
+        if (!$this->open || in_array($this->user(), ['', $this->session->user], true)) {
+            return;
         }
+        if ($this->session->isStored() && $this->nextId === null) {
+            self::regenerate();
+        }
+        $this->saveEarly();
+    }
+
+    /**
+     * Stores an automatic login, which the callback makes. The id is then final: see IdChange::$keepsId.
+     *
+     * @param \Closure(string, array<mixed>): void $logIn gets the user and the data
+     */
+    public function saveRememberedLogin(\Closure $logIn): void
+    {
+        $this->cookie->isTooLate() && throw self::tooLate();
+        $data = $this->fields();
+        $logIn($this->userOf($data), $data);
+        [$this->stored, $this->nextId] = [$data, null];
+        $this->idChange()->keepsId = true;
     }
 
     public function reauth(): void
     {
-        self::regenerate() || throw self::tooLate();
-        $this->save(reauth: true);
+        $this->idChange()->isReauth = true;
+        try {
+            self::regenerate() || throw self::tooLate();
+            $this->save();
+        } finally {
+            $this->idChange()->isReauth = false;
+        }
+    }
+
+    /** Adds to a field on the server. Returns null if it cannot. */
+    public function increment(string $field, mixed $value, int $amount): ?int
+    {
+        // Store a pending renewal first, so that the sum is hidden from the old id.
+        if ($this->nextId !== null && $this->session->user !== '' && $this->user() === $this->session->user) {
+            $this->saveEarly();
+        }
+        return Counter::add($this->session, $field, $value, $amount);
     }
 
     /** @param array<?string> $changes the changes that are already stored on the server */
@@ -193,12 +235,15 @@ final class Visit
     public function abort(): void
     {
         $this->open = false;
-        $hasEffect = $this->nextId !== null || $this->undo !== null || $this->retimed;
-        $hasEffect ? $this->save($this->undo ?? $this->session->data()) : $this->settleCookie();
+        if ($this->nextId !== null || $this->undo !== null || $this->retimed) {
+            $this->save($this->undo ?? $this->session->data());
+        } else {
+            $this->settleCookie();
+        }
     }
 
     /** @param array<mixed>|null $data the data to save instead of `$_SESSION` */
-    public function save(?array $data = null, bool $reauth = false): void
+    public function save(?array $data = null): void
     {
         $this->saving = true;
         try {
@@ -209,10 +254,11 @@ final class Visit
             if ($isLonger && !$this->retimed) {
                 $this->session->chooseLifetime($age);
             }
-            $this->store($data ??= $this->fields(), $reauth);
+            $data ??= $this->fields();
+            $this->store($data);
             $this->stored = $data;
-            // Keep `$_SESSION` non-empty, or Symfony would delete the cookie although another request has stored data.
-            if ($this->bySymfony && $this->session->concurrentWrites && !$_SESSION) {
+            // Symfony deletes the cookie of an empty `$_SESSION`.
+            if ($this->bySymfony && !$_SESSION && $this->mayHaveNewerData()) {
                 $_SESSION[Bags::METADATA] = [];
             }
         } finally {
@@ -240,8 +286,32 @@ final class Visit
             $this->failure = $e;
             Request::fail();
         }
-        $awaitsLogin ? $this->cookie->send($this->id(), $this->session->chosenLifetime()) : $this->settleCookie();
+        if ($awaitsLogin) {
+            $this->cookie->send($this->id(), $this->session->chosenLifetime());
+        } else {
+            $this->settleCookie();
+        }
         $this->cookie->keepFromSharedCaches();
+    }
+
+    /** Throws if the new session id cannot be sent to the browser. */
+    public function requireDelivery(#[\SensitiveParameter] string $id): void
+    {
+        if ($this->cookie->isTooLate()) {
+            $this->cookie->inResponse()[0] === $id || throw self::tooLate();
+        } elseif ($id !== $this->phpId && !$this->bySymfony && !$this->maySendCookie()) {
+            throw new StoreException('NOCOOKIE the session needs a new id: call session_regenerate_id() first');
+        }
+    }
+
+    /**
+     * Whether the handler may set the cookie. A framework that manages the cookie sets it only when session_id()
+     * changes, so the handler may still set it while the id is unchanged.
+     */
+    public function maySendCookie(): bool
+    {
+        return $this->cookie->canSend()
+            && ($this->chooseIds || $this->bySymfony || $this->phpId === $this->cookie->received);
     }
 
     /** Stores the session under the id that the cookie will carry. Returns false if a login must be saved first. */
@@ -249,15 +319,16 @@ final class Visit
     {
         [$session, $user] = [$this->session, $this->user()];
         $renews = $this->nextId !== null;
-        if ($user === $session->user || ($renews && $this->announcesLogin)) {
-            ($renews || !$session->isStored()) && $this->saveEarly();
+        if ($user === $session->user || ($renews && $this->idChange()->announcesLogin)) {
+            if ($renews || !$session->isStored()) {
+                $this->saveEarly();
+            }
         } elseif (!$session->isStored()) {
             return false;
-        } elseif ($user === '') {
-            $renews && $this->save($session->data());
-        } elseif ($this->successor === null && $this->maySendCookie()) {
-            $session->renewal()->move($interim = Ids::interim($successor = Ids::make($user), $session->id));
-            [$this->successor, $this->nextId] = [$session->id === $interim ? $successor : null, null];
+        } elseif ($user !== '') {
+            $this->idChange()->moveToInterim($user);
+        } elseif ($renews) {
+            $this->save($session->data());
         }
         // The page may write to the session after the headers are sent, so create it now. The browser has no session
         // cookie that this could overwrite.
@@ -286,7 +357,7 @@ final class Visit
     }
 
     /** @param array<mixed> $data */
-    private function userOf(array $data): string
+    public function userOf(array $data): string
     {
         try {
             $user = $this->session->site->userOf($data);
@@ -319,106 +390,37 @@ final class Visit
     }
 
     /** @param array<mixed> $data */
-    private function store(array $data, bool $reauth): void
+    private function store(array $data): void
     {
         $session = $this->session;
         $user = $this->userOf($data);
-        if (!$session->isStored() && $data) {
+        if (!$session->isStored() && $data && ($user !== '' || !$session->keepsCookie)) {
             $this->requireDelivery($this->id());
         }
         if ($user !== '' && $user !== $session->user) {
-            $this->login($user, $data);
+            $this->idChange()->logIn($user, $data);
             return;
         }
         if ($user !== $session->user) {
             $session->logout($data);
         }
         // A login at another Symfony firewall, or with a second factor, also invalidates the old session id.
-        $logins = $session->isStored() && isset($_SESSION[Bags::ATTRIBUTES]) ? Tokens::logins($data) : [];
-        if ($logins && array_filter(array_diff_assoc($logins, Tokens::logins($this->stored)))) {
-            $this->requireDelivery($this->nextId ??= $session->makeId($user));
-            $reauth = true;
-        }
-        // SimpleSAMLphp regenerates the id to keep a request out of an existing session, and expects that session to
-        // remain valid under the old id.
-        $keepOld = $this->chooseIds && !$this->endsOldId && !$reauth;
-        if ($this->nextId !== null && !($keepOld && $session->renewal()->fork($data, $this->nextId))) {
-            $renewal = $session->renewal();
-            $reauth ? $renewal->reauth($data, $this->nextId) : $renewal->renew($data, $this->nextId);
+        if (isset($_SESSION[Bags::ATTRIBUTES]) && Tokens::newLogins($data, $this->stored)) {
+            $this->idChange()->logInAgain($data);
+        } elseif ($this->nextId !== null) {
+            $this->idChange()->renew($data);
         }
         if ($data || $session->isStored()) {
             $session->commit($data);
         }
     }
 
-    /**
-     * Saves a login. If this request generated the session id and the application has read it, the id is kept.
-     *
-     * @param array<mixed> $data
-     */
-    private function login(string $user, array $data): void
+    /** Whether another request may have stored data, or given the browser a newer cookie. */
+    private function mayHaveNewerData(): bool
     {
         $session = $this->session;
-        // After restarting the session, a page may write back stale data, which must not undo the logout.
-        if ($user === $session->endedUser && $this->nextId === null) {
-            $session->state === State::Ended || throw new StoreException('NOSESSION the session has ended');
-            return;
-        }
-        // Copy the logins of other Symfony firewalls into the new session only if the old session has not ended.
-        $inherits = $session->isStored()
-            && array_intersect_assoc(Tokens::logins($data), Tokens::logins($this->stored));
-        if ($inherits && !$session->site->call('GET', $session->id, ['NODATA'])) {
-            throw new StoreException('NOSESSION the session has ended');
-        }
-        if ($this->successor !== null) {
-            $session->login()->store($user, $data, $this->successor);
-            $this->successor = null;
-            return;
-        }
-        if ($this->nextId !== null || !$session->isStored()) {
-            $mayMove = $this->bySymfony && $this->id() !== $this->shownId && !$this->cookie->isTooLate();
-            $session->login()->store($user, $data, $mayMove ? $session->makeId($user) : $this->id());
-            return;
-        }
-        if ($session->user === '' && $session->id !== $session->origin) {
-            try {
-                $session->login()->store($user, $data, $session->id);
-                return;
-            } catch (StoreException $e) {
-                // The server requires a new id under the policy strict-login, and after a logout.
-                $e->is('USERMISMATCH', 'VERCONFLICT') || throw $e;
-            }
-            if ($e->is('VERCONFLICT') && $this->cookie->isTooLate() && $session->login()->forgetLogout()) {
-                $session->login()->store($user, $data, $session->id);
-                return;
-            }
-        }
-        // End the session, or the browser would stay logged in as a user that the page only set temporarily.
-        if ($this->undo !== null && $this->cookie->isTooLate() && $session->user !== $this->userOf($this->undo)) {
-            $session->destroy();
-        }
-        $this->requireDelivery($id = $session->makeId($user));
-        $session->login()->store($user, $data, $id);
-    }
-
-    /** Throws if the new session id cannot be sent to the browser. */
-    private function requireDelivery(string $id): void
-    {
-        if ($this->cookie->isTooLate()) {
-            $this->cookie->inResponse()[0] === $id || throw self::tooLate();
-        } elseif ($id !== $this->phpId && !$this->bySymfony && !$this->maySendCookie()) {
-            throw new StoreException('NOCOOKIE the session needs a new id: call session_regenerate_id() first');
-        }
-    }
-
-    /**
-     * Whether the handler may set the cookie. A framework that manages the cookie sets it only when session_id()
-     * changes, so the handler may still set it while the id is unchanged.
-     */
-    private function maySendCookie(): bool
-    {
-        return $this->cookie->canSend()
-            && ($this->chooseIds || $this->bySymfony || $this->phpId === $this->cookie->received);
+        return $session->concurrentWrites || $this->leavesCookie()
+            || ($session->state === State::Anonymous && $session->site->justReplaced($session->id) !== null);
     }
 
     private function concernsCookie(): bool
@@ -433,6 +435,10 @@ final class Visit
             return;
         }
         [$session, $cookie] = [$this->session, $this->cookie];
+        if ($session->leavesCookie()) {
+            $cookie->leaveAlone();
+            return;
+        }
         if (!$session->isCurrent() || !$cookie->canSend()) {
             $cookie->withdraw();
             return;

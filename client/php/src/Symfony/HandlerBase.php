@@ -36,6 +36,10 @@ if (class_exists(SessionHandlerProxy::class)) {
             if ($visit?->phpId !== session_id()) {
                 return session_id();
             }
+            // After the save, Symfony sets the cookie unless it already has this id.
+            if (!$visit->open && $visit->session->origin !== null && $visit->leavesCookie()) {
+                return $visit->session->origin;
+            }
             $id = $visit->session->isStored() ? $visit->id() : $visit->phpId;
             // Skip three stack frames (this method, the storage and the session) to find the caller.
             $caller = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 4)[3]['class'] ?? '';

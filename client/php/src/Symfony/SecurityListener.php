@@ -15,27 +15,26 @@ use Symfony\Component\HttpKernel\Event\ResponseEvent;
 use Symfony\Component\HttpKernel\KernelEvents;
 use Symfony\Component\Security\Core\Authentication\Token\RememberMeToken;
 use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
-use Symfony\Component\Security\Core\Authentication\Token\TokenInterface;
 use Symfony\Component\Security\Core\Event\AuthenticationSuccessEvent;
 use Symfony\Component\Security\Core\Exception\AuthenticationException;
 use Symfony\Component\Security\Http\Authenticator\Debug\TraceableAuthenticator;
+use Symfony\Component\Security\Http\Authenticator\Passport\Credentials\PasswordCredentials;
 use Symfony\Component\Security\Http\Authenticator\RememberMeAuthenticator;
 use Symfony\Component\Security\Http\Event\CheckPassportEvent;
+use Symfony\Component\Security\Http\Event\LoginFailureEvent;
 use Symfony\Component\Security\Http\Event\LoginSuccessEvent;
-use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
+use Symfony\Component\Security\Http\Event\LogoutEvent;
 use Symfony\Component\Security\Http\RememberMe\ResponseListener;
 
-/** Reports firewall logins to the handler, and invalidates a `remember_me` cookie when its device is logged out. */
+/** Reports firewall logins to the handler, and ties each `remember_me` cookie to its device, so both end together. */
 final class SecurityListener implements EventSubscriberInterface
 {
-    /** The name of the request attribute that records which session each incoming `remember_me` cookie belongs to. */
-    private const RECEIVED = '_cloakroom_received';
-    /** The name of the request attribute that links the `remember_me` cookie being used or set to its session. */
-    private const TIE = '_cloakroom_tie';
+    /** The name of the request attribute that holds the request's RememberMe. */
+    private const REMEMBER_ME = '_cloakroom_remember_me';
 
     private readonly Cipher $cipher;
 
-    /** @param string $secret encrypts the cookie, so that nobody can remove its link to the device */
+    /** @param string $secret encrypts the cookie, so that nobody can remove its tie to the device */
     public function __construct(
         private readonly SessionHandler $store,
         private readonly RequestStack $requests,
@@ -44,6 +43,11 @@ final class SecurityListener implements EventSubscriberInterface
     ) {
         $this->cipher = new Cipher($secret);
         $store->beforeDeviceCall = $this->storeLogin(...);
+        $store->site->secret = $store->site->secret ?: $secret;
+        $store->site->route = static function () use ($requests): string {
+            $request = $requests->getMainRequest();
+            return "{$request?->getMethod()} {$request?->getBaseUrl()}{$request?->getPathInfo()}";
+        };
     }
 
     /** Lists the event listeners. Response priorities are relative to Symfony's session save, which runs at -1000. */
@@ -53,7 +57,10 @@ final class SecurityListener implements EventSubscriberInterface
             KernelEvents::REQUEST => [['onRequest', 4096], ['decryptCookies', 256]],
             CheckPassportEvent::class => ['requireDevice', 4096],
             AuthenticationSuccessEvent::class => ['refuseBlockedUser', -4096],
-            LoginSuccessEvent::class => ['onLogin', 256],
+            // Symfony renews the id at 0.
+            LoginSuccessEvent::class => [['onLogin', 256], ['afterRenewal', -1]],
+            LoginFailureEvent::class => ['onFailure', 4096],
+            LogoutEvent::class => ['onLogout', 256],
             KernelEvents::RESPONSE => [['beforeSave', -999], ['afterSave', -1001]],
         ];
     }
@@ -68,87 +75,107 @@ final class SecurityListener implements EventSubscriberInterface
 
     public function decryptCookies(RequestEvent $event): void
     {
-        [$request, $ties] = [$event->getRequest(), []];
+        $request = $event->getRequest();
         foreach ($request->cookies as $name => $value) {
-            if (is_string($value) && ($parts = $this->cipher->decrypt($value))) {
-                $request->cookies->set("$name", array_shift($parts));
-                $ties[$name] = new Tie("$name", ...$parts);
+            $parts = is_string($value) ? $this->cipher->decrypt($value) : [];
+            if ($parts) {
+                $request->cookies->set("$name", $parts[0]);
+                $this->rememberMe($request)->received[$name] = new Tie("$name", ...$parts);
             }
         }
-        $ties && $request->attributes->set(self::RECEIVED, $ties);
     }
 
+    /** Rejects a `remember_me` cookie whose device has ended, before Symfony uses it. */
     public function requireDevice(CheckPassportEvent $event): void
     {
         $source = $event->getAuthenticator();
         $source = $source instanceof TraceableAuthenticator ? $source->getAuthenticator() : $source;
-        if (!$source instanceof RememberMeAuthenticator) {
-            return;
-        }
-        $name = (new \ReflectionProperty(RememberMeAuthenticator::class, 'cookieName'))->getValue($source);
-        $attributes = $this->requests->getMainRequest()->attributes;
-        if ($tie = $attributes->get(self::RECEIVED)[$name] ?? null) {
-            $tie->handles($this->store) || throw new AuthenticationException('The device has been logged out.');
-            $attributes->set(self::TIE, $tie);
+        if ($source instanceof RememberMeAuthenticator) {
+            $this->rememberMe()->check($source);
         }
     }
 
-    /**
-     * Rejects a `remember_me` login by a blocked user. A cookie that is linked to a session needs no check, because
-     * blocking ends that session. For any other cookie, the login is saved before the firewall accepts it, so that the
-     * server can reject it. During a migration, an unlinked cookie's login is backdated to the migration's start, so
-     * that later revocations apply to it.
-     */
+    /** Stores a `remember_me` login before the firewall accepts it, so that the server can reject it. */
     public function refuseBlockedUser(AuthenticationSuccessEvent $event): void
     {
         [$token, $request] = [$event->getAuthenticationToken(), $this->requests->getMainRequest()];
-        if (!$token instanceof RememberMeToken || !($key = $request?->attributes->get('_security_firewall_run'))) {
+        $key = $request?->attributes->get(Tokens::KEY);
+        if (!$token instanceof RememberMeToken || !$key) {
             return;
         }
-        $tie = $request->attributes->get(self::TIE);
-        if ($tie?->owner === $token->getUserIdentifier()) {
-            return;
-        }
-        $this->onLogin();
-        $request->getSession()->start();
-        $session = $this->store->visit()?->session;
-        $session && $session->login()->authAt = $tie ? null : $session->site->oldKeys?->takeover->since;
+        $request->getSession()->set($key, serialize($token));
+        $this->allowLogin();
         try {
-            $this->storeToken($request, $key, $token);
-        } catch (StoreException $e) {
+            $this->rememberMe()->logIn();
+        } catch (StoreException | AuthenticationException $e) {
             $request->getSession()->remove($key);
-            throw match ($e->reason) {
+            throw match ($e instanceof StoreException ? $e->reason : null) {
                 'BLOCKED' => new AuthenticationException('The user is blocked.', 0, $e),
-                'REVOKED' => new AuthenticationException('The device has been logged out.', 0, $e),
+                'REVOKED' => RememberMe::ended($e),
                 default => $e,
             };
-        } finally {
-            $session && $session->login()->authAt = null;
         }
     }
 
-    public function onLogin(): void
+    public function onLogin(LoginSuccessEvent $event): void
     {
-        $this->store->visit()?->allowLogin();
-        $this->store->visit()?->session->login()->allow();
+        $this->allowLogin();
+        $isStateful = $this->requests->getMainRequest()?->attributes->has(Tokens::KEY);
+        if ($isStateful && !$event->getAuthenticatedToken() instanceof RememberMeToken) {
+            $this->rememberMe()->afterLogin($event->getPassport()->hasBadge(PasswordCredentials::class));
+        }
+    }
+
+    public function afterRenewal(): void
+    {
+        $visit = $this->store->visit();
+        if ($visit !== null) {
+            $visit->idChange()->keepsId = false;
+        }
+    }
+
+    /** Keeps Symfony from deleting a `remember_me` cookie that was only ignored. */
+    public function onFailure(LoginFailureEvent $event): void
+    {
+        if ($this->requests->getMainRequest()?->attributes->get(self::REMEMBER_ME)?->takeIgnored()) {
+            $event->stopPropagation();
+        }
+    }
+
+    public function onLogout(): void
+    {
+        $this->rememberMe()->afterLogout();
     }
 
     public function beforeSave(ResponseEvent $event): void
     {
-        if (!$event->isMainRequest()) {
+        $request = $event->getRequest();
+        $cookie = $request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
+        if (!$event->isMainRequest() || (!$cookie && !$request->attributes->has(self::REMEMBER_ME))) {
             return;
         }
-        $attributes = $event->getRequest()->attributes;
-        try {
-            $this->outlast($this->prepareTie($event->getRequest()));
-        } catch (StoreException $e) {
-            // Defer the error to the save, which then stores no login.
-            $this->store->visit()->failure = $e;
+        // Without a session cookie, the firewall does not expect a stored token, and so leaves it there at a logout.
+        $key = $this->store->visit()?->open ? $request->attributes->get(Tokens::KEY) : null;
+        if ($key && !$request->hasPreviousSession() && $this->tokens->getToken() === null) {
+            $request->getSession()->remove($key);
         }
-        $cookie = $attributes->get(ResponseListener::COOKIE_ATTR_NAME);
-        if ($cookie?->getValue() && ($tie = $attributes->get(self::TIE))) {
-            $value = $this->cipher->encrypt($cookie->getValue(), $tie->newOwner ?? $tie->owner, $tie->mark);
-            $event->getResponse()->headers->setCookie($cookie->withValue($value));
+        try {
+            $this->rememberMe($request)->settle();
+        } catch (StoreException $e) {
+            // Defer the error to the save, which closes the session before it throws.
+            $visit = $this->store->visit();
+            $visit?->open || throw $e;
+            $visit->failure = $e;
+        }
+        if (!$cookie?->getValue()) {
+            return;
+        }
+        [$headers, $tie] = [$event->getResponse()->headers, $this->rememberMe($request)->sent];
+        if ($tie === null) {
+            $headers->removeCookie($cookie->getName(), $cookie->getPath(), $cookie->getDomain());
+        } elseif ($tie->owner !== '') {
+            $value = $this->cipher->encrypt($cookie->getValue(), $tie->owner, $tie->mark, $tie->secret);
+            $headers->setCookie($cookie->withValue($value));
         }
     }
 
@@ -156,8 +183,13 @@ final class SecurityListener implements EventSubscriberInterface
     {
         if ($event->isMainRequest()) {
             $this->store->requestStart = null;
-            $this->storeTie($event->getRequest());
         }
+    }
+
+    private function allowLogin(): void
+    {
+        $this->store->visit()?->allowLogin();
+        $this->store->visit()?->session->login()->allow();
     }
 
     /**
@@ -170,49 +202,19 @@ final class SecurityListener implements EventSubscriberInterface
         if (!$request || $this->store->visit()?->open === false) {
             return;
         }
-        [$token, $key] = [$this->tokens->getToken(), $request->attributes->get('_security_firewall_run')];
+        [$token, $key] = [$this->tokens->getToken(), $request->attributes->get(Tokens::KEY)];
         if ($token?->getUser() && $key) {
-            $this->storeToken($request, $key, $token);
+            $request->getSession()->set($key, serialize($token));
+            $this->rememberMe()->settle();
         }
     }
 
-    private function storeToken(Request $request, string $key, TokenInterface $token): void
+    private function rememberMe(?Request $request = null): RememberMe
     {
-        $request->getSession()->set($key, serialize($token));
-        $cookie = $this->prepareTie($request);
-        $this->store->visit()?->saveLogin();
-        $this->outlast($cookie);
-        $this->storeTie($request);
-    }
-
-    /** Returns the `remember_me` cookie that the request used or set, if it must be linked to the session. */
-    private function prepareTie(Request $request): ?RememberMeDetails
-    {
-        [$visit, $tie] = [$this->store->visit(), $request->attributes->get(self::TIE)];
-        $cookie = $request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
-        // With a token provider, a "remember me" login does not always set the cookie again.
-        $value = $cookie ? $cookie->getValue() : ($tie ? $request->cookies->get($tie->cookieName) : null);
-        if (!$value || !$visit?->open || ($owner = $visit->user()) === '') {
-            return null;
+        $request ??= $this->requests->getMainRequest() ?? new Request();
+        if (!$request->attributes->has(self::REMEMBER_ME)) {
+            $request->attributes->set(self::REMEMBER_ME, new RememberMe($this->store, $request));
         }
-        $request->attributes->set(self::TIE, $tie ??= Tie::make($cookie->getName()));
-        $tie->prepare($this->store, $visit->session, $owner);
-        return RememberMeDetails::fromRawCookie($value);
-    }
-
-    /** Extends the session to last as long as the `remember_me` cookie. */
-    private function outlast(?RememberMeDetails $cookie): void
-    {
-        $session = $this->store->visit()?->session;
-        if ($cookie && ($seconds = $cookie->getExpires() - time()) > $session->lifetime()) {
-            $session->chooseLifetime($seconds);
-            $_SESSION[Bags::REMEMBERED] = true;
-        }
-    }
-
-    private function storeTie(Request $request): void
-    {
-        $visit = $this->store->visit();
-        $visit && $request->attributes->get(self::TIE)?->store($visit->session);
+        return $request->attributes->get(self::REMEMBER_ME);
     }
 }

@@ -5,76 +5,74 @@ declare(strict_types=1);
 namespace Cloakroom\Symfony;
 
 use Cloakroom\Device;
-use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Session;
-use Cloakroom\SessionHandler;
+use Cloakroom\Internal\Site;
 use Cloakroom\StoreException;
+use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
 
 /**
- * @internal Links a `remember_me` cookie to the session of one device.
+ * @internal A `remember_me` cookie and its tie to the session of one device. Cipher encrypts all parts but the name.
  *
- * The cookie holds the session's user and a random identifier, whose digest is in the session's metadata. The cookie is
- * valid only while that session exists, and logging in with it replaces the session.
+ * The secret resumes the session. The cookie also has a mark, whose digest is in the session's metadata, and is valid
+ * only while a session has that digest. So the cookies of several firewalls can end separately although they share a
+ * secret, and the tie also holds with workers and servers before 0.6.0, which know no secret.
  */
 final class Tie
 {
-    /** The owner of the session that is about to be saved. */
-    public ?string $newOwner = null;
-    /** @var list<string> The handles of the sessions to end after the save. */
-    private array $replaced = [];
-
-    /** @param string $owner the session's user, or empty if the cookie is not linked to a session yet */
-    public function __construct(public readonly string $cookieName, public string $owner, public readonly string $mark)
-    {
+    /**
+     * @param string $value the cookie's value as Symfony has made it
+     * @param string $owner the session's user, or empty if the cookie is not tied
+     */
+    public function __construct(
+        public readonly string $cookieName,
+        #[\SensitiveParameter] public readonly string $value,
+        public readonly string $owner = '',
+        public readonly string $mark = '',
+        #[\SensitiveParameter] public readonly string $secret = '',
+    ) {
     }
 
-    public static function make(string $cookieName): self
+    /** Returns when the cookie expires, in Unix seconds. */
+    public function expires(): int
     {
-        return new self($cookieName, '', bin2hex(random_bytes(16)));
+        return RememberMeDetails::fromRawCookie($this->value)->getExpires();
     }
 
     /**
-     * Returns the handles of the sessions linked to the `remember_me` cookie. Concurrent logins can create several.
+     * Returns the handles of the sessions that have the mark. Concurrent logins without a secret can create several.
      *
      * @return list<string>
      */
-    public function handles(SessionHandler $store): array
+    public function handles(Site $site): array
     {
         $isTied = fn (Device $each): bool => ($each->meta[$this->metaKey()] ?? '') === $this->digest($each->handle);
-        return array_column(array_filter($store->storedDevices($this->owner), $isTied), 'handle');
+        return array_column(array_filter($site->users()->devices($this->owner, null), $isTied), 'handle');
     }
 
-    /**
-     * Before a `remember_me` login is saved, finds the earlier sessions that it replaces. Throws if the device was
-     * logged out during the request.
-     */
-    public function prepare(SessionHandler $store, Session $session, string $newOwner): void
+    /** Gives the session this cookie's mark, in place of an earlier one. A cookie without a mark only removes that. */
+    public function markSession(Session $session): void
     {
-        $this->replaced = $this->handles($store);
-        $this->owner === '' || $this->replaced || throw new StoreException('NOSESSION the device has been logged out');
-        [$this->newOwner, $session->login()->replacesDevice] = [$newOwner, $newOwner === $this->owner];
+        $digest = $this->mark === '' ? '' : $this->digest($session->findHandle() ?? throw Session::ended());
+        $session->version = $session->write('SET', ['META', 1, $this->metaKey(), $digest]);
     }
 
-    /** Once the login is saved, links the `remember_me` cookie to the session and ends the sessions it replaces. */
-    public function store(Session $session): void
+    /** Ends the sessions that have the mark, apart from the request's own. */
+    public function endOthers(Session $session): void
     {
         $site = $session->site;
-        if ($session->user !== $this->newOwner || !($reply = $site->call('GET', $session->id, ['NODATA']))) {
+        $others = array_diff($this->handles($site), [$session->user === '' ? null : $session->findHandle()]);
+        if (!$others) {
             return;
         }
-        $handle = Connection::map($reply)['handle'];
-        $site->call('SET', $session->id, ['META', 1, $this->metaKey(), $this->digest($handle)]);
-        if ($old = array_diff($this->replaced, [$handle])) {
-            $words = ['SESSION.REVOKE', $site->namespace, $this->owner, 'HANDLE', count($old), ...$old];
-            try {
-                // Pass NOSYNC, because an ordinary login should not wait for fsync.
-                $site->connection->call([...$words, 'NOSYNC']);
-            } catch (StoreException $e) {
-                // Servers before 0.4.0 lack NOSYNC.
-                str_contains($e->getMessage(), "'NOSYNC'") ? $site->connection->call($words) : throw $e;
-            }
+        $which = ['HANDLE', count($others), ...$others];
+        try {
+            // Pass NOSYNC, because an ordinary login should not wait for fsync.
+            $site->users()->revoke($this->owner, [...$which, 'NOSYNC']);
+        } catch (StoreException $e) {
+            // Servers before 0.4.0 lack NOSYNC.
+            $e->unknownOption() === 'NOSYNC' || throw $e;
+            $site->users()->revoke($this->owner, $which);
         }
-        [$this->owner, $this->newOwner] = [$this->newOwner, null];
     }
 
     private function metaKey(): string
@@ -83,8 +81,8 @@ final class Tie
     }
 
     /**
-     * Hashes the cookie's identifier with the session handle. A logout that keeps the session's metadata still changes
-     * the handle, and so invalidates the digest.
+     * Hashes the mark with the session handle. A logout that keeps the session's metadata still changes the handle, and
+     * so invalidates the digest.
      */
     private function digest(string $handle): string
     {

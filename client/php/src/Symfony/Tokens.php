@@ -10,6 +10,8 @@ use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
 /** @internal Reads the security tokens that Symfony's firewalls keep in the session. */
 final class Tokens
 {
+    /** The name of the request attribute in which a stateful firewall names the session key of its token. */
+    public const KEY = '_security_firewall_run';
     private const PREFIX = Bags::ATTRIBUTES . '/_security_';
     /** How many stack frames to search for the firewall's listener, which is usually about 20 frames up. */
     private const SEARCHED_FRAMES = 64;
@@ -44,12 +46,25 @@ final class Tokens
         return $logins;
     }
 
+    /**
+     * Returns the logins that the session did not have before.
+     *
+     * @param array<mixed> $fields
+     * @param array<mixed> $before
+     * @return array<string, string> see logins()
+     */
+    public static function newLogins(array $fields, array $before): array
+    {
+        $logins = self::logins($fields);
+        return $logins ? array_filter(array_diff_assoc($logins, self::logins($before))) : [];
+    }
+
     /** Stops the firewall from deleting its token during the error response, after the session failed to load. */
     public static function keepAfterFailedRead(): void
     {
         foreach (debug_backtrace(0, self::SEARCHED_FRAMES) as $frame) {
             if (($event = $frame['args'][0] ?? null) instanceof RequestEvent) {
-                $event->getRequest()->attributes->remove('_security_firewall_run');
+                $event->getRequest()->attributes->remove(self::KEY);
             }
         }
     }

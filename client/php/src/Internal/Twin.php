@@ -1,0 +1,59 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+/**
+ * @internal Lets a form that checks a credential be sent twice, so that either reply logs the browser in as one device.
+ *
+ * Both requests, the twins, derive the same new id from the old one. The first moves the session there, and the second
+ * joins it. After any further renewal or login, the derived id is no longer the current one, and nobody can join.
+ */
+final class Twin
+{
+    private function __construct(private readonly Session $session, public readonly string $id)
+    {
+    }
+
+    /** Returns null unless the site has a secret, and the request's id had a session that `$user` can continue. */
+    public static function of(Session $session, string $user, bool $isReauth): ?self
+    {
+        [$site, $origin] = [$session->site, $session->origin];
+        if ($site->secret === '' || $origin === null || $user === '') {
+            return null;
+        }
+        $route = $site->route
+            ? ($site->route)()
+            : ($_SERVER['REQUEST_METHOD'] ?? '') . ' ' . explode('?', $_SERVER['REQUEST_URI'] ?? '')[0];
+        // A password must not join a second factor, even if one path serves both forms.
+        $id = Ids::derive($site->secret, $user, [$site->namespace, $origin, $route, $isReauth ? 'reauth' : 'login']);
+        $isPossible = $session->isStored()
+            ? $session->id === $origin && in_array($session->user, ['', $user], true)
+            : $session->keepsCookie && $site->current($id, $user) !== null;
+        return $isPossible ? new self($session, $id) : null;
+    }
+
+    /**
+     * Joins the session of the first twin. Returns false if this request is not the second one.
+     *
+     * @param array<mixed> $data
+     */
+    public function join(string $user, array $data): bool
+    {
+        [$session, $site] = [$this->session, $this->session->site];
+        $replacedAgo = $site->justReplaced($session->origin);
+        $first = $replacedAgo === null ? null : $site->current($this->id, $user);
+        if ($first === null) {
+            return false;
+        }
+        // A visitor's request that began before the first one may have checked a password that was reset in between.
+        // Without FIELDS, this command only makes the server check for such a revocation.
+        $firstAge = $first->times['seen'] - $first->times['auth_at'] + $replacedAgo;
+        if ($session->user === '' && $session->start->age($user) > $firstAge) {
+            $site->callAsLogin(['SESSION.PUT', $site->namespace, $this->id, $user, 'XX'], $user, $session->start);
+        }
+        $session->join($first, $data, $session->record);
+        return true;
+    }
+}

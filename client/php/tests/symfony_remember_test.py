@@ -1,0 +1,194 @@
+"""Tests Symfony's `remember_me` with both of its handlers, beyond the walks in tests/stores."""
+
+import itertools
+import tempfile
+import time
+
+from pages import DAY, NAMESPACE, Browser, named, refusing, restarted, without_secrets
+from released import checkout
+from symfony_test import SymfonyCase
+
+
+class Signature(SymfonyCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        root = cls.enterClassContext(checkout("client/php", release="377ed23d"))
+        cls.usual = cls.enterClassContext(cls.start("usual"))
+        cls.released = cls.enterClassContext(
+            cls.start(installed={"AUTOLOAD": f"{root}/client/php/autoload.php"}))
+
+    def remembered(self, app: object = None) -> Browser:
+        """Returns a browser that has logged in with "remember me" at that application."""
+        browser = Browser(app or self.app)
+        browser.get("/login", user="ana", _remember_me=1)
+        return browser.copy(self.app)
+
+    def listed(self) -> dict[str, int]:
+        device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
+        return named(device)
+
+    def test_automatic_login_keeps_the_device_and_is_no_password_check(self) -> None:
+        self.policy("max", 1)
+        old = self.remembered()
+        old.get("/set", key="factor", value="1")
+        self.assertLess(old.cookie_end, time.time() + 15 * DAY)
+        before, browser = self.listed(), old
+        for cookie in ("", "sid=" + "x" * 32):
+            browser = restarted(browser)
+            browser.cookie = cookie
+            self.assertEqual([browser.sees("factor") for _ in range(2)], [("ana", None)] * 2)
+        after = self.listed()
+        self.assertEqual([after["handle"], after["auth_at"]], [before["handle"], before["auth_at"]])
+        self.assertGreater(after["remembered"] / 1000, time.time() + 364 * DAY)
+        session = named(self.place.call("SESSION.GET", browser.cookie[4:]))
+        self.assertLess(session["deadline"] / 1000, time.time() + 15 * DAY)
+        old.other_cookies.clear()
+        self.assertIsNone(old.user)
+
+    def test_cookie_cannot_log_an_ended_device_in_again(self) -> None:
+        other = self.remembered()
+        for way, app in itertools.product(("/end", "/logout", "/leave", "/sign-out", "/login"),
+                                          (self.app, self.released)):
+            browser = self.remembered(app)
+            stolen = restarted(browser)
+            handle, = (each["handle"] for each in browser.get("/devices") if each["current"])
+            (other if way == "/end" else browser).status(way, handle=handle, user="ana")
+            self.assertEqual((stolen.copy(self.released).user, stolen.user), (None, None), way)
+        other = restarted(other)
+        other.get("/end-all")
+        self.assertEqual((other.user, self.handles()), (None, []))
+
+    def test_logout_or_login_right_after_a_restart_ends_the_old_cookie(self) -> None:
+        for (path, count), app in itertools.product(
+                (("/sign-out", 0), ("/leave", 0), ("/login", 1)), (self.app, self.released)):
+            self.setUp()
+            stolen, before = restarted(self.remembered(app)), self.handles()
+            stolen.copy().status(path, user="ana")
+            self.assertEqual((stolen.user, len(self.handles())), (None, count), path)
+            if count and app is self.app:
+                self.assertEqual(self.handles(), before)
+
+    def test_untied_cookie_is_tied_at_its_next_login(self) -> None:
+        browser = Browser(self.app)
+        browser.get("/set", key="cart", value="3")
+        browser.other_cookies = self.remembered(self.usual).other_cookies
+        self.assertEqual([browser.sees("cart") for _ in range(2)], [("ana", "3")] * 2)
+        self.assertLess(self.listed()["auth_at"], self.listed()["created"])
+        browser = restarted(browser)
+        self.assertEqual((browser.user, len(self.handles())), ("ana", 1))
+        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
+        self.assertIsNone(browser.user)
+
+    def test_revocation_ends_an_untied_cookie(self) -> None:
+        browser = restarted(self.remembered(self.usual))
+        self.place.call("SESSION.REVOKEALL", NAMESPACE)
+        self.assertIsNone(browser.user)
+
+    def test_cookie_of_version_0_5_0_gets_a_secret_and_one_device_for_all_tabs(self) -> None:
+        browser = self.remembered(self.released)
+        browser.get("/end-others")
+        tabs = [restarted(browser), restarted(browser)]
+        self.assertEqual(tabs[0].user, "ana")
+        if not self.variables:  # a token provider accepts each cookie only once
+            self.assertEqual((tabs[1].user, tabs[1].cookie), ("ana", tabs[0].cookie))
+        handle = self.listed()["handle"]
+        self.assertEqual((restarted(tabs[0]).user, self.handles()), ("ana", [handle]))
+
+    def test_workers_of_version_0_5_0_and_newer_ones_resume_a_device_in_turn(self) -> None:
+        browser = self.remembered()
+        for app in (self.released, self.app, self.app, self.released):
+            browser = restarted(browser, app)
+            self.assertEqual((browser.user, len(self.handles())), ("ana", 1))
+
+    def test_session_lasts_as_long_as_the_cookie_where_the_server_issues_no_secret(self) -> None:
+        for _ in without_secrets(self.app):
+            self.setUp()
+            self.policy("max", 1)
+            browser = restarted(self.remembered())
+            self.assertEqual(browser.user, "ana")
+            self.assertGreater(self.listed()["deadline"] / 1000, time.time() + 364 * DAY)
+            self.set_last_use(browser, 15 * DAY)
+            old = browser.copy()
+            old.other_cookies.clear()
+            self.assertEqual((old.user, browser.user, len(self.handles())), (None, "ana", 1))
+
+    def test_store_error_neither_ends_nor_unties_the_cookie(self) -> None:
+        browser = self.remembered()
+        for command in ("LIST", "RESUME", "SET", "REMEMBER"):
+            browser = restarted(browser)
+            with refusing(self.app, "OOM no memory", command):
+                self.assertEqual(browser.status("/me"), 500)
+            self.assertRegex(browser.other_cookies["REMEMBERME"], "=cloakroom")
+            self.assertEqual((browser.user, len(self.handles())), ("ana", 1), command)
+        browser = Browser(self.app)
+        with refusing(self.app, "QUOTA no room", "REMEMBER"):
+            self.assertEqual(browser.status("/login", user="ana", _remember_me=1), 500)
+        self.assertFalse(any(browser.other_cookies.values()))
+
+    def test_replaced_id_neither_uses_nor_deletes_the_cookie(self) -> None:
+        browser = self.remembered()
+        tab = browser.copy()
+        browser.get("/reauth", key="factor", value="1")
+        self.assertEqual((tab.user, dict(tab.headers).get("Set-Cookie")), (None, None))
+        self.assertEqual((browser.sees("factor"), restarted(browser).user), (("ana", "1"), "ana"))
+
+    def test_cookies_of_two_firewalls_share_one_device(self) -> None:
+        browser = self.remembered()
+        browser.get("/staff/login", user="root", _remember_me=1)
+        for paths in (("/me", "/staff/me"), ("/staff/me", "/me")) * 2:
+            browser = restarted(browser)
+            self.assertCountEqual([browser.get(path)["user"] for path in paths], ["ana", "root"])
+            self.assertEqual((len(self.handles()), self.handles("root")), (1, []))
+        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, self.listed()["handle"])
+        self.assertEqual((browser.get("/staff/me")["user"], browser.user), (None, None))
+
+    def test_cookie_works_if_the_sessions_user_is_not_symfonys(self) -> None:
+        with self.start("move", {"USER_ID": "7"}) as app:
+            browser = Browser(app)
+            browser.get("/login", user="ana")
+            browser.get("/end-all")
+            browser.get("/login", user="ana", _remember_me=1)
+            self.assertEqual((restarted(browser).user, len(self.handles("7"))), ("ana", 1))
+
+    def test_cookie_cannot_bypass_a_block(self) -> None:
+        browsers = [(self.remembered(app), cart)
+                    for app in (self.app, self.usual) for cart in (None, "3")]
+        self.place.call("SESSION.BLOCK", NAMESPACE, "ana")
+        self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "ana")
+        for remembered, cart in browsers:
+            browser = Browser(self.app)
+            if cart:
+                browser.get("/set", key="cart", value=cart)
+            browser.other_cookies = remembered.other_cookies
+            self.assertEqual([browser.sees("cart") for _ in range(2)], [(None, cart)] * 2)
+            self.assertFalse(any(browser.other_cookies.values()))
+
+    def test_password_login_replaces_the_id_of_a_remembered_login(self) -> None:
+        browser = restarted(self.remembered())
+        browser.get("/me")
+        old = browser.copy()
+        browser.get("/login", user="ana")
+        self.assertEqual((old.user, browser.user), (None, "ana"))
+
+    def test_cookie_logs_a_warning_without_the_listener(self) -> None:
+        with self.start(more={"UPGRADE_STEP": "0"}) as app:
+            self.assertEqual(restarted(self.remembered(self.usual), app).user, "ana")
+            self.assertIn("not tied", app.log())
+
+
+class PersistentToken(Signature):
+    """The worker keeps its kernel between requests, and each login replaces the token."""
+    worker = True
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.variables = {"TOKENS": cls.enterClassContext(tempfile.TemporaryDirectory()),
+                         "TOKENS_AGE": "120"}
+        super().setUpClass()
+
+    def test_cookie_that_is_not_renewed_keeps_its_device(self) -> None:
+        with self.start(more={"TOKENS_AGE": "0"}) as app:
+            browser, before = self.remembered(app), self.handles()
+            for _ in range(2):
+                self.assertEqual((restarted(browser, app).user, self.handles()), ("ana", before))
