@@ -69,6 +69,14 @@ class Repository(ShopCase):
         calls(browser.copy(), ["renew"], ["invalidate"])
         self.assertIsNone(browser.user)
 
+    def test_logout_that_ends_nothing_leaves_the_cookie_of_a_later_login(self) -> None:
+        for then in ([], [["set", "flash", "bye"]]):
+            browser = self.visitor()
+            tab = browser.copy()
+            with tab.slow("/calls", calls=json.dumps([["wait"], ["invalidate"], *then])):
+                browser.get("/login", user=self.name)
+            self.assertEqual((tab.got_cookie, browser.user), (False, self.name))
+
     def test_late_request_cannot_change_a_newer_login_with_the_same_id(self) -> None:
         for late in ([["renew"]], [["set", "cart", "4"]], [["invalidate"], ["login", self.name]]):
             browser = self.login()
@@ -124,9 +132,11 @@ class Repository(ShopCase):
         self.assertIsNone(browser.user)
 
     def test_update_all_devices_is_not_undone_by_concurrent_requests(self) -> None:
-        for late in ([["assignAgain", "cart"], ["assignAgain", "lang"], ["set", "count", 1]],
-                     [["renew"]], [["login", self.name]], [["migrate"]], [["remove", CONTEXT]],
-                     [["EndAll", self.name], ["renew"]]):
+        """The contract covers plain saves, renewals and logins."""
+        change = ["setMap", "cart", 5]
+        for late in ([["migrate"]], [change, ["migrate"]], [["remove", CONTEXT]],
+                     [change, ["EndAll", self.name], ["renew"]],
+                     [["UpdateAll", self.name, {"role": "guest"}], change]):
             browser = self.login()
             calls(browser, ["setMap", "cart", 3], ["set", "lang", "pt"])
             with browser.slow("/calls", calls=json.dumps([["wait"], *late])) as status:
@@ -141,6 +151,8 @@ class Repository(ShopCase):
         self.assertEqual(calls(browser, ["set", "cart", "5"],
                                ["UpdateAll", self.name, {"cart": "4"}], ["get", "cart"]),
                          [None, 2, "4"])
+        calls(other, ["exists"], ["UpdateAll", self.name, {"lang": "en"}], ["set", "lang", "pt"])
+        self.assertEqual([each.sees("lang")[1] for each in (browser, other)], ["en", "pt"])
         for key in (CONTEXT, PRINCIPAL, ".interval"):
             for value in ("x", None):
                 self.assertIn(f"cannot change {key}", calls(

@@ -1,4 +1,6 @@
-"""Tests Spring Security's form login, "remember me" and session limit."""
+"""Tests Spring Security's form login and session limit."""
+
+import json
 
 from apps import NAMESPACE, Browser
 from on_disk import wait_for
@@ -66,15 +68,32 @@ class Security(ShopCase):
                                                       % error.encode()))
                     self.assertEqual(browser.sees("cart"), (None, cart))
 
-    def test_remember_me_rejects_a_blocked_user_before_the_controller_runs(self) -> None:
-        for app, status in ((self.app, 403), (self.other_app("lettuce+immediate"), 200)):
-            browser, user = Browser(app), self.place.new_user()
-            sign_in(browser, user, "&remember-me=on")
-            browser.cookie = ""
-            self.assertEqual(browser.user, user)
-            self.place.call("SESSION.BLOCK", NAMESPACE, user)
-            found, body = browser.receive(browser.send("/me"))
-            self.assertEqual((found, user.encode() in body), (status, False))
+    def test_password_check_begins_the_login_even_if_the_session_has_ended(self) -> None:
+        """Another service resets the password, and the page then logs in with the new one."""
+        for browser in (self.visitor(), self.login()):
+            with browser.slow("/calls", calls=json.dumps([["wait"], ["authenticate", self.name]])):
+                self.place.call("BLPOP", "nothing", "0.01")
+                self.place.call("SESSION.REVOKE", NAMESPACE, self.name, "ALL")
+            self.assertEqual(browser.user, self.name)
+
+    def test_form_that_is_sent_twice_logs_in_with_either_reply(self) -> None:
+        def send_first(name: bytes) -> None:
+            if name == b"SESSION.ROTATE":
+                self.app.tap.hook = None
+                sign_in(first, self.name)
+
+        second = self.login(self.app)
+        first = second.copy(self.other_app("jedis"))
+        with self.app.tap.calling(send_first):
+            sign_in(second, self.name)
+        self.assertEqual((first.user, second.user), (self.name, self.name))
+
+    def test_login_that_is_dropped_with_its_session_is_logged(self) -> None:
+        browser, logged = self.login(), len(self.app.log())
+        with browser.slow("/login", user=self.name):
+            self.place.call("SESSION.REVOKE", NAMESPACE, self.name, "ALL")
+        self.assertEqual((browser.got_cookie, browser.user), (False, None))
+        self.assertEqual(self.app.log()[logged:].count("beginLogin"), 1)
 
     def test_login_supports_the_migrate_session_strategy(self) -> None:
         browser = self.login(self.other_app("lettuce+migrating"))

@@ -57,6 +57,7 @@ class AccountPages {
   @RequestMapping("/reset")
   Object reset(String username) {
     Accounts.waitAtGate(request);
+    sessions.ifAvailable(Pages::beginLogin);
     Pages.logIn(request, username);
     return show(username);
   }

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.springframework.security.web.context.HttpSessionSecurityContextRepository.SPRING_SECURITY_CONTEXT_KEY;
 
 import cloakroom.spring.CloakroomSessionRepository;
+import jakarta.servlet.ServletException;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
@@ -51,7 +52,7 @@ class Calls {
 
   @GetMapping("/calls")
   Object calls(HttpServletRequest request, HttpServletResponse response, String calls)
-      throws IOException {
+      throws IOException, ServletException {
     List<Object> results = new ArrayList<>();
     response.setContentType("application/json");
     for (Object each : JsonParserFactory.getJsonParser().parseList(calls)) {
@@ -101,7 +102,7 @@ class Calls {
   }
 
   private static Object onRequest(HttpServletRequest request, HttpServletResponse response,
-      String name, String first, Object second) throws IOException {
+      String name, String first, Object second) throws IOException, ServletException {
     switch (name) {
       case "set" -> request.getSession().setAttribute(first, second);
       case "remove" -> request.getSession().removeAttribute(first);
@@ -112,6 +113,10 @@ class Calls {
       }
       case "setInterval" -> request.getSession().setMaxInactiveInterval(Integer.parseInt(first));
       case "login" -> Pages.logIn(request, first);
+      case "authenticate" -> {
+        request.logout();
+        request.login(first, "secret");
+      }
       case "loginCustomer" -> request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY,
           contextOf(new Customer(), "USER"));
       case "role" -> request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY,

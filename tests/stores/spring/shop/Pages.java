@@ -9,16 +9,19 @@ import cloakroom.spring.LoginRefusedException;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpSession;
 import java.io.IOException;
+import java.lang.reflect.Method;
 import java.net.Socket;
 import java.security.Principal;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.http.ResponseEntity;
 import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.core.context.SecurityContextImpl;
+import org.springframework.util.ReflectionUtils;
 import org.springframework.web.bind.annotation.ExceptionHandler;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.ModelAttribute;
@@ -39,6 +42,14 @@ class Pages {
     }
     request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY, new SecurityContextImpl(
         UsernamePasswordAuthenticationToken.authenticated(user, null, List.of())));
+  }
+
+  /** The walks also compile this application with a package that lacks the call. */
+  static void beginLogin(CloakroomSessionRepository sessions) {
+    Method begin = ReflectionUtils.findMethod(sessions.getClass(), "beginLogin");
+    if (begin != null) {
+      ReflectionUtils.invokeMethod(begin, sessions);
+    }
   }
 
   static void waitAt(HttpServletRequest request, Integer gate) throws IOException {
@@ -64,6 +75,7 @@ class Pages {
 
   @ExceptionHandler
   ResponseEntity<Object> refused(LoginRefusedException error) {
+    LogFactory.getLog(getClass()).warn(error);
     return ResponseEntity.status(409).body(Map.of("error", error.getClass().getSimpleName()));
   }
 
@@ -85,7 +97,10 @@ class Pages {
   }
 
   @GetMapping("/login")
-  Object login(HttpServletRequest request, String user, Integer remember) {
+  Object login(HttpServletRequest request, String user, Integer remember, Integer begin) {
+    if (begin != null) {
+      sessions.ifAvailable(Pages::beginLogin);
+    }
     logIn(request, user);
     if (remember != null) {
       request.getSession().setMaxInactiveInterval(remember);
@@ -102,12 +117,12 @@ class Pages {
   @GetMapping("/reset")
   Object reset(HttpServletRequest request, String user) {
     sessions.getObject().endAllDevices(user);
-    return login(request, user, null);
+    return login(request, user, null, null);
   }
 
   @GetMapping("/update-all")
   Object updateAll(String user, String key, String value) {
-    sessions.getObject().updateAllDevices(user, Map.of(key, value), List.of());
+    sessions.getObject().updateAllDevices(user, Collections.singletonMap(key, value), List.of());
     return Map.of();
   }
 

@@ -1,5 +1,7 @@
 package shop;
 
+import static org.springframework.security.config.http.SessionCreationPolicy.STATELESS;
+
 import cloakroom.spring.CloakroomSessionRepository;
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.protocol.ProtocolVersion;
@@ -23,11 +25,11 @@ import org.springframework.data.redis.connection.lettuce.LettuceClientConfigurat
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 import org.springframework.data.redis.listener.RedisMessageListenerContainer;
 import org.springframework.data.redis.serializer.RedisSerializer;
-import org.springframework.security.config.Customizer;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.core.userdetails.User;
 import org.springframework.security.core.userdetails.UserDetailsService;
 import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.authentication.RememberMeServices;
 import org.springframework.security.web.session.HttpSessionEventPublisher;
 import org.springframework.session.FindByIndexNameSessionRepository;
 import org.springframework.session.SaveMode;
@@ -44,7 +46,7 @@ import org.springframework.session.web.http.SessionRepositoryFilter;
 /** The application. Each property {@code shop.*} turns on something that a real one may have. */
 @SpringBootConfiguration(proxyBeanMethods = false)
 @EnableAutoConfiguration
-@Import({Pages.class, Calls.class, Events.class, Sockets.class})
+@Import({Pages.class, Calls.class, Events.class, Remembering.class, Sockets.class})
 class Shop {
   @Bean
   UserDetailsService users() {
@@ -53,15 +55,21 @@ class Shop {
 
   @Bean
   SecurityFilterChain security(HttpSecurity http, Environment settings,
-      ObjectProvider<FindByIndexNameSessionRepository<? extends Session>> repository)
-      throws Exception {
+      ObjectProvider<FindByIndexNameSessionRepository<? extends Session>> repository,
+      ObjectProvider<RememberMeServices> services) throws Exception {
     http.csrf(csrf -> csrf.disable()).logout(logout -> logout.logoutUrl("/sign-out"))
-        .formLogin(form -> form.loginPage("/sign-in")).rememberMe(Customizer.withDefaults());
+        .formLogin(form -> form.loginPage("/sign-in"))
+        .rememberMe(cookie -> cookie.key(Remembering.KEY));
+    http.rememberMe(cookie -> services.ifAvailable(cookie::rememberMeServices));
+    if (settings.containsProperty("shop.stateless")) {
+      http.sessionManagement(sessions -> sessions.sessionCreationPolicy(STATELESS));
+    }
     if (settings.containsProperty("shop.migrating")) {
       http.sessionManagement(sessions -> sessions.sessionFixation(way -> way.migrateSession()));
     }
     if (settings.containsProperty("shop.limit")) {
-      http.sessionManagement(sessions -> sessions.maximumSessions(2)
+      http.sessionManagement(sessions -> sessions
+          .maximumSessions(settings.containsProperty("shop.single") ? 1 : 2)
           .maxSessionsPreventsLogin(settings.containsProperty("shop.prevent"))
           .sessionRegistry(new SpringSessionBackedSessionRegistry<>(repository.getObject())));
     }

@@ -1,5 +1,7 @@
 package cloakroom.spring;
 
+import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
+
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -24,6 +26,11 @@ final class Attributes {
 
   Attributes(RedisSerializer<Object> serializer) {
     this.serializer = serializer;
+  }
+
+  /** Whether Spring updates its principal index when one of these attributes changes. */
+  static boolean namesUser(Set<String> names) {
+    return names.contains(Security.CONTEXT) || names.contains(PRINCIPAL_NAME_INDEX_NAME);
   }
 
   Object get(Stored stored, String name) {

@@ -7,6 +7,10 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
 
 /** The AUTHAGE argument. It is rendered as the request's age at the moment the command is sent. */
 record AuthAge(long beganNanos) {
+  static AuthAge fromNow() {
+    return new AuthAge(System.nanoTime());
+  }
+
   /** Whether the server, or a node of the cluster, is too old for AUTHAGE. */
   static boolean isUnsupported(RuntimeException error) {
     return Commands.messageOf(error).matches("(?s)ERR (unknown option|.*AUTHAGE).*");

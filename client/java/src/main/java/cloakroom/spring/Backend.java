@@ -8,7 +8,7 @@ import org.springframework.util.ClassUtils;
 /** The components and settings that all sessions of an application share. */
 record Backend(
     Records records, OldKeys oldKeys, SessionWatcher events, ExpiredSessions expired,
-    RedisSerializer<Object> serializer, Settings settings) {
+    RememberedDevices remembered, RedisSerializer<Object> serializer, Settings settings) {
   static final boolean HAS_SECURITY =
       Stream.of("jakarta.servlet.Filter", "org.springframework.security.web.SecurityFilterChain")
           .allMatch(name -> ClassUtils.isPresent(name, Backend.class.getClassLoader()));
@@ -23,12 +23,11 @@ record Backend(
     } else if (stored.handle() != null) {
       oldKeys.delete(stored.id());
       boolean isOwn = visit.own != null && visit.own.stored().id().equals(stored.id());
-      LongSupplier destroy = () -> records.destroy(stored.id());
       if (stored.isExpiredLogin()) {
-        destroy.getAsLong(); // expireNow has already published the session's event.
+        records.destroy(stored.id()); // expireNow has already published the session's event.
       } else {
-        events.deleting(
-            session, stored.handle(), isOwn ? () -> visit.endOwn(records, destroy) : destroy);
+        events.deleting(session, stored.handle(), () -> isOwn
+            ? visit.endOwn(records, () -> logOut(visit)) : records.destroy(stored.id()));
       }
       if (isOwn) {
         visit.own.end(CloakroomSession.State.DELETED);
@@ -36,6 +35,36 @@ record Backend(
     }
     session.end(CloakroomSession.State.DELETED);
     visit.deadIds.add(stored.id());
+  }
+
+  /** Ends the request's own session, even if a "remember me" cookie has resumed it meanwhile. */
+  private long logOut(Visit visit) {
+    Stored stored = visit.own.stored();
+    long count = records.destroy(stored.id());
+    if (count == 0 && !visit.own.wasEndedByItsRequest()) {
+      if (!stored.user().isEmpty()) {
+        count = records.revoke(stored.user(), "HANDLE", 1, stored.handle(), "NOSYNC");
+      }
+      visit.isLate |= count == 0;
+    }
+    return count;
+  }
+
+  /** Lets the session of a remembered device take the place of a visitor's, stored or not. */
+  void replace(Stored visitor, CloakroomSession opened) {
+    if (visitor.handle() != null) {
+      events.known().end(visitor.handle()); // To Spring, this is still the same session.
+      oldKeys.delete(visitor.id());
+      records.destroy(visitor.id());
+      Visit.current().deadIds.add(visitor.id());
+    }
+    events.resumed(opened, visitor.handle() == null);
+  }
+
+  /** Whether a device's login was removed through a listing, which its browser has yet to see. */
+  boolean hasPendingLogout(ListedId device) {
+    Stored stored = Records.ifAvailable(() -> records.read(device, device.toString()), () -> null);
+    return stored != null && CloakroomSession.named(this, stored, "").hasPendingLogout();
   }
 
   long revoke(ListedId listed) {

@@ -4,16 +4,12 @@ import static org.springframework.session.FindByIndexNameSessionRepository.PRINC
 
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.function.Supplier;
-import java.util.stream.Stream;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
 import org.springframework.dao.DataAccessException;
 import org.springframework.session.FlushMode;
-import org.springframework.session.SaveMode;
 import org.springframework.session.Session;
 import org.springframework.session.events.SessionCreatedEvent;
 import org.springframework.util.Assert;
@@ -25,6 +21,8 @@ final class CloakroomSession implements Session {
    * request ended the session.
    */
   enum State { LIVE, ENDED, DELETED, REVOKED }
+
+  private static final Log LOG = LogFactory.getLog(CloakroomSession.class);
 
   private final Backend backend;
   private final Visit visit;
@@ -73,6 +71,10 @@ final class CloakroomSession implements Session {
   @Override
   public String changeSessionId() {
     Assert.state(!isListed(), "A listed session cannot get a new id: only its browser can");
+    if (isAwaitedByCookie()) {
+      openDevice();
+      return id;
+    }
     id = backend.settings().ids().generate();
     hasFreshId = true;
     // The request revoked its own session, as after a password change, so start a new one.
@@ -121,7 +123,7 @@ final class CloakroomSession implements Session {
     accessed = time;
     isBackdated = !interval.isZero() && isExpired();
     // The request's own session needs no touch, because reading it already extended it.
-    needsTouch = visit.own != this;
+    needsTouch = !isOwn();
     flush();
   }
 
@@ -145,6 +147,35 @@ final class CloakroomSession implements Session {
     return stored;
   }
 
+  void setStored(Stored stored) {
+    this.stored = stored;
+  }
+
+  Visit visit() {
+    return visit;
+  }
+
+  Attributes attributes() {
+    return attributes;
+  }
+
+  boolean hasFreshId() {
+    return hasFreshId;
+  }
+
+  boolean isOwn() {
+    return visit.own == this;
+  }
+
+  boolean isLive() {
+    return state == State.LIVE;
+  }
+
+  /** Whether the last save was dropped, so that the session's id may open nothing. */
+  boolean wasDropped() {
+    return state == State.ENDED || (isLive() && stored.handle() == null);
+  }
+
   void end(State state) {
     this.state = this.state == State.DELETED ? this.state : state;
   }
@@ -153,8 +184,8 @@ final class CloakroomSession implements Session {
     return state == State.DELETED || state == State.REVOKED;
   }
 
-  private boolean isListed() {
-    return visit.own != this && ListedId.parse(stored.id()) != null;
+  boolean isListed() {
+    return !isOwn() && ListedId.parse(stored.id()) != null;
   }
 
   /**
@@ -165,10 +196,15 @@ final class CloakroomSession implements Session {
     return stored.fields().containsKey(Stored.PENDING) && resolveUser().isEmpty();
   }
 
-  /** Applies field changes that were already made on the server. */
-  void accept(Map<String, byte[]> changes) {
-    stored = stored.with(stored.id(), stored.fieldsAfter(changes));
-    changes.keySet().forEach(attributes::forget);
+  /** Returns the user that the session's own attributes name. */
+  String resolveUser() {
+    String shown = shownName;
+    shownName = null;
+    try {
+      return Records.userOf(backend.settings().nameOf(this));
+    } finally {
+      shownName = shown;
+    }
   }
 
   void flush() {
@@ -177,11 +213,16 @@ final class CloakroomSession implements Session {
     }
   }
 
-  /** Saves a login early. Spring's own save later serializes the attributes again. */
+  /** Saves early if the user has changed. */
   void saveLogin() {
-    if (!attributes.assigned.isEmpty() && !user(attributes.assigned).equals(stored.user())) {
-      save(true);
+    if (!attributes.assigned.isEmpty() && !user().equals(stored.user())) {
+      saveEarly();
     }
+  }
+
+  /** Saves before Spring does. Spring's own save later serializes the attributes again. */
+  void saveEarly() {
+    save(true);
   }
 
   void save() {
@@ -189,52 +230,107 @@ final class CloakroomSession implements Session {
   }
 
   private void save(boolean isEarly) {
-    if (state == State.LIVE && (interval.getSeconds() == 0 || isBackdated)) {
-      backend.delete(this);
+    if (isAwaitedByCookie() && !user().isEmpty()) {
+      openDevice();
     }
-    if (state == State.LIVE && !stored.user().isEmpty()
-        && attributes.assigned.contains(ExpiredSessions.ATTRIBUTE)
-        && Boolean.TRUE.equals(getAttribute(ExpiredSessions.ATTRIBUTE))) {
-      backend.expired().leaveNotice(stored, interval);
-      backend.delete(this);
+    if (isLive()) {
+      deleteIfExpired();
     }
     try {
-      if (state == State.LIVE && !(isListed() ? update() : write(isEarly))) {
-        state = State.ENDED;
+      if (isLive()) {
+        boolean isSaved = write(isEarly);
+        if (!isSaved) {
+          state = State.ENDED;
+          LOG.info("A save has found its session ended, or under a new id");
+        }
       }
-      if (state == State.ENDED && visit.own == this) {
+      if (state == State.ENDED && isOwn()) {
         saveUserOfEnded(isEarly);
       }
     } catch (DataAccessException error) {
       handle(error);
     }
-    if (state != State.LIVE) {
+    if (!isLive()) {
       // Leave the browser's cookie alone, because another request may have renewed it.
       id = stored.id();
     }
   }
 
+  private void deleteIfExpired() {
+    if (interval.getSeconds() == 0 || isBackdated) {
+      backend.delete(this);
+    } else if (!stored.user().isEmpty() && attributes.assigned.contains(ExpiredSessions.ATTRIBUTE)
+        && Boolean.TRUE.equals(getAttribute(ExpiredSessions.ATTRIBUTE))) {
+      backend.expired().leaveNotice(stored, interval);
+      backend.delete(this);
+    }
+  }
+
+  /** Whether Spring Security has accepted a "remember me" cookie, which still needs a session. */
+  boolean isAwaitedByCookie() {
+    return isOwn() && visit.awaitedDevice() != null && !wasEndedByItsRequest();
+  }
+
+  /** Continues this session as that of the cookie's device, under a new id. */
+  private void openDevice() {
+    final Stored visitor = stored;
+    Stored opened;
+    try {
+      opened = visit.remembered.open(this);
+    } catch (LoginRefusedException refusal) {
+      discardChanges();
+      throw Security.fail(refusal, visit.isInFilters);
+    }
+    state = opened == null ? State.ENDED : State.LIVE;
+    stored = opened == null ? visit.remembered.placeholder() : opened;
+    id = stored.id();
+    hasFreshId = false;
+    if (opened != null) {
+      backend.replace(visitor, this);
+      visit.remembered.finish();
+    }
+  }
+
   /**
    * Saves a login or logout after the session id has become invalid. A logout still ends the
-   * session under its new id, and a login from an anonymous session starts a new session.
+   * session under its new id. A login starts a new session, unless it may just be a copy of the
+   * ended one.
    */
   private void saveUserOfEnded(boolean isEarly) {
+    boolean hadUser = !stored.user().isEmpty();
+    boolean hasUser = !user().isEmpty();
+    boolean logsIn = hasUser && hasFreshId && Attributes.namesUser(attributes.assigned);
+    if (hadUser && !hasUser && stored.handle() != null) {
+      backend.records().revoke(stored.user(), "HANDLE", 1, stored.handle(), "NOSYNC");
+    } else if (!hadUser && hasUser && hasFreshId && stored.handle() != null) {
+      restart(stored.fields(), isEarly);
+    } else if (logsIn && visit.hasCredential) {
+      attributes.values.keySet().retainAll(attributes.assigned);
+      restart(Map.of(), isEarly);
+    } else if (logsIn) {
+      dropLogin("its session has ended");
+    }
+  }
+
+  private void restart(Map<String, byte[]> fields, boolean isEarly) {
     Stored read = stored;
-    boolean hasUser = !user(attributes.assigned).isEmpty();
-    if (!read.user().isEmpty() && !hasUser) {
-      backend.records().revoke(read.user(), "HANDLE", 1, read.handle(), "NOSYNC");
-    } else if (read.user().isEmpty() && hasUser && hasFreshId && read.handle() != null) {
-      stored = Stored.unsaved(id.equals(read.id()) ? changeSessionId() : id, read.fields());
-      state = State.LIVE;
-      try {
-        write(isEarly);
-      } finally {
-        if (stored.handle() == null) {
-          stored = read;
-          state = State.ENDED;
-        }
+    stored = Stored.unsaved(id.equals(read.id()) ? changeSessionId() : id, fields);
+    state = State.LIVE;
+    try {
+      write(isEarly);
+    } finally {
+      if (stored.handle() == null) {
+        stored = read;
+        state = State.ENDED;
       }
     }
+  }
+
+  private void dropLogin(String reason) {
+    state = State.ENDED;
+    hasFreshId = false;
+    LOG.warn("A login is dropped, because " + reason + " during its request. To log in after "
+        + "another service has reset the password, call CloakroomSessionRepository.beginLogin");
   }
 
   /**
@@ -242,22 +338,21 @@ final class CloakroomSession implements Session {
    * must not be rejected too.
    */
   private void handle(DataAccessException error) {
-    String message = Commands.messageOf(error);
-    RuntimeException refusal;
-    switch (Commands.codeOf(error)) {
-      case "REVOKED" -> {
-        state = State.ENDED;
-        return;
-      }
-      case "SESSLIMIT" -> refusal = new SessionLimitException(message);
-      case "BLOCKED" -> refusal = new UserBlockedException(message);
-      case "USERMISMATCH" -> refusal = new LoginRefusedException(message);
-      case "TOOBIG", "QUOTA" -> refusal = error;
-      default -> throw error;
+    String code = Commands.codeOf(error);
+    if (code.equals("REVOKED")) {
+      dropLogin("its user was logged out everywhere");
+      return;
     }
-    boolean hasContext = visit.own == this && attributes.values.get(Security.CONTEXT) != null;
+    if (code.equals("TOOBIG") || code.equals("QUOTA")) {
+      discardChanges();
+    }
+    LoginRefusedException refusal = LoginRefusedException.of(error);
+    if (refusal == null) {
+      throw error;
+    }
+    boolean hasContext = isOwn() && attributes.values.get(Security.CONTEXT) != null;
     discardChanges();
-    throw hasContext && refusal != error ? Security.fail(refusal, visit.isInFilters) : refusal;
+    throw hasContext ? Security.fail(refusal, visit.isInFilters) : refusal;
   }
 
   private void discardChanges() {
@@ -266,199 +361,37 @@ final class CloakroomSession implements Session {
     attributes = new Attributes(backend.serializer());
   }
 
-  /** Saves a listed session by its handle. Returns false if it has ended. */
-  private boolean update() {
-    Map<String, byte[]> changes = changes(false);
-    String user = user(changes.keySet());
-    Assert.isTrue(user.isEmpty() || user.equals(stored.user()),
-        "A listed session cannot get another principal name: delete the session instead");
-    if (changes.containsKey(Stored.INTERVAL)) {
-      // Start the new timeout now, as the user may have been active since the session was read.
-      Instant deadline = Instant.now().plusSeconds(Records.secondsOf(interval));
-      changes.put(Stored.PENDING, Stored.digits(deadline.toEpochMilli()));
-    } else if (user.isEmpty() && !stored.fields().containsKey(Stored.PENDING)) {
-      changes.put(Stored.PENDING, Stored.digits(Long.MAX_VALUE));
-    }
-    Records records = backend.records();
-    if (!changes.isEmpty()
-        && records.update(stored.user(), List.of("HANDLE", stored.handle()), changes) == 0) {
-      return false;
-    }
-    if (needsTouch) {
-      records.commands().inNamespace("CHECK", "TOUCH", "USERS", 1, stored.user(), stored.handle());
-    }
-    stored = stored.with(id, stored.fieldsAfter(changes));
-    markSaved(false);
-    return true;
-  }
-
   /** Writes the changes, and returns false if they are dropped. Safe to retry after an error. */
   private boolean write(boolean isEarly) {
-    Map<String, byte[]> changes = changes(isEarly);
-    if (stored.fields().containsKey(Stored.PENDING)) {
-      changes.put(Stored.PENDING, null);
-      changes.put(Stored.INTERVAL, Stored.digits(interval.getSeconds()));
-    }
-    String user = user(changes.keySet());
-    if (!user.isEmpty() && stored.isExpiredLogin() && !hasFreshId) {
-      changeSessionId(); // An id that expireNow has ended must not be reused for a login.
-    }
-    boolean isNew = stored.handle() == null;
-    boolean relabels = isNew || !user.equals(stored.user());
-    boolean endsLogin = relabels && !stored.user().isEmpty();
-    boolean renews = !isNew && !id.equals(stored.id());
-    if (!relabels && !renews && !needsTouch && changes.isEmpty()) {
-      markSaved(isEarly);
+    final Stored read = stored;
+    var write = new Write(backend, this, isEarly);
+    if (write.isWithheld()) {
       return true;
     }
-    if (relabels && !user.isEmpty() && visit.hasLostLogin) {
+    if (write.isCopyOfLostLogin()) {
+      dropLogin("its session has ended");
       return false;
     }
-    if (renews || endsLogin) {
-      backend.oldKeys().delete(stored.id());
-    }
-    if (endsLogin) {
-      catchUp(changes, stored, backend.records().reread(stored), user);
-    } else if (visit.own == this && visit.ended != null) {
-      catchUp(changes, visit.ended.read(), visit.ended.last(), user);
-    }
-    if (!user.isEmpty() && (relabels || renews)) {
-      changes.putAll(backend.expired().fieldsFor(id));
-    }
-    if (!user.isEmpty() && relabels && getAttribute(ExpiredSessions.ATTRIBUTE) != null) {
-      attributes.forget(ExpiredSessions.ATTRIBUTE);
-      Stream.of(ExpiredSessions.ATTRIBUTE, Stored.LOST_USER, Stored.LOST_CONTEXT)
-          .forEach(field -> changes.put(field, null));
-    }
-    if (!send(changes, user, relabels, renews)) {
+    boolean isSaved = isListed() ? write.sendByHandle(needsTouch) : write.send(needsTouch);
+    if (!isSaved) {
       return false;
     }
-    markSaved(isEarly);
-    if (isNew) {
-      backend.events().publish(new SessionCreatedEvent(backend.events(), this));
-      return isEarly || write(false); // Save any changes that the event listeners made.
-    }
-    return true;
-  }
-
-  private void markSaved(boolean isEarly) {
     needsTouch = false;
     if (!isEarly) {
       attributes.assigned.clear();
     }
-  }
-
-  /**
-   * Merges concurrent changes into a copy of the session {@code read}, so that saving the copy does
-   * not undo them. Newly added fields are merged only if the user is the same.
-   */
-  private void catchUp(Map<String, byte[]> changes, Stored read, Stored last, String user) {
-    if (last == null) {
-      return;
+    if (read.handle() == null) {
+      backend.events().publish(new SessionCreatedEvent(backend.events(), this));
+      return isEarly || write(false); // Save any changes that the event listeners made.
     }
-    Map<String, byte[]> copy = stored.fieldsAfter(changes);
-    for (String field : read.fieldsAfter(last.fields()).keySet()) {
-      byte[] old = read.fields().get(field);
-      byte[] current = last.fields().get(field);
-      if (!Arrays.equals(old, current) && (old != null || user.equals(read.user()))
-          && Stored.attributeOf(field) != null && attributes.isSame(copy.get(field), old)) {
-        changes.put(field, current);
-        attributes.forget(field);
-      }
+    if (isOwn() && !read.user().isEmpty() && write.isLogin()) {
+      visit.onRename.run();
     }
-  }
-
-  private boolean send(Map<String, byte[]> changes, String user, boolean relabels, boolean renews) {
-    boolean isNew = stored.handle() == null;
-    boolean endsLogin = relabels && !stored.user().isEmpty();
-    Map<String, byte[]> fields = stored.fieldsAfter(changes);
-    boolean replaces = isNew || endsLogin; // Never merge the data of two users.
-    List<Object> options = new ArrayList<>(Records.changing(replaces ? fields : changes));
-    if (relabels || changes.containsKey(Stored.INTERVAL)) {
-      options.add(List.of("IDLE", Records.secondsOf(interval)));
-    }
-    if (relabels) {
-      options.add(user.isEmpty() ? "LOGOUT" : List.of("USER", user, visit.authAge(user)));
-      options.add(user.isEmpty() || visit.own != this ? List.of() : visit.meta());
-    }
-    if (renews && !renew(endsLogin ? List.of() : List.of(options, "ABS", Records.SECONDS_MAX))) {
-      return false;
-    }
-    String handle = stored.handle();
-    if (!renews || endsLogin) {
-      options.add(isNew ? List.of() : List.of("IFHANDLE", handle));
-      options.add(replaces ? "REPLACE" : List.of());
-      // RESTART lets the strict-login policy accept a login to a stored session. That is safe here,
-      // because this request generated the session id.
-      options.add(relabels && !isNew && hasFreshId ? "RESTART" : List.of());
-      handle = backend.records().save(id, options);
-    }
-    if (handle == null) {
-      return false;
-    }
-    if (!isNew && !handle.equals(stored.handle())) {
-      // Publish no end event for the old handle: to Spring, this is still the same session.
-      backend.events().known().end(stored.handle());
-    }
-    stored = new Stored(id, handle, user, stored.version(), accessed, fields);
-    backend.events().known().remember(stored);
     return true;
   }
 
-  private boolean renew(List<Object> options) {
-    if (!backend.records().rotate(stored, id, options)) {
-      return false;
-    }
-    visit.deadIds.add(stored.id());
-    stored = stored.with(id, stored.fields());
-    backend.events().known().remember(stored);
-    return true;
-  }
-
-  /** Returns the unsaved changes by field name. A null value deletes its field. */
-  private Map<String, byte[]> changes(boolean isEarly) {
-    boolean isNew = stored.handle() == null;
-    boolean savesReads = isNew || backend.settings().saveMode() != SaveMode.ON_SET_ATTRIBUTE;
-    Map<String, byte[]> changes = attributes.changes(stored, savesReads, isEarly);
-    if (isNew) {
-      changes.put(Stored.CREATED, Stored.digits(created.toEpochMilli()));
-    }
-    long seconds = interval.getSeconds();
-    if (isNew || seconds != stored.interval(backend.settings().timeout()).getSeconds()) {
-      changes.put(Stored.INTERVAL, Stored.digits(seconds));
-    }
-    return changes;
-  }
-
-  /**
-   * Returns the session's user after the given fields change. Spring updates its principal index
-   * for the same attributes.
-   */
-  private String user(Set<String> changed) {
-    boolean mayDiffer = stored.handle() == null || changed.contains(Stored.PENDING);
-    for (String name : List.of(Security.CONTEXT, PRINCIPAL_NAME_INDEX_NAME)) {
-      mayDiffer |= changed.contains(name) || attributes.assigned.contains(name);
-    }
-    String user = mayDiffer ? resolveUser() : stored.user();
-    boolean onlyNameDiffers = !user.equals(stored.user()) && !user.isEmpty()
-        && !stored.user().isEmpty() && !changed.contains(PRINCIPAL_NAME_INDEX_NAME)
-        && (!changed.contains(Security.CONTEXT) || attributes.hasSamePrincipal());
-    return onlyNameDiffers && hasUnstableName() ? stored.user() : user;
-  }
-
-  /** Whether the principal's name differs on each read, as it does with {@code Object.toString}. */
-  private boolean hasUnstableName() {
-    Supplier<String> read = () -> new CloakroomSession(backend, visit, stored).resolveUser();
-    return !read.get().equals(read.get());
-  }
-
-  private String resolveUser() {
-    String shown = shownName;
-    shownName = null;
-    try {
-      return Records.userOf(backend.settings().nameOf(this));
-    } finally {
-      shownName = shown;
-    }
+  /** Returns the session's user with the unsaved changes. */
+  private String user() {
+    return Write.userAfter(backend, this, attributes.assigned);
   }
 }

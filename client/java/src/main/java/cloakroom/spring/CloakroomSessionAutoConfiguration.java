@@ -114,7 +114,7 @@ public final class CloakroomSessionAutoConfiguration {
     return () -> {
       if (Backend.HAS_SECURITY) {
         hasAuthorizationServer = Security.hasAuthorizationServer(context);
-        Security.connect(context, backend.expired());
+        Security.connect(context, backend);
       }
       if (context instanceof AbstractApplicationContext own && KnownSessions.areNeededBy(own)) {
         backend.events().known().enable(backend);
@@ -159,8 +159,8 @@ public final class CloakroomSessionAutoConfiguration {
         .applyTo(given, redisProperty("repository-type", String.class, ""));
     OldKeys oldKeys = new OldKeys(properties.takeOver(), bytes(old.getIfAvailable(() -> factory)),
         settings.keyPrefix(), serializer, settings::nameOf);
-    return new Backend(
-        records, oldKeys, watcher, new ExpiredSessions(records, serializer), serializer, settings);
+    return new Backend(records, oldKeys, watcher, new ExpiredSessions(records, serializer),
+        new RememberedDevices(records), serializer, settings);
   }
 
   private static RedisTemplate<String, byte[]> bytes(RedisConnectionFactory factory) {

@@ -16,7 +16,6 @@ import java.util.function.BiFunction;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.commons.logging.LogFactory;
-import org.springframework.dao.DataAccessException;
 import org.springframework.session.FindByIndexNameSessionRepository;
 import org.springframework.session.MapSession;
 import org.springframework.session.Session;
@@ -142,20 +141,33 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     }
     String user = userOf(name);
     Visit.current().listedUsers.add(user);
-    List<Device> devices = devices(name);
+    boolean isForLimit =
+        (hasStableIds.getAsBoolean() || backend.remembered().isUsed()) && isCalledBy(SESSION_LIMIT);
+    Map<String, Device> devices = new LinkedHashMap<>();
+    for (Device device : devices(name)) {
+      var listed = new ListedId(user, device.handle());
+      if (device.current() && (isForLimit || !hasStableIds.getAsBoolean())) {
+        devices.put(Visit.current().own.stored().id(), device);
+      } else if (!isForLimit || countsTowardLimit(listed)) {
+        devices.put(listed.toString(), device);
+      }
+    }
     return orStubs(
-        () -> byId(user, devices, (id, each) -> read(new ListedId(user, each.handle()), id, name)),
-        () -> byId(user, devices, (id, each) -> stub(id, name, each)));
+        () -> byId(devices, (id, each) -> read(new ListedId(user, each.handle()), id, name)),
+        () -> byId(devices, (id, each) -> stub(id, name, each)));
   }
 
-  private Map<String, Session> byId(
-      String user, List<Device> devices, BiFunction<String, Device, Session> sessionOf) {
+  /** Spring's limit counts neither a timed-out remembered device nor the one that is logging in. */
+  private boolean countsTowardLimit(ListedId device) {
+    return !backend.remembered().isUsed() || (!device.equals(Visit.current().awaitedDevice())
+        && !records.marks(List.of(List.of(device.user(), device.handle()))).get(0).isNil());
+  }
+
+  private static Map<String, Session> byId(
+      Map<String, Device> devices, BiFunction<String, Device, Session> sessionOf) {
     Map<String, Session> sessions = new LinkedHashMap<>();
-    for (Device device : devices) {
-      String id = device.current() && (!hasStableIds.getAsBoolean() || isCalledBy(SESSION_LIMIT))
-          ? Visit.current().own.stored().id() : new ListedId(user, device.handle()).toString();
-      sessions.computeIfAbsent(id, same -> sessionOf.apply(id, device));
-    }
+    devices.forEach(
+        (id, device) -> sessions.computeIfAbsent(id, same -> sessionOf.apply(id, device)));
     return sessions;
   }
 
@@ -176,18 +188,14 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * needs no restart.
    */
   private <T> T orStubs(Supplier<T> sessions, Supplier<T> stubs) {
-    try {
-      return sessions.get();
-    } catch (DataAccessException error) {
-      if (!Records.isUnavailable(error)) {
-        throw error;
-      }
-      if (!hasWarned.getAndSet(true)) {
+    return Records.ifAvailable(sessions, () -> {
+      boolean isFirst = !hasWarned.getAndSet(true);
+      if (isFirst) {
         LogFactory.getLog(getClass())
             .warn("Sessions are listed as stubs. Reading their attributes " + Records.NEEDS_UPDATE);
       }
       return stubs.get();
-    }
+    });
   }
 
   private static Session stub(String id, String user, Device device) {
@@ -197,6 +205,15 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     stub.setLastAccessedTime(device.seen());
     stub.setMaxInactiveInterval(Duration.between(device.seen(), device.deadline()));
     return stub;
+  }
+
+  /**
+   * Begins this request's login now, so that only a later "log out everywhere" refuses it. Call it
+   * after another service has reset the password, or just before you check one yourself. The
+   * request can then log in even if its own session has ended.
+   */
+  public void beginLogin() {
+    Visit.current().beginLogin();
   }
 
   /** Lists the user's sessions, most recently used first. */
@@ -233,7 +250,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     backend.oldKeys().idsOf(user).forEach(this::findById);
     long count = records.update(userOf(user), List.of("ALL"), changes);
     if (changesOwn) {
-      Visit.current().own.accept(changes);
+      Visit.current().acceptUpdate(records, changes);
     }
     return count;
   }
@@ -249,7 +266,12 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     Visit visit = Visit.current();
     Assert.state(visit.own != null, "endOtherDevices needs a request that has used its session");
     String handle = visit.handleOf(userOf(user));
-    return revokeAll(false, user, handle == null ? List.of() : List.of("EXCEPTHANDLE", handle));
+    if (handle == null) {
+      return revokeAll(false, user, List.of());
+    }
+    long count = revokeAll(false, user, List.of("EXCEPTHANDLE", handle));
+    backend.remembered().spareCookies(visit);
+    return count;
   }
 
   /**

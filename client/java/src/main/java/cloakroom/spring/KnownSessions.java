@@ -1,9 +1,8 @@
 package cloakroom.spring;
 
 import jakarta.servlet.http.HttpSessionListener;
-import java.util.LinkedHashSet;
+import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 import org.springframework.context.ApplicationListener;
@@ -41,8 +40,11 @@ final class KnownSessions {
 
   private final Map<String, Known> byHandle = new ConcurrentHashMap<>();
 
-  /** The handles of recently ended sessions, kept to prevent duplicate events. */
-  private final Set<String> ended = new LinkedHashSet<>();
+  /**
+   * The handles of recently ended sessions, kept to prevent duplicate events. Each has the
+   * session's id, or null if that is unknown. A remembered device can return under another id.
+   */
+  private final Map<String, String> ended = new LinkedHashMap<>();
 
   private long bytes;
 
@@ -98,8 +100,9 @@ final class KnownSessions {
         + stored.fields().values().stream().mapToLong(value -> FIELD_BYTES + value.length).sum();
     synchronized (this) {
       forget(stored.handle());
+      ended.computeIfPresent(stored.handle(), (handle, id) -> id.equals(stored.id()) ? id : null);
       boolean fits = bytes + size <= BYTES_MAX;
-      if (!ended.contains(stored.handle()) && (fits || !stored.user().isEmpty())) {
+      if (!hasEnded(stored.handle()) && (fits || !stored.user().isEmpty())) {
         var known = fits ? new Known(stored, idleMs, size)
             : new Known(stored.with(stored.id(), Map.of()), idleMs, ENTRY_BYTES);
         byHandle.put(stored.handle(), known);
@@ -123,15 +126,20 @@ final class KnownSessions {
 
   /** Marks a session as ended. Only the first caller gets true, and publishes the event. */
   synchronized boolean end(String handle) {
+    final Known last = get(handle);
     forget(handle);
-    if (ended.size() >= ENDED_MAX) {
-      ended.remove(ended.iterator().next());
+    if (!isEnabled() || hasEnded(handle)) {
+      return false;
     }
-    return isEnabled() && ended.add(handle);
+    if (ended.size() >= ENDED_MAX) {
+      ended.remove(ended.keySet().iterator().next());
+    }
+    ended.put(handle, last == null ? null : last.stored().id());
+    return true;
   }
 
   synchronized boolean hasEnded(String handle) {
-    return ended.contains(handle);
+    return ended.containsKey(handle);
   }
 
   /** Resumes tracking a session that was marked as ended. {@code known} may be null. */

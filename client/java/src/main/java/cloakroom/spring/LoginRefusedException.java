@@ -1,5 +1,6 @@
 package cloakroom.spring;
 
+import org.springframework.dao.DataAccessException;
 import org.springframework.http.HttpStatus;
 import org.springframework.web.bind.annotation.ResponseStatus;
 
@@ -13,5 +14,16 @@ public class LoginRefusedException extends RuntimeException {
 
   LoginRefusedException(String message) {
     super(message);
+  }
+
+  /** Returns the exception for the server's error, or null if that is not a refused login. */
+  static LoginRefusedException of(DataAccessException error) {
+    String message = Commands.messageOf(error);
+    return switch (Commands.codeOf(error)) {
+      case "SESSLIMIT" -> new SessionLimitException(message);
+      case "BLOCKED" -> new UserBlockedException(message);
+      case "USERMISMATCH", "REVOKED" -> new LoginRefusedException(message);
+      default -> null;
+    };
   }
 }

@@ -9,14 +9,18 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.function.Supplier;
 import org.springframework.dao.DataAccessException;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
 
 /** The sessions of one namespace on the server. It keeps no per-request state. */
-record Records(Commands commands) {
+final class Records {
   /** The longest timeout that the server accepts: ten years. */
   static final long SECONDS_MAX = 315_360_000;
 
@@ -29,6 +33,32 @@ record Records(Commands commands) {
 
   static final String NEEDS_UPDATE =
       "needs Cloakroom 0.5.0 or later, and an account with +session.read +session.update";
+
+  /** For how long a server that has rejected SEEN does not get that option. */
+  private static final Duration SEEN_PAUSE = Duration.ofSeconds(1);
+
+  private final Commands commands;
+  private volatile long seenFromNanos = System.nanoTime();
+
+  Records(Commands commands) {
+    this.commands = commands;
+  }
+
+  Commands commands() {
+    return commands;
+  }
+
+  /** Runs a command, or the fallback if the server or the account lacks that command. */
+  static <T> T ifAvailable(Supplier<T> command, Supplier<T> fallback) {
+    try {
+      return command.get();
+    } catch (DataAccessException error) {
+      if (!isUnavailable(error)) {
+        throw error;
+      }
+      return fallback.get();
+    }
+  }
 
   /** Whether the server is too old for the command, or the account may not run it. */
   static boolean isUnavailable(DataAccessException error) {
@@ -62,6 +92,10 @@ record Records(Commands commands) {
     return id.length() < TOKEN_LENGTH_MIN ? PADDING + id : id;
   }
 
+  static String idOf(String token) {
+    return token.startsWith(PADDING) ? token.substring(PADDING.length()) : token;
+  }
+
   /** Converts an interval to an idle timeout. In Spring, a negative interval never expires. */
   static long secondsOf(Duration interval) {
     return interval.isNegative() ? SECONDS_MAX : Math.min(interval.getSeconds(), SECONDS_MAX);
@@ -81,9 +115,22 @@ record Records(Commands commands) {
     return items.isEmpty() ? List.of() : List.of(option, items.size(), items);
   }
 
-  /** Reads the session that a browser presents, and extends it. Null if there is none. */
-  Stored use(String id) {
-    return parse(id, commands.onToken("GET", tokenOf(id)));
+  /**
+   * The session of an id.
+   *
+   * @param stored the session, or null if the id has none
+   * @param replacedAgo when the id was replaced, or null unless its session has a newer id
+   */
+  record Lookup(Stored stored, Duration replacedAgo) {}
+
+  /** Reads a session, and extends it. A replaced id does not count as reuse. */
+  Lookup use(String id) {
+    return lookUp(id, List.of());
+  }
+
+  /** Lets the policy's {@code on-reuse} see that a browser has sent a replaced id. */
+  void reportReuse(String id) {
+    commands.onToken("GET", tokenOf(id), "NODATA");
   }
 
   /** Reads a session without extending it. Null if there is none. */
@@ -93,13 +140,19 @@ record Records(Commands commands) {
 
   /** Reads a session without extending it. Returns {@code ifRenewed} if its id was replaced. */
   Stored peek(String id, Stored ifRenewed) {
+    Lookup found = lookUp(id, List.of("NOTOUCH"));
+    return found.replacedAgo() == null ? found.stored() : ifRenewed;
+  }
+
+  private Lookup lookUp(String id, List<Object> options) {
     try {
-      return parse(id, commands.onToken("GET", tokenOf(id), "NOTOUCH", "NOREUSE"));
+      return new Lookup(parse(id, commands.onToken("GET", tokenOf(id), options, "NOREUSE")), null);
     } catch (DataAccessException error) {
-      if (Commands.codeOf(error).equals("REPLACED")) {
-        return ifRenewed;
+      if (!Commands.codeOf(error).equals("REPLACED")) {
+        throw error;
       }
-      throw error;
+      long millis = Long.parseLong(Commands.messageOf(error).split(" ")[1]);
+      return new Lookup(null, Duration.ofMillis(millis));
     }
   }
 
@@ -139,10 +192,42 @@ record Records(Commands commands) {
   }
 
   /** Reads a session again. Returns null if it has ended, or if its id or user has changed. */
-  Stored reread(Stored read) {
-    Stored now = peek(read.id());
-    return now != null && now.handle().equals(read.handle()) && now.user().equals(read.user())
-        ? now : null;
+  Reread reread(Stored read) {
+    Reply reply;
+    try {
+      reply = keepingUpdates(read.version(),
+          seen -> commands.onToken("GET", tokenOf(read.id()), "NOTOUCH", "NOREUSE", seen));
+    } catch (DataAccessException error) {
+      if (Commands.codeOf(error).equals("REPLACED")) {
+        return null;
+      }
+      throw error;
+    }
+    Stored last = parse(read.id(), reply);
+    if (last == null || !last.handle().equals(read.handle()) || !last.user().equals(read.user())) {
+      return null;
+    }
+    Reply updated = reply.map().getOrDefault("updated", new Reply(List.of()));
+    Set<String> names = new HashSet<>(updated.list().stream().map(Reply::text).toList());
+    return new Reread(read, last, names);
+  }
+
+  /**
+   * Gives a command the SEEN option, which protects the updates after that version. It gets no
+   * option if the version is null, or the server is older than 0.6.0.
+   */
+  <T> T keepingUpdates(Long version, Function<List<Object>, T> command) {
+    if (version != null && System.nanoTime() - seenFromNanos >= 0) {
+      try {
+        return command.apply(List.of("SEEN", version));
+      } catch (DataAccessException error) {
+        if (!Commands.messageOf(error).startsWith("ERR unknown option")) {
+          throw error;
+        }
+        seenFromNanos = System.nanoTime() + SEEN_PAUSE.toNanos();
+      }
+    }
+    return command.apply(List.of());
   }
 
   /** Saves a session. Returns its handle, or null if a condition in the options fails. */
@@ -156,11 +241,11 @@ record Records(Commands commands) {
    * old id must not be affected. SESSION.ROTATE can check only the version, so after each version
    * conflict the session is read again and its handle is compared.
    */
-  boolean rotate(Stored read, String id, List<Object> options) {
+  boolean rotate(Stored read, String id, Object... options) {
     for (int attempt = 1; read != null; attempt++) {
       try {
         commands.onToken("ROTATE", tokenOf(read.id()), "TO", tokenOf(id), "GRACE", 0,
-            "IFVER", read.version(), options);
+            "IFVER", read.version(), List.of(options));
         return true;
       } catch (DataAccessException error) {
         String code = Commands.codeOf(error);
@@ -170,7 +255,8 @@ record Records(Commands commands) {
         if (!code.equals("VERCONFLICT") || attempt == ROTATIONS_MAX) {
           throw error;
         }
-        read = reread(read);
+        Reread again = reread(read);
+        read = again == null ? null : again.last();
       }
     }
     return false;
@@ -182,6 +268,11 @@ record Records(Commands commands) {
 
   long revoke(String user, Object... options) {
     return commands.inNamespace("REVOKE", user, options).number();
+  }
+
+  /** Returns the mark of each pair of a user and a handle, which is nil unless it is live. */
+  List<Reply> marks(List<List<String>> pairs) {
+    return commands.inNamespace("CHECK", "PARTIAL", "USERS", pairs.size(), pairs).list();
   }
 
   /** The user's sessions, most recently used first. */

@@ -43,7 +43,7 @@ final class Security {
     return login == null ? null : login.getPrincipal();
   }
 
-  private static Authentication loginOf(Object value) {
+  static Authentication loginOf(Object value) {
     return value instanceof SecurityContext context ? context.getAuthentication() : null;
   }
 
@@ -52,12 +52,18 @@ final class Security {
         .startsWith("org.springframework.security.oauth2.server.authorization."));
   }
 
+  static void connect(ApplicationContext context, Backend backend) {
+    List<Filter> filters = filters(context).toList();
+    connectExpiry(filters, backend.expired());
+    new RememberMeSetUp(context, backend).connect(filters);
+  }
+
   /**
    * Hooks into the filters that handle expired sessions, to give their logout handlers the
    * session's former login. They need it, for example, to delete "remember me" tokens.
    */
-  static void connect(ApplicationContext context, ExpiredSessions expired) {
-    for (Filter each : filters(context).toList()) {
+  private static void connectExpiry(List<Filter> filters, ExpiredSessions expired) {
+    for (Filter each : filters) {
       var fields = new DirectFieldAccessor(each);
       if (each instanceof ConcurrentSessionFilter filter
           && !(fields.getPropertyValue("sessionRegistry") instanceof SessionRegistryImpl)) {

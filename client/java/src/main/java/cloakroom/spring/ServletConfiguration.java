@@ -9,6 +9,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.EnumSet;
 import java.util.Locale;
 import java.util.Optional;
+import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -27,8 +28,10 @@ import org.springframework.core.env.Environment;
 import org.springframework.session.Session;
 import org.springframework.session.SessionRepository;
 import org.springframework.session.config.annotation.web.http.SpringHttpSessionConfiguration;
+import org.springframework.session.web.http.CookieHttpSessionIdResolver;
 import org.springframework.session.web.http.CookieSerializer;
 import org.springframework.session.web.http.DefaultCookieSerializer;
+import org.springframework.session.web.http.HttpSessionIdResolver;
 import org.springframework.session.web.http.SessionRepositoryFilter;
 import org.springframework.session.web.socket.events.SessionConnectEvent;
 import org.springframework.session.web.socket.server.SessionRepositoryMessageInterceptor;
@@ -69,7 +72,7 @@ class ServletConfiguration {
     return new FilterRegistrationBean<Filter>(Visit::handOver);
   }
 
-  /** Spring's standard configuration, except that the filter uses {@link BrowserSessions}. */
+  /** Spring's standard configuration, with {@link BrowserSessions} and a guarded resolver. */
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnMissingBean(SessionRepositoryFilter.class)
   static class Sessions extends SpringHttpSessionConfiguration {
@@ -83,8 +86,22 @@ class ServletConfiguration {
     @Override
     public <S extends Session> SessionRepositoryFilter<? extends Session>
         springSessionRepositoryFilter(SessionRepository<S> repository) {
-      return super.springSessionRepositoryFilter(
-          new BrowserSessions(backend, (CloakroomSessionRepository) repository));
+      var resolver = (HttpSessionIdResolver)
+          new DirectFieldAccessor(this).getPropertyValue("httpSessionIdResolver");
+      boolean usesCookies = resolver instanceof CookieHttpSessionIdResolver;
+      var filter = super.springSessionRepositoryFilter(
+          new BrowserSessions(backend, (CloakroomSessionRepository) repository, usesCookies));
+      filter.setHttpSessionIdResolver(new GuardedIdResolver(resolver));
+      return filter;
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(name = "org.springframework.security.authentication.ProviderManager")
+  static class Passwords {
+    @Bean
+    static PasswordChecks cloakroomPasswordChecks() {
+      return new PasswordChecks();
     }
   }
 

@@ -27,6 +27,7 @@ import org.springframework.core.task.SimpleAsyncTaskExecutor;
 import org.springframework.session.MapSession;
 import org.springframework.session.Session;
 import org.springframework.session.events.AbstractSessionEvent;
+import org.springframework.session.events.SessionCreatedEvent;
 import org.springframework.session.events.SessionDeletedEvent;
 import org.springframework.session.events.SessionDestroyedEvent;
 import org.springframework.session.events.SessionExpiredEvent;
@@ -62,6 +63,16 @@ public class SessionWatcher implements SmartLifecycle {
     final Set<BooleanSupplier> sockets = ConcurrentHashMap.newKeySet();
     String user = "";
     String handle;
+
+    /** The session's mark, which changes when a "remember me" cookie resumes it, or 0. */
+    long mark;
+  }
+
+  /** A session to check. The mark 0 is unknown, both here and in the server's reply. */
+  private record Watched(String user, String handle, long mark) {
+    boolean hasEnded(Reply now) {
+      return now.isNil() || (mark != 0 && now.number() != 0 && now.number() != mark);
+    }
   }
 
   private final Records records;
@@ -126,6 +137,22 @@ public class SessionWatcher implements SmartLifecycle {
     }
   }
 
+  /** Tells listeners that a remembered device has a new session in place of its earlier one. */
+  void resumed(CloakroomSession session, boolean isNew) {
+    KnownSessions.Known last = known.get(session.stored().handle());
+    boolean isKnown = last != null && last.stored().id().equals(session.getId());
+    if (last != null && !isKnown) {
+      boolean isFirst = known.end(last.stored().handle());
+      if (isFirst) {
+        publish(kindOf(last.mayHaveExpired()).apply(this, known.ended(last.stored())));
+      }
+    }
+    known.remember(session.stored());
+    if (isNew && !isKnown) {
+      publish(new SessionCreatedEvent(this, session));
+    }
+  }
+
   void publish(AbstractSessionEvent event) {
     try {
       publisher.publishEvent(event);
@@ -184,7 +211,7 @@ public class SessionWatcher implements SmartLifecycle {
     if (now != null && !isRenewed && now.handle().equals(old.handle())) {
       known.remember(now);
     } else if (!old.user().isEmpty()
-        && !marks(List.of(List.of(old.user(), old.handle()))).get(0).isNil()) {
+        && !records.marks(List.of(List.of(old.user(), old.handle()))).get(0).isNil()) {
       known.remember(
           new Stored(old.id(), old.handle(), old.user(), 0, Instant.now(), old.fields()));
     } else if (isRenewed) {
@@ -203,8 +230,14 @@ public class SessionWatcher implements SmartLifecycle {
       } else {
         watch.user = stored.user();
         watch.handle = stored.handle();
+        watch.mark = stored.user().isEmpty() ? 0 : markOf(stored);
       }
     }
+  }
+
+  private long markOf(Stored stored) {
+    Reply mark = records.marks(List.of(List.of(stored.user(), stored.handle()))).get(0);
+    return mark.isNil() ? 0 : mark.number();
   }
 
   private void checkAll() {
@@ -214,31 +247,28 @@ public class SessionWatcher implements SmartLifecycle {
       return;
     }
     check(watches.entrySet().stream().filter(each -> !each.getValue().user.isEmpty()).toList(),
-        each -> List.of(each.getValue().user, each.getValue().handle),
+        each -> new Watched(each.getValue().user, each.getValue().handle, each.getValue().mark),
         each -> end(each.getKey(), each.getValue(), SessionDestroyedEvent::new));
     attempt(() -> watches.forEach(this::lookUp));
     check(known.all().filter(last -> !last.stored().user().isEmpty()).toList(),
-        last -> List.of(last.stored().user(), last.stored().handle()),
+        last -> new Watched(last.stored().user(), last.stored().handle(), 0),
         last -> end(last.stored(), records.peek(last.stored().id()), last.mayHaveExpired()));
     subscribe();
   }
 
-  private <T> void check(List<T> all, Function<T, List<String>> userAndHandle, Consumer<T> onEnd) {
+  private <T> void check(List<T> all, Function<T, Watched> sessionOf, Consumer<T> onEnd) {
     for (int from = 0; from < all.size(); from += CHECKS_MAX) {
       List<T> batch = all.subList(from, Math.min(from + CHECKS_MAX, all.size()));
       attempt(() -> {
-        List<Reply> marks = marks(batch.stream().map(userAndHandle).toList());
+        List<Reply> marks = records.marks(batch.stream().map(sessionOf)
+            .map(each -> List.of(each.user(), each.handle())).toList());
         for (int at = 0; at < batch.size(); at++) {
-          if (marks.get(at).isNil()) {
+          if (sessionOf.apply(batch.get(at)).hasEnded(marks.get(at))) {
             onEnd.accept(batch.get(at));
           }
         }
       });
     }
-  }
-
-  private List<Reply> marks(List<List<String>> pairs) {
-    return records.commands().inNamespace("CHECK", "PARTIAL", "USERS", pairs.size(), pairs).list();
   }
 
   /** Subscribes to the session channel. The periodic check retries a failed subscription. */

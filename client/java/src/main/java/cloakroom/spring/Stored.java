@@ -78,6 +78,10 @@ record Stored(
     return new Stored(id, handle, user, version, seen, fields);
   }
 
+  Stored withVersion(long version) {
+    return new Stored(id, handle, user, version, seen, fields);
+  }
+
   /** Returns the fields with the changes applied. A null value deletes its field. */
   Map<String, byte[]> fieldsAfter(Map<String, byte[]> changes) {
     Map<String, byte[]> after = new HashMap<>(fields);

@@ -8,8 +8,10 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.function.LongSupplier;
 import org.springframework.dao.DataAccessException;
@@ -31,19 +33,40 @@ final class Visit {
   /** The users whose sessions this request has listed. */
   final Set<String> listedUsers = new HashSet<>();
 
-  /** An ended session in two versions: as the request read it, and as the server last had it. */
-  record Ended(Stored read, Stored last) {}
+  /** The fields that others have updated before this request's own update. It leaves them alone. */
+  final Set<String> updatedElsewhere = new HashSet<>();
 
   /** The login that this request ended, or null. Its data may be copied into a new session. */
-  Ended ended;
+  Reread ended;
 
   /** Whether the session was already logged out elsewhere when this request tried to end it. */
   boolean hasLostLogin;
 
+  /** Whether the browser may have a newer cookie, because the request's id is outdated. */
+  boolean isLate;
+
+  /** Whether the request has checked a credential, so that its login is no copy of an ended one. */
+  boolean hasCredential;
+
+  /** The login by a "remember me" cookie that the request has attempted, or null. */
+  RememberedLogin remembered;
+
+  boolean hasSetRememberCookie;
+
+  /** Runs after the request's session has passed from one user to another. */
+  Runnable onRename = () -> {};
+
   /** Whether the request is still in the servlet filters, such as Spring Security's. */
   boolean isInFilters;
 
+  private HttpServletRequest request;
+  private HttpServletResponse response;
   private AuthAge age;
+
+  /** The age of the latest password check, and by user, that of the latest successful one. */
+  private AuthAge checkAge;
+
+  private final Map<String, AuthAge> passedAges = new HashMap<>();
   private final List<Object> meta = new ArrayList<>();
 
   /** Returns the state of this thread's request, or a fresh state outside of a request. */
@@ -58,7 +81,7 @@ final class Visit {
     Visit visit = (Visit) request.getAttribute(Visit.class.getName());
     if (visit == null) {
       visit = new Visit();
-      visit.begin((HttpServletRequest) request);
+      visit.begin((HttpServletRequest) request, (HttpServletResponse) response);
       request.setAttribute(Visit.class.getName(), visit);
     }
     Visit outer = CURRENT.get();
@@ -94,8 +117,10 @@ final class Visit {
     }
   }
 
-  private void begin(HttpServletRequest request) {
-    age = new AuthAge(System.nanoTime());
+  private void begin(HttpServletRequest request, HttpServletResponse response) {
+    this.request = request;
+    this.response = response;
+    age = AuthAge.fromNow();
     isInFilters = true;
     String agent = request.getHeader("User-Agent");
     if (agent != null) {
@@ -106,6 +131,35 @@ final class Visit {
     }
   }
 
+  HttpServletRequest request() {
+    return request;
+  }
+
+  HttpServletResponse response() {
+    return response;
+  }
+
+  void beginLogin() {
+    age = AuthAge.fromNow();
+    passedAges.clear();
+    hasCredential = true;
+  }
+
+  void beginPasswordCheck() {
+    checkAge = AuthAge.fromNow();
+  }
+
+  void passPasswordCheck(String username) {
+    passedAges.put(username, checkAge);
+    hasCredential = true;
+  }
+
+  /** The device of an accepted "remember me" cookie that has no session yet, or null. */
+  ListedId awaitedDevice() {
+    return remembered != null && remembered.stage == RememberedLogin.Stage.ACCEPTED
+        ? remembered.device : null;
+  }
+
   /** Returns the META option that describes the device. */
   List<Object> meta() {
     return Records.counted("META", meta);
@@ -113,7 +167,8 @@ final class Visit {
 
   /** Returns the AUTHAGE option, which lets a concurrent "log out everywhere" reject a login. */
   List<Object> authAge(String user) {
-    return age == null || revokedUsers.contains(user) ? List.of() : List.of("AUTHAGE", age);
+    return age == null || revokedUsers.contains(user)
+        ? List.of() : List.of("AUTHAGE", passedAges.getOrDefault(user, age));
   }
 
   /** Returns the handle of the request's session, or null unless it belongs to the user. */
@@ -121,20 +176,34 @@ final class Visit {
     return own != null && own.stored().user().equals(user) ? own.stored().handle() : null;
   }
 
+  /** Applies an update that this request has made on the server to its own session. */
+  void acceptUpdate(Records records, Map<String, byte[]> changes) {
+    own.setStored(own.stored().with(own.stored().id(), own.stored().fieldsAfter(changes)));
+    changes.keySet().forEach(own.attributes()::forget);
+    // Later saves pass the version after this update, which no longer protects earlier updates.
+    Reread now = records.reread(own.stored());
+    if (now != null) {
+      updatedElsewhere.addAll(now.updated());
+      updatedElsewhere.removeAll(changes.keySet());
+      own.setStored(own.stored().withVersion(now.last().version()));
+    }
+  }
+
   /** Runs a command that ends the request's own session. Returns how many sessions it ended. */
   long endOwn(Records records, LongSupplier command) {
-    Stored read = own.stored();
-    boolean hasLogin = !read.user().isEmpty() && !own.wasEndedByItsRequest();
-    boolean wasLive = false;
+    boolean hasLogin = !own.stored().user().isEmpty() && !own.wasEndedByItsRequest();
+    Reread last = null;
     try {
-      Stored last = hasLogin ? records.reread(read) : null;
-      wasLive = last != null;
-      ended = wasLive ? new Ended(read, last) : ended;
+      last = hasLogin ? records.reread(own.stored()) : null;
     } catch (DataAccessException unknown) {
       // Attempt the logout despite the error, because the browser is about to lose its cookie.
     }
+    if (last != null) {
+      last.updated().addAll(updatedElsewhere);
+      ended = last;
+    }
     long count = command.getAsLong();
-    hasLostLogin |= hasLogin && !(wasLive && count > 0);
+    hasLostLogin |= hasLogin && (last == null || count == 0);
     return count;
   }
 }
