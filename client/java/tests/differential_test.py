@@ -21,6 +21,12 @@ class WithCloakroom(ShopCase):
         self.assertEqual(calls(browser, ["interval"], ["get", "cart"]), [3000, "[2]"])
         self.assertRegex(id_of(browser), "^custom-")
 
+    def test_interval_of_zero_ends_the_session_and_leaves_its_cookie(self) -> None:
+        for browser in (Browser(self.app), self.visitor(), self.login()):
+            calls(browser, ["set", "cart", "4"], ["setInterval", 0])
+            self.assertEqual(calls(browser, ["requested"], ["exists"]),
+                             [[f"<id>{browser.cookie.partition('=')[2]}</id>", False], False])
+
     def test_listed_sessions_can_have_their_role_and_login_removed(self) -> None:
         browser = self.login()
         self.as_admin("RoleOfOthers", self.name, "GUEST")

@@ -10,7 +10,8 @@ VALUES = ["3", "", 7, None, [1, 2, 3], {"a": [True]}]
 
 
 def draw_for_drop_in(rng: random.Random, users: list[str]) -> Calls:
-    """Draws no negative interval, with which Spring's repository drops a session from its index."""
+    """Draws no negative interval, with which Spring's repository drops a session from its index.
+    Zero would leave a dead cookie, which only that repository deletes at the next logout."""
     def call() -> list[object]:
         name, user = rng.choice(NAMES), rng.choice(users)
         return rng.choice([
@@ -34,6 +35,4 @@ def draw_for_drop_in(rng: random.Random, users: list[str]) -> Calls:
     renewed = [at for at, each in enumerate(calls) if each[0] in ("renew", "login")]
     calls = [each for at, each in enumerate(calls)
              if each != ["invalidate"] or not renewed or at < renewed[0]]
-    if not renewed and rng.random() < 0.05:
-        return [*calls, ["setInterval", 0]]
     return calls + rng.choice([[], [], [], [["flush"], ["set", "lang", "late"]]])

@@ -45,7 +45,9 @@ record Backend(
       if (!stored.user().isEmpty()) {
         count = records.revoke(stored.user(), "HANDLE", 1, stored.handle(), "NOSYNC");
       }
-      visit.isLate |= count == 0;
+      if (count == 0) {
+        visit.sentId = Visit.SentId.LATE;
+      }
     }
     return count;
   }
@@ -58,6 +60,7 @@ record Backend(
       records.destroy(visitor.id());
       Visit.current().deadIds.add(visitor.id());
     }
+    Visit.current().sentId = Visit.SentId.USABLE;
     events.resumed(opened, visitor.handle() == null);
   }
 

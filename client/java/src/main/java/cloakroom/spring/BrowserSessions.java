@@ -51,6 +51,9 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
     Stored stored = read(visit, id);
     if (stored == null) {
       visit.deadIds.add(id);
+      if (visit.own == null && !visit.isLate()) {
+        visit.sentId = Visit.SentId.DEAD;
+      }
       return null;
     }
     backend.expired().prepare(stored);
@@ -58,7 +61,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
     var session = new CloakroomSession(backend, visit, stored);
     if (visit.own == null) {
       visit.own = session;
-      visit.isLate = false; // Another cookie of the same name may have had a replaced id.
+      visit.sentId = Visit.SentId.USABLE; // An earlier cookie of the same name may have missed.
     }
     if (stored.fields().containsKey(Stored.PENDING)) {
       // A logout or timeout change was saved through a session listing. Apply it now, before its
@@ -74,7 +77,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
       if (found.replacedAgo().compareTo(LATE_FOR) >= 0) {
         backend.records().reportReuse(id);
       } else if (visit.own == null) {
-        visit.isLate = true;
+        visit.sentId = Visit.SentId.LATE;
       }
       return null;
     }

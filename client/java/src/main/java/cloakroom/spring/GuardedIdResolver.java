@@ -22,7 +22,7 @@ record GuardedIdResolver(HttpSessionIdResolver resolver) implements HttpSessionI
 
   @Override
   public void expireSession(HttpServletRequest request, HttpServletResponse response) {
-    if (!Visit.current().isLate) {
+    if (Visit.current().sentId == Visit.SentId.USABLE) {
       resolver.expireSession(request, response);
     }
   }

@@ -74,7 +74,7 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
     request.getSession(false); // Finds out whether the request's id was just replaced.
     RememberedLogin login = find(cookie);
     if (login == null) {
-      if (!visit.isLate) {
+      if (!visit.isLate()) {
         format.cancel(request, response);
       }
       return null;

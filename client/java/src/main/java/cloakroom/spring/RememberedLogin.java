@@ -54,7 +54,7 @@ final class RememberedLogin {
     Stored opened = null;
     if (cookie.secret() == null) {
       opened = logIn(id, visitor.getMaxInactiveInterval());
-    } else if (!Visit.current().isLate) {
+    } else if (!Visit.current().isLate()) {
       opened = backend.remembered().resume(cookie.secret(), id, visitor.getMaxInactiveInterval());
     }
     if (opened != null) {

@@ -42,8 +42,13 @@ final class Visit {
   /** Whether the session was already logged out elsewhere when this request tried to end it. */
   boolean hasLostLogin;
 
-  /** Whether the browser may have a newer cookie, because the request's id is outdated. */
-  boolean isLate;
+  /**
+   * What is known of the id that the browser has sent, if any. A DEAD id had no session when the
+   * request read it. A LATE id was replaced a moment ago, or ended before this request's logout.
+   */
+  enum SentId { USABLE, DEAD, LATE }
+
+  SentId sentId = SentId.USABLE;
 
   /** Whether the request has checked a credential, so that its login is no copy of an ended one. */
   boolean hasCredential;
@@ -137,6 +142,11 @@ final class Visit {
 
   HttpServletResponse response() {
     return response;
+  }
+
+  /** Whether the browser has probably got a newer cookie than it has sent. */
+  boolean isLate() {
+    return sentId == SentId.LATE;
   }
 
   void beginLogin() {

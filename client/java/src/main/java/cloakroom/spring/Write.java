@@ -95,7 +95,7 @@ final class Write {
 
   /** Whether this is a visitor's new session, whose cookie could replace a newer one. */
   boolean isWithheld() {
-    return step == Step.CREATE && user.isEmpty() && session.isOwn() && visit.isLate;
+    return step == Step.CREATE && user.isEmpty() && session.isOwn() && visit.isLate();
   }
 
   /** Whether this may just move a login to a new id, although that login has ended elsewhere. */
