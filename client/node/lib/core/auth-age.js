@@ -1,9 +1,10 @@
 // Sends a login command with the age of its request. The server rejects it with REVOKED if another
-// caller has revoked all of the user's sessions since. The web server's wall clock is not used.
+// caller has revoked all of the user's sessions since. The web server's wall clock counts
+// only if a server before 0.5.0 denies the account its TIME.
 'use strict';
 const { isReady } = require('../clients');
 const { monotonicNow, realNow } = require('../clock');
-const { CloakroomError, hasCode, option, sender, unless } = require('../link');
+const { CloakroomError, hasCode, sender, unless } = require('../link');
 const { Feature } = require('./feature');
 const { revokedAt } = require('./scope');
 
@@ -49,7 +50,7 @@ class AuthAge {
         if (isKnown) return send(['AUTHAGE', Math.floor(monotonicNow() - start)]);
         // Omit AUTHAT if this request revoked the user itself. TIME may come from another node's
         // clock, which could date the login before that revocation.
-        return send(start > scope.start ? [] : await this.#authAt(start, key, words[0]));
+        return send(start > scope.start ? [] : await this.#authAt(start, key));
       });
     } catch (cause) {
       if (!hasCode(cause, 'REVOKED')) throw cause;
@@ -62,14 +63,12 @@ class AuthAge {
 
   /**
    * Builds the option that replaces AUTHAGE on a server before 0.5.0.
-   * @param {number} start @param {Word | undefined} key @param {Word} command
+   * @param {number} start @param {Word | undefined} key
    */
-  async #authAt(start, key, command) {
+  async #authAt(start, key) {
     const age = monotonicNow() - start;
-    // If the account may not run TIME, the drop-in store uses the local clock, and the other stores
-    // omit AUTHAT.
-    const now = await this.#serverTime(key) ?? (command === 'SESSION.SAVE' ? realNow() : null);
-    return option('AUTHAT', now && Math.floor(now - age) + ROUNDING_MS);
+    const now = await this.#serverTime(key) ?? realNow();
+    return ['AUTHAT', Math.floor(now - age) + ROUNDING_MS];
   }
 
   /**
