@@ -25,61 +25,48 @@ class Claim(enum.Enum):
     NONE = "none"  # It has not opened that session, or has lost it to another request.
     OPENED = "opened"
     RENEWED = "renewed"
-    ENDED = "ended"
+    CLOSED = "closed"  # It has ended that session.
+
+
+# As with State, globals are faster to look up.
+UNCLAIMED, OPENED, RENEWED, CLOSED = Claim.NONE, Claim.OPENED, Claim.RENEWED, Claim.CLOSED
 
 
 class Arrival:
-    """The session cookie of one request, until that request logs in.
+    """The session cookie with which a request has arrived.
 
-    request_line  the request's method and path, or "" if its login can have no twin
+    form  the request's method and path, or () if its login can have no twin
     """
 
-    claim = Claim.NONE
-    is_late = False  # Whether the request is known to have left before a newer cookie arrived.
-
-    def __init__(self, store: Store, cookie: str, request_line: str) -> None:
-        self._store, self._cookie, self.request_line = store, cookie, request_line
-
-    def note_opened(self, token: str) -> None:
-        if self.claim is Claim.NONE and self.has(token):
-            self._cookie, self.claim = token, Claim.OPENED
-
-    def has(self, token: str) -> bool:
-        return token == self._cookie or token in self._ids()
+    def __init__(self, store: Store, cookie: str, form: tuple[str, ...]) -> None:
+        self._store, self._form = store, form
+        self.ids = cookie.split(EITHER)[:2]  # Once the request has a claim, there is only one.
 
     def first_token(self, user: str) -> str | None:
-        """Returns the id that twins share, if this request may issue it."""
-        return None if self.claim is Claim.NONE else self._twin_token(self._cookie, user)
+        """Returns the id that twins share, for a request that has a claim."""
+        return self._twin_token(self.ids[0], user)
 
     def token_of_twin(self, user: str) -> Plan[str | None]:
         """Returns the id that an earlier twin would have issued, if there can be one."""
-        if not (self.request_line and self._store.secret()):
+        if not (self._form and self._store.secret()):
             return None
-        old = yield from self._replaced_id(RECENT_S)
+        old = yield from self.replaced_id(RECENT_S)
         return old and self._twin_token(old, user)
-
-    def check_late(self, age_s: float) -> Plan[bool]:
-        """Whether another request has replaced the id during this request, or just before it."""
-        if self.claim in (Claim.RENEWED, Claim.ENDED):
-            self.is_late = False
-        elif not self.is_late:
-            self.is_late = bool((yield from self._replaced_id(RECENT_S + age_s)))
-        return self.is_late
 
     def make_stand_in(self, user: str) -> Plan[str]:
         """Stores the stand-in, and returns its id. Raises NoSession or Exists if another request
         has logged in first."""
-        store, token, first = self._store, self._stand_in(self._cookie), self.first_token(user)
+        store, token, first = self._store, self._stand_in(self.ids[0]), self.first_token(user)
         if first and (yield from store.peek(first, "NODATA")):
             raise Exists("EXISTS a twin has logged in first")
         yield from store.peek(token, "NODATA")  # A PUT of a replaced id would count as reuse.
         yield from send("SESSION.PUT", store.namespace, token, "", "NX", "IDLE", RECENT_S)
         return token
 
-    def _replaced_id(self, within_s: float) -> Plan[str | None]:
+    def replaced_id(self, within_s: float) -> Plan[str | None]:
         """Returns the cookie's id if it is superseded, or if it or its stand-in was replaced within
         that time, and the session lives on."""
-        for old in self._ids():
+        for old in self.ids:
             try:
                 head = yield from self._store.peek(old, "FIELDS", 1, REPLACED)
                 if head and is_superseded(old, named(head["fields"])):
@@ -91,14 +78,11 @@ class Arrival:
                     return old
         return None
 
-    def _ids(self) -> list[str]:
-        return self._cookie.split(EITHER)[:2]
-
     def _twin_token(self, old: str, user: str) -> str | None:
         secret = self._store.secret()
-        if not (self.request_line and secret):
+        if not (self._form and secret):
             return None
-        return derived_token(user, secret, self._store.namespace, old, user, self.request_line)
+        return derived_token(user, secret, self._store.namespace, old, user, *self._form)
 
     def _stand_in(self, old: str) -> str:
         """The id contains the cookie separator, so no cookie can open or end its session."""

@@ -47,9 +47,9 @@ class Context:
 _current: contextvars.ContextVar[Context] = contextvars.ContextVar("cloakroom_context")
 
 
-def shared_or_new() -> Context:
+def shared() -> Context | None:
     current = _current.get(None)
-    return current if current and current.is_shared else Context()
+    return current if current and current.is_shared else None
 
 
 @contextlib.contextmanager

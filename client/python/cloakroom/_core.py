@@ -5,10 +5,10 @@ Once the generator finishes, the change is stored on the server.
 """
 
 import contextlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from datetime import datetime
 
-from ._arrival import Arrival, Claim
+from ._arrival import CLOSED, OPENED, RENEWED, UNCLAIMED
 from ._codec import Data
 from ._context import Context
 from ._errors import (NoSession, Replaced, Revoked, SessionLimit, UserMismatch, VersionConflict,
@@ -21,9 +21,9 @@ from ._presented import presented_tokens
 from ._record import Record
 from ._redis_py import CLIENT_ERRORS
 from ._replies import Stored, named, text
-from ._state import (ANONYMOUS, EITHER, ENDED, LOGGED_IN, REPLACED, SUPERSEDED, UNKNOWN, Snapshot,
-                     digest, is_superseded)
-from ._store import SINCE_0_4, Store, send
+from ._state import (ANONYMOUS, EITHER, ENDED, LOGGED_IN, NEW, REPLACED, SUPERSEDED, UNKNOWN,
+                     Snapshot, digest, is_superseded)
+from ._store import RECENT_S, SINCE_0_4, Store, send
 from ._wire import Plan, Word
 
 GRACE_MS = 60_000
@@ -42,20 +42,14 @@ class RequestSession(Issuer):
         self.context, self._switch = context or Context(), switch
         self._cookie: str | None = None
 
-    def arrive(self, cookie: str | None, request_line: str) -> None:
-        """Declares that this is the session of a request's cookie. Call it before `open`."""
-        if cookie:
-            self.arrival = Arrival(self.store, cookie, request_line)
-
     def forgo_twins(self) -> None:
         """Declares that the request's login is automatic, and has checked no credential."""
-        if self.arrival:
-            self.arrival.request_line = ""
+        self.form = ()
 
     def take_cookie(self) -> None:
-        """Declares a login that the server cannot see, so that a late request may store it."""
-        if self.arrival and self.arrival.claim is not Claim.ENDED:
-            self.arrival = None
+        """Declares a login, after which the id in the request's cookie no longer matters. Call it
+        before a login that the server cannot see, so that a late request can store it."""
+        self.sent_cookie, self.is_late = None, False
 
     def fork(self) -> None:
         """Detaches from the stored session, so that the next commit saves a copy as a new one."""
@@ -75,25 +69,16 @@ class RequestSession(Issuer):
             value = f"{value}{EITHER}{self._unconfirmed}" if value else self._unconfirmed
         return None if value == self._cookie or self.state is SUPERSEDED else value
 
-    @property
-    def deletes_cookie(self) -> bool:
-        """A logout that has ended nothing leaves the cookie, because it may be a newer one."""
-        return self.state is ENDED and self.has_ended
-
-    @property
-    def drops_changes(self) -> bool:
-        """Whether saving is known to start no session: for a request that left before a newer
-        cookie arrived, and for a socket that failed the device check."""
-        if self.can_send_cookie:
-            return bool(self.arrival and self.arrival.is_late)
-        return bool(self.refused)
-
     def check_late(self) -> Plan[bool]:
-        """Whether another request has just replaced the cookie's id. A new session would then
-        overwrite the browser's newer cookie."""
-        if not self.arrival or not self.can_send_cookie:
-            return False
-        return (yield from self.arrival.check_late(self.context.elapsed_s()))
+        """Whether another request has replaced the cookie's id during this request, or just before
+        it. A new session would then overwrite the browser's newer cookie."""
+        arrival = self._arrival()
+        if not arrival or not self.can_send_cookie or self._claim in (RENEWED, CLOSED):
+            self.is_late = False
+        elif not self.is_late:
+            within_s = RECENT_S + self.context.elapsed_s()
+            self.is_late = bool((yield from arrival.replaced_id(within_s)))
+        return self.is_late
 
     def end_headers(self) -> None:
         """Records that the response headers are sent. From then on, a streaming response accesses
@@ -104,10 +89,11 @@ class RequestSession(Issuer):
 
     def open(self, cookie: str, *, touch: bool = True) -> Plan[Data]:
         """Reads the cookie's session, or else the guest session. Without one, `token` is None."""
-        self._require_refresh()
+        if self.refused:
+            self._require_refresh()
         presented = presented_tokens(self.store.namespace)
         for token in cookie.split(EITHER)[:2]:
-            checks, stored, stale = self.read_options, None, None
+            checks, stale = self.read_options, None
             if self.is_guest:
                 checks = "DEVICE", ""
             elif token == self.token or (self.hold and self.hold.follows(token)):
@@ -115,27 +101,35 @@ class RequestSession(Issuer):
             elif presented and not checks:
                 checks = yield from presented.checks(token)
             try:
-                stored = yield from self._fetch(token, checks, touch)
+                stored = yield from (self.hold.read(token, *checks) if self.hold else
+                                     self.store.read(token, checks, touch))
+                if stored is None:
+                    stored = yield from self._migrate(token, checks)
             except Replaced:
-                stale = token
+                stored, stale = None, token
             except WrongDevice:
+                stored = None
                 if checks is self.read_options:
                     self.refused, self.voids_device_cookie = token, True
             # Remember the browser's cookie, unless this is a reload with the current token, which
             # the browser may not have received yet.
             if cookie != self.token:
                 self._cookie = cookie
-            self.detach()
+            if self.state is not NEW:
+                self.detach()
             self._stale = stale
-            data = (yield from self._accept(token, stored)) if stored else None
+            # A guest cookie must never open a logged-in session.
+            if stored is None or (self.is_guest and stored[0]):
+                continue
+            data = yield from self._accept(token, stored)
             if data is None:
                 continue
             if token != cookie:
                 self._cookie, self.has_two_ids = token, True
             if not self.is_guest:
                 self.refused = None
-            if self.arrival:
-                self.arrival.note_opened(token)
+            if cookie == self.sent_cookie and self._claim is UNCLAIMED:
+                self.sent_cookie, self._claim = token, OPENED
             if presented and (checks or self.read_options):
                 presented.admitted[token] = self.user
             return data
@@ -146,17 +140,10 @@ class RequestSession(Issuer):
         self.is_guest = True
         return (yield from self.open(self.guest_cookie, touch=touch)) if self.guest_cookie else {}
 
-    def _fetch(self, token: str, checks: Sequence[Word], touch: bool) -> Plan[Stored | None]:
-        """Reads or migrates a token's session. May raise Replaced and WrongDevice."""
-        if self.hold:
-            stored = yield from self.hold.read(token, *checks)
-        else:
-            stored = yield from self.store.read(token, checks if touch else ("NOTOUCH", *checks))
-        if self.is_guest:  # A guest cookie must never open a logged-in session.
-            return None if stored and stored.user else stored
-        if stored is None and self._switch and not (self.hold and self.hold.is_replaced):
-            return (yield from Migration(self, self._switch, token).run(checks))
-        return stored
+    def _migrate(self, token: str, checks: Sequence[Word]) -> Plan[Stored | None]:
+        if not self._switch or self.is_guest or (self.hold and self.hold.is_replaced):
+            return None
+        return (yield from Migration(self, self._switch, token).run(checks))
 
     def settle_cookie(self) -> Plan[None]:
         """After a lost reply, the cookie holds both the old and the new session id. This makes the
@@ -181,8 +168,8 @@ class RequestSession(Issuer):
     def read_before_revocation(self) -> Plan[None]:
         """Like `read_before_end`. A later login also takes the place of the cookie's id."""
         yield from self.read_before_end()
-        if self._origin and self._origin.token == self.token:
-            self._claim(Claim.ENDED)
+        if self._origin and self._origin.token == self.token and self._claim is not UNCLAIMED:
+            self._claim = CLOSED
 
     def end_other_devices(self) -> Plan[int]:
         """Spares this session by its handle, because another request may have replaced its token.
@@ -203,11 +190,11 @@ class RequestSession(Issuer):
         return int((yield from self.store.or_on_older_server(SINCE_0_4, by_handle, by_token())))
 
     def commit(self, data: Data, *, force: bool = False,
-               unassigned: Iterable[str] = ()) -> Plan[None]:
+               is_unassigned: Callable[[str], bool] | None = None) -> Plan[None]:
         """Saves the changes, or writes unconditionally with `force`. Changing or removing the user
         in `data` logs in or out. Raises NoSession if the session or its login has ended.
 
-        `unassigned` lists the keys that the application has not assigned. If such a value was
+        `is_unassigned` tells the keys that the application has not assigned. If such a value was
         mutated in place, a concurrent request's write takes precedence, because some libraries
         modify a value whenever they read it.
         """
@@ -219,13 +206,15 @@ class RequestSession(Issuer):
             yield from self._start(new)
         elif force or new.fields != self._saved.fields:
             old = self._saved.fields
-            yield from self._set(new, [key for key in unassigned
-                                       if key in new.fields and new.fields[key] != old.get(key)])
+            in_place = [key for key, field in new.fields.items() if field != old.get(key)
+                        and is_unassigned(key)] if is_unassigned else ()
+            yield from self._set(new, in_place)
 
     def _start(self, new: Snapshot) -> Plan[None]:
         """Starts an anonymous session, unless the request must drop its changes."""
-        yield from self.check_late()
-        if not self.drops_changes:
+        is_late = yield from self.check_late()
+        is_refused_socket = self.refused and not self.can_send_cookie
+        if not (is_late or is_refused_socket):
             yield from self._create("", new)
 
     def login(self, user: str, data: Data) -> Plan[None]:
@@ -242,7 +231,8 @@ class RequestSession(Issuer):
                 raise
             yield from self.destroy(token)
             yield from self._log_in(user, new)
-        self.arrival = self._origin = None
+        self._origin = None
+        self.take_cookie()
         if self.token and (presented := presented_tokens(self.store.namespace)):
             presented.admitted[self.token] = user
 

@@ -7,7 +7,7 @@ import secrets
 import time
 from typing import Any
 
-from ._arrival import Arrival, Claim
+from ._arrival import CLOSED, OPENED, RENEWED, UNCLAIMED, Arrival
 from ._codec import Fields
 from ._context import Context
 from ._device_state import DeviceState
@@ -32,10 +32,15 @@ class Issuer(Record, DeviceState):
     """The part of a request's session that issues and destroys tokens."""
 
     context: Context
-    arrival: Arrival | None = None  # Set for the session of a request's cookie.
+    # The framework sets these two before `open`, if this is the session of a request's cookie. The
+    # cookie is None again after a login. Arrival explains `form`.
+    sent_cookie: str | None = None
+    form: tuple[str, ...] = ()
+    is_late = False  # Whether the request is known to have left before a newer cookie arrived.
     auth_at: int | None = None  # When the credentials for the next login were fetched.
     is_skipped = False  # Whether the option `skip` excludes this request.
     has_ended = False  # Whether this request has ended the browser's session.
+    _claim = UNCLAIMED
     _switch: Switch | None = None
     _origin: Origin | None = None  # A session that this request has left, and may copy data from.
     _has_joined = False  # Whether the session is that of an earlier twin.
@@ -53,8 +58,8 @@ class Issuer(Record, DeviceState):
 
     def next_token(self, user: str) -> str:
         """Returns the token to issue to `user` at the next login, or at the first commit."""
-        first = self.arrival.first_token(user) if self.arrival and user else None
-        return first or self._random_token(user)
+        arrival = self._arrival() if user and self._claim is not UNCLAIMED else None
+        return (arrival and arrival.first_token(user)) or self._random_token(user)
 
     def destroy(self, cookie: str) -> Plan[None]:
         """Ends the session that the given cookie value refers to."""
@@ -65,9 +70,12 @@ class Issuer(Record, DeviceState):
                 count = yield from self.hold.destroy(token)
             else:
                 count = yield from self._destroy(token, is_recent=is_own)
-            if count and (is_own or (self.arrival and self.arrival.has(token))):
+            arrival = self._arrival()
+            is_sent = arrival is not None and token in arrival.ids
+            if count and (is_own or is_sent):
                 self.has_ended = True
-                self._claim(Claim.ENDED)
+            if count and (is_sent or (is_own and self._claim is RENEWED)):
+                self._claim = CLOSED
 
     def _destroy(self, token: str, is_recent: bool) -> Plan[int]:
         """A recent token may have been replaced a moment ago, and must not count as reuse."""
@@ -78,11 +86,12 @@ class Issuer(Record, DeviceState):
 
     def _log_in(self, user: str, new: Snapshot) -> Plan[None]:
         self.require_cookie()
-        if self.arrival and self.arrival.claim is not Claim.NONE:
+        arrival = self._arrival()
+        if arrival and self._claim is not UNCLAIMED:
             with contextlib.suppress(NoSession, Exists, Quota):
-                return (yield from self._log_in_first(self.arrival, user, new))
-            self._claim(Claim.NONE)
-        if twin := (yield from self._find_twin(user)):
+                return (yield from self._log_in_first(arrival, user, new))
+            self._claim = UNCLAIMED
+        if arrival and (twin := (yield from self._find_twin(arrival, user))):
             with contextlib.suppress(NoSession, VersionConflict):
                 return (yield from self._join(*twin, user, new))
         if self._can_become(user):
@@ -100,10 +109,10 @@ class Issuer(Record, DeviceState):
     def _log_in_first(self, arrival: Arrival, user: str, new: Snapshot) -> Plan[None]:
         """Logs in as the request that replaces the cookie's id. Raises NoSession or Exists if
         another request has done so."""
-        if self._can_become(user) and arrival.claim is not Claim.ENDED:
+        if self._can_become(user) and self._claim is not CLOSED:
             return (yield from self._continue_as(user, new))
         # In Django, a twin loses the renewal with which the login begins, but may finish first.
-        if arrival.claim is Claim.OPENED and not arrival.is_late:
+        if self._claim is OPENED and not self.is_late:
             if not self.token or not (yield from self.store.peek(self.token, "NODATA")):
                 raise NoSession("NOSESSION the session has ended meanwhile")
         stand_in = yield from arrival.make_stand_in(user)
@@ -127,10 +136,9 @@ class Issuer(Record, DeviceState):
         yield from self._correct_copy(self._origin)
         yield from self._fit()
 
-    def _find_twin(self, user: str) -> Plan[tuple[str, dict[str, Any]] | None]:
+    def _find_twin(self, arrival: Arrival, user: str) -> Plan[tuple[str, dict[str, Any]] | None]:
         """Returns the token that an earlier twin has issued, and its session, if it is current."""
-        token = (yield from self.arrival.token_of_twin(user)) if self.arrival else None
-        if token:
+        if token := (yield from arrival.token_of_twin(user)):
             with contextlib.suppress(Replaced, WrongDevice):
                 head = yield from self.store.peek(token, "FIELDS", 1, REPLACED, *self.read_options)
                 if (head and text(head["user"]) == user
@@ -146,9 +154,9 @@ class Issuer(Record, DeviceState):
         if not (is_same and self.user):
             yield from self._check_age(token, head, user)
         seen = self.seen if is_same else 1
-        merge = functools.partial(self.store.on, "SET", token, *self._idle(user, new.lifetime),
-                                  *self._changes(new, {}))
-        version = yield from self._issue(token, user, self.store.keeping_updates(merge, seen))
+        words = self._idle(user, new.lifetime) + self._changes(new, {})
+        merge = self.store.keeping_updates(seen, self.store.on, "SET", token, *words)
+        version = yield from self._issue(token, user, merge)
         self.handle, self.seen = handle, seen
         self.has_logged_in = self._has_joined = True
         yield from self._wrote(token, user, new, version)
@@ -191,8 +199,8 @@ class Issuer(Record, DeviceState):
         self.handle = text(issued.get("handle", b""))
         self.seen, self._version = version, version - 1
         self.has_logged_in = bool(user)
-        if self.arrival and self.arrival.claim is Claim.OPENED:
-            self._claim(Claim.NONE)
+        if self._claim is OPENED:
+            self._claim = UNCLAIMED
         yield from self._wrote(token or text(issued["token"]), user, new, version)
         yield from self._leave(previous)
         end = time.time() + time_left(new.lifetime)
@@ -220,8 +228,8 @@ class Issuer(Record, DeviceState):
         assert self.token is not None
         old, issued = self.token, named((yield from self._issue(token, user, rotation)))
         self.handle = text(issued["handle"])
-        if self.arrival and self.arrival.claim is Claim.OPENED:
-            self._claim(Claim.RENEWED)
+        if self._claim is OPENED:
+            self._claim = RENEWED
         yield from self._wrote(token, user, new, issued["version"])
         self._forget_old(old)
 
@@ -263,9 +271,8 @@ class Issuer(Record, DeviceState):
             self._reserved[user] = new_token(user or self.token or secrets.token_hex(4))
         return self._reserved[user]
 
-    def _claim(self, claim: Claim) -> None:
-        if self.arrival:
-            self.arrival.claim = claim
+    def _arrival(self) -> Arrival | None:
+        return Arrival(self.store, self.sent_cookie, self.form) if self.sent_cookie else None
 
     def _forget_old(self, token: str) -> None:
         if self._switch:

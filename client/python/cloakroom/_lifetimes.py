@@ -10,7 +10,7 @@ from . import _clock
 from ._codec import Data
 from ._errors import log
 from ._store import Store
-from ._wire import Plan, Word, option
+from ._wire import Plan, Word
 
 Lifetime = int | datetime | None  # Seconds, a fixed expiry time, or None for the policy's default.
 
@@ -28,7 +28,7 @@ def time_left(lifetime: Lifetime) -> float:
 
 
 def end_of(lifetime: Lifetime) -> float:
-    return _clock.now() + time_left(lifetime)
+    return _clock.now() + (lifetime if isinstance(lifetime, int) else time_left(lifetime))
 
 
 def timeout(lifetime: Lifetime) -> int:
@@ -36,7 +36,10 @@ def timeout(lifetime: Lifetime) -> int:
 
 
 def limits(lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
-    return [] if lifetime is None else ["IDLE", timeout(lifetime), *option("ABS", absolute)]
+    if lifetime is None:
+        return []
+    idle: list[Word] = ["IDLE", timeout(lifetime)]
+    return idle if absolute is None else [*idle, "ABS", absolute]
 
 
 def fit(store: Store, lifetime: Lifetime, read: Callable[[str], Plan[Data]],

@@ -25,7 +25,7 @@ class Latest(NamedTuple):
 def read_latest(store: Store, get: Command, user: str, seen: int) -> Plan[Latest | None]:
     """Returns None if the session has ended, has another token, or no longer belongs to `user`."""
     with contextlib.suppress(Replaced):
-        found = yield from store.keeping_updates(get, seen)
+        found = yield from store.keeping_updates(seen, get)
         if found and text(found["user"]) == user:
             updated = frozenset(map(text, found["updated"])) if "updated" in found else None
             return Latest(found["version"], named(found["fields"]), updated)

@@ -1,7 +1,6 @@
 """Holds one request's copy of a stored session, and makes the writes that keep its token."""
 
 import contextlib
-import functools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
@@ -10,7 +9,7 @@ from . import _clock
 from ._codec import INTEGER, Data, Fields, fingerprints
 from ._errors import NoSession, Replaced, VersionConflict
 from ._hold import Hold
-from ._lifetimes import LONGEST_S, Lifetime, end_of, fit, limits, timeout
+from ._lifetimes import LONGEST_S, Lifetime, end_of, fit, limits, time_left, timeout
 from ._origin import Origin, read_latest
 from ._replies import VALID_UNTIL, Stored, named, text
 from ._state import (ANONYMOUS, LOGGED_IN, NEW, REPLACED, SUPERSEDED, Snapshot, State, digest,
@@ -138,7 +137,9 @@ class Record:
         data = self.store.data(fields, user)
         end, noted_at = data.pop(VALID_UNTIL, (0, None))
         lifetime = self._lifetime_of(data)
-        if self._reads_prolong or noted_at is None:
+        if self._reads_prolong:
+            end = None
+        elif noted_at is None:
             end = end_of(lifetime)
         elif noted_at != version:
             # A later write did not update the stored expiry time. If it was an ordinary save, the
@@ -148,13 +149,12 @@ class Record:
                 end <= _clock.now() and isinstance(noted_at, float)
                 and (yield from self._was_saved_since(token, fields[VALID_UNTIL], lifetime)))
             end = end_of(lifetime) if is_outdated else min(end, end_of(lifetime))
-        if end <= _clock.now():
+        if (time_left(lifetime) if end is None else end - _clock.now()) <= 0:
             with contextlib.suppress(NoSession, VersionConflict):
                 yield from (self.hold or self.store).on("SET", token, "IFVER", version, "ABS", 1)
             return None
         fields.pop(VALID_UNTIL, None)
-        self.valid_until = None if self._reads_prolong else end
-        self.token, self.user, self.handle = token, user, handle
+        self.token, self.user, self.handle, self.valid_until = token, user, handle, end
         self.seen = self._version = version
         self.state, self._replaced = LOGGED_IN if user else ANONYMOUS, replaced
         if self.hold:
@@ -200,10 +200,11 @@ class Record:
         assert self.token is not None
         if self.user and not self._reads_prolong:
             meta[VALID_UNTIL] = f"{end_of(new.lifetime):.3f}"
-        changes = paired("META", meta) + self._changes(new, {})
+        notes = paired("META", meta) if meta else []
+        changes = notes + self._changes(new, {})
         expected, lifetime = self._version + bool(changes), self._saved.lifetime
         idle = self._idle(self.user, new.lifetime)
-        version = yield from (self._merge(new, in_place, *idle, *paired("META", meta)) if in_place
+        version = yield from (self._merge(new, in_place, *idle, *notes) if in_place
                               else self._write("SET", *idle, *changes))
         yield from self._wrote(self.token, self.user, new, version)
         may_need_cookie = self.can_send_cookie or not self.hold
@@ -304,7 +305,7 @@ class Record:
     def _change(self, command: str, *words: Word) -> Plan[Any]:
         """Sends a write that undoes no update of all devices. With SEEN, a token that has been
         replaced meanwhile also counts as no reuse."""
-        return self.store.keeping_updates(functools.partial(self._on, command, *words), self.seen)
+        return self.store.keeping_updates(self.seen, self._on, command, *words)
 
     def _peek(self, *words: Word) -> Plan[Data]:
         assert self.token is not None
@@ -321,7 +322,7 @@ class Record:
         """Sends a write. If the session was logged out, the server requires its version (IFVER) as
         proof that this request read the session after the logout."""
         try:
-            return (yield from self._change(command, *words))
+            return (yield from self.store.keeping_updates(self.seen, self._on, command, *words))
         except VersionConflict:
             if not self.user:
                 with contextlib.suppress(VersionConflict):

@@ -2,10 +2,11 @@
 
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
-from typing import Any, Callable, Generic, Literal, NamedTuple, TypeVar, cast
+from typing import Any, Callable, Generic, Literal, TypeVar, cast
 
 T = TypeVar("T")
 FriendState = Literal["none", "sent", "received", "friends"]
+Stored = tuple[str, int, str, dict[str, bytes]]  # A session's user, version, handle and fields.
 
 # The field that holds a session's expiry time (Unix seconds) and version when reads do not extend
 # the session. The value becomes invalid if a client saves without updating it. Logged-in sessions
@@ -79,15 +80,6 @@ class FriendCounts:
     received: int
 
 
-class Stored(NamedTuple):
-    """A session as a store reads it."""
-
-    user: str
-    version: int
-    handle: str
-    fields: dict[str, bytes]
-
-
 def text(word: bytes) -> str:
     return word.decode("utf-8", "surrogateescape")
 
@@ -114,14 +106,14 @@ def page(reply: Any, read: Callable[[Any], T]) -> Page[T]:
 
 
 def stored(of: dict[str, Any]) -> Stored:
-    return Stored(text(of["user"]), of["version"], text(of["handle"]), named(of["fields"]))
+    return text(of["user"]), of["version"], text(of["handle"]), named(of["fields"])
 
 
 def joined(reply: Any) -> Stored:
     """Parses the reply to SESSION.GET JOINED, and skips its meta."""
     words = reply[1:].split(reply[:1]) if isinstance(reply, bytes) else reply
-    return Stored(text(words[0]), int(words[1]), words[2].decode(),
-                  named(words[4 + 2 * int(words[3]):]))
+    return (words[0].decode("utf-8", "surrogateescape"), int(words[1]), words[2].decode(),
+            named(words[4 + 2 * int(words[3]):]))
 
 
 def _meta(of: dict[str, Any]) -> dict[str, str]:

@@ -7,11 +7,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import _replies
 from ._clock import Age, monotonic
 from ._codec import Codec, Data, Fields
 from ._errors import NoSession, Replaced
 from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, LOST, NO_PERMISSION, TRY_AGAIN
+from ._replies import Stored, joined, named, stored
 from ._wire import PAUSE, Plan, T, Word
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
@@ -93,28 +93,29 @@ class Store:
     def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
         return send(f"SESSION.{command}", token, *words, "NS", self.namespace, resend=resend)
 
-    def read(self, token: str, words: Sequence[Word]) -> Plan[_replies.Stored | None]:
+    def read(self, token: str, options: Sequence[Word], touch: bool) -> Plan[Stored | None]:
         """Reads a session for a request. Raises Replaced if the token has just been replaced. Only
         after that time does the token count as reuse."""
-        if self._has(SINCE_0_4):
+        words = options if touch else ("NOTOUCH", *options)
+        if not self._lacks_until or self._has(SINCE_0_4):
             try:
                 reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *words,
                                         "NS", self.namespace, resend=False)
-                return _replies.joined(reply) if reply else None
+                return joined(reply) if reply else None
             except Replaced as replaced:
                 if replaced.seconds_ago < RECENT_S:
                     raise
             except ERROR_REPLIES as error:
                 self._note_refusal(SINCE_0_4, error)
         reply = yield from self.on("GET", token, *words, resend=False)
-        return _replies.stored(_replies.named(reply)) if reply else None
+        return stored(named(reply)) if reply else None
 
     def peek(self, token: str, *words: Word) -> Plan[dict[str, Any]]:
         """Reads a session without extending it or counting reuse. The result is empty if there is
         no session. Raises Replaced if the session has another token."""
         reply = yield from self.without_reuse("NOREUSE", "GET", token, "NOTOUCH", *words,
                                               resend=False)
-        return _replies.named(reply or ())
+        return named(reply or ())
 
     def without_reuse(self, option: str, command: str, token: str, *words: Word,
                       resend: bool = True) -> Plan[Any]:
@@ -123,11 +124,14 @@ class Store:
                                        self.on(command, token, *words, option, resend=resend),
                                        self.on(command, token, *words, resend=resend))
 
-    def keeping_updates(self, command: Command, seen: int) -> Plan[Any]:
+    def keeping_updates(self, seen: int, command: Command, *words: Word) -> Plan[Any]:
         """Sends a command with SEEN, unless `seen` is 0 or the server lacks that option."""
-        if not seen:
-            return command()
-        return self.or_on_older_server(SINCE_0_6, command("SEEN", seen), command())
+        if seen and (not self._lacks_until or self._has(SINCE_0_6)):
+            try:
+                return (yield from command(*words, "SEEN", seen))
+            except ERROR_REPLIES as error:
+                self._note_refusal(SINCE_0_6, error)
+        return (yield from command(*words))
 
     def first_rotation(self, token: str, rotate: Command, *words: Word) -> Plan[Any]:
         """Rotates `token`, or raises NoSession if another request has, even to the same new token.

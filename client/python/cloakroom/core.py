@@ -17,7 +17,7 @@ from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._hold import Hold
 from ._lifetimes import LONGEST_S
-from ._state import EXPIRES, MAX_AGE, SUPERSEDED, UNKNOWN
+from ._state import ENDED, EXPIRES, MAX_AGE, SUPERSEDED, UNKNOWN
 from ._store import FindUser, Store, id_in
 from ._updates import Rules, note_session
 from ._wire import Awaits, Client, Plan, T, call, is_asyncio
@@ -137,7 +137,7 @@ class _Session(DeviceCalls):
         is_extended = self._prolonged and core.state is not SUPERSEDED
         if value := core.new_cookie or (is_extended and core.token):
             return Cookie(value, self._notes.get(MAX_AGE, self._sessions._max_age))
-        return Cookie("", 0) if core.deletes_cookie and self._cookie else None
+        return Cookie("", 0) if core.has_ended and core.state is ENDED and self._cookie else None
 
     @call
     def login(self, user: str | int, *, max_age: int | None = None,
@@ -213,12 +213,12 @@ class _Session(DeviceCalls):
         return self.cookie
 
     def _open(self, cookie: str | None, meta: Mapping[str, str] | None,
-              can_set_cookie: bool, request_line: str = "") -> Plan[None]:
+              can_set_cookie: bool, form: tuple[str, ...] = ()) -> Plan[None]:
         self._cookie, self._core.meta = cookie, meta or {}
         self._core.can_send_cookie = can_set_cookie
         if not can_set_cookie:
             self._core.hold = Hold(self._core.store)
-        self._core.arrive(cookie, request_line)
+        self._core.sent_cookie, self._core.form = cookie, form
         if cookie:
             self._show((yield from self._core.open(cookie)))
 
@@ -324,12 +324,12 @@ class Sessions(_Sessions):
     _calls = Cloakroom
 
     def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
-             can_set_cookie: bool = True, request_line: str = "") -> Session:
+             can_set_cookie: bool = True, form: tuple[str, ...] = ()) -> Session:
         """Reads the session of a cookie's value. An unknown value gives an empty session. `meta`
         describes the device. On a WebSocket, pass `can_set_cookie=False`. With the option `secret`,
-        pass the method and path as `request_line`, such as "POST /login"."""
+        pass the request's method and path as `form`."""
         session = Session(self)
-        session._run(session._open(cookie, meta, can_set_cookie, request_line))
+        session._run(session._open(cookie, meta, can_set_cookie, form))
         return session
 
 
@@ -340,7 +340,7 @@ class AsyncSessions(_Sessions):
     _calls = AsyncCloakroom
 
     async def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
-                   can_set_cookie: bool = True, request_line: str = "") -> AsyncSession:
+                   can_set_cookie: bool = True, form: tuple[str, ...] = ()) -> AsyncSession:
         session = AsyncSession(self)
-        await session._run(session._open(cookie, meta, can_set_cookie, request_line))
+        await session._run(session._open(cookie, meta, can_set_cookie, form))
         return session

@@ -21,8 +21,8 @@ def cookies_of(scope: Scope) -> dict[str, str]:
     return {key.strip(): value.strip() for key, _, value in pairs}
 
 
-def request_line(scope: Scope) -> str:
-    return f"{scope.get('method')} {scope.get('path')}"
+def form_of(scope: Scope) -> tuple[str, str]:
+    return scope.get("method", ""), scope.get("path", "")
 
 
 def decoded(start: Message) -> Headers:

@@ -14,7 +14,7 @@ from .._presented import PresentedTokens
 from .._store import FindUser
 from .._wire import Client
 from ..core import AsyncSessions, MaxAge
-from ._cookie import CookieFormat, cookies_of, decoded, encoded, header, request_line
+from ._cookie import CookieFormat, cookies_of, decoded, encoded, form_of, header
 from ._device import answer_proof, contents, header_finder, respond, with_device_headers
 from ._session import LOGIN_KEY, Session
 from ._sockets import App, Message, Receive, Scope, Send, watch_session
@@ -137,7 +137,7 @@ class SessionMiddleware:
         elif _is_automatic(scope):
             session._core.hold = Hold(session._core.store)
         await session._run(session._open(cookie, session._core.meta, scope["type"] == "http",
-                                         request_line(scope)))
+                                         form_of(scope)))
         scope["session"] = session
         await watch_session(scope)
 

@@ -16,7 +16,7 @@ from .._context import Context
 from .._errors import RefreshPending
 from .._hold import Hold
 from .._presented import PresentedTokens
-from ..asgi._cookie import cookies_of, decoded, encoded, request_line
+from ..asgi._cookie import cookies_of, decoded, encoded, form_of
 from ..asgi._device import answer_proof, contents, respond, with_device_headers
 from ..asgi._sockets import SOCKET, Message, Receive, Scope, Send, watch_session
 from ._session import SessionStore
@@ -105,7 +105,7 @@ async def _resolve_session(self: Any) -> None:
     self.real_send = note_headers
     _check_device(session, self.scope)
     if self.scope["type"] == "http" and self.activated:
-        session._core.arrive(session._cookie, request_line(self.scope))
+        session._core.sent_cookie, session._core.form = session._cookie, form_of(self.scope)
     # Load a socket's session now rather than lazily, because its device cookie expires.
     if SOCKET in self.scope or (session._device and session._core.hold):
         # Load in a thread, because a migration may query the database.

@@ -78,7 +78,7 @@ def _process_request(self: Any, request: Any) -> Any:
     if not isinstance(session := request.session, SessionStore):
         return None
     session._check_device(request)
-    session._core.arrive(session._cookie, f"{request.method} {request.path}")
+    session._core.sent_cookie, session._core.form = session._cookie, (request.method, request.path)
     if not session._device or not session._device.is_proof(
             request.method, request.path_info, header_finder(request)):
         return None
@@ -107,7 +107,7 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
             response = response_for_exception(request, error)
         elif not (isinstance(error, SessionInterrupted) and session._core.state is SUPERSEDED):
             raise
-    if session._leaves_cookie() and not has_own_cookie:
+    if response.cookies and not has_own_cookie and session._leaves_cookie():
         response.cookies.pop(settings.SESSION_COOKIE_NAME, None)
     if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
         # Ignore store errors, because the response is already an error page.

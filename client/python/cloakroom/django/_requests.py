@@ -9,11 +9,10 @@ from django.core.handlers.base import BaseHandler
 from django.http import HttpResponse
 
 from .._binding import Answer, Headers, unavailable
-from .._context import Context
 from .._errors import RefreshPending
 from .._presented import Contents, PresentedTokens
 from ._settings import device_settings, option
-from ._visit import Visit, current_visit, watch_passwords
+from ._visit import Visit, watch_passwords
 
 
 def header_finder(request: Any) -> Callable[[str], Any]:
@@ -49,20 +48,18 @@ def _contents(request: Any) -> Contents:
     return Contents(headers, values, b"" if is_known else cached.get("_body"))
 
 
-def _begin(request: Any) -> tuple[Context, PresentedTokens | None]:
-    context, options = Context(), device_settings()
-    context.is_shared = True
+def _begin(request: Any) -> tuple[Visit, PresentedTokens | None]:
     watch_passwords()
-    current_visit.set(Visit(request))
+    context, options = Visit(), device_settings()
+    context.request = request
     if not options or not options.binds:
         return context, None
     return context, PresentedTokens(option("NAMESPACE"), options.checks(request.COOKIES),
                                     lambda: _contents(request))
 
 
-def _end(context: Context, presented: PresentedTokens | None, response: Any) -> None:
-    context.is_shared = False
-    current_visit.set(None)
+def _end(context: Visit, presented: PresentedTokens | None, response: Any) -> None:
+    context.is_shared, context.request = False, None
     if presented and response is not None and response.streaming:
         response._resource_closers.append(presented.close)
     elif presented:

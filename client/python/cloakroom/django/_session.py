@@ -18,7 +18,7 @@ from .._binding import DeviceCheck
 from .._calls import Cloakroom
 from .._checker import Audit
 from .._codec import Data
-from .._context import shared_or_new
+from .._context import Context, shared
 from .._core import RequestSession
 from .._devices import Devices, device_meta
 from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
@@ -30,7 +30,7 @@ from ._audit import audit
 from ._old import EXPIRY, storable
 from ._requests import header_finder
 from ._settings import configured, device_settings, option
-from ._visit import current_visit
+from ._visit import Visit
 
 _ENDED = "The session has ended during the request."
 
@@ -110,7 +110,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         changes gets a key that is never stored, because applications expect one after a save."""
         core, data = self._core, getattr(self, "_session_cache", {})
         if (data and core.names_new_user(data) if core.token
-                else core.drops_changes):
+                else core.is_late or (core.refused and not core.can_send_cookie)):
             return core.next_token(core.store.user_of(data))
         return self._session_key
 
@@ -118,7 +118,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         key, core, user = self._session_key, self._core, self._core.user
         if key is None:
             return {}
-        before, guard = _native(core.stored()) if user else {}, (core.seen, core.kept)
+        before = _native(core.stored()) if user else {}
+        seen, kept = core.seen, core.kept
         data = _native(self._room._run(core.open(key)))
         if core.token != key:
             self._session_key = core.token
@@ -128,7 +129,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         elif user and (cache := self._users_data()):
             has_conflict = _refresh(cache, before, data)
             if has_conflict:  # The unsaved change is older than this read, and may undo an update.
-                core.seen, core.kept = guard
+                core.seen, core.kept = seen, kept
         return data
 
     def exists(self, session_key: str | None) -> bool:
@@ -190,8 +191,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def reauth(self) -> None:
         """Logs the same user in again, as after a second factor. The old key ends at once. Raises
         like a login, and SessionInterrupted if there is no session."""
-        visit = current_visit.get()
-        if visit and getattr(visit.request, "session", None) is self:
+        visit = self._core.context
+        if isinstance(visit, Visit) and getattr(visit.request, "session", None) is self:
             self._describe(visit.request)
         self._replace_key(self._core.reauth)
 
@@ -242,7 +243,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
                     == SessionBase.__module__)
         return RequestSession(store, _usual_lifetime if is_usual else self._own_lifetime,
                               switch=switch, reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST,
-                              context=shared_or_new())
+                              context=shared() or Context())
 
     def _describe(self, request: Any) -> None:
         meta = option("META")
@@ -293,9 +294,9 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         core, data = self._opened(), storable(self._session)
         token, user = core.token, core.user
         anonymous = core.stored() if not user and core.names_new_user(data) else {}
-        visit = current_visit.get()
-        if visit and visit.proven and (at := visit.proven.get(str(data.get(auth.SESSION_KEY)))):
-            core.context.restart(core.store.user_of(data), at)
+        visit = core.context
+        if isinstance(visit, Visit) and visit.proven:
+            visit.apply_proof(data.get(auth.SESSION_KEY), core.store.user_of(data))
         try:
             self._room._run(operation(data))
         except Exception as error:

@@ -6,35 +6,44 @@ later `check_password` runs. A hash of unknown age, as from a cache, restarts no
 """
 
 import contextlib
-import contextvars
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from django.contrib import auth
 from django.core.exceptions import FieldDoesNotExist, ImproperlyConfigured
 
 from .._clock import monotonic
+from .._context import Context, shared
 
 _HASHES_MAX = 32  # Limits what a request remembers if it lists many users.
 
 
-class Visit:
-    """The request that Django is handling. All times are on the monotonic clock."""
+class Visit(Context):
+    """The context of a request that Django is handling. All times are on the monotonic clock."""
 
+    is_shared = True
+    request: Any = None
     query_began = 0.0  # When the latest query for password hashes was about to run.
     hashes: tuple[tuple[object, float], ...] = ()  # Each fetched hash, with its `query_began`.
+    proven: Mapping[str, float] = {}  # When each user's password is known to have been valid.
 
-    def __init__(self, request: Any) -> None:
-        self.request = request
-        self.proven: dict[str, float] = {}  # When each user's password is known to have been valid.
+    def __getstate__(self) -> dict[str, Any]:
+        """Copies and pickles of a session contain neither the request nor a hash."""
+        return {key: value for key, value in vars(self).items() if key not in ("request", "hashes")}
 
     def fetched_at(self, encoded: object) -> float:
         """Compares by identity, because a later query for the same hash does not make it newer."""
         return next((at for each, at in self.hashes if each is encoded), 0.0)
 
+    def apply_proof(self, auth_id: object, user: str) -> None:
+        """Restarts the age of a login. The option USER may give the user another name."""
+        if at := self.proven.get(str(auth_id)):
+            self.restart(user, at)
 
-current_visit = contextvars.ContextVar[Visit | None]("cloakroom_visit", default=None)
+
+def _current() -> Visit | None:
+    return context if isinstance(context := shared(), Visit) else None
 
 
 def auth_id(user: Any) -> str:
@@ -44,12 +53,13 @@ def auth_id(user: Any) -> str:
 
 def note_proof(user: Any, at: float) -> None:
     """Records that the request knows the password that the user had at that time."""
-    if at and (visit := current_visit.get()):
-        visit.proven[auth_id(user)] = max(at, visit.proven.get(auth_id(user), 0.0))
+    if at and (visit := _current()):
+        id = auth_id(user)
+        visit.proven = {**visit.proven, id: max(at, visit.proven.get(id, 0.0))}
 
 
 def _fetched_at(user: Any) -> float:
-    visit = current_visit.get()
+    visit = _current()
     return visit.fetched_at(user.password) if visit else 0.0
 
 
@@ -59,12 +69,12 @@ def _watch_queries(field: Any) -> None:
     select_format, get_db_converters = field.select_format, field.get_db_converters
 
     def note_query(*args: Any) -> Any:
-        if visit := current_visit.get():
+        if visit := _current():
             visit.query_began = monotonic()
         return select_format(*args)
 
     def with_note(connection: Any) -> list[Callable[..., Any]]:
-        converters, visit = list(get_db_converters(connection)), current_visit.get()
+        converters, visit = list(get_db_converters(connection)), _current()
         if visit:
             converters.append(functools.partial(_note_hash, visit, visit.query_began))
         return converters

@@ -18,7 +18,7 @@ from .._errors import NoSession, RefreshPending, warn_of_dropped_save
 from .._hold import Hold
 from .._migration import Switch, switch_options
 from .._presented import PresentedTokens
-from .._state import SUPERSEDED, UNKNOWN
+from .._state import ENDED, SUPERSEDED, UNKNOWN
 from .._store import FindUser, Store
 from .._updates import Rules
 from .._wire import Client
@@ -103,7 +103,7 @@ class CloakroomInterface(SessionInterface):
         elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
             # Treat an EventSource like a socket, because its reconnects are not user activity.
             core.hold = Hold(self._store)
-        core.arrive(cookie, f"{request.method} {request.path}")
+        core.sent_cookie, core.form = cookie, (request.method, request.path)
         try:
             session = CloakroomSession(app, request, self.cloakroom, core, cookie)
         except RefreshPending as error:
@@ -142,7 +142,7 @@ class CloakroomInterface(SessionInterface):
                     and PENDING not in session._request.environ):
                 session._commit(
                     session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"],
-                    session._unassigned_keys())
+                    session._is_unassigned)
             if core.has_two_ids:
                 self.cloakroom._run(core.settle_cookie())
         except NoSession:  # A concurrent logout or login has ended the session.
@@ -181,7 +181,7 @@ class CloakroomInterface(SessionInterface):
         if value := core.new_cookie or prolonged:
             response.set_cookie(name + GUEST * core.is_guest, value, expires=session._expires,
                                 **self._flags(app))
-        elif core.deletes_cookie and session._cookie:
+        elif core.has_ended and core.state is ENDED and session._cookie:
             response.delete_cookie(name, **self._flags(app))
         elif not proof and not added:
             return

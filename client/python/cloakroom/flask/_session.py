@@ -1,6 +1,6 @@
 """The object behind `flask.session`."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from datetime import timedelta
 from typing import Any, Protocol
 
@@ -128,11 +128,12 @@ class CloakroomSession(Devices, SecureCookieSession):
         self[key] = value = self._room._run(self._core.increment(key, by))
         return value
 
-    def _unassigned_keys(self) -> Iterable[str]:
-        return (key for key, value in self._loaded.items() if dict.get(self, key) is value)
+    def _is_unassigned(self, key: str) -> bool:
+        return key in self._loaded and dict.get(self, key) is self._loaded[key]
 
-    def _commit(self, force: bool = False, unassigned: Iterable[str] = ()) -> None:
-        self._write(lambda data: self._core.commit(data, force=force, unassigned=unassigned),
+    def _commit(self, force: bool = False,
+                is_unassigned: Callable[[str], bool] | None = None) -> None:
+        self._write(lambda data: self._core.commit(data, force=force, is_unassigned=is_unassigned),
                     new_cookie=self._core.names_new_user(self),
                     revert_on=(SessionLimit, Blocked, Revoked, CookieNotSendable))
 
