@@ -113,7 +113,8 @@ class RememberMe(LaravelCase):
         self.assertEqual([self.remembered(first), self.remembered(second)], [None] * 2)
 
     def test_revocation_from_outside_ends_tied_and_untied_cookies(self) -> None:
-        for words in (("SESSION.REVOKEALL", NAMESPACE), ("SESSION.REVOKE", NAMESPACE, "ana", "ALL")):
+        for words in (("SESSION.REVOKEALL", NAMESPACE),
+                      ("SESSION.REVOKE", NAMESPACE, "ana", "ALL")):
             self.setUp()
             self.page(self.REMEMBER + ADMIN)
             untied = self.untied()
@@ -193,7 +194,8 @@ class RememberMe(LaravelCase):
     def test_cookie_that_cannot_be_tied_logs_a_warning(self) -> None:
         own_format = """Auth::extend('own', fn () => tap(
             new class ('own', Auth::createUserProvider('users'), session()->driver())
-                extends Illuminate\\Auth\\SessionGuard { function getRecallerName() { return 'x'; } },
+                extends Illuminate\\Auth\\SessionGuard {
+                    function getRecallerName() { return 'x'; } },
             fn ($guard) => [$guard->setCookieJar(cookie()), $guard->setDispatcher(app('events'))]));
             config(['auth.guards.own.driver' => 'own']); auth('own')->loginUsingId('bob', true);"""
         for code, own, count in ((self.REMEMBER, "", 0), (self.REMEMBER, "unencrypted", 1),

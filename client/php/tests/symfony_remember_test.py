@@ -133,6 +133,14 @@ class Signature(SymfonyCase):
         self.assertEqual((tab.user, dict(tab.headers).get("Set-Cookie")), (None, None))
         self.assertEqual((browser.sees("factor"), restarted(browser).user), (("ana", "1"), "ana"))
 
+    def test_automatic_login_that_a_password_login_overtakes_sets_no_cookie(self) -> None:
+        browser = restarted(self.remembered())
+        tab = browser.copy(self.enterContext(self.start()))
+        with tab.slow("/me"):
+            browser.get("/login", user="ana", _remember_me=1)
+        self.assertNotIn("Set-Cookie", dict(tab.headers))
+        self.assertEqual((browser.user, len(self.handles())), ("ana", 1))
+
     def test_cookies_of_two_firewalls_share_one_device(self) -> None:
         browser = self.remembered()
         browser.get("/staff/login", user="root", _remember_me=1)

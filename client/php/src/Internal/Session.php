@@ -184,6 +184,10 @@ final class Session
             }
         }
         $this->followLifetime();
+        // Another tab may have replaced a resumed id since. Its cookie must then stay.
+        if ($this->id === $this->resumedId && $this->isCurrent() && !$this->site->current($this->id, $this->user)) {
+            $this->state = State::Superseded;
+        }
     }
 
     /** Updates the session's timeouts if the configured lifetime has changed. Returns whether it now expires later. */

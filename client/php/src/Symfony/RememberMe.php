@@ -11,6 +11,7 @@ use Cloakroom\SessionHandler;
 use Cloakroom\StoreException;
 use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\Security\Core\Exception\AuthenticationException;
 use Symfony\Component\Security\Http\Authenticator\RememberMeAuthenticator;
 use Symfony\Component\Security\Http\RememberMe\AbstractRememberMeHandler;
@@ -130,6 +131,22 @@ final class RememberMe
         }
         if ($isLogin && $session->user !== '' && $session->id === $session->origin && !$session->login()->isLive()) {
             error_log("Cloakroom: a login was not saved: the request's session has ended. " . RequestStart::ADVICE);
+        }
+    }
+
+    /** Removes the cookies of an automatic login that another tab's login or renewal has overtaken. */
+    public function withdrawOutdated(Response $response): void
+    {
+        $session = $this->session();
+        if ($session->id !== $session->resumedId || !$session->leavesCookie()) {
+            return;
+        }
+        $hasEnded = $this->sent?->owner && !$this->sent->handles($session->site);
+        $names = [session_name(), $hasEnded ? $this->sent->cookieName : null];
+        foreach ($response->headers->getCookies() as $cookie) {
+            if (in_array($cookie->getName(), $names, true)) {
+                $response->headers->removeCookie($cookie->getName(), $cookie->getPath(), $cookie->getDomain());
+            }
         }
     }
 

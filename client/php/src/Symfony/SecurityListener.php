@@ -183,6 +183,7 @@ final class SecurityListener implements EventSubscriberInterface
     {
         if ($event->isMainRequest()) {
             $this->store->requestStart = null;
+            $event->getRequest()->attributes->get(self::REMEMBER_ME)?->withdrawOutdated($event->getResponse());
         }
     }
 
