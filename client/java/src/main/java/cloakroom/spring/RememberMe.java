@@ -11,6 +11,7 @@ import org.springframework.security.authentication.UsernamePasswordAuthenticatio
 import org.springframework.security.core.Authentication;
 import org.springframework.security.core.context.SecurityContextImpl;
 import org.springframework.security.web.authentication.RememberMeServices;
+import org.springframework.security.web.authentication.rememberme.AbstractRememberMeServices;
 import org.springframework.session.MapSession;
 
 /**
@@ -32,6 +33,10 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
     this.backend = backend;
     this.format = format;
     devices = backend.remembered();
+  }
+
+  AbstractRememberMeServices services() {
+    return format.services;
   }
 
   static void warnOfUntiedCookies(String reason) {

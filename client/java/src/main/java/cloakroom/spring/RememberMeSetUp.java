@@ -101,13 +101,17 @@ final class RememberMeSetUp {
     }
   }
 
-  /** Spring logs out before it looks at the cookie, so a timed-out device needs a first handler. */
+  /**
+   * Spring logs out before it looks at the cookie, so a timed-out device needs a handler. That
+   * precedes the services' own, which may delete the cookie's row.
+   */
   @SuppressWarnings("unchecked")
   private static void connectLogout(LogoutFilter filter, RememberMe wrapper) {
     var handlers = (List<LogoutHandler>)
         new DirectFieldAccessor(filter).getPropertyValue("handler.logoutHandlers");
     LogoutHandler release = (request, response, login) -> wrapper.release(request);
-    handlers.set(0, new CompositeLogoutHandler(release, handlers.get(0)));
+    int at = Math.max(handlers.indexOf(wrapper.services()), 0);
+    handlers.set(at, new CompositeLogoutHandler(release, handlers.get(at)));
   }
 
   private void checkServer() {
