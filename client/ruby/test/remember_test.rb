@@ -46,6 +46,11 @@ module OlderRememberCases
     assert_equal [false, 1], [copy.in?, handles.size]
   end
 
+  def test_cookies_without_a_secret_move_to_the_new_session_together
+    phone = refusing_secrets(OLD_SERVER) { device.log_in(@user).log_in(@admin) }
+    assert_equal [true, true], [phone.restart.run { admin_signed_in? }, phone.in?]
+  end
+
   def test_server_or_account_without_secrets_still_ties_the_cookie
     [OLD_SERVER, "NOPERM no permission", "ERR SESSION.REMEMBER needs version 0.6.0 on all nodes"].each do |error|
       refusing_secrets(error) do

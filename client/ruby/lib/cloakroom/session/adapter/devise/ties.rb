@@ -96,17 +96,17 @@ module Cloakroom
 
       # Whether the cookie is to log this device in. Deletes one that can no longer do so, to avoid repeated lookups.
       def belongs?(cookie, authenticated)
-        return false unless logged_in?(cookie) || (cookie.tie && own?(cookie.tie))
+        return false unless logged_in?(cookie) || known?(cookie)
 
         usable = alive?(cookie) && (!authenticated || survives_login?(cookie))
         cookie.delete unless usable || core.origin.outdated?
         usable
       end
 
-      def alive?(cookie)
-        tie = cookie.tie
-        tie.nil? || own?(tie) || @admitted.keys.map(&:mark).include?(tie.mark) || @devices.find(tie)
-      end
+      # Whether the cookie is tied to this device, or to one that a cookie's login replaces.
+      def known?(cookie) = cookie.tie && (own?(cookie.tie) || @admitted.keys.any? { |each| each.mark == cookie.mark })
+
+      def alive?(cookie) = cookie.tie.nil? || known?(cookie) || @devices.find(cookie.tie)
 
       # A password change ends the cookie, and so does another user's login in its scope.
       def survives_login?(cookie)
