@@ -47,7 +47,10 @@ module Cloakroom
 
       def encode(value) = value.is_a?(Integer) ? value.to_s.b : @serializer.dump(value)
 
-      def decode(bytes) = bytes.match?(/\A-?\d+\z/) ? bytes.to_i : @serializer.load(bytes)
+      # Marshal's first byte rules out an integer, which saves the slower match.
+      def decode(bytes)
+        bytes.getbyte(0) != Marshal::MAJOR_VERSION && bytes.match?(/\A-?\d+\z/) ? bytes.to_i : @serializer.load(bytes)
+      end
     end
   end
 end

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "forwardable"
 require_relative "client"
 require_relative "codec"
 require_relative "config"
@@ -32,11 +31,7 @@ module Cloakroom
     # #logout, #reset and #destroy need no cookie, and take effect immediately. #login and #renew only choose the next
     # #id, which #commit stores. A request that fails in between sends no cookie, so the old id must stay valid.
     class Core
-      extend Forwardable
-
       attr_reader :loaded_mark
-
-      def_delegators :@storage, :origin, :refresh, :close
 
       # Opens a session. +browser+ provides +cookie+, +meta+ for the device list, and +warn+ for logging.
       def self.open(config, id, browser)
@@ -58,6 +53,8 @@ module Cloakroom
 
       def record = @storage.record
 
+      def origin = @storage.origin
+
       def lifetime = terms.lifetime
 
       def parked? = @storage.parked?
@@ -67,8 +64,13 @@ module Cloakroom
         @storage.updated(update) if user && (user == update.user || @config.users.names(data).include?(update.user))
       end
 
+      def refresh(insist:) = @storage.refresh(insist: insist)
+
+      # Ends the session if its id was never sent to a browser.
+      def close = @storage.close
+
       # The logged-in user, as recorded on the server.
-      def user = record.user
+      def user = @storage.record.user
 
       # Returns a copy of the stored data, without user keys unless the server has a logged-in user.
       def data
@@ -170,6 +172,8 @@ module Cloakroom
 
       # Indexes the session's other Warden users before it is saved, and again whenever its lifetime may grow.
       def index_scopes(owner, data, chosen)
+        return if !@config.users.scopes? && terms[ScopeIndex::NOTE].empty?
+
         others = @config.users.names(data) - [owner]
         note = ScopeIndex.dump(others)
         return if note == terms[ScopeIndex::NOTE] && (others.empty? || !(@login || chosen))

@@ -31,7 +31,7 @@ module Cloakroom
       # Ends the replaced sessions, and returns whether the browser needs a cookie for +record+.
       def deliver(record)
         retire_origin(record) if @login_token && @login_token == record.token
-        end_predecessors
+        end_predecessors unless @predecessors.empty?
         @delivered = record.token
         !@delivered.nil? && @delivered != @origin.browser.cookie && !record.superseded? && !record.lost?
       end

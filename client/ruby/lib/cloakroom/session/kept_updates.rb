@@ -30,7 +30,7 @@ module Cloakroom
 
       # Yields the arguments of a write, with SEEN if the server has that option.
       def keeping_updates(words)
-        @connection.seen.use { |supported| yield supported && @seen ? [*words, "SEEN", @seen] : words }
+        @connection.seen.use { |supported| yield supported && @seen ? words + ["SEEN", @seen.to_s] : words }
       end
     end
   end

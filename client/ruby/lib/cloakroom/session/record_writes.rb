@@ -81,7 +81,7 @@ module Cloakroom
       # Returns the changed fields. A nil value deletes its field.
       def changes(wanted)
         changes = wanted.reject { |name, value| @fields[name] == value }
-        removed = @fields.keys - wanted.keys
+        removed = @fields.except(*wanted.keys).keys
         removed.each { |name| changes[name] = nil }
         # SEEN must not keep a user's key, even if SESSION.UPDATE has written it.
         learn_updates if user && removed.any? { |name| @client.users.key?(name) }

@@ -52,8 +52,10 @@ module Cloakroom
       end
 
       def update(wanted)
-        wanted = wanted.merge(record.fields.slice(Lifetime::FIELD))
-        record.update(wanted) if wanted != record.fields
+        stored = record.fields
+        stamp = stored[Lifetime::FIELD]
+        wanted = wanted.merge(Lifetime::FIELD => stamp) if stamp
+        record.update(wanted) if wanted != stored
       end
 
       # Saves the fields, timeouts and metadata. Returns false if the lifetime field has changed meanwhile, because

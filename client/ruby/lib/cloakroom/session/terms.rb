@@ -51,7 +51,7 @@ module Cloakroom
       def adopt(notes) = @notes = notes.merge(@changes)
 
       # The identifier that ties "remember me" cookies to the session, or nil.
-      def mark = self[Client::REMEMBER].split.first
+      def mark = @notes[Client::REMEMBER]&.split&.first
 
       # Ties "remember me" cookies that last +seconds+ to the session. The note is "mark [secret] seconds". Versions
       # before 0.6.0 read only its first and last word.

@@ -34,6 +34,9 @@ module Cloakroom
 
       def warden_key?(key) = !scope(key).nil?
 
+      # Whether a session can have several users.
+      def scopes? = @rule.nil?
+
       # Returns the logged-in users. Warden can have one per scope.
       def names(data)
         names = @rule ? [id(@rule.call(data) || "")] : warden(data)

@@ -4,7 +4,7 @@ module Cloakroom
   module Session
     # Gives the store read and write access to the request's Rack session object.
     class Contents
-      def self.storable(hash) = hash.transform_keys(&:to_s).tap(&:compact!)
+      def self.storable(hash) = (hash.keys.all?(String) ? hash.to_h : hash.transform_keys(&:to_s)).compact
 
       def initialize(request, users)
         @request = request

@@ -19,7 +19,7 @@ module Cloakroom
         @assigned = @written = NONE
       end
 
-      def write(keys) = @written |= keys.map(&:to_s)
+      def write(keys) = @written |= keys
 
       def assign(key)
         @assigned |= [key] if @users.key?(key)

@@ -39,7 +39,7 @@ module Cloakroom
       def synchronize(&block) = @lock.synchronize(&block)
 
       # After a successful response, only a stream or a socket still uses the session.
-      def core = @stage == :sent && !response.error? ? opened_core.tap { _1.record.hold } : opened_core
+      def core = @stage == :sent && !response.error? ? opened_core.tap { _1.record.hold } : @core || opened_core
 
       def opened? = !@core.nil?
 
@@ -68,7 +68,7 @@ module Cloakroom
         synchronize do
           again = opened? && (@loaded || sent?) && core.refresh(insist: @loaded)
           yield.tap do |_, data|
-            logins.stored(data) if again || !@loaded
+            logins.loaded(data) if again || !@loaded
             @loaded = true
           end
         end

@@ -15,7 +15,7 @@ module Cloakroom
         end
         (%i[clear update merge! replace] & type.instance_methods).each do |name|
           type.define_method(name) do |*hashes|
-            @exchange.changes.change(written: hashes.grep(Hash).flat_map(&:keys)) { super(*hashes) }
+            @exchange.changes.change(written: hashes.grep(Hash).flat_map(&:keys).map(&:to_s)) { super(*hashes) }
           end
         end
       end

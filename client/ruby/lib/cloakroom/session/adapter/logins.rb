@@ -11,7 +11,7 @@ module Cloakroom
       # if that is not the request's start. +replaces+ is whether the cookie's earlier session belongs to this user.
       Remembered = Struct.new(:user, :issued, :replaces)
 
-      attr_reader :credentials, :edits
+      attr_reader :credentials
 
       def initialize(config, exchange)
         @exchange = exchange
@@ -24,9 +24,17 @@ module Cloakroom
 
       # Records +data+ as the baseline for detecting changes.
       def stored(data)
-        @edits = Edits.new(@config, data)
-        @remembered = nil
+        @baseline = data
+        @edits = @remembered = nil
       end
+
+      # Like #stored, but finds the users at once, because the application may change the values in place.
+      def loaded(data)
+        stored(data)
+        edits
+      end
+
+      def edits = @edits ||= Edits.new(@config, @baseline)
 
       # Notes that a "remember me" cookie has added a user. That needs a new id, but is no password check.
       def remembered(login) = @remembered = [*@remembered, login]
@@ -42,7 +50,7 @@ module Cloakroom
 
       # Whether the request has made a login, including one in another scope or a repeated one by the same user.
       def made?(data = @contents.data, names = @users.names(data))
-        explicit?(data, names) || @edits.assigned(data).any? { |key| bypassed?(key, data) }
+        explicit?(data, names) || edits.assigned(data).any? { |key| bypassed?(key, data) }
       end
 
       # Whether a user has logged in with an own credential, such as a password.
@@ -94,7 +102,7 @@ module Cloakroom
         cookie = @remembered&.find { |each| each.user == owner }
         proof = made ? proof(data) : (cookie && :cookie) || :session
         Login.new(user: owner, proof: proof, began: credentials.began(owner, (cookie&.issued unless made)),
-                  capped: !cookie&.replaces, written: @edits.written)
+                  capped: !cookie&.replaces, written: edits.written)
       end
 
       def proof(data)
@@ -104,14 +112,14 @@ module Cloakroom
       end
 
       # The users whom only the session authenticates.
-      def carried(data) = @edits.carried(data, anew: announced?) - credentials.passwords
+      def carried(data) = edits.carried(data, anew: announced?) - credentials.passwords
 
       # Whether assigning a user is a login even if the value stays the same.
       def announced? = options[:renew] || credentials.announced?
 
       def explicit?(data, names)
-        options[:reauth] || @edits.new_user?(names) ||
-          @edits.assigned(data).any? { |key| announced? || @edits.changed?(key, data) }
+        options[:reauth] || edits.new_user?(names) ||
+          edits.assigned(data).any? { |key| announced? || edits.changed?(key, data) }
       end
 
       # Two-factor gems update the session and then call +bypass_sign_in+. Other gems call it on every request, which is
