@@ -280,8 +280,7 @@ def change_password() -> Page:
             return go("account", "Not changed: another device has changed the account.", "problem")
         # End other devices after the change, or the old password could still log in afterwards.
         session.end_other_devices()
-        session.renew()  # Renewing the id invalidates any stolen copy of this device's cookie.
-        session.save()
+        session.reauth()  # The new id invalidates any stolen copy of this device's cookie.
         return go("account", "Your password is changed, and your other devices are logged out.")
     return render_template("form.html", title="Change password", form=form,
                            note="This logs out your other devices.")

@@ -1,6 +1,7 @@
 """Test helpers: each client type of the installed redis-py, and a server behind a proxy."""
 
 import contextlib
+import contextvars
 import inspect
 import itertools
 import sys
@@ -12,6 +13,8 @@ from unittest import mock
 import redis
 import redis.asyncio
 import servers
+
+from cloakroom import _clock
 
 sys.path.append(str(servers.ROOT / "tests" / "stores"))
 
@@ -63,6 +66,15 @@ async def result(returned):
 def later(seconds):
     """Moves the clock of this process, though not the server's."""
     return mock.patch("time.time", lambda now=time.time: now() + seconds)
+
+
+def begun_earlier():
+    """Returns a patch under which requests appear to have started a minute ago."""
+    return mock.patch("cloakroom._context.monotonic", lambda: _clock.monotonic() - 60)
+
+
+def in_another_request(function, *args):
+    return contextvars.Context().run(function, *args)
 
 
 class StoreCase:

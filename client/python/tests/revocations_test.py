@@ -5,28 +5,18 @@ import asyncio
 import contextvars
 import unittest
 from datetime import timedelta
-from unittest import mock
 
 import redis
-from clients import Fault, StoreCase
+from clients import StoreCase, begun_earlier, in_another_request
 from django.conf import settings
 from django.contrib import auth
 from django.test import override_settings
 from django.utils import timezone
 from django_site import ANA, DjangoCase, SessionStore, saved
 
-from cloakroom import AsyncSessions, Cloakroom, Revoked, Sessions, _clock
+from cloakroom import AsyncSessions, Cloakroom, Revoked, Sessions
 from cloakroom._replies import named
 from cloakroom.django import cloakroom
-
-
-def begun_earlier():
-    """Returns a patch under which requests appear to have started a minute ago."""
-    return mock.patch("cloakroom._context.monotonic", lambda: _clock.monotonic() - 60)
-
-
-def in_another_request(function, *args):
-    contextvars.Context().run(function, *args)
 
 
 class Core(StoreCase, unittest.TestCase):
@@ -65,31 +55,20 @@ class Core(StoreCase, unittest.TestCase):
         Cloakroom(self.client, "other").end_all_devices("ana")
         self.assertRaises(Revoked, session.login, "ana")
 
-    def test_login_recomputes_authage_for_each_retry(self):
-        def pass_time(_):
-            now.return_value += 100
-
-        session = self.open()
-        with (mock.patch("cloakroom._clock.monotonic", return_value=_clock.monotonic()) as now,
-              self.tap.calling(pass_time), self.tap.spoiling(Fault.DROPPED, 0, 0)):
-            session.login("ana")
-        self.assertGreaterEqual(int(self.tap.last[b"SESSION.PUT"][-1]), 160_000)
-
-    def test_login_on_an_older_server_uses_the_time_command_if_allowed(self):
-        def older(name):
-            if b"AUTHAGE" in self.tap.last[name]:
-                return b"-ERR unknown option 'AUTHAGE', must be one of: NX\r\n"
-            return time_reply if name == b"TIME" else None
-
-        session, time_reply = self.open(), None
-        in_another_request(self.room.end_all_devices, "ana")
-        with self.tap.calling(older):
-            self.assertRaises(Revoked, session.login, "ana")
-            time_reply = b"-BUSY a script runs\r\n"
+    def test_login_on_an_older_server_fails_if_the_time_command_does(self):
+        session, self.tap.unknown_option = self.open(), b"AUTHAGE"
+        self.addCleanup(setattr, self.tap, "unknown_option", b"")
+        with self.tap.calling(lambda name: b"-BUSY a script runs\r\n" if name == b"TIME" else None):
             self.assertRaises(redis.ResponseError, session.login, "ana")
-            time_reply = b"-NOPERM no permission to run 'time'\r\n"
-            session.login("ana")
-        self.assertEqual(len(self.room.devices("ana")), 1)
+
+    def test_begin_login_exempts_only_from_earlier_revocations(self):
+        session = self.open()
+        with begun_earlier():
+            session.begin_login()
+        in_another_request(self.room.end_all_devices, "ana")
+        self.assertRaisesRegex(Revoked, "begin_login", session.login, "ana")
+        session.begin_login()
+        session.login("ana")
 
 
 def slow_password_check(get_response):

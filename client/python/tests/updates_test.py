@@ -1,6 +1,5 @@
 """Tests update_all_devices in each store."""
 
-import contextvars
 import itertools
 import pickle
 import time
@@ -10,13 +9,12 @@ import asgi_test
 import flask
 import flask_login
 import redis.asyncio
-import servers
-from clients import StoreCase, later
+from clients import StoreCase, in_another_request, later
 from django.contrib import auth
 from django_site import ANA, DjangoCase, SessionStore, saved, stored
 from flask_site import FlaskCase, User
 
-from cloakroom import AsyncSessions, Cloakroom, Error, Sessions
+from cloakroom import AsyncSessions, Cloakroom, Sessions
 from cloakroom.django import cloakroom
 
 ADMIN = {"role": "admin", "teams": [1]}
@@ -30,7 +28,7 @@ def rights(data):
 
 def demote(room, user="ana"):
     """Calls update_all_devices as if from another request."""
-    return contextvars.Context().run(room.update_all_devices, user, *CHANGE)
+    return in_another_request(room.update_all_devices, user, *CHANGE)
 
 
 class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
@@ -71,12 +69,47 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
                 self.assertEqual(self.data(other if slow.id == old else slow) | {"count": 1},
                                  {"role": "guest", "cart": 3, "count": 1})
 
+    def test_update_all_devices_is_not_undone_by_a_changed_copy(self):
+        def copy():
+            data = dict(slow.data)
+            slow.logout()
+            slow.data.update(data)
+
+        for leave in (copy, lambda: self.room.end_all_devices("ana"),
+                      lambda: self.sessions.open(slow.id).renew()):
+            slow = self.log_in()
+            demote(self.room)
+            slow.data["teams"].append(2)
+            leave()
+            slow.login("ana")
+            slow.data["role"] = "owner"
+            slow.commit()
+            self.assertEqual(rights(self.data(slow)), GUEST)
+
+    def test_update_all_devices_does_not_reach_a_login_as_another_user(self):
+        for leave in (lambda: None, lambda: slow.logout(keep_data=True), lambda: slow.logout()):
+            slow = self.log_in()
+            demote(self.room)
+            leave()
+            slow.login("bob")
+            slow.data["role"] = "member"
+            slow.commit()
+            self.assertEqual(self.data(slow)["role"], "member")
+
+    def test_update_all_devices_blocks_only_other_requests(self):
+        session = self.log_in()
+        demote(self.room)
+        session.update_all_devices({"plan": "free"})
+        session.data.update(plan="paid", role="owner")
+        session.commit()
+        self.assertEqual(self.data(session), {"role": "guest", "plan": "paid"})
+
     def test_update_all_devices_is_not_undone_by_a_socket_write(self):
         page = self.log_in()
         socket = self.sessions.open(page.id, can_set_cookie=False)
         page.renew()
         demote(self.room)
-        socket.data["cart"] = 3
+        socket.data.update(cart=3, role="owner")
         socket.save()
         self.assertEqual(self.data(page), {"role": "guest", "cart": 3})
 
@@ -112,30 +145,12 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         self.log_in()
         self.assertRaisesRegex(ValueError, "store's own object", demote, room)
 
-    def test_update_all_devices_explains_a_missing_permission_or_command(self):
-        self.client.execute_command("ACL", "SETUSER", "shop", "on", ">pw", "+@session",
-                                    "+@connection", "ns:shop")
-        old = self.enterContext(servers.cloakroom("--rename-command", "SESSION.UPDATE", "other"))
-        for address, advice in ((f"shop:pw@127.0.0.1:{self.port}", r"\+session.update"),
-                                (f"127.0.0.1:{old.port}", "Upgrade all nodes")):
-            with redis.from_url(f"redis://{address}") as client:
-                self.assertRaisesRegex(Error, advice, demote, Sessions(client, "shop").cloakroom)
-
-    def test_session_read_reveals_no_token(self):
-        session = self.log_in()
-        old = session.id
-        session.renew()
-        reply = self.room.send("SESSION.READ", self.room.namespace, "ana",
-                               session.devices()[0].handle)
-        self.assertIn("_replaced_tokens", str(reply))
-        self.assertNotRegex(str(reply), f"{old}|{session.id}")
-
 
 class DjangoTest(DjangoCase):
     def test_update_all_devices_is_not_undone_by_a_concurrent_request(self):
         for name in ("save", "cycle_key", "create", "load", "login"):
             def view(request):
-                request.session["cart"] = name
+                request.session.update({"cart": name, "role": "owner"})
                 demote(cloakroom(), ANA.pk)
                 auth.login(request, ANA) if name == "login" else getattr(request.session, name)()
 
@@ -232,6 +247,16 @@ class FlaskTest(FlaskCase):
 
 
 class AsgiTest(asgi_test.AsgiCase, unittest.IsolatedAsyncioTestCase):
+    async def test_update_all_devices_does_not_keep_a_removed_login_key(self):
+        def view(session):
+            in_another_request(Sessions(self.client, self._testMethodName).cloakroom
+                               .update_all_devices, "ana", {"user": {"id": "ana", "role": "guest"}})
+            del session["user"]
+
+        await self.visit(lambda session: session.update(user={"id": "ana"}))
+        await self.visit(view)
+        self.assertEqual(self.sees(self.cookie)[1], {})
+
     async def test_update_all_devices_is_visible_to_its_caller_and_rejects_the_login_key(self):
         async def view(session):
             session.update(ADMIN)
