@@ -181,12 +181,13 @@ final class Visit
 
     public function reauth(): void
     {
-        $this->idChange()->isReauth = true;
+        $change = $this->idChange();
+        [$change->isReauth, $change->keepsId] = [true, false];
         try {
             self::regenerate() || throw self::tooLate();
             $this->save();
         } finally {
-            $this->idChange()->isReauth = false;
+            $change->isReauth = false;
         }
     }
 
