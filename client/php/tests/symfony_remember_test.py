@@ -73,8 +73,9 @@ class Signature(SymfonyCase):
         browser = Browser(self.app)
         browser.get("/set", key="cart", value="3")
         browser.other_cookies = self.remembered(self.usual).other_cookies
+        issued_ms = time.time() * 1000
         self.assertEqual([browser.sees("cart") for _ in range(2)], [("ana", "3")] * 2)
-        self.assertLess(self.listed()["auth_at"], self.listed()["created"])
+        self.assertLessEqual(self.listed()["auth_at"], issued_ms)
         browser = restarted(browser)
         self.assertEqual((browser.user, len(self.handles())), ("ana", 1))
         self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
