@@ -98,10 +98,14 @@ class Issuer(Record, DeviceState):
             try:
                 return (yield from self._continue_as(user, new))
             except NoSession:
-                # A login without a password check must not shed the device binding.
-                if self.user and self.has_device_cookie:
+                if self._keeps_binding:
                     raise
         yield from self._create(user, new)
+
+    @property
+    def _keeps_binding(self) -> bool:
+        """A login may have checked no password, so it must not leave a bound session behind."""
+        return bool(self.user and self.has_device_cookie)
 
     def _can_become(self, user: str) -> bool:
         return self.token is not None and self.user in ("", user)
@@ -110,7 +114,12 @@ class Issuer(Record, DeviceState):
         """Logs in as the request that replaces the cookie's id. Raises NoSession or Exists if
         another request has done so."""
         if self._can_become(user) and self._claim is not CLOSED:
-            return (yield from self._continue_as(user, new))
+            try:
+                return (yield from self._continue_as(user, new))
+            except NoSession as error:
+                # A superseded token goes on: this login ends its session, and begins a new one.
+                if isinstance(error, Replaced) or self._keeps_binding:
+                    raise
         # In Django, a twin loses the renewal with which the login begins, but may finish first.
         if self._claim is OPENED and not self.is_late:
             if not self.token or not (yield from self.store.peek(self.token, "NODATA")):

@@ -163,7 +163,8 @@ class Store:
 
     def with_age(self, login: Command, age: Age) -> Plan[Any]:
         """Sends a login with the AUTHAGE option. For servers older than 0.5.0, falls back to an
-        AUTHAT timestamp computed from the server's clock."""
+        AUTHAT timestamp computed from the server's clock, or from the local one if TIME is
+        denied."""
         return self.or_on_older_server(SINCE_0_5, login("AUTHAGE", age),
                                        self._with_time(login, age))
 
@@ -175,7 +176,7 @@ class Store:
         except ERROR_REPLIES as error:
             if not isinstance(error, NO_PERMISSION) and "unknown command" not in str(error):
                 raise
-            return (yield from login())
+            seconds, microseconds = divmod(time.time_ns() // 1000, 1_000_000)
         return (yield from login("AUTHAT", seconds * 1000 + microseconds // 1000 + 1 - elapsed))
 
     def user_of(self, data: Mapping[str, Any]) -> str:

@@ -72,6 +72,17 @@ class CoreTest(StoreCase, unittest.TestCase):
             self.assertEqual((tab.commit(), logins[0].id, len(self.room.devices("ana"))),
                              (None, logins[1].id, 1), (user, overlaps))
 
+    def test_login_with_a_superseded_id_replaces_that_id(self):
+        old = self.cookie("ana")
+        twins = self.open(old), self.open(old)
+        self.open(old).renew()
+        for each in twins:
+            each.reauth()
+        tab = self.open(old, "/")
+        tab.data["flash"] = "Please log in"
+        self.assertEqual((tab.commit(), twins[0].id, len(self.room.devices("ana"))),
+                         (None, twins[1].id, 1))
+
     def test_derived_id_is_never_issued_again(self):
         self.policy("tombstone", 0)
         for user in (None, "bob"):
