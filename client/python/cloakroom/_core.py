@@ -198,10 +198,9 @@ class RequestSession(Issuer):
         mutated in place, a concurrent request's write takes precedence, because some libraries
         modify a value whenever they read it.
         """
-        user = self.store.user_of(data)
-        if user != self._saved.named:
-            return (yield from self.login(user, data) if user else self.logout(data))
         new = self._snapshot(data)
+        if new.named != self._saved.named:
+            return (yield from self.login(new.named, data) if new.named else self.logout(data))
         if self.token is None:
             yield from self._start(new)
         elif force or new.fields != self._saved.fields:

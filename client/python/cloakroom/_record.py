@@ -290,7 +290,8 @@ class Record:
             changed.pop(key, None)
             removed.discard(key)
         changed |= notes | self._valid_until(new.lifetime, self._version + 1)
-        return listed("DEL", removed) + paired("FIELDS", changed)
+        words = paired("FIELDS", changed)
+        return listed("DEL", removed) + words if removed else words
 
     def _terms(self, user: str, lifetime: Lifetime) -> list[Word]:
         """Builds the timeout and metadata options for a new session or a login. The policy's

@@ -9,7 +9,7 @@ import flask
 from flask import Flask, Request, Response, after_this_request, has_request_context
 from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
 
-from .._binding import GUEST, DeviceCheck, device_options
+from .._binding import GUEST, DeviceCheck, DeviceOptions, device_options
 from .._calls import Cloakroom
 from .._cookies import made_private, needs_secure
 from .._core import RequestSession
@@ -93,7 +93,8 @@ class CloakroomInterface(SessionInterface):
         core.meta = self._meta(request)
         if name.startswith("__"):
             self._flags(app)  # Validate the cookie's flags before a login can replace the id.
-        device = self._check_device(app, request, core)
+        options = self._device_options
+        device = self._check_device(app, request, core, options) if options else None
         cookie = request.cookies.get(name) or core.guest_cookie
         if ANSWER in request.environ or (self._skip and self._skip(request)):
             cookie, core.is_skipped, core.can_send_cookie = None, True, False
@@ -155,10 +156,8 @@ class CloakroomInterface(SessionInterface):
         core.end_headers()
 
     def _check_device(self, app: Flask, request: Request,
-                      core: RequestSession) -> DeviceCheck | None:
-        if not self._device_options:
-            return None
-        options = self._device_options.beside(self.get_cookie_name(app), self._flags(app))
+                      core: RequestSession, options: DeviceOptions) -> DeviceCheck:
+        options = options.beside(self.get_cookie_name(app), self._flags(app))
         device = DeviceCheck(options, core, request.cookies, request.headers.get,
                              request.script_root)
         if options.binds:
@@ -171,18 +170,17 @@ class CloakroomInterface(SessionInterface):
         return device
 
     def _send_cookies(self, app: Flask, session: CloakroomSession, response: Response) -> None:
-        core, name = session._core, self.get_cookie_name(app)
-        remember_me = remember_me_of(session)
+        core, remember_me = session._core, remember_me_of(session)
         proof = remember_me and remember_me.new_proof()
         if remember_me and proof:
             response.set_cookie(remember_me.proof_name, proof, **self._flags(app))
         added = self.cloakroom._run(session._device.headers()) if session._device else []
         prolonged = core.token if session._expires != session._sent_expires else None
         if value := core.new_cookie or prolonged:
-            response.set_cookie(name + GUEST * core.is_guest, value, expires=session._expires,
-                                **self._flags(app))
+            response.set_cookie(self.get_cookie_name(app) + GUEST * core.is_guest, value,
+                                expires=session._expires, **self._flags(app))
         elif core.has_ended and core.state is ENDED and session._cookie:
-            response.delete_cookie(name, **self._flags(app))
+            response.delete_cookie(self.get_cookie_name(app), **self._flags(app))
         elif not proof and not added:
             return
         _vary_by_cookie(response)
