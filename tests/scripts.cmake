@@ -127,6 +127,7 @@ foreach(app express:node fastify:node django:python flask:python laravel:php sym
   cloakroom_store_test(walks_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/run.py ${CMAKE_MATCH_1} Walks)
   cloakroom_label(walks_${CMAKE_MATCH_1} NEEDS clock_step)
 endforeach()
+cloakroom_label("walks_express;walks_django;walks_laravel;walks_rails;walks_spring" basic)
 foreach(site Allauth:python Devise:ruby DokuWiki:php SimpleSAMLphp:php)
   string(REGEX MATCH "(.*):(.*)" _ ${site})
   cloakroom_store_test(site_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/sites_test.py ${CMAKE_MATCH_1})

@@ -9,6 +9,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -149,6 +150,10 @@ class App(contextlib.ExitStack):
 
     def log(self) -> str:
         return self.log_path.read_text("utf-8", "replace")
+
+    def wait_for_log(self, pattern: str, start: int) -> None:
+        """Some servers log an error after they have sent its response."""
+        wait_for(lambda: re.search(pattern, self.log()[start:]))
 
 
 class Browser:

@@ -3,11 +3,13 @@ that are sent twice, and second factors. Unlike the walks, these run with every 
 
 import contextlib
 import itertools
+import time
 from collections.abc import Iterator
 
 from apps import NAMESPACE, Browser
+from places import HEAD_STARTS
 
-from .case import StoreCase
+from .case import StoreCase, not_for
 from .differences import LATE_COOKIE, NO_GRACE, NO_TWINS
 from .driver import PAST_GRACE_MS
 
@@ -17,8 +19,6 @@ FACTOR = {"key": "factor", "value": "1"}
 class Browsers(StoreCase):
     def replaced_ids(self, *paths: str) -> Iterator[tuple[Browser, Browser]]:
         """Yields the owner, and a tab with the id that one of these pages has just replaced."""
-        if self.has(LATE_COOKIE):
-            self.skipTest("the framework owns the cookie")
         for path in paths:
             if path == "/reauth" and self.kind == "drop-in":
                 continue
@@ -33,6 +33,7 @@ class Browsers(StoreCase):
         (copy := tab.copy()).status("/set", key="flash", value="Please log in")
         return copy.got_cookie
 
+    @not_for(LATE_COOKIE)
     def test_replaced_id_sets_no_cookie_and_counts_as_no_reuse(self) -> None:
         for owner, tab in self.replaced_ids("/login", "/reauth", "/renew"):
             self.server.call("SESSION.POLICY", NAMESPACE, "SET", "on-reuse", "revoke")
@@ -41,6 +42,7 @@ class Browsers(StoreCase):
                 self.assertFalse(tab.got_cookie, f"{path} after {self.replaced_by}")
             self.assertEqual(owner.sees("cart"), ("ana", "3"))
 
+    @not_for(LATE_COOKIE)
     def test_replaced_id_starts_a_session_after_ten_seconds_however_often_it_is_sent(self) -> None:
         for _, tab in self.replaced_ids("/login", "/reauth"):
             self.advance(5)
@@ -48,24 +50,23 @@ class Browsers(StoreCase):
             self.advance(5)
             self.assertTrue(self.starts_session(tab), self.replaced_by)
 
+    @not_for(LATE_COOKIE)
     def test_replaced_id_starts_a_session_once_the_login_has_ended(self) -> None:
         """Otherwise a login form could not store its CSRF token."""
         for _, tab in self.replaced_ids("/login", "/reauth", "/renew"):
             self.server.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
             self.assertTrue(self.starts_session(tab), self.replaced_by)
 
+    @not_for(NO_GRACE, LATE_COOKIE)
     def test_replaced_id_counts_as_reuse_later(self) -> None:
-        if self.has(NO_GRACE):
-            self.skipTest("a drop-in store detects no reuse")
         for owner, tab in self.replaced_ids("/renew"):
             self.server.call("SESSION.POLICY", NAMESPACE, "SET", "on-reuse", "revoke")
             self.server.call("TEST.ADVANCE", PAST_GRACE_MS)
             self.assertEqual((tab.user, owner.user), (None, None))
 
+    @not_for(LATE_COOKIE)
     def test_logout_that_ends_nothing_leaves_the_cookie(self) -> None:
         """The browser may have logged in again while the request was under way."""
-        if self.has(LATE_COOKIE):
-            self.skipTest("the framework owns the cookie")
         browser = self.logged_in()
         tab = browser.copy()
         browser.get("/logout")
@@ -91,12 +92,26 @@ class Browsers(StoreCase):
                     self.assertEqual([each.sees("cart") for each in replies], [("ana", "3")] * 2)
                     self.assertEqual(len(self.devices()), 1)
 
+    @not_for("drop-in")
     def test_second_factor_that_is_sent_twice_makes_one_device_with_either_reply(self) -> None:
-        if self.kind == "drop-in":
-            self.skipTest("a drop-in store has no reauth")
         replies = self.send_twice(self.logged_in(), "/reauth", overlaps=True)
         self.assertEqual([each.sees("factor") for each in replies], [("ana", "1")] * 2)
         self.assertTrue(self.has(NO_TWINS) or len(self.devices()) == 1)
+
+    @not_for(NO_TWINS)
+    def test_second_login_of_a_form_is_refused_after_a_revocation(self) -> None:
+        def gets_in(head_start: float) -> bool:
+            self.setUp()
+            owner = self.visitor()
+            thief = owner.copy()
+            with thief.slow("/login", user="ana"):
+                time.sleep(head_start)
+                self.server.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+                time.sleep(head_start)
+                owner.get("/login", user="ana")
+            return thief.user is not None
+
+        self.assertFalse(all(map(gets_in, HEAD_STARTS)), "rule 14")
 
     def test_logins_without_a_cookie_are_never_twins(self) -> None:
         for overlaps in (True, False):
@@ -130,9 +145,8 @@ class Browsers(StoreCase):
                 thief.status("/login", user="ana")
                 self.assertEqual(thief.sees("factor")[1], None)
 
+    @not_for("drop-in")
     def test_reauth_keeps_the_device_and_ends_its_old_id_at_once(self) -> None:
-        if self.kind == "drop-in":
-            self.skipTest("a drop-in store has no reauth")
         owner = self.logged_in()
         thief, (before,) = owner.copy(), self.devices()
         self.advance(60)
@@ -141,18 +155,16 @@ class Browsers(StoreCase):
                          [("ana", "3", "1"), (None, None, None)])
         self.assertEqual([each["handle"] for each in self.devices()], [before["handle"]])
 
+    @not_for("drop-in")
     def test_reauth_gives_nothing_to_a_thief_who_renews_first(self) -> None:
-        if self.kind == "drop-in":
-            self.skipTest("a drop-in store has no reauth")
         owner = self.logged_in()
         thief = owner.copy()
         with owner.slow("/reauth", **FACTOR):
             thief.get("/renew")
         self.assertEqual([owner.sees("factor"), thief.sees("factor")], [("ana", "1"), (None, None)])
 
+    @not_for("drop-in")
     def test_ending_other_devices_spares_this_one_under_its_new_id(self) -> None:
-        if self.kind == "drop-in":
-            self.skipTest("a drop-in store cannot follow a new id")
         for path in ("/renew", "/reauth"):
             with self.subTest(path):
                 owner, phone = self.logged_in(), self.logged_in()
@@ -160,10 +172,9 @@ class Browsers(StoreCase):
                     owner.get(path, **FACTOR)
                 self.assertEqual((owner.user, phone.user), ("ana", None))
 
+    @not_for("recipe")
     def test_store_works_with_a_server_that_lacks_the_newer_options(self) -> None:
         """Each option gets a new worker, because a store may remember the refusal."""
-        if "package" not in self.app.about:
-            self.skipTest("the recipe needs a current server")
         for option in (b"SEEN", b"NOREUSE" if self.kind == "managed" else b"WITHVERSION"):
             with self.subTest(option), self.start() as app:
                 app.tap.unknown_option = option

@@ -13,19 +13,44 @@ from . import differences
 from .differences import Difference
 
 
-class StoreCase(unittest.TestCase):
+Test = typing.Callable[[typing.Any], None]
+
+
+def not_for(*traits: str | Difference) -> typing.Callable[[Test], Test]:
+    """Leaves a test out for stores of this kind, folder or permitted difference."""
+    def mark(test: Test) -> Test:
+        vars(test)["not_for"] = traits
+        return test
+    return mark
+
+
+class ContractCase(unittest.TestCase):
+    """run.py derives a class for each store."""
     folder: pathlib.Path
     kind: str
     client: str
+    store: str
+    permitted: list[Difference]
 
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        if "folder" not in vars(cls):
+            return
+        cls.store = cls.folder.name + (" drop-in" if cls.kind == "drop-in" else "")
+        cls.permitted = differences.of(cls.store)
+        traits = [cls.kind, cls.folder.name, *cls.permitted]
+        for name in dir(cls):
+            if any(each in traits for each in getattr(getattr(cls, name), "not_for", ())):
+                setattr(cls, name, None)
+
+
+class StoreCase(ContractCase):
     @classmethod
     def setUpClass(cls) -> None:
         server = cls.enterClassContext(servers.cloakroom("--test-mode", "yes"))
         cls.server = cls.enterClassContext(contextlib.closing(server.connect()))
         cls.port = server.port
         cls.app = cls.enterClassContext(cls.start())
-        cls.store = cls.folder.name + (" drop-in" if cls.kind == "drop-in" else "")
-        cls.permitted = differences.of(cls.store)
 
     @classmethod
     def start(cls) -> App:

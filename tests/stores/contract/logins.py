@@ -5,7 +5,6 @@ import itertools
 import pathlib
 import tempfile
 import time
-import unittest
 
 from apps import NAMESPACE, App, Browser
 from clocks import ApplicationClock
@@ -13,6 +12,7 @@ from faults import patiently
 from places import HEAD_STARTS, Place
 from tap import RESET
 
+from .case import ContractCase, not_for
 from .driver import WRITES
 
 
@@ -20,11 +20,7 @@ def frozen(seconds: int) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(time.time() + seconds))
 
 
-class Logins(unittest.TestCase):
-    folder: pathlib.Path
-    kind: str
-    client: str
-
+class Logins(ContractCase):
     def setUp(self) -> None:
         scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.clock = ApplicationClock(scratch)
@@ -79,16 +75,14 @@ class Logins(unittest.TestCase):
                     self.place.call("SESSION.REVOKE", NAMESPACE, user, "ALL")
                 self.assertEqual((status, browser.user), ([200], user))
 
+    @not_for("recipe")
     def test_revoked_login_is_reported_with_the_name_of_begin_login(self) -> None:
-        if "package" not in self.app.about:
-            self.skipTest("the recipe passes errors on")
         known = len(self.app.log())
         self.assertFalse(all(self.outlives_revocation(True, "gate", each) for each in HEAD_STARTS))
-        self.assertRegex(self.app.log()[known:], "begin_login|beginLogin")
+        self.app.wait_for_log("begin_login|beginLogin", known)
 
+    @not_for("recipe")
     def test_older_server_that_denies_time_leaves_the_web_servers_clock(self) -> None:
-        if "package" not in self.app.about:
-            self.skipTest("the recipe needs a current server")
         self.app.tap.unknown_option = b"AUTHAGE"
         with self.app.tap.calling(lambda name: b"-NOPERM no\r\n" if name == b"TIME" else None):
             self.check_logins(has_session=True)

@@ -111,6 +111,11 @@ class Model:
                  for each in (fast, slow) if each.status and not each.event.is_outside}
         for user in ("user", "other"):
             facts["devices", user] = Allowed({len(self.devices(user))}, slow.rule)
+        # Two logins that each begin a new session may be twins too.
+        if (not fast.is_new and fast.event.action == slow.event.action in ("login", "switch")
+                and permitted.NO_TWINS not in self.differences
+                and 2 in facts["devices", slow.wanted].values):
+            facts["devices", slow.wanted].values.add(1)
         if first and permitted.COPY not in self.differences:
             facts["devices", "first"] = Allowed({first <= self.devices("user")}, slow.rule)
         if self.must_keep_cookie(slow, newest if fast.cookie is old else fast.cookie):

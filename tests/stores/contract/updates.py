@@ -4,7 +4,7 @@ import itertools
 
 from apps import NAMESPACE, Browser
 
-from .case import StoreCase
+from .case import StoreCase, not_for
 from .differences import RUNNING_ONLY
 
 
@@ -43,9 +43,8 @@ class Updates(StoreCase):
         browser.get("/set", key="role", value="owner")
         self.assertEqual(browser.sees("role"), ("ana", "owner"))
 
+    @not_for("drop-in", RUNNING_ONLY)
     def test_superseded_id_sees_the_update_but_not_what_the_renewal_stored(self) -> None:
-        if self.kind == "drop-in" or self.has(RUNNING_ONLY):
-            self.skipTest("a superseded id opens no session")
         for key in ("role", "factor"):
             browser = self.logged_in(role="admin")
             old = browser.copy()
@@ -71,9 +70,8 @@ class Updates(StoreCase):
         self.assertTrue(self.app.tap.tokens)
         self.assertEqual([each for each in self.app.tap.tokens if each in stored], [])
 
+    @not_for("recipe")
     def test_error_names_the_missing_permission_or_version(self) -> None:
-        if "package" not in self.app.about:
-            self.skipTest("the recipe passes errors on")
         browser = self.logged_in(role="admin")
         for error, advice in (
                 (b"-NOPERM this user has no permissions to run the '%s' command\r\n",
@@ -83,5 +81,5 @@ class Updates(StoreCase):
             with self.app.tap.calling(lambda name, error=error: (
                     error % name if name in (b"SESSION.READ", b"SESSION.UPDATE") else None)):
                 self.assertGreaterEqual(self.update(value="guest"), 500)
-            self.assertRegex(self.app.log()[known:], advice)
+            self.app.wait_for_log(advice, known)
         self.assertEqual(browser.sees("role"), ("ana", "admin"))

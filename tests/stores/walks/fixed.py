@@ -36,6 +36,8 @@ WALKS = [
     "laptop login; steal all; send a laptop factor; hold a; thief renew",
     "laptop remember; steal all; restart laptop; wait 2700; thief view; laptop factor",
     "laptop save; steal all; laptop login; laptop factor; thief login",
+    # A login that began before a revocation cannot join a later one.
+    "laptop save; steal all; send a thief login; hold a; revoke; laptop login; run a",
     # An update stays.
     "laptop login; laptop save; send a laptop save; hold a; update",
     "laptop login; laptop save; send a laptop factor; hold a; update",

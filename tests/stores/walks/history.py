@@ -106,7 +106,9 @@ def find_replaced_ids(history: History) -> None:
         elif event.name == "finish":
             request, cookie = event.request, event.request.session
             request.has_replaced_id = bool(cookie and cookie.value in replaced)
-            if request.page in (*ENDINGS, "reset") or (
+            # By rule 11, a login with a replaced id may end that id's session.
+            restarts = request.page in FORMS and request.has_replaced_id and not request.twin
+            if restarts or request.page in (*ENDINGS, "reset") or (
                     request.page in FORMS and set(replaced.values()) - {request.browser}):
                 replaced.clear()
             elif (request.renews and request.sets_session and request.is_logged_in

@@ -19,7 +19,7 @@ from places import HEAD_STARTS
 from . import fixed, owner, steps
 from .history import History
 from .player import Player
-from .rules import Rules, Violation
+from .rules import ENDED, EXTRA, Rules, Violation
 from .steps import Walk
 
 ONLY_SEED, ONLY_WALK = os.environ.get("CLOAKROOM_SIM_SEED"), os.environ.get("CLOAKROOM_WALK")
@@ -35,6 +35,20 @@ def random_walks(count: int) -> dict[str, Walk]:
 def fixed_walks() -> dict[str, Walk]:
     texts = [ONLY_WALK] if ONLY_WALK else [] if ONLY_SEED else fixed.WALKS
     return {text: steps.parse(text) for text in texts}
+
+
+def permitted_during_upgrade(walk: Walk, history: History) -> set[str]:
+    """What docs/upgrades.md permits while an old worker runs. That worker neither ties nor checks
+    a remember cookie, and knows no begin_login and no form that is sent twice."""
+    words = {word for step in walk for word in step}
+    kinds = set()
+    if "remember" in words:
+        kinds |= {ENDED, EXTRA}
+        if words & {*steps.REVOCATIONS, "end-all", "end-others", "password"}:
+            kinds.add(owner.LOGGED_OUT)
+    if "reset" in words or any(each.request and each.request.twin for each in history):
+        kinds |= {EXTRA, owner.LOGGED_OUT}
+    return kinds
 
 
 def trace(history: History) -> str:
@@ -131,6 +145,7 @@ class Walks(unittest.TestCase):
         for name, walk in walks.items():
             for workers in ([old, new], [new, old]):
                 kind = self.violation(workers, walk)
-                if kind and not self.violation([old], walk):
+                if (kind and not self.violation([old], walk)
+                        and kind not in permitted_during_upgrade(walk, self.play(workers, walk))):
                     with self.subTest(name, first="old" if workers[0] is old else "new"):
                         self.report(workers, walk, kind)
