@@ -40,6 +40,7 @@ class DeviceChange {
 
 /// A browser names its session by a *device id* when it has no valid token. The id is in the user's
 /// slot, and consists of the session's handle, a NewSecret and the user.
+/// Spring's remember cookies take it apart and rebuild it, so its layout must not change.
 [[nodiscard]] std::string DeviceId(const SessionView& session, std::string_view secret);
 /// The user that an untrusted device id names, or "".
 [[nodiscard]] std::string UserOfDeviceId(std::string_view id);
