@@ -1,7 +1,8 @@
 #pragma once
 
+#include <algorithm>
 #include <string>
-#include <vector>
+#include <utility>
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
@@ -45,6 +46,7 @@ inline void WriteFields(const SessionView& session, const FieldNames& names, siz
 /// that occurs in no item. If there is no such byte, writes an array instead.
 inline void WriteJoined(StringSpan head, const SessionView& session, const FieldNames& names,
                         bool meta, bool fields, Reply& reply) {
+  constexpr size_t kUsualJoinedBytes = 1024;
   const auto for_each = [&](auto visit) {
     for (const std::string_view text : head) visit(text);
     const auto pair = [&visit](const SessionItem& item) {
@@ -56,18 +58,27 @@ inline void WriteJoined(StringSpan head, const SessionView& session, const Field
     if (fields) ForEachField(session, names, pair);
   };
   std::string joined;
-  std::vector<size_t> separators;
-  separators.reserve(head.size() + size_t{2} * (session.meta_count + session.field_count));
-  for_each([&](std::string_view text) {
-    separators.push_back(joined.size());
-    joined.append(1, '\xff').append(text);
-  });
-  for (int byte = 0; byte < 255; ++byte) {
+  joined.reserve(kUsualJoinedBytes);
+  size_t count = 0;
+  const auto join = [&](char separator) {
+    joined.clear();
+    count = 0;
+    for_each([&](std::string_view text) {
+      joined.push_back(separator);
+      joined.append(text);
+      ++count;
+    });
+  };
+  // Text has no zero byte, so only binary values need a search and a second pass.
+  join('\0');
+  if (std::cmp_equal(std::ranges::count(joined, '\0'), count))
+    return static_cast<void>(reply.Bulk(joined));
+  for (int byte = 1; byte < 255; ++byte) {
     if (joined.find(static_cast<char>(byte)) != std::string::npos) continue;
-    for (const size_t at : separators) joined[at] = static_cast<char>(byte);
+    join(static_cast<char>(byte));
     return static_cast<void>(reply.Bulk(joined));
   }
-  reply.Array(separators.size());
+  reply.Array(count);
   for_each([&reply](std::string_view text) { reply.Bulk(text); });
 }
 

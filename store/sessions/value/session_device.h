@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "store/base/time.h"
 
@@ -61,9 +62,9 @@ struct SessionDevice {
   bool is_bound = false;
   std::optional<Binding> binding;
   std::optional<Remembered> remembered;
-  uint64_t resumed_auth = 0;  // the password check that preceded the last resumption; 0: none
-  absl::InlinedVector<Update, 2> updates;  // oldest first
-  uint32_t updates_forgotten = 0;          // the newest version that was dropped from `updates`
+  uint64_t resumed_auth = 0;       // the password check that preceded the last resumption; 0: none
+  std::vector<Update> updates;     // oldest first
+  uint32_t updates_forgotten = 0;  // the newest version that was dropped from `updates`
 
   [[nodiscard]] bool is_extended() const {
     return remembered || resumed_auth != 0 || !updates.empty() || updates_forgotten != 0;
