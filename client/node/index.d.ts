@@ -73,7 +73,10 @@ export class CloakroomStore extends Store {
    * reset the password, or just before you check one. The default is the running request.
    */
   beginLogin(req?: IncomingMessage): void;
-  /** Replaces the session id and restarts the absolute timeout. Call it after a password check. */
+  /**
+   * Replaces the session id and restarts the absolute timeout. Call it after a password check or a
+   * second factor. An anonymous session only gets a new id.
+   */
   reauth(req: IncomingMessage): Promise<void>;
   /** Lists the user's sessions. The list is empty if nobody is logged in. */
   devices(who: Who): Promise<Device[]>;

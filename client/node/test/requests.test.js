@@ -97,6 +97,14 @@ both('reauth grants nothing to a concurrent renewal', async ({ store, browser, a
   }
 });
 
+both('reauth replaces the id of an anonymous session too', async ({ store, browser, after }) => {
+  const ana = await after(put({ pending: 'ana' }));
+  const old = browser(ana.cookie);
+  await ana.run(inTurn((req) => store.reauth(req), put({ factor: true })));
+  assert.deepEqual([await ana.run(read), await old.run(read)],
+    [{ pending: 'ana', factor: true }, {}]);
+});
+
 both('increment shows an old id nothing that a renewal hid', async ({ store, browser, after }) => {
   const add = (key) => (req) => store.increment(req, key);
   const ana = await after(put({ ...ANA, credit: 1, tries: 1 }));

@@ -323,8 +323,16 @@ class Visit {
   }
 
   async reauth() {
-    if (!this.req.session || !this.currentUser()) return;
-    this.#event = Announced.REAUTH;
+    const { core, ids, req } = this;
+    if (!req.session) return;
+    if (this.currentUser()) {
+      this.#event = Announced.REAUTH;
+    } else {
+      // An anonymous session is about to gain a privilege too, as in a login with several steps.
+      if (!core.id) return;
+      if (!this.#canSetCookie()) throw noCookie('a new id');
+      if (!ids.next) ids.reserve('', core);
+    }
     await this.save();
   }
 
