@@ -216,11 +216,14 @@ class RequestSession(Issuer):
         if not (is_late or is_refused_socket):
             yield from self._create("", new)
 
-    def login(self, user: str, data: Data) -> Plan[None]:
-        """Logs in under a new token, with no grace period. A rejected login changes nothing."""
+    def login(self, user: str, data: Data, *, is_reauth: bool = False) -> Plan[None]:
+        """Logs in under a new token, with no grace period. A rejected login changes nothing.
+
+        is_reauth  the request relies on its session's login, so it must not undo a logout
+        """
         new = self._snapshot(data)
         try:
-            yield from self._log_in(user, new)
+            yield from self._log_in(user, new, is_reauth)
         except SessionLimit:
             # Do not let the session limit lock out a user whose browser lost its device key.
             if not (token := self.refused):
@@ -229,19 +232,20 @@ class RequestSession(Issuer):
             if head and text(named(head)["user"]) != user:
                 raise
             yield from self.destroy(token)
-            yield from self._log_in(user, new)
+            yield from self._log_in(user, new, is_reauth)
         self._origin = None
         self.take_cookie()
         if self.token and (presented := presented_tokens(self.store.namespace)):
             presented.admitted[self.token] = user
 
-    def reauth(self, data: Data) -> Plan[None]:
+    def reauth(self, data: Data, *, may_revive: bool = False) -> Plan[None]:
         """Logs the session's user in again. An anonymous session only gets a new token. Raises
-        NoSession if there is neither a user nor a stored session."""
+        NoSession if there is no session, or if its login has ended, unless `may_revive`."""
         self.require_cookie()
         named = self.store.user_of(data)
         if user := named or (self.user if named == self._saved.named else ""):
-            return (yield from self.login(user, data))
+            is_reauth = user == self.user and not may_revive
+            return (yield from self.login(user, data, is_reauth=is_reauth))
         if self.token is None:
             raise NoSession("NOSESSION reauth needs a session")
         yield from self.renew(data, is_login=True)

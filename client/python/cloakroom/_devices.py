@@ -66,6 +66,10 @@ class DeviceCalls:
         """Returns the session data, or None if it contains an unsaved login or logout."""
         raise NotImplementedError
 
+    def _logs_in_by_data(self) -> bool:
+        """Whether the application may log in only by writing the user into the data."""
+        return False
+
     def _drop(self) -> None:
         """Empties the request's session, which has ended."""
         raise NotImplementedError
@@ -74,8 +78,14 @@ class DeviceCalls:
     def begin_login(self) -> Plan[None]:
         """Lets a login follow a reset by another service: only later revocations refuse it. Never
         call this between a password check and its login."""
-        self._core.context.restart(None)
-        yield from ()
+        own = self._core
+        own.context.restart(None)
+        # If the data of an ended login stayed, assigning the same user would change nothing.
+        if self._logs_in_by_data() and own.user and own.can_send_cookie and self._users_data():
+            try:
+                yield from own.require_login()
+            except NoSession:
+                self._drop()
 
     @call
     def devices(self) -> Plan[list[Device]]:

@@ -18,7 +18,7 @@ from ._migration import Switch
 from ._origin import Origin
 from ._record import Record
 from ._redis_py import NO_PERMISSION
-from ._replies import named, text
+from ._replies import device, named, page, text
 from ._state import ANONYMOUS, EITHER, LOGGED_IN, REPLACED, UNKNOWN, Snapshot, is_superseded
 from ._store import Command, may_have_run, send
 from ._tokens import new_token
@@ -84,12 +84,12 @@ class Issuer(Record, DeviceState):
             return self.store.without_reuse("FOLLOW", "DESTROY", token)
         return self.store.on("DESTROY", token)
 
-    def _log_in(self, user: str, new: Snapshot) -> Plan[None]:
+    def _log_in(self, user: str, new: Snapshot, is_reauth: bool) -> Plan[None]:
         self.require_cookie()
         arrival = self._arrival()
         if arrival and self._claim is not UNCLAIMED:
             with contextlib.suppress(NoSession, Exists, Quota):
-                return (yield from self._log_in_first(arrival, user, new))
+                return (yield from self._log_in_first(arrival, user, new, is_reauth))
             self._claim = UNCLAIMED
         if arrival and (twin := (yield from self._find_twin(arrival, user))):
             with contextlib.suppress(NoSession, VersionConflict):
@@ -100,7 +100,22 @@ class Issuer(Record, DeviceState):
             except NoSession:
                 if self._keeps_binding:
                     raise
+        if is_reauth:
+            yield from self.require_login()
         yield from self._create(user, new)
+
+    def require_login(self) -> Plan[None]:
+        """Raises NoSession unless the request's device is still logged in, under any token."""
+        yield from self.identify()
+        cursor: str | None = "0"
+        while cursor is not None:
+            reply = yield from send("SESSION.LIST", self.store.namespace, self.user,
+                                    "CURSOR", cursor)
+            devices = page(reply, device)
+            if any(each.handle == self.handle for each in devices.items):
+                return
+            cursor = devices.cursor
+        raise NoSession("NOSESSION the user has logged out meanwhile")
 
     @property
     def _keeps_binding(self) -> bool:
@@ -110,7 +125,8 @@ class Issuer(Record, DeviceState):
     def _can_become(self, user: str) -> bool:
         return self.token is not None and self.user in ("", user)
 
-    def _log_in_first(self, arrival: Arrival, user: str, new: Snapshot) -> Plan[None]:
+    def _log_in_first(self, arrival: Arrival, user: str, new: Snapshot,
+                      is_reauth: bool) -> Plan[None]:
         """Logs in as the request that replaces the cookie's id. Raises NoSession or Exists if
         another request has done so."""
         if self._can_become(user) and self._claim is not CLOSED:
@@ -124,6 +140,8 @@ class Issuer(Record, DeviceState):
         if self._claim is OPENED and not self.is_late:
             if not self.token or not (yield from self.store.peek(self.token, "NODATA")):
                 raise NoSession("NOSESSION the session has ended meanwhile")
+        if is_reauth:
+            yield from self.require_login()
         stand_in = yield from arrival.make_stand_in(user)
         yield from self._create(user, new, stand_in)
 

@@ -157,7 +157,7 @@ class _Session(DeviceCalls):
     @call
     def reauth(self) -> Plan[None]:
         """Logs the same user in again, as after a second factor. The old id ends at once. Raises
-        like `login`, and NoSession if there is no session."""
+        like `login`, and NoSession if there is no session or its login has ended."""
         self._core.require_store()
         has_new_id = yield from self._save_user()
         if not has_new_id:
@@ -291,6 +291,9 @@ class _Session(DeviceCalls):
 
     def _users_data(self) -> Data | None:
         return self.data if self.user == self._core.user else None
+
+    def _logs_in_by_data(self) -> bool:
+        return bool(self._named)
 
     def _drop(self) -> None:
         self._core.drop()

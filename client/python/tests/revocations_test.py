@@ -70,6 +70,19 @@ class Core(StoreCase, unittest.TestCase):
         session.begin_login()
         session.login("ana")
 
+    def test_writing_the_same_user_after_begin_login_is_a_login(self):
+        sessions = Sessions(self.client, self.id(), user="account")
+        session = sessions.open(None)
+        session.data.update(account="ana", factor=True)
+        session = sessions.open(session.commit().value)
+        session.begin_login()
+        self.assertEqual(session.data, {"account": "ana", "factor": True})
+        in_another_request(sessions.cloakroom.end_all_devices, "ana")
+        session.begin_login()
+        session.data["account"] = "ana"
+        session = sessions.open(session.commit().value)
+        self.assertEqual((session.user, session.data), ("ana", {"account": "ana"}))
+
 
 def slow_password_check(get_response):
     def middleware(request):

@@ -139,6 +139,21 @@ class CoreTest(StoreCase, unittest.TestCase):
         self.open(old).renew()
         self.assertRaises(NoSession, owner.reauth)
 
+    def test_reauth_cannot_undo_a_logout(self):
+        def end_device(other):
+            self.room.end_device("ana", other.devices()[0].handle)
+
+        for end in (end_device, lambda other: other.logout(), lambda other: self.revoke(),
+                    lambda other: other.logout(keep_data=True)):
+            for earlier_call in ("devices", "renew", "reauth"):
+                old = self.cookie("ana")
+                slow, other = self.open(old, "/factor"), self.open(old)
+                getattr(other, earlier_call)()
+                end(other)
+                slow.end_other_devices()  # This exempts a login from earlier revocations.
+                self.assertRaises(NoSession, slow.reauth)
+                self.assertEqual(self.room.devices("ana"), [])
+
     def test_superseded_id_learns_nothing_from_increment_or_a_login(self):
         owner = self.open(self.cookie("ana"))
         owner.data["factor"] = False

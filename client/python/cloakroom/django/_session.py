@@ -183,18 +183,21 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         # `update_session_auth_hash` calls this after a password change, which is a login.
         if self._new_password and self._core.user:
             try:
-                return self.reauth()
+                return self._reauth(may_revive=True)
             except (Blocked, Revoked, SessionLimit) as error:
                 raise SessionInterrupted(_ENDED) from error
         self._replace_key(self._core.renew)
 
     def reauth(self) -> None:
         """Logs the same user in again, as after a second factor. The old key ends at once. Raises
-        like a login, and SessionInterrupted if there is no session."""
+        like a login, and SessionInterrupted if there is no session or its login has ended."""
+        self._reauth(may_revive=False)
+
+    def _reauth(self, may_revive: bool) -> None:
         visit = self._core.context
         if isinstance(visit, Visit) and getattr(visit.request, "session", None) is self:
             self._describe(visit.request)
-        self._replace_key(self._core.reauth)
+        self._replace_key(functools.partial(self._core.reauth, may_revive=may_revive))
 
     def _replace_key(self, operation: Callable[[Data], Plan[None]]) -> None:
         try:

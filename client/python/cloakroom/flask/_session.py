@@ -100,7 +100,7 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def reauth(self) -> None:
         """Logs the same user in again, as after a second factor. The old id ends at once. Raises
-        like a login, and NoSession if there is no session."""
+        like a login, and NoSession if there is no session or its login has ended."""
         self._write(self._core.reauth, new_cookie=True, revert_on=(Exception,))
 
     def clear(self) -> None:
@@ -217,6 +217,9 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _users_data(self) -> Data | None:
         return self if self._core.store.user_of(self) == self._core.user else None
+
+    def _logs_in_by_data(self) -> bool:
+        return self._remember_me is None
 
     def _drop(self) -> None:
         self._core.drop()
