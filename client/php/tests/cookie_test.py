@@ -178,12 +178,14 @@ class Cookies(Pages):
         self.assertEqual(self.session(thief), {"user": "ana"})
 
     def test_login_from_before_a_revocation_joins_no_later_login(self) -> None:
+        """The owner's later use of her session must not make her login look older than it is."""
         self.page("start(); $_SESSION['cart'] = 3;")
         thief = self.browser.copy()
         login = "start(secret: 'x'); %s $_SESSION['user'] = 'ana';"
-        with thief.slow("/", **self.words("$_SERVER['REQUEST_TIME_FLOAT'] -= 10;" + login % WAIT)):
+        with thief.slow("/", **self.words("$_SERVER['REQUEST_TIME_FLOAT'] -= 0.1;" + login % WAIT)):
             self.place.call("SESSION.REVOKE", "shop", "ana", "ALL")
             self.page(login % "")
+            self.page("usleep(500000); start()->rememberFor(9000);")
         self.assertEqual((self.session(thief), self.session()["user"]), ([], "ana"))
 
     def test_frequent_renewals_do_not_grow_the_session(self) -> None:

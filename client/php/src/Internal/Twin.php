@@ -47,10 +47,9 @@ final class Twin
         if ($first === null) {
             return false;
         }
-        // A visitor's request that began before the first one may have checked a password that was reset in between.
-        // Without FIELDS, this command only makes the server check for such a revocation.
-        $firstAge = $first->times['seen'] - $first->times['auth_at'] + $replacedAgo;
-        if ($session->user === '' && $session->start->age($user) > $firstAge) {
+        // A visitor's request that began before the first login may have checked a password that was reset in between.
+        // Without FIELDS, this command keeps the data, and makes the server check for such a revocation.
+        if ($session->user === '' && $session->start->age($user) > $replacedAgo) {
             $site->callAsLogin(['SESSION.PUT', $site->namespace, $this->id, $user, 'XX'], $user, $session->start);
         }
         $session->join($first, $data, $session->record);
