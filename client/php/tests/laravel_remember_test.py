@@ -126,7 +126,9 @@ class RememberMe(LaravelCase):
     def test_cookie_works_as_before_where_the_server_issues_no_secret(self) -> None:
         for _ in without_secrets(self.app):
             self.setUp()
+            known = len(self.app.log())
             self.page(self.REMEMBER, other := Browser(self.app))
+            self.assertEqual(self.app.log()[known:].count("not tied"), 1)
             self.page(self.REMEMBER + "session()->endOtherDevices();")
             self.assertEqual([self.remembered(other), self.remembered(self.browser)], [None, "ana"])
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")

@@ -228,6 +228,8 @@ final class Ties
         }
         if ($issued && $session->user === '') {
             $this->warn("no user of the guard \"{$this->rememberMe->guard}\" owns its session");
+        } elseif ($issued && $this->server->isUnavailable) {
+            $this->warn('it needs version 0.6.0 on all nodes, and an account with +session.remember +session.resume');
         }
     }
 
