@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "twin_cases"
+
 # Tests how a login tells the server when its request began.
 module AuthAgeCases
   include Browsing
@@ -38,5 +40,19 @@ module AuthAgeCases
       end
     end
     assert_match(/REVOKED.*begin_login/, log)
+  end
+
+  TwinCases::LOGINS.each do |name, form|
+    define_method("test_login_from_before_a_revocation_joins_no_later_login_with_#{name}") do
+      with_secret
+      # The server takes a request to be younger by the time that its command was under way.
+      slow = proc { |own, *rest| own.to_hash && sleep(0.1) && revoke(8) && visit(&form).then { form.call(own, *rest) } }
+      [method(:fill_cart), method(:log_in)].each do |start|
+        @cookie = nil
+        start.call
+        assert_raises(Cloakroom::Session::NoSession) { visit(@cookie, &slow) }
+        assert_equal [8, 1], [data[USER], handles(8).size]
+      end
+    end
   end
 end

@@ -83,11 +83,16 @@ module Cloakroom
 
       # Saves the request's changes in the session that its twin has logged in.
       def join(twin, wanted)
+        twin.confirm_login(@login.began) if may_be_revoked?
         twin.continue(@record)
         @terms.adopt(twin.notes)
         twin.update(@terms.stamped(wanted), *@terms.options(@user))
         Result.new(twin, :joined, !@record.lost?)
       end
+
+      # Whether a "log out everywhere" may lie between the request's password check and its twin's login. If the request
+      # has read the user's session, that would have ended it.
+      def may_be_revoked? = @login.began && @record.user != @user && !@origin.replaced_before?(@login.began)
     end
   end
 end

@@ -77,6 +77,9 @@ module Cloakroom
         found if seconds ? seconds < WINDOW_SECONDS : found.authenticated_within?(WINDOW_SECONDS)
       end
 
+      # Whether the id was already replaced at +time+, which is an AuthAge.now.
+      def replaced_before?(time) = seconds_since_replaced&.then { |seconds| AuthAge.now - (seconds * 1000) < time }
+
       # Ends +record+ after a login has copied it to +successor+. The server reports a replaced id only while its
       # session lives, so an empty anonymous one stays for a few seconds. It names the successor.
       def retire(record, successor)

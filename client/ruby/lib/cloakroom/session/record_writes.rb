@@ -19,6 +19,9 @@ module Cloakroom
         raise
       end
 
+      # Records a further password check, and keeps the data. Raises Gone if the user was revoked after +began+.
+      def confirm_login(began) = @connection.insist("SESSION.PUT", @client.namespace, token, user, "XX", began: began)
+
       # Whether #create has found a session under its id.
       def existed? = @existed
 
