@@ -108,6 +108,16 @@ module UpdateRaceCases
     assert_equal GUEST.merge("cart" => 2), data.except(USER)
   end
 
+  def test_update_all_devices_does_not_drop_the_lifetime_of_a_login_during_a_grace_period
+    log_in(ADMIN) && renew("role" => "owner")
+    visit do |session|
+      session[USER] && Thread.new { @client.update_all_devices(7, set: GUEST) }.join
+      { reauth: true, expire_after: 9000 }.each { |name, value| session.options[name] = value }
+    end
+    visit { |session| session.options[:renew] = true }
+    assert_match(/expires=/, @sent)
+  end
+
   def test_update_all_devices_does_not_prevent_a_cookie_refresh
     @options[:expire_after] = 20_000
     log_in

@@ -6,6 +6,8 @@ module Cloakroom
     module RecordRotations
       # Replaces the session id, and invalidates all earlier ids immediately.
       def rotate(id, user, fields, *options, began: nil)
+        # An update also sets the field that holds the old ids' values and the lifetime, and SEEN must not keep that.
+        learn_updates if @revision.grace.views?
         stored(versioned(options + without_grace(fields)) { |words| rotate_to(id, words, began) }, user, fields)
       end
 
