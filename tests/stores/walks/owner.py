@@ -15,6 +15,7 @@ LIMITS = (
     MISSED_ID := "The browser misses the newest id",
     LATE_SESSION := "A visitor's session arrives last",
     MISSED_EXTENSION := "The browser misses an extension of its cookie",
+    OWN_DEVICE := "A browser ends its own new session",
 )
 
 
@@ -26,6 +27,7 @@ class Owner:
     newest_id: int = -1  # when her id was last replaced
     cookie_id: int = -1  # when the id in her cookie was issued
     login_arrived: int = -1
+    began_anew: int = -1  # when a form may last have begun a new session, by rule 11
     was_remembered: bool = False
 
 
@@ -89,6 +91,10 @@ class Excuses:
         if page in ("password", "reset", "end-others", "end-all") or (
                 self.has_limit and request.sets_session):
             self.excuse(others, LOGIN_ENDED)
+        if page in ("password", "end-others") and request.started < owner.began_anew:
+            self.excuse([owner], OWN_DEVICE)
+        if page in FORMS and request.renews and not (request.has_valid_id or request.twin):
+            owner.began_anew = request.finished
         # A new login ends the browser's earlier remember cookie, and by rule 13 any form can be
         # one. In Devise and Laravel, a logout ends the remember cookies of all browsers.
         is_login = page in LOGINS or (page in FORMS and not request.has_valid_id)
