@@ -1,6 +1,6 @@
 // Session ids. A user's ids hash to the user's slot, so one shard holds all of their sessions.
 'use strict';
-const { createHmac, randomBytes } = require('node:crypto');
+const { createHash, createHmac, randomBytes } = require('node:crypto');
 
 const PREFIX = 'cr_';
 const ID_BYTES = 24;
@@ -57,6 +57,12 @@ const derivedId = (secret, message, home) => placedId((attempt) => (
   createHmac('sha256', secret).update(`cloakroom id ${attempt} ${message}`).digest()), home);
 
 /**
+ * The id of the stand-in for a cookie's id: see core/login.js. No valid cookie has a colon.
+ * @param {string} id
+ */
+const standInId = (id) => `stand-in:${createHash('sha256').update(id).digest('base64url')}`;
+
+/**
  * Whether this module generated the id, in which case connect-redis cannot have a key for it.
  * @param {string} id
  */
@@ -78,4 +84,4 @@ const eitherId = (next, old) => `${next}~${old}`;
 /** The ids in a cookie's value, newest first. @param {string} cookie */
 const idsOf = (cookie) => /^(cr_[\w-]{32,35})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
 
-module.exports = { derivedId, eitherId, idsOf, isOwnId, newId, slotOf, tokenOf };
+module.exports = { derivedId, eitherId, idsOf, isOwnId, newId, slotOf, standInId, tokenOf };

@@ -130,6 +130,60 @@ test('without a twin, reauth begins a new session unless the login has ended', a
   }
 });
 
+test('after a login as another user, the old id starts no session', async (t) => {
+  const made = await site(t);
+  await made.send('SESSION.POLICY', 'shop', 'SET', 'on-reuse', 'revoke');
+  const flash = put({ flash: 'Please log in' });
+  const owner = await made.after(login('bob'));
+  const { cookie } = owner;
+  const running = made.browser(cookie);
+  await running.run(inTurn(() => owner.run(login('ana')),
+    (req) => call(req, 'logout'), flash));
+  assert.equal(running.cookie, cookie);
+  for (const page of [flash, inTurn(flash, save), inTurn(regenerate, flash),
+    inTurn(flash, (req, res) => void res.writeHead(200))]) {
+    const late = made.browser(cookie);
+    await late.run(page);
+    assert.deepEqual([late.status, late.cookie], [200, cookie]);
+  }
+  assert.deepEqual([await owner.run(read), await made.store.length()], [ANA, 1]);
+});
+
+test('a login that begins a new session replaces the old id, and has twins', async (t) => {
+  const client = await connect(t);
+  const sessions = new Sessions({ client, namespace: 'shop', secret: 's' });
+  const open = (id) => sessions.open(id, { form: { method: 'POST', url: '/login' } });
+  const startsSession = async (id) => {
+    const late = await open(id);
+    late.data.flash = 'Please log in';
+    return Boolean(await late.commit());
+  };
+  const logIn = (session) => session.login('ana');
+  const logOut = (session) => session.logout();
+  for (const [user, logsOut] of [['bob', false], ['bob', true], ['ana', true], ['', true]]) {
+    for (const order of ['aabb', 'abab', 'abba', 'together']) {
+      const before = await open();
+      before.data.cart = 1;
+      await (user ? before.login(user) : before.save());
+      const requests = { a: await open(before.id), b: await open(before.id) };
+      const steps = [logsOut ? logOut : () => {}, logIn];
+      const left = { a: [...steps], b: [...steps] };
+      if (order === 'together') {
+        for (const step of steps) await Promise.all(Object.values(requests).map(step));
+      } else {
+        for (const name of order) await left[name].shift()(requests[name]);
+      }
+      const devices = await sessions.devices('ana');
+      assert.deepEqual([requests.b.id, devices.length, await startsSession(before.id)],
+        [requests.a.id, 1, false], `${user} ${logsOut} ${order}`);
+      assert.ok(devices[0].deadline - devices[0].seen > 10000, "the stand-in's timeout is gone");
+      await requests.a.logout();
+      assert.ok(await startsSession(before.id), 'the login has ended');
+      assert.ok(await startsSession(requests.b.id), 'a plain logout replaces no id');
+    }
+  }
+});
+
 const skip = parseInt(process.versions.node) < 20 && 'Fastify 5 needs Node 20';
 
 test("Fastify: Passport's login, and a login after regenerate, have twins", { skip }, async (t) => {

@@ -1,8 +1,14 @@
 // Logs a request in. In order of preference, a login replaces the id of the request's session,
 // joins the session of its twin, or begins a new session.
+//
+// A login as another user, or after a logout in the same request, cannot rotate the cookie's id. It
+// rotates a stand-in instead: an empty session whose id is derived from the cookie's. The server
+// then reports the stand-in as replaced while the new session lives, so late requests start none.
 'use strict';
-const { newId } = require('../ids');
+const { monotonicNow } = require('../clock');
+const { newId, standInId } = require('../ids');
 const { hasCode, noSession, unless } = require('../link');
+const { JUST_REPLACED_MS } = require('./state');
 const { joinTwin, twinIdOf } = require('./twins');
 const { Change, create, update } = require('./writes');
 
@@ -42,21 +48,44 @@ async function rotate(session, { user, id, options }, twinId) {
 }
 
 /**
+ * Begins a new session by rotating the stand-in. Resolves to whether it did: only one request can.
+ * @param {Session} session @param {string} user @param {string} id
+ */
+function rotateStandIn(session, user, id) {
+  const { cookieId, sessions } = session;
+  const standIn = standInId(cookieId);
+  return sessions.overlapOptions.use(async (isKnown) => {
+    // A PUT of a replaced id would count as token reuse.
+    if (!isKnown || await sessions.replacementOf(standIn)) return false;
+    await sessions.issue('PUT', [standIn, '', 'NX', 'IDLE', JUST_REPLACED_MS / 1000]);
+    await create(session, user, id, standIn);
+    return true;
+  }).catch((error) => {
+    if (session.id === id) throw error; // The login has taken effect.
+    unless('NOSESSION', 'REPLACED', 'EXISTS', 'QUOTA')(error);
+    return false;
+  });
+}
+
+/**
  * Begins a new session, and ends the request's previous login.
  * @param {Session} session @param {Attempt} attempt @param {string} [twinId]
  */
 async function restart(session, { user, id = newId(user) }, twinId) {
   const previous = session.stored;
-  // A cookie without a session must not decide the new id, or it could bring an ended id back.
   const isLive = await session.noteMissed();
-  const firstId = (isLive && twinId) || id;
+  const { cookieId, abandonedReadAt } = session;
+  const replacesCookie = cookieId && (isLive || abandonedReadAt !== undefined);
+  // A cookie whose session is long gone must not decide the new id, or an ended id could come back.
+  const wasJustLive = isLive || monotonicNow() - Number(abandonedReadAt) < JUST_REPLACED_MS;
   // If the id was only renewed, the session would otherwise be listed as a second device.
   if (previous.user === user) await session.end();
   try {
-    await create(session, user, firstId).catch((error) => {
-      const isUsedUp = firstId !== id && hasCode(error, 'NOSESSION');
-      return isUsedUp ? create(session, user, id) : Promise.reject(error);
-    });
+    if (replacesCookie) {
+      if (await rotateStandIn(session, user, (wasJustLive && twinId) || id)) return;
+      if (twinId && await joinTwin(session, user, twinId)) return;
+    }
+    await create(session, user, id);
   } finally {
     // End another user's session last, so that a rejected login leaves it intact.
     const hasSwitched = previous.user && previous.user !== user && session.id !== previous.id;

@@ -3,7 +3,7 @@
 // error.
 'use strict';
 const { monotonicNow, realNow } = require('../clock');
-const { eitherId, newId } = require('../ids');
+const { eitherId, newId, standInId } = require('../ids');
 const { hasCode, noSession, unless } = require('../link');
 const { changedNames, decode, encode, hiddenFields, withChanges } = require('./fields');
 const { logIn, logInDevice } = require('./login');
@@ -29,6 +29,8 @@ class Session {
   form = () => {};
   /** The id with which the request arrived, whether or not it has a session. */
   cookieId = '';
+  /** The `readAt` of the session that the request has left, if any. @type {number | undefined} */
+  abandonedReadAt;
   /** The id from the cookie, if that session is bound to another device. */
   refusedId = '';
   /** Whether the next commit must write the device metadata. */
@@ -139,6 +141,13 @@ class Session {
     if (!this.isHeld) await this.reportReuse();
   }
 
+  /** Finds out whether a login has just replaced the stand-in of the cookie's id. */
+  async noteStandIn() {
+    if (!this.cookieId || this.isJustReplaced) return;
+    const replaced = await this.sessions.replacementOf(standInId(this.cookieId));
+    if (isRecent(replaced)) this.stored.replaced = replaced;
+  }
+
   /** Reads the session again. Fails with NOSESSION if the id no longer opens it. */
   async reload() {
     const stored = await this.read();
@@ -201,6 +210,7 @@ class Session {
    */
   async commit(id) {
     if (!this.id) {
+      await this.noteStandIn();
       // After a failed device check, data can only go into a guest session, which needs a cookie.
       const lacksGuestCookie = this.isRefused && (!this.device || (this.isHeld && !id));
       if (this.isJustReplaced || lacksGuestCookie) this.stored.fields = encode(this.data);
@@ -295,6 +305,7 @@ class Session {
 
   /** Continues without a session, and sends no command. */
   abandon() {
+    if (this.id) this.abandonedReadAt = this.stored.readAt;
     this.stored = { ...nothing(), replaced: this.replaced };
     this.lacksMeta = false;
   }

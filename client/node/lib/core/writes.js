@@ -24,7 +24,9 @@ const { State, liveState } = require('./state');
 const SECONDS_MAX = 315360000;
 const UNDO_CONFLICTS_MAX = 8;
 // The error codes which guarantee that a command had no effect.
-const REFUSALS = ['NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED', 'QUOTA', 'TOOBIG', 'EXISTS'];
+const REFUSALS = [
+  'NOSESSION', 'REPLACED', 'REVOKED', 'SESSLIMIT', 'BLOCKED', 'QUOTA', 'TOOBIG', 'EXISTS',
+];
 
 /** The kinds of write to an existing session. */
 const Change = Object.freeze({
@@ -49,16 +51,19 @@ const loginOf = ({ scope }, user) => (user && scope ? { user, scope } : undefine
 /**
  * Sends SESSION.PUT, which leaves an existing session as it is.
  * @param {Session} session @param {string} user @param {string} id @param {Word[]} options
+ * @param {string} [standIn] the id of an empty session to rotate instead
  * @returns {Promise<number>} the session's remaining lifetime in milliseconds, or 0 if unknown
  */
-async function put(session, user, id, options) {
+async function put(session, user, id, options, standIn) {
   const fields = encode(session.data);
   const sent = session.missed.applyTo(user, fields);
   const tag = isOwnId(id) ? [[NEWEST, tagOf(id)]] : [];
   const began = realNow();
-  const words = [tokenOf(id), user, 'NX', ...options, ...lifetimeOptions(session, user, true),
+  const target = standIn ? [standIn, 'TO', id, 'NOREUSE', 'USER', user] : [tokenOf(id), user, 'NX'];
+  const words = [...target, ...options, ...lifetimeOptions(session, user, true),
     ...changeOptions([...sent, ...tag])];
-  const reply = await session.sessions.issue('PUT', words, loginOf(session, user))
+  const name = standIn ? 'ROTATE' : 'PUT';
+  const reply = await session.sessions.issue(name, words, loginOf(session, user))
     .catch((error) => recover(session, id, error));
   const { version: text, deadline = began } = record(reply);
   const version = Number(text);
@@ -72,9 +77,9 @@ async function put(session, user, id, options) {
 }
 
 /** Creates a session with the request's data. @param {Session} session @param {string} user
- * @param {string} id */
-async function create(session, user, id) {
-  const leftMs = await put(session, user, id, metaOption(session));
+ * @param {string} id @param {string} [standIn] as for `put` */
+async function create(session, user, id, standIn) {
+  const leftMs = await put(session, user, id, metaOption(session), standIn);
   await outlastCookie(session, leftMs);
   await session.commit(); // This commit writes only if the session already existed with other data.
 }

@@ -81,7 +81,8 @@ function withdrawCookie(res, id) {
 function sendEnd(visit, hasSaved, end) {
   const { core, ids, req, res, site } = visit;
   // A save after `writeHead` may have found that the browser has a newer id.
-  if (core.isStale && core.id === ids.sent) withdrawCookie(res, core.id);
+  const isLate = core.id ? core.isStale && core.id === ids.sent : core.isJustReplaced;
+  if (isLate && ids.sent) withdrawCookie(res, ids.sent);
   // express-session's own save is needed only for an empty session under `saveUninitialized`.
   site.ending = { req, isSaved: hasSaved || !ids.draft };
   // Pin the session id, so that changes made after `res.end` cannot replace it.
