@@ -74,6 +74,22 @@ void TakeValue(const redisReply& reply, KeyState& state) {
   state.digest = digest;
 }
 
+/// Adds to the digest each group's name, position and number of pending entries, from XINFO GROUPS.
+/// Its other fields depend on the server's version, or on reads that are not replicated.
+void TakeGroups(const redisReply& reply, KeyState& state) {
+  for (const redisReply* const group : PartsOf(reply)) {
+    const auto fields = PartsOf(*group);
+    uint64_t digest = 0;
+    for (size_t i = 1; i < fields.size(); i += 2) {
+      const std::string_view name = TextIn(*fields[i - 1]);
+      if (name == "name" || name == "last-delivered-id")
+        digest = HashReply(*fields[i], digest, state.bytes);
+      if (name == "pending") digest += static_cast<uint64_t>(fields[i]->integer);
+    }
+    state.groups += digest;
+  }
+}
+
 using Ask = FunctionRef<Result<void>(std::span<const Query> queries, TakeReply take)>;
 
 /// Reads the keys on one side. `has_value` says whether to read the whole value of a sampled key.
@@ -96,11 +112,16 @@ Result<std::vector<KeyState>> ReadSide(std::span<const std::string> keys, size_t
   }));
 
   queries.clear();
-  for (size_t i = 0; i < sampled; ++i)
+  for (size_t i = 0; i < sampled; ++i) {
     if (const TypeReads* const reads = ReadsOf(states[i]))
       queries.push_back({i, keys[i], {reads->length, keys[i]}});
+    if (states[i].type == "stream") queries.push_back({i, keys[i], {"XINFO", "GROUPS", keys[i]}});
+  }
   TRY_VOID(ask(queries, [&](size_t i, const redisReply& reply) {
-    states[i].length = reply.integer;
+    if (reply.type == REDIS_REPLY_INTEGER)
+      states[i].length = reply.integer;
+    else
+      TakeGroups(reply, states[i]);
     return Result<void>();
   }));
 
@@ -174,7 +195,8 @@ Difference Compare(const KeyState& original, const KeyState& copy, TimeMs skew_m
         original.digest && copy.digest
             ? original.digest == copy.digest
             : original.length == copy.length || (fields_expire && original.type == "hash");
-    if (!same || original.type != copy.type) return Difference::kValue;
+    if (!same || original.type != copy.type || original.groups != copy.groups)
+      return Difference::kValue;
   }
   if (!original.expires_ms && !copy.expires_ms) return Difference::kNone;
   if (!original.expires_ms || !copy.expires_ms) return Difference::kTtl;

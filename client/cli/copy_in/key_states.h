@@ -20,7 +20,8 @@ struct KeyState {
   std::string type;
   int64_t length = 0;
   std::optional<uint64_t> digest;  // nullopt for a large value
-  size_t bytes = 0;                // of what the digest covers
+  uint64_t groups = 0;             // a digest of a stream's consumer groups
+  size_t bytes = 0;                // of what the digests cover
 };
 
 /// The states of one key on both sides. The source was read first.

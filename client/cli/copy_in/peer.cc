@@ -207,7 +207,8 @@ std::optional<uint64_t> WriteCount::Since(const WriteCount& earlier) const {
 }
 
 bool IsAnswer(const redisReply& reply) {
-  return reply.type != REDIS_REPLY_ERROR || TextIn(reply).starts_with("WRONGTYPE");
+  return reply.type != REDIS_REPLY_ERROR || TextIn(reply).starts_with("WRONGTYPE") ||
+         TextIn(reply) == "ERR no such key";
 }
 
 std::vector<std::string> SlotTags() {

@@ -105,7 +105,8 @@ struct WriteCount {
   [[nodiscard]] std::optional<uint64_t> Since(const WriteCount& earlier) const;
 };
 
-/// Whether `reply` says something about a key: it is not an error, or it is WRONGTYPE.
+/// Whether `reply` says something about a key: it is no error, or says that the key has another
+/// type or does not exist.
 [[nodiscard]] bool IsAnswer(const redisReply& reply);
 /// Returns a short key or hash tag for each slot.
 [[nodiscard]] std::vector<std::string> SlotTags();

@@ -98,6 +98,26 @@ class CheckTest(unittest.TestCase):
             1, "gap of 13 keys: 3 missing in the target, 7 with another value, 3 with another TTL")
         self.assertEqual(everything(new, 5), before)
 
+    def test_check_compares_consumer_groups(self) -> None:
+        for key in "abcd":
+            send_all(self.old, [line.format(key).split() for line in (
+                "XADD {} 1-1 f v", "XGROUP CREATE {} g 0", "XREADGROUP GROUP g ana STREAMS {} >")])
+        self.copy("--scan").ends(0, "Verified")
+        send_all(self.new, list(map(str.split, (
+            "XGROUP DESTROY a g", "XACK b g 1-1", "XGROUP SETID c g 0",
+            "XGROUP CREATECONSUMER d g idle"))))
+        self.copy("--check").ends(1, "gap of 3 keys: 3 with another value")
+
+    @slow
+    def test_stream_that_vanishes_during_the_check_is_no_obstacle(self) -> None:
+        def alter(words: list[bytes], reply: typing.Any) -> typing.Any:
+            if words[0] != b"XINFO":
+                return reply
+            for db in (5, 0):
+                send_all(self.old, [("SELECT", db), ("DEL", "stream")])
+            return ReplyError("ERR no such key")
+        self.scan_through(alter).ends(0, "Verified")
+
     def test_live_copy_fails_if_the_target_has_lost_keys(self) -> None:
         copy = self.copy().says("In step")
         self.new.call("DEL", "sess:100", "sess:101")
