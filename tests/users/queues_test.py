@@ -9,6 +9,8 @@ until the test closes the connection."""
 import contextlib
 import json
 import os
+import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -59,6 +61,8 @@ class QueueCase(ShardsCase):
 
 
 class JobTests:
+    PREFIX, MORE_RIGHTS = "{jobs}", ()
+
     def start_queue(self, port):
         self.log = self.enterContext(tempfile.NamedTemporaryFile("r"))
         with open(self.log.name, "a") as log:
@@ -78,10 +82,15 @@ class JobTests:
             self.fail(f"{error}. The worker's log:\n{self.log.read()}")
         self.assertEqual(results, [number * number for number in range(10)])
 
-    def test_jobs_return_their_results_on_one_server(self):
-        self.start_queue(self.enterContext(server_under_test()).port)
+    def test_jobs_return_their_results_on_one_server_with_the_account_of_the_manual(self):
+        server = self.enterContext(server_under_test())
+        page = pathlib.Path(HERE, "../../docs/queues.md").read_text()
+        rules = re.search(r"ACL SETUSER jobs on >PASSWORD (.*)", page)[1]
+        self.connect(server).call("ACL", "SETUSER", "default", "reset", "on", "nopass",
+                                  *rules.replace("{jobs}", self.PREFIX).split(), *self.MORE_RIGHTS)
+        self.start_queue(server.port)
         self.assert_done(self.add_jobs())
-        self.assertNotRegex(self.log.read(), "Error|ERROR")
+        self.assertNotRegex(self.log.read(), "Error|ERROR|NOPERM")
 
     def test_worker_continues_after_a_failover_during_a_job(self):
         self.start_cluster(self.SHARDS, "jobs", self.SETTINGS)
@@ -105,21 +114,25 @@ class BullMq(JobTests, QueueCase):
 
 class Rq(JobTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/rq_app.py")
+    PREFIX = "rq:"
     SHARDS, SETTINGS = 1, ["--uncertain close"]
 
 
 class Celery(JobTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/celery_app.py")
+    MORE_RIGHTS = ("&{jobs}/0.celery.pidbox", "&{jobs}/0.celeryev/worker.*")
     SHARDS, SETTINGS = 2, ["--uncertain close", "--multi split"]
 
 
 class SymfonyMessenger(JobTests, QueueCase):
     PROGRAM = ("php", f"{HERE}/queues/messenger.php")
+    PREFIX = "jobs"
     SHARDS, SETTINGS = 2, []
 
 
 class Taskiq(JobTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/taskiq_app.py")
+    MORE_RIGHTS = ("~autoclaim:*:{jobs}*",)
     SHARDS, SETTINGS = 2, ["--uncertain close"]
 
 

@@ -45,7 +45,7 @@ $transport = $open();
 while ($line = fgets(STDIN)) {
     $call = json_decode($line);
     if ($call[0] === 'add') {
-        $job = (object) ['id' => uniqid('{jobs}:', true), 'number' => $call[1], 'gate' => $call[2]];
+        $job = (object) ['id' => uniqid('jobs{jobs}', true), 'number' => $call[1], 'gate' => $call[2]];
         // Delayed messages pass through a sorted set.
         $transport->send(new Envelope($job, $job->number % 2 ? [new DelayStamp(1)] : []));
         echo json_encode($job->id), "\n";

@@ -4,6 +4,7 @@ import asyncio
 import os
 import sys
 
+import redis
 from taskiq_redis import RedisAsyncResultBackend, RedisStreamBroker
 
 from jobs import serve, square
@@ -13,7 +14,7 @@ if __name__ == "__main__":
 url = os.environ["QUEUE_URL"]
 # The broker reads from the start, because a job may be added before a worker creates the group.
 broker = RedisStreamBroker(url, queue_name="{jobs}", consumer_id="0").with_result_backend(
-    RedisAsyncResultBackend(url))
+    RedisAsyncResultBackend(url, prefix_str="{jobs}", retry_on_error=[redis.ConnectionError]))
 task = broker.task("square")(square)
 
 if __name__ == "__main__" and sys.argv[2] == "worker":

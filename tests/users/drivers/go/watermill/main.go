@@ -17,7 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-const topic = "jobs"
+const topic = "{jobs}"
 
 var (
 	background = context.Background()
