@@ -17,6 +17,13 @@ class BytePieces {
     if (tail_.size() >= kPieceBytes) CloseTail();
     return tail_;
   }
+  /// Appends `bytes`, and copies them only if they are few.
+  void Append(std::string bytes) {
+    if (bytes.size() < kCopiedBytesMax) return static_cast<void>(Tail() += bytes);
+    CloseTail();
+    closed_bytes_ += bytes.size();
+    closed_.push_back(std::move(bytes));
+  }
   /// Moves all of `other` to the end. O(its pieces).
   void Append(BytePieces& other) {
     if (!other.closed_.empty()) CloseTail();
@@ -36,6 +43,8 @@ class BytePieces {
   [[nodiscard]] size_t size() const { return closed_bytes_ + tail_.size(); }
 
  private:
+  static constexpr size_t kCopiedBytesMax = 4 << 10;
+
   void CloseTail() {
     if (tail_.empty()) return;
     tail_.shrink_to_fit();  // so that size() reflects memory use

@@ -269,12 +269,13 @@ void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element
   if (large == large_.end()) return;  // The value is written only to the embedded snapshot.
   part_.clear();
   large->second.elements->Append(part_, element);
-  AddPart(number, 1, part_);
+  AddPart(number, 1, part_, large->second.elements->TakePieces());
 }
 
 /// Step emits large entries one at a time, so its current entry goes straight to the output. Large
 /// entries that were captured early because of a write are buffered in memory.
-void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part) {
+void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part,
+                       std::vector<std::string> pieces) {
   const auto found = large_.find(number);
   if (found == large_.end()) return;  // The value is written only to the embedded snapshot.
   Large& large = found->second;
@@ -285,9 +286,12 @@ void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part) {
     out_.Append(large.bytes);
   }
   const bool is_open = open_ == number;
-  (is_open ? out_ : large.bytes).Tail() += part;
-  if (!is_open) large_bytes_ += part.size();
-  large.size_bytes += part.size();
+  BytePieces& to = is_open ? out_ : large.bytes;
+  const size_t before = to.size();
+  to.Tail() += part;
+  for (std::string& piece : pieces) to.Append(std::move(piece));
+  if (!is_open) large_bytes_ += to.size() - before;
+  large.size_bytes += to.size() - before;
   largest_ = std::max(largest_, large.size_bytes);
   large.left -= units;
   if (large.left > 0) return;

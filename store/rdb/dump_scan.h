@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
@@ -94,7 +95,8 @@ class DumpScan final : private CaptureSink {
   [[nodiscard]] std::string& BeginWhole(uint32_t db, uint8_t type, TimeMs deadline);
   /// Appends what precedes the name of a key.
   void AppendHead(std::string& out, uint8_t type, TimeMs deadline) const;
-  void AddPart(uint64_t number, uint64_t units, std::string_view part);
+  void AddPart(uint64_t number, uint64_t units, std::string_view part,
+               std::vector<std::string> pieces = {});
   void AddSnapshot();
   [[nodiscard]] bool IsTaken(uint32_t db, std::string_view key);
 

@@ -9,6 +9,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kHasOwner = -1;  // replaces the deliveries of an entry that has been returned
+constexpr size_t kIdsPerPiece = 4096;
 
 StreamId ReadRawId(RdbCursor& cursor) {
   const std::string_view name = cursor.Bytes(sizeof(StreamId::Name));
@@ -139,15 +140,18 @@ void RdbGroupWriter::Append(std::string& out, GroupElement element) {
     out += element.id.name().view();
     AppendInt(out, element.time);
     AppendRdbLength(out, static_cast<uint64_t>(element.count));
-    consumers_.find(element.consumer)->second.ids += element.id.name().view();
+    Consumer& owner = consumers_.find(element.consumer)->second;
+    if (owner.pending++ % kIdsPerPiece == 0) owner.ids.emplace_back();
+    owner.ids.back() += element.id.name().view();
   }
   if (--left_ > 0) return;
   AppendRdbLength(out, consumers_.size());
-  for (const auto& [name, consumer] : std::exchange(consumers_, {})) {
-    AppendRdbString(out, name);
-    AppendInt(out, consumer.seen);
-    AppendRdbLength(out, consumer.ids.size() / sizeof(StreamId::Name));
-    out += consumer.ids;
+  for (auto& [name, consumer] : std::exchange(consumers_, {})) {
+    std::string& head = pieces_.emplace_back();
+    AppendRdbString(head, name);
+    AppendInt(head, consumer.seen);
+    AppendRdbLength(head, consumer.pending);
+    for (std::string& ids : consumer.ids) pieces_.push_back(std::move(ids));
   }
 }
 

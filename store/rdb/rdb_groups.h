@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "store/collections/stream_groups.h"
@@ -72,7 +73,9 @@ class RdbGroupWriter {
   /// The number of groups.
   [[nodiscard]] size_t size() const { return sizes_.size(); }
   /// Holds back a group's consumers, with 16 bytes for each pending entry, until its last element.
+  /// TakePieces then returns them.
   void Append(std::string& out, GroupElement element);
+  [[nodiscard]] std::vector<std::string> TakePieces() { return std::exchange(pieces_, {}); }
 
  private:
   struct Sizes {
@@ -81,7 +84,8 @@ class RdbGroupWriter {
   };
   struct Consumer {
     TimeMs seen = 0;
-    std::string ids;
+    size_t pending = 0;
+    std::vector<std::string> ids;  // in pieces
   };
 
   const TimeMs wall_offset_ms_;
@@ -89,6 +93,7 @@ class RdbGroupWriter {
   size_t begun_ = 0;  // groups
   size_t left_ = 0;   // elements of the current group
   std::map<std::string, Consumer, std::less<>> consumers_;
+  std::vector<std::string> pieces_;
 };
 
 }  // namespace cloakroom

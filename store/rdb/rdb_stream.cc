@@ -59,6 +59,7 @@ class RdbStreamWriter final : public ElementWriter {
     AppendRdbString(out, master_.name().view());
     AppendRdbString(out, listpack_);
   }
+  std::vector<std::string> TakePieces() override { return groups_.TakePieces(); }
 
  private:
   static void AddNumbers(ListpackWriter& node, std::initializer_list<uint64_t> numbers) {

@@ -267,7 +267,10 @@ void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
                        times.wall_offset_ms);
   const CollectionType& type = TypeOf(entry.type());
   elements.Begin(out, entry, type.Size(entry, times.now));
-  type.ForEach(entry, times.now, [&](const Element& each) { elements.Append(out, each); });
+  type.ForEach(entry, times.now, [&](const Element& each) {
+    elements.Append(out, each);
+    for (const std::string& piece : elements.TakePieces()) out += piece;
+  });
 }
 
 }  // namespace cloakroom

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
@@ -21,6 +22,9 @@ class ElementWriter {
   /// Appends an element without its deadline. May hold it back until a later call, but not beyond
   /// the last.
   virtual void Append(std::string& out, const Element& element) = 0;
+  /// The output that follows that of the last Append, in pieces because it may be too much to copy
+  /// at once. The caller must take it before the next Append.
+  [[nodiscard]] virtual std::vector<std::string> TakePieces() { return {}; }
 };
 
 /// How one collection type is exported to Redis, in a dump and as commands. Only the compact
@@ -67,7 +71,9 @@ class RdbElements {
   [[nodiscard]] uint8_t type() const { return type_; }
   /// Appends the beginning of the value. The `count` elements that `entry` has now must follow.
   void Begin(std::string& out, const Entry& entry, uint64_t count);
+  /// See ElementWriter.
   void Append(std::string& out, const Element& element);
+  [[nodiscard]] std::vector<std::string> TakePieces() { return writer_->TakePieces(); }
 
  private:
   const RedisForm& form_;
