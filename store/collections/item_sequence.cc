@@ -55,12 +55,6 @@ std::unique_ptr<Collection::Capture> ItemCollection::BeginCapture(TimeMs /*time*
   return std::make_unique<ItemCapture>(*this, std::move(take));
 }
 
-void ItemCollection::Append(const ItemCollection& other) {
-  const ItemView items(other.tree_);
-  items.ForEach(items.all(), false,
-                [this](std::string_view item) { tree_.Insert(tree_.size(), item); });
-}
-
 ItemView::ItemView(const Entry* entry) {
   if (entry == nullptr) return;
   if (entry->encoding() == Encoding::kTable) {

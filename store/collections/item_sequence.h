@@ -53,9 +53,9 @@ class ItemCollection : public Collection {
   [[nodiscard]] bool captured() const final { return captured_; }
 
  protected:
-  explicit ItemCollection(ItemTree::Order* order) : tree_(order) {}
-  /// Appends all items of `other`.
-  void Append(const ItemCollection& other);
+  explicit ItemCollection(const ItemTree::Order* order = nullptr,
+                          ItemTree::Observer* observer = nullptr)
+      : tree_(order, observer) {}
 
  private:
   class ItemCapture;

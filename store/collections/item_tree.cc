@@ -123,7 +123,8 @@ size_t ItemTree::Node::CountBytes() {
   return bytes;
 }
 
-ItemTree::ItemTree(Order* order) : order_(order), root_(NewInner()) {}
+ItemTree::ItemTree(const Order* order, Observer* observer)
+    : order_(order), observer_(observer), root_(NewInner()) {}
 ItemTree::~ItemTree() { Release(root_); }
 
 // Node allocation
@@ -138,7 +139,7 @@ ItemTree::Node* ItemTree::NewLeaf() {
   auto* const leaf = new (Allocate(nullptr, Leaf::BlockFor(0))) Leaf;
   leaf->is_leaf = true;
   node_bytes_ += leaf->BlockBytes();
-  if (order_ == nullptr) return leaf;
+  if (observer_ == nullptr) return leaf;
   if (free_ids_.empty()) {
     leaf->id = static_cast<LeafId>(leaves_.size());
     leaves_.push_back(leaf);
@@ -156,14 +157,20 @@ inline ItemTree::Node& ItemTree::Own(Node*& node) {
 }
 
 ItemTree::Node& ItemTree::Unshare(Node*& node) {
-  const size_t bytes = node->BlockBytes();
   --node->owners;
-  node = static_cast<Node*>(std::memcpy(Allocate(nullptr, bytes), node, bytes));
-  node->owners = 1;
-  unshared_bytes_ += bytes;
+  node = Duplicate(*node);
+  unshared_bytes_ += node->BlockBytes();
   for (size_t i = 0; !node->is_leaf && i < node->count; ++i) ++node->inner().children[i]->owners;
-  if (node->is_leaf && order_ != nullptr) leaves_[node->id] = &node->leaf();
   return *node;
+}
+
+/// Returns an unshared copy of the bytes of `node`, which takes its place in leaves_.
+ItemTree::Node* ItemTree::Duplicate(Node& node) {
+  const size_t bytes = node.BlockBytes();
+  auto* const copy = static_cast<Node*>(std::memcpy(Allocate(nullptr, bytes), &node, bytes));
+  copy->owners = 1;
+  if (copy->is_leaf && observer_ != nullptr) leaves_[copy->id] = &copy->leaf();
+  return copy;
 }
 
 /// Resizes an unshared leaf to hold `bytes` of items, and closes its gap. Keeps the leading bytes.
@@ -177,7 +184,7 @@ ItemTree::Leaf& ItemTree::Resize(Node*& leaf, size_t bytes) {
   if (after != before) {
     leaf = static_cast<Node*>(Allocate(leaf, after));
     node_bytes_ += after - before;
-    if (order_ != nullptr) leaves_[leaf->id] = &leaf->leaf();
+    if (observer_ != nullptr) leaves_[leaf->id] = &leaf->leaf();
   }
   leaf->leaf().bytes = bytes;
   return leaf->leaf();
@@ -193,9 +200,9 @@ void ItemTree::Forget(Node& node) {
   node_bytes_ -= node.BlockBytes();
   unshared_bytes_ += node.BlockBytes();
   for (size_t i = 0; !node.is_leaf && i < node.count; ++i) Forget(*node.inner().children[i]);
-  if (!node.is_leaf || order_ == nullptr) return;
+  if (!node.is_leaf || observer_ == nullptr) return;
   CompactWalk walk(node.leaf().items());
-  for (CompactItem item; walk.Next(item);) order_->Removed(item.bytes, node.id);
+  for (CompactItem item; walk.Next(item);) observer_->Removed(item.bytes, node.id);
   free_ids_.push_back(node.id);
 }
 
@@ -207,23 +214,20 @@ void ItemTree::Release(Node* node) {
 
 void ItemTree::CopyFrom(const ItemTree& other) {
   DCHECK(size_ == 0);
-  Discard(root_);
+  Release(root_);
+  leaves_.resize(other.leaves_.size());
+  free_ids_ = other.free_ids_;
   root_ = CopyOf(*other.root_);
   size_ = other.size_;
+  node_bytes_ = other.node_bytes_;
 }
 
 ItemTree::Node* ItemTree::CopyOf(Node& from) {
-  Node* copy = from.is_leaf ? NewLeaf() : NewInner();
-  copy->count = from.count;
+  Node* const copy = Duplicate(from);
   for (size_t i = 0; !from.is_leaf && i < from.count; ++i) {
-    copy->inner().Assign(i, from.inner(), i);
+    if (i + 1 < from.count) PrefetchNode(from.inner().children[i + 1]);
     copy->inner().children[i] = CopyOf(*from.inner().children[i]);
   }
-  if (!from.is_leaf) return copy;
-  const std::string_view items = from.leaf().items();
-  std::memcpy(Resize(copy, items.size()).data(), items.data(), items.size());
-  CompactWalk walk(copy->leaf().items());
-  for (CompactItem item; order_ != nullptr && walk.Next(item);) order_->Added(item.bytes, copy->id);
   return copy;
 }
 
@@ -353,7 +357,7 @@ void ItemTree::Put(Node*& node, size_t index, std::string_view item) {
   char* const place = OpenGap(node, index, VarintBytes(item.size()) + item.size());
   std::copy(item.begin(), item.end(), PutVarint(place, item.size()));
   ++node->count;
-  if (order_ != nullptr) order_->Added(item, node->id);
+  if (observer_ != nullptr) observer_->Added(item, node->id);
 }
 
 inline void ItemTree::UpdateKey(Inner& parent, size_t child) const {
@@ -376,9 +380,9 @@ size_t ItemTree::MoveTail(Node*& from, size_t first, Node*& to) {
     const size_t end = to->leaf().bytes;
     std::memcpy(Resize(to, end + tail.size()).data() + end, tail.data(), tail.size());
     CompactWalk walk(tail);
-    for (CompactItem item; order_ != nullptr && walk.Next(item);) {
-      order_->Removed(item.bytes, from->id);
-      order_->Added(item.bytes, to->id);
+    for (CompactItem item; observer_ != nullptr && walk.Next(item);) {
+      observer_->Removed(item.bytes, from->id);
+      observer_->Added(item.bytes, to->id);
     }
     Resize(from, offset);
     items = count;
@@ -435,25 +439,11 @@ void ItemTree::EraseIf(FunctionRef<bool(std::string_view)> erases) {
 
 /// Implements EraseIf for one node, and returns the number of items that are left below it.
 size_t ItemTree::Filter(Node*& node, FunctionRef<bool(std::string_view)> erases) {
+  if (Own(node).is_leaf) return FilterLeaf(node, erases);
   size_t kept = 0;
-  if (Own(node).is_leaf) {
-    char* end = node->leaf().data();
-    CompactWalk walk(node->leaf().items());
-    for (CompactItem item; walk.Next(item);) {
-      const auto bytes = static_cast<size_t>(item.bytes.data() + item.bytes.size() - item.start);
-      if (!erases(item.bytes)) {
-        end = static_cast<char*>(std::memmove(end, item.start, bytes)) + bytes;
-        ++kept;
-      } else if (order_ != nullptr) {
-        order_->Removed(item.bytes, node->id);
-      }
-    }
-    node->count = static_cast<uint8_t>(kept);
-    Resize(node, static_cast<size_t>(end - node->leaf().data()));
-    return kept;
-  }
   Inner& inner = node->inner();
   for (size_t at = 0; at < inner.count;) {
+    if (at + 1 < inner.count) PrefetchNode(inner.children[at + 1]);
     inner.counts[at] = Filter(inner.children[at], erases);
     kept += inner.counts[at];
     if (inner.counts[at] > 0) {
@@ -466,6 +456,23 @@ size_t ItemTree::Filter(Node*& node, FunctionRef<bool(std::string_view)> erases)
   return kept;
 }
 
+size_t ItemTree::FilterLeaf(Node*& node, FunctionRef<bool(std::string_view)> erases) {
+  Leaf& leaf = node->leaf();
+  char* end = leaf.data();
+  CompactWalk walk(leaf.items());
+  for (CompactItem item; walk.Next(item);) {
+    if (erases(item.bytes)) {
+      --leaf.count;
+      if (observer_ != nullptr) observer_->Removed(item.bytes, leaf.id);
+      continue;
+    }
+    const auto bytes = static_cast<size_t>(item.bytes.data() + item.bytes.size() - item.start);
+    if (end != item.start) std::memmove(end, item.start, bytes);
+    end += bytes;
+  }
+  return Resize(node, static_cast<size_t>(end - leaf.data())).count;
+}
+
 /// Removes roots that have only one inner node below them.
 void ItemTree::LowerRoot() {
   while (root_->count == 1 && !root_->inner().children[0]->is_leaf) {
@@ -476,9 +483,12 @@ void ItemTree::LowerRoot() {
   }
 }
 
-void ItemTree::EraseBelow(Inner& node, size_t total, size_t index, size_t count, bool merges) {
+/// Returns whether `node` has lost a child.
+bool ItemTree::EraseBelow(Inner& node, size_t total, size_t index, size_t count, bool merges) {
+  const size_t children = node.count;
   const size_t first = node.ChildAt(total, index);
   size_t at = first;
+  bool has_shrunk = false;  // a child may now fit with its neighbour
   for (; count > 0; index = 0) {
     const size_t here = std::min<size_t>(count, node.counts[at] - index);
     count -= here;
@@ -487,15 +497,20 @@ void ItemTree::EraseBelow(Inner& node, size_t total, size_t index, size_t count,
       node.Detach(at);
       continue;
     }
-    if (Own(node.children[at]).is_leaf)
+    if (Own(node.children[at]).is_leaf) {
       Cut(node.children[at], index, here);
-    else
-      EraseBelow(node.children[at]->inner(), node.counts[at], index, here, merges);
+      // A leaf that loses only its first item is probably the head of a consumer's queue.
+      has_shrunk |= index > 0 || here > 1;
+    } else {
+      has_shrunk |= EraseBelow(node.children[at]->inner(), node.counts[at], index, here, merges);
+    }
     node.counts[at] -= here;
     if (index == 0) UpdateKey(node, at);
     ++at;
   }
-  while (merges && at-- > first) MergeAround(node, std::min<size_t>(at, node.count - 1U));
+  while (merges && has_shrunk && at-- > first)
+    MergeAround(node, std::min<size_t>(at, node.count - 1U));
+  return node.count < children;
 }
 
 void ItemTree::Cut(Node*& node, size_t index, size_t count) {
@@ -504,8 +519,8 @@ void ItemTree::Cut(Node*& node, size_t index, size_t count) {
   const std::string_view rest = leaf.items().substr(offset);
   const size_t bytes = CompactOffset(rest, count);
   CompactWalk walk(rest.substr(0, bytes));
-  for (CompactItem item; order_ != nullptr && walk.Next(item);)
-    order_->Removed(item.bytes, leaf.id);
+  for (CompactItem item; observer_ != nullptr && walk.Next(item);)
+    observer_->Removed(item.bytes, leaf.id);
   leaf.count = static_cast<uint8_t>(leaf.count - count);
   if (index == 0) {
     leaf.gap += bytes;

@@ -43,23 +43,29 @@ struct ItemRun {
 /// Views of items are valid until the tree changes.
 class ItemTree {
  public:
-  /// Identifies a leaf of a sorted tree, even when the leaf is reallocated.
+  /// Identifies a leaf of an observed tree, even when the leaf is reallocated.
   using LeafId = uint32_t;
 
-  /// Callbacks from a sorted tree to its owner. The owner must insert items in key order.
+  /// The keys of a sorted tree. Its owner must insert items in their order.
   class Order {
    public:
     [[nodiscard]] virtual double KeyOf(std::string_view item) const = 0;
-    /// Called when an item enters or leaves a leaf. A move between leaves calls both.
-    virtual void Added(std::string_view item, LeafId leaf) = 0;
-    virtual void Removed(std::string_view item, LeafId leaf) = 0;
 
    protected:
     ~Order() = default;
   };
+  /// Learns when an item enters or leaves a leaf. A move between leaves does both.
+  class Observer {
+   public:
+    virtual void Added(std::string_view item, LeafId leaf) = 0;
+    virtual void Removed(std::string_view item, LeafId leaf) = 0;
 
-  /// `order` must outlive the tree. nullptr: the tree is not sorted.
-  explicit ItemTree(Order* order = nullptr);
+   protected:
+    ~Observer() = default;
+  };
+
+  /// Each argument must be nullptr, or outlive the tree.
+  explicit ItemTree(const Order* order = nullptr, Observer* observer = nullptr);
   ~ItemTree();
   ItemTree(const ItemTree&) = delete;
   ItemTree& operator=(const ItemTree&) = delete;
@@ -73,18 +79,19 @@ class ItemTree {
   ///   precondition  the tree is sorted, and not empty
   [[nodiscard]] ItemRun LeafBefore(double key,
                                    FunctionRef<bool(std::string_view item)> is_before) const;
-  /// The encoded items of a leaf of a sorted tree.
+  /// The encoded items of a leaf of an observed tree.
   [[nodiscard]] std::string_view ItemsOf(LeafId leaf) const;
 
   /// Inserts `item` before the one at `index`, or at the end. `item` must not point into the tree.
   void Insert(size_t index, std::string_view item);
-  /// Removes `count` items from `index` on, which must exist. O(log size + their leaves), and in a
-  /// sorted tree O(log size + count).
+  /// Removes `count` items from `index` on, which must exist. O(log size + their leaves), and in an
+  /// observed tree O(log size + count).
   void Erase(size_t index, size_t count);
   /// Removes the items for which `erases` is true, in one pass. O(size).
   void EraseIf(FunctionRef<bool(std::string_view item)> erases);
 
-  /// Copies the nodes of `other` into this tree, which must be empty and sorted alike. O(size).
+  /// Copies the nodes of `other`, with their leaf ids. The observer is not called. O(nodes).
+  ///   precondition  this tree is empty, and sorted and observed like `other`
   void CopyFrom(const ItemTree& other);
   /// Returns an unsorted copy-on-write copy, which later changes to this tree do not affect. O(1).
   [[nodiscard]] std::unique_ptr<ItemTree> Snapshot();
@@ -95,7 +102,7 @@ class ItemTree {
   [[nodiscard]] size_t node_bytes() const { return node_bytes_; }
   /// Computes node_bytes() from all nodes, for tests.
   [[nodiscard]] size_t CountNodeBytes() const;
-  /// The memory of a sorted tree's map from ids to leaves.
+  /// The memory of an observed tree's map from ids to leaves.
   [[nodiscard]] size_t id_bytes() const {
     return leaves_.capacity() * sizeof(void*) + free_ids_.capacity() * sizeof(LeafId);
   }
@@ -107,6 +114,7 @@ class ItemTree {
 
   [[nodiscard]] Node* NewLeaf();
   [[nodiscard]] Inner* NewInner();
+  [[nodiscard]] Node* Duplicate(Node& node);
   [[nodiscard]] Node* CopyOf(Node& from);
   Node& Own(Node*& node);
   Node& Unshare(Node*& node);
@@ -119,21 +127,23 @@ class ItemTree {
                                  bool at_an_end);
   [[nodiscard]] char* OpenGap(Node*& leaf, size_t index, size_t bytes);
   void Put(Node*& leaf, size_t index, std::string_view item);
-  void EraseBelow(Inner& node, size_t total, size_t index, size_t count, bool merges);
+  bool EraseBelow(Inner& node, size_t total, size_t index, size_t count, bool merges);
   void Cut(Node*& leaf, size_t index, size_t count);
   size_t Filter(Node*& node, FunctionRef<bool(std::string_view)> erases);
+  size_t FilterLeaf(Node*& node, FunctionRef<bool(std::string_view)> erases);
   void LowerRoot();
   size_t MoveTail(Node*& from, size_t first, Node*& to);
   void Split(Inner& parent, size_t child, size_t first);
   void MergeAround(Inner& parent, size_t child);
   void UpdateKey(Inner& parent, size_t child) const;
 
-  Order* const order_;
+  const Order* const order_;
+  Observer* const observer_;
   size_t size_ = 0;
   size_t node_bytes_ = 0;
   size_t unshared_bytes_ = 0;
   Node* root_;                    // an inner node
-  std::vector<Leaf*> leaves_;     // by id, in a sorted tree
+  std::vector<Leaf*> leaves_;     // by id, in an observed tree
   std::vector<LeafId> free_ids_;  // unused indexes of leaves_
 };
 

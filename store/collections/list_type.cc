@@ -10,11 +10,9 @@ namespace {
 
 class LargeList final : public ItemCollection {
  public:
-  LargeList() : ItemCollection(nullptr) {}
-
   [[nodiscard]] std::unique_ptr<Collection> Copy() const override {
     auto copy = std::make_unique<LargeList>();
-    copy->Append(*this);
+    copy->tree().CopyFrom(tree());
     return copy;
   }
   [[nodiscard]] bool Load(const Element& element) override {

@@ -39,6 +39,12 @@ void MemberIndex::Reserve(Bucket& bucket, size_t slots) {
   bucket.swap(fitted);
 }
 
+void MemberIndex::CopyFrom(const MemberIndex& other) {
+  *this = other;
+  capacity_ = 0;
+  for (const Bucket& bucket : buckets_) capacity_ += bucket.capacity();
+}
+
 void MemberIndex::Add(const Slot& slot) {
   Bucket& bucket = buckets_[slot.hash & MaskOf(slot.hash)];
   if (bucket.size() == bucket.capacity()) Reserve(bucket, bucket.size() + 1);

@@ -40,6 +40,8 @@ class MemberIndex {
     if (!slots.empty()) Prefetch(&slots.back());
   }
 
+  /// Replaces the slots with those of `other`.
+  void CopyFrom(const MemberIndex& other);
   void Add(const Slot& slot);
   /// Precondition: the index has `slot`.
   void Remove(const Slot& slot);

@@ -2,11 +2,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <memory>
 #include <optional>
 #include <string_view>
 
-#include "store/base/function_ref.h"
 #include "store/base/time.h"
 #include "store/collections/item_tree.h"
 #include "store/op/stream_element.h"
@@ -39,7 +39,14 @@ class PendingEntries final : private ItemTree::Order {
   /// `consumer` matters only if the sequence is sorted by it. O(log size).
   [[nodiscard]] Place Find(StreamId id, uint32_t consumer = 0) const;
   /// Visits the entries from index `first` on, as long as `visit` returns true.
-  void While(size_t first, FunctionRef<bool(const PendingEntry&)> visit) const;
+  template <typename Visit>
+  void While(size_t first, Visit&& visit) const {
+    while (first < size()) {
+      const ItemRun run = tree_->LeafAt(first);
+      for (; first < run.first + run.count; ++first)
+        if (!visit(EntryOf(ItemAt(run, first - run.first)))) return;
+    }
+  }
 
   /// Precondition: `index` is the entry's Place, and it is not there.
   void Insert(size_t index, const PendingEntry& entry);
@@ -52,13 +59,23 @@ class PendingEntries final : private ItemTree::Order {
   void Share(PendingEntries& other) { tree_ = other.tree_->Snapshot(); }
 
  private:
+  // An item is a PendingEntry as it is in memory, without the padding. One byte of size precedes
+  // it.
+  static constexpr size_t kItemBytes = offsetof(PendingEntry, consumer) + sizeof(uint32_t);
+
+  [[nodiscard]] static const char* ItemAt(const ItemRun& run, size_t index) {
+    return run.compact.data() + index * (1 + kItemBytes) + 1;
+  }
+  [[nodiscard]] static PendingEntry EntryOf(const char* item) {
+    PendingEntry entry;
+    std::memcpy(static_cast<void*>(&entry), item, kItemBytes);
+    return entry;
+  }
   [[nodiscard]] uint32_t Rank(uint32_t consumer) const {
     return sorted_ == Sorted::kById ? 0 : consumer;
   }
   [[nodiscard]] double KeyFor(StreamId id, uint32_t consumer) const;
   [[nodiscard]] double KeyOf(std::string_view item) const override;
-  void Added(std::string_view /*item*/, ItemTree::LeafId /*leaf*/) override {}
-  void Removed(std::string_view /*item*/, ItemTree::LeafId /*leaf*/) override {}
 
   const Sorted sorted_;
   std::unique_ptr<ItemTree> tree_;

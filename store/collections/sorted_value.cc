@@ -105,7 +105,8 @@ Table::Memory LargeSortedSet::memory() const {
 
 std::unique_ptr<Collection> LargeSortedSet::Copy() const {
   auto copy = std::make_unique<LargeSortedSet>(seed_);
-  copy->Append(*this);
+  copy->tree().CopyFrom(tree());
+  copy->index_.CopyFrom(index_);
   return copy;
 }
 

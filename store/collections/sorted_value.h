@@ -14,9 +14,11 @@
 namespace cloakroom {
 
 /// A large sorted set: an ordered tree of Scored items, and an index from members to leaves.
-class LargeSortedSet final : private ItemTree::Order, public ItemCollection {
+class LargeSortedSet final : private ItemTree::Order,
+                             private ItemTree::Observer,
+                             public ItemCollection {
  public:
-  explicit LargeSortedSet(uint64_t hash_seed) : ItemCollection(this), seed_(hash_seed) {}
+  explicit LargeSortedSet(uint64_t hash_seed) : ItemCollection(this, this), seed_(hash_seed) {}
 
   /// The collection of a sorted set that has Encoding::kTable.
   [[nodiscard]] static LargeSortedSet& Of(const Entry& entry) {

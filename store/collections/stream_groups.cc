@@ -35,19 +35,11 @@ const StreamConsumer* StreamGroup::FindConsumer(std::string_view name) const {
   return found == consumers_.end() ? nullptr : &found->second;
 }
 
-void StreamGroup::WhilePending(StreamId first, const StreamConsumer* owner,
-                               FunctionRef<bool(const PendingEntry&)> visit) const {
-  if (owner == nullptr) return by_id_.While(by_id_.Find(first).index, visit);
-  by_consumer_.While(by_consumer_.Find(first, owner->number).index, [&](const PendingEntry& each) {
-    return each.consumer == owner->number && visit(each);
-  });
-}
-
 size_t StreamGroup::memory_bytes() const {
   size_t bytes = consumers_.size() * (kMapNodeBytes + sizeof(Consumers::value_type)) + name_bytes_ +
                  numbered_.capacity() * sizeof(void*) + free_numbers_.capacity() * sizeof(uint32_t);
   for (const ItemTree* const tree : {&by_id_.tree(), &by_consumer_.tree()})
-    bytes += sizeof *tree + tree->node_bytes() + tree->id_bytes();
+    bytes += sizeof *tree + tree->node_bytes();
   return bytes;
 }
 

@@ -39,8 +39,13 @@ class StreamGroup {
   }
   /// Visits the pending entries from the id `first` on, as long as `visit` returns true.
   ///   owner  nullptr: those of all consumers
-  void WhilePending(StreamId first, const StreamConsumer* owner,
-                    FunctionRef<bool(const PendingEntry&)> visit) const;
+  template <typename Visit>
+  void WhilePending(StreamId first, const StreamConsumer* owner, Visit&& visit) const {
+    if (owner == nullptr) return by_id_.While(by_id_.Find(first).index, visit);
+    by_consumer_.While(
+        by_consumer_.Find(first, owner->number).index,
+        [&](const PendingEntry& each) { return each.consumer == owner->number && visit(each); });
+  }
 
  private:
   friend class StreamGroups;

@@ -117,7 +117,6 @@ std::unique_ptr<Collection> LargeStream::Copy() const {
   copy->head_ = head_;
   copy->name_bytes_ = name_bytes_;
   copy->shapes_ = shapes_;
-  for (Shape& shape : copy->shapes_) shape.uses = 0;
   copy->tree().CopyFrom(tree());
   copy->groups_ = groups_.Copy();
   return copy;
@@ -152,9 +151,7 @@ void LargeStream::VisitItem(std::string_view item, VisitElement visit) const {
   StreamView(*this).EntryOf(item).Visit(visit);
 }
 
-double LargeStream::KeyOf(std::string_view item) const {
-  return static_cast<double>(StreamItem::Of(item).id.ms);
-}
+double LargeStream::KeyOf(std::string_view item) const { return StreamItem::Of(item).id.SortKey(); }
 
 void LargeStream::Added(std::string_view item, ItemTree::LeafId /*leaf*/) {
   if (const auto shape = static_cast<uint8_t>(item[0])) ++shapes_[shape - 1U].uses;
@@ -183,7 +180,7 @@ const StreamGroups& StreamView::groups() const {
 
 size_t StreamView::CountThrough(StreamId id) const {
   if (id >= head_.last) return size();
-  return items_.CountBefore(static_cast<double>(id.ms),
+  return items_.CountBefore(id.SortKey(),
                             [id](std::string_view item) { return StreamItem::Of(item).id <= id; });
 }
 

@@ -35,9 +35,11 @@ struct StreamItem {
 };
 
 /// A large stream. Its elements are the entries in order, the head, and those of its groups.
-class LargeStream final : private ItemTree::Order, public ItemCollection {
+class LargeStream final : private ItemTree::Order,
+                          private ItemTree::Observer,
+                          public ItemCollection {
  public:
-  LargeStream() : ItemCollection(this) {}
+  LargeStream() : ItemCollection(this, this) {}
 
   /// The collection of a stream that has Encoding::kTable.
   [[nodiscard]] static LargeStream& Of(const Entry& entry) {

@@ -40,6 +40,13 @@ struct StreamId {
     return {sequence == UINT64_MAX ? ms + 1 : ms, sequence + 1};
   }
   [[nodiscard]] StreamId Previous() const { return {sequence == 0 ? ms - 1 : ms, sequence - 1}; }
+  /// A number that never decreases with the id, and that differs for most ids of today's clocks.
+  [[nodiscard]] double SortKey() const {
+    constexpr uint64_t kSequences = 1024;
+    constexpr uint64_t kExactMsMax = uint64_t{1} << 42;
+    const uint64_t part = ms < kExactMsMax ? std::min(sequence, kSequences - 1) : 0;
+    return static_cast<double>(ms) + static_cast<double>(part) / kSequences;
+  }
 
   auto operator<=>(const StreamId&) const = default;
 };

@@ -1,6 +1,7 @@
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 #include <span>
-#include <utility>
 #include <vector>
 
 #include "redis_compat/command/context.h"
@@ -28,12 +29,12 @@ Result<void> XAck(CommandContext& ctx, Args args, Reply& reply) {
   const LocatedGroup at(entry, args[2]);
   if (at.group == nullptr) return reply.Integer(0);
   TRY_VOID(CheckGroupScratch(ctx, args.size() - 3, at.name.size()));
-  std::vector<StreamId> ids(args.size() - 3);
+  absl::InlinedVector<StreamId, 4> ids(args.size() - 3);
   for (size_t i = 0; i < ids.size(); ++i) {
     TRY(ids[i], ParseStreamId(args[3 + i]));
   }
   return reply.Integer(
-      static_cast<int64_t>(Acknowledge({ctx.db(), key, entry}, at, std::move(ids), ctx.batch)));
+      static_cast<int64_t>(Acknowledge({ctx.db(), key, entry}, at, ids, ctx.batch)));
 }
 
 /// XPENDING key group -> the number of pending entries, their first and last id, and their owners.

@@ -1,5 +1,7 @@
 #include "store/operations/data/stream_group.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 
 namespace cloakroom {
@@ -40,13 +42,11 @@ std::optional<int64_t> LagOf(const StreamView& stream, const StreamGroup& group)
   return static_cast<int64_t>(stream.head().added) - read;
 }
 
-size_t Acknowledge(const LocatedKey& key, const LocatedGroup& at, std::vector<StreamId> ids,
+size_t Acknowledge(const LocatedKey& key, const LocatedGroup& at, std::span<StreamId> ids,
                    WriteBatch& batch) {
   if (!std::ranges::is_sorted(ids)) std::ranges::sort(ids);
-  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
-  std::vector<GroupElement> pending;
-  pending.reserve(ids.size());
-  for (const StreamId id : ids)
+  absl::InlinedVector<GroupElement, 1> pending;
+  for (const StreamId id : std::span(ids.begin(), std::unique(ids.begin(), ids.end())))
     if (at.group->pending().Find(id).found)
       pending.push_back({.kind = GroupElement::Kind::kPending, .group = at.name, .id = id});
   batch.GroupRemove(key.db, key.key, pending);

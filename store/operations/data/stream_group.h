@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -34,7 +35,8 @@ struct LocatedGroup {
 }
 
 /// Removes the pending entries with `ids` from an existing group, and returns how many it has.
-size_t Acknowledge(const LocatedKey& key, const LocatedGroup& at, std::vector<StreamId> ids,
+/// Sorts `ids`.
+size_t Acknowledge(const LocatedKey& key, const LocatedGroup& at, std::span<StreamId> ids,
                    WriteBatch& batch);
 
 /// The changes that one request of a consumer makes to its group. Each step sees the earlier ones.

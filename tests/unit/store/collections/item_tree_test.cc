@@ -54,6 +54,10 @@ TEST(ItemTreeTest, ItemTreeBehavesLikeADequeWithImmutableSnapshots) {
       ASSERT_TRUE(ItemsOf(tree, round % 2 == 0) == model) << "seed " << seed;
       ASSERT_TRUE(ItemsOf(*snapshot, false) == then) << "seed " << seed;
       ASSERT_EQ(tree.node_bytes(), tree.CountNodeBytes()) << "seed " << seed;
+      ItemTree copy;
+      copy.CopyFrom(*snapshot);
+      ASSERT_TRUE(ItemsOf(copy, false) == then) << "seed " << seed;
+      ASSERT_EQ(copy.node_bytes(), copy.CountNodeBytes()) << "seed " << seed;
     }
   }
 }
@@ -120,8 +124,14 @@ TEST(LargeSortedSetTest, SortedSetRanksAndScansStayCorrectUnderRandomWrites) {
     std::set<Scored> ranked;
     for (const auto& [member, score] : model) ranked.insert({member, score});
     ASSERT_EQ(set.size(), ranked.size());
+    const std::unique_ptr<Collection> copied = set.Copy();
+    auto& copy = static_cast<LargeSortedSet&>(*copied);
     size_t rank = 0;
     for (const Scored& each : ranked) {
+      std::string scratch;
+      ASSERT_EQ(copy.ScoreOf(each.member), each.score);
+      copy.Put({each.member, -1}, scratch);
+      ASSERT_EQ(copy.size(), set.size());
       ASSERT_EQ(set.ScoreOf(each.member), each.score);
       ASSERT_EQ(SortedRank(ItemView(set.tree()), each), rank++);
     }
