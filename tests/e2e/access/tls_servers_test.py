@@ -101,6 +101,7 @@ class WithRedis(TlsCase):
         call(redis, "SET", "before", value)
         follower = self.start("--replicaof", "127.0.0.1", redis.port)
         wait_follows(follower, redis)
+        self.assertIn("do not check its name", follower.log())
         call(redis, "SET", "after", "1")
         wait_for(lambda: call(follower, "GET", "after") == b"1")
         self.assertTrue(call(follower, "GET", "before") == value)

@@ -141,6 +141,22 @@ class AddressSpace(DataSegment):
                 reply = exchange(self.client, tuple(line.split()), ("DEL", "out"))
                 self.assertRegex(bytes(reply[:200]), b"^([^-]|-OOM)")
 
+    @slow
+    def test_commands_of_a_group_with_a_long_name_stay_within_the_process_memory_limit(self) -> None:
+        group, ids = "g" * 100_000, [f"{number}-1" for number in range(3000)]
+        send_all(self.client, [*(("XADD", "s", each, "f", "v") for each in ids),
+                               ("XGROUP", "CREATE", "s", group, 0)])
+        read = ("XREADGROUP", "GROUP", group, "ana")
+        self.assertRaisesRegex(ReplyError, "^OOM", self.client.call, *read, "STREAMS", "s", ">")
+        for _ in range(100):
+            self.client.call(*read, "COUNT", 30, "STREAMS", "s", ">")
+        for command in (("XACK", "s", group, *ids), ("XCLAIM", "s", group, "bob", 0, *ids),
+                        ("XAUTOCLAIM", "s", group, "bob", 0, 0, "COUNT", 3000),
+                        (*read, "STREAMS", "s", 0)):
+            with self.subTest(command[0]):
+                self.assertRaisesRegex(ReplyError, "^OOM", self.client.call, *command)
+        self.assertEqual(self.client.call("XACK", "s", group, *ids[:30]), 30)
+
     def test_restore_rejects_a_decompression_bomb(self) -> None:
         runs = 1_000_000
         lzf = b"\0x" + b"\xe0\xff\0" * runs
