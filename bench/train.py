@@ -9,6 +9,7 @@ import subprocess
 import servers
 from clusters import Node, ShardsCase, is_level, is_whole
 from on_disk import info, wait_for
+from resp import Connection, send_all
 
 NUMBER = "__rand_int__"  # redis-benchmark fills in 12 digits
 KEY = f"sess:9f8e7d6c5b4a39281706{NUMBER}"
@@ -78,6 +79,16 @@ def train(port: int, load: dict[str, int], fields: str = FIELDS, share: float = 
             benchmark(port, f"-r {keys} -c {clients} -P {pipeline} -n {count}", command)
 
 
+def train_groups(client: Connection) -> None:
+    """Trains consumers. They acknowledge ids, which redis-benchmark cannot know."""
+    client.call("XGROUP", "CREATE", "jobs", "workers", "$", "MKSTREAM")
+    for _ in range(10):
+        ids = send_all(client, [("XADD", "jobs", "*", "job", VALUE)] * 2000)
+        send_all(client, [("XREADGROUP", "GROUP", "workers", f"worker{number % 20}", "COUNT", 1,
+                           "STREAMS", "jobs", ">") for number in range(len(ids))])
+        send_all(client, [("XACK", "jobs", "workers", each) for each in ids])
+
+
 def train_cluster() -> None:
     """Trains replication, slot migration, and forwarding by replicas and between shards."""
     nodes = [Node() for _ in range(4)]
@@ -135,6 +146,7 @@ def main() -> None:
             train(server.port, SESSION_LOAD, text_fields(20, 2000), share=0.3)
             benchmark(server.port, "-r 1000 -c 20 -k 0 -n 5000", f"SESSION.GET {TOKEN} BRIEF")
             train(server.port, LOAD)
+            train_groups(client)
     train_cluster()
     train_site()
 

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import random
+import time
 
 from peers import Peer, Running  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
@@ -22,6 +23,12 @@ EVENTS_MAX = 10_000  # BullMQ's default length of a queue's event stream
 QUEUES = 100
 XADD = ("XADD", "events", "MAXLEN", "~", EVENTS_MAX, "*", "event", "waiting", "jobId", RANDOM)
 XREADGROUP = ("XREADGROUP", "GROUP", "group", f"c{RANDOM}", "COUNT", 1, "STREAMS", "jobs", ">")
+PENDING = 1_000_000
+BACKLOG_COMMANDS = {
+    "XPENDING IDLE without a match": "XPENDING jobs group IDLE 86400000 - + 10",
+    "COPY": "COPY jobs copy",
+    "XGROUP DELCONSUMER of half the entries": "XGROUP DELCONSUMER copy group c0",
+    "XGROUP DESTROY": "XGROUP DESTROY copy group", "DEL": "DEL copy"}
 # The events that BullMQ adds for each successful job.
 JOB_EVENTS = ("added jobId {} name welcome", "waiting jobId {}", "active jobId {} prev waiting",
               "completed jobId {} returnvalue null prev active")
@@ -92,6 +99,27 @@ def acknowledge(server: Running, ids: list[str]) -> float:
     return used_s * 1e6 / len(ids)
 
 
+def run_backlog(context: Context) -> tuple[dict, dict]:
+    entries = context.count(PENDING)
+
+    def fill(server: Running) -> None:
+        pipe(server.port, (f"XADD jobs * job {number}" for number in range(entries)))
+        server.call("XGROUP", "CREATE", "jobs", "group", 0)
+        pipe(server.port, (f"XREADGROUP GROUP group c{number % 2} COUNT 10 STREAMS jobs >"
+                           for number in range(entries // 10)))
+
+    def latency_ms(server: Running, line: str) -> float:
+        began = time.perf_counter()
+        server.call(*line.split())
+        return (time.perf_counter() - began) * 1000
+
+    def turn(server: Running) -> Figures:
+        return {name: latency_ms(server, line) for name, line in BACKLOG_COMMANDS.items()}
+
+    return in_turns(context, 3, {name: {"all": functools.partial(turn, server)}
+                                 for name, server in context.filled(fill).items()}), {}
+
+
 def run_events(context: Context) -> tuple[dict, dict]:
     queues = range(context.count(QUEUES, 1))
     jobs = range(100_000, 100_000 + EVENTS_MAX * 3 // 2 // len(JOB_EVENTS))
@@ -119,6 +147,8 @@ ROWS = [
     Row("groups-p16", f"{CLIENTS} consumers of a group take jobs of 100 B one by one; {CLIENTS} "
         f"clients, pipeline {PIPELINE}", run_groups,
         {"read": "XREADGROUP: CPU, us", "ack": "XACK: CPU, us", "both": "both: CPU, us"}),
+    Row("groups-backlog", f"a group with {PENDING:,} pending entries", run_backlog,
+        {name: f"{name}: latency, ms" for name in BACKLOG_COMMANDS}),
     Row("rss-events", f"{QUEUES} streams, each with the last {EVENTS_MAX:,} events of a BullMQ "
         "queue", run_events, {"bytes": "RSS, B per entry"}),
 ]

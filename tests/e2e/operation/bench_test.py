@@ -445,7 +445,7 @@ class Orchestrator(unittest.TestCase):
             done = self.run_bench(*(row.name for row in command_rows.ROWS), "login-flow", "scripts",
                                   "rss-sessions", "full-sync", "tls-mutual", "collections-p16",
                                   "cluster-reads", "cluster-sockets", "shards-reads", "xadd-p16",
-                                  "groups-p16", "rss-events", "rss-crawlers",
+                                  "groups-p16", "groups-backlog", "rss-events", "rss-crawlers",
                                   "--runs", 1, "--scale", 0.001, "--out", report)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertIn("compares with: Redis server", done.stderr)
