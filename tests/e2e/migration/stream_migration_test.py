@@ -96,6 +96,19 @@ class StreamMigrationTest(PeersCase):
             wait_for(lambda: theirs.raw("PING") == b"+PONG\r\n")
             self.assertEqual(dump(theirs), expected)
 
+    def test_consumers_with_thousands_of_pending_entries_are_saved_and_dumped(self):
+        server, ours = self.ours()
+        send_all(ours, [("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"),
+                        *[("XADD", "s", "*", "f", "v")] * 9000,
+                        *(("XREADGROUP", "GROUP", "g", name, "COUNT", count, "STREAMS", "s", ">")
+                          for name, count in (("ana", 4096), ("bob", 3), ("ana", 1), ("cy", 4096))),
+                        ("XGROUP", "CREATE", "s", "later", 0), ("SAVE",)])
+        _, theirs = self.connected(peers.start("redis-server", "--dir", server.folder))
+        wait_for(lambda: theirs.raw("PING") == b"+PONG\r\n")
+        self.assertEqual(dump(theirs), dump(ours))
+        theirs.call("RESTORE", "s", 0, ours.call("DUMP", "s"), "REPLACE")
+        self.assertEqual(dump(theirs), dump(ours))
+
     def test_replication_from_redis_copies_streams_and_later_writes(self):
         for redis, theirs in self.each_redis():
             store_streams(theirs, "before")

@@ -142,7 +142,7 @@ class AddressSpace(DataSegment):
                 self.assertRegex(bytes(reply[:200]), b"^([^-]|-OOM)")
 
     @slow
-    def test_commands_of_a_group_with_a_long_name_stay_within_the_process_memory_limit(self) -> None:
+    def test_group_with_a_long_name_stays_within_the_process_memory_limit(self) -> None:
         group, ids = "g" * 100_000, [f"{number}-1" for number in range(3000)]
         send_all(self.client, [*(("XADD", "s", each, "f", "v") for each in ids),
                                ("XGROUP", "CREATE", "s", group, 0)])
