@@ -136,6 +136,7 @@ enum class Joint : uint8_t { kOptional, kRequired, kOr, kAnd, kAndMaybe };
   X(Joined, joined, Flag("JOINED"))                                                   \
   X(NoSync, no_sync, Flag("NOSYNC"))                                                  \
   X(NoReuse, no_reuse, Flag("NOREUSE"))                                               \
+  X(NoGrace, no_grace, Flag("NOGRACE"))                                               \
   X(Follow, follow, Flag("FOLLOW"))                                                   \
   X(ExceptHandle, except_handle, Text("EXCEPTHANDLE handle", kShown))                 \
   X(For, for_ms, Seconds("FOR seconds"))                                              \

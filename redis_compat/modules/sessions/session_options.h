@@ -10,7 +10,7 @@ using SessionAnon = Command<"ns", Idle, Abs, Meta, Fields>;
 using SessionPut =
     Command<"ns token user", Nx, Or<Xx>, Idle, Abs, AuthAt, Or<AuthAge>, IfVer, Meta, Fields>;
 using SessionGet = Command<"token", FieldNames, Or<NoData>, NoTouch, IfNewer, MaxAuthAge, Or<Brief>,
-                           Or<Joined>, Mark, NoReuse, Follow, Device, ReportOnly, From, Seen, Ns>;
+                           Or<Joined>, Mark, NoReuse, NoGrace, Or<Follow>, Device, ReportOnly, From, Seen, Ns>;
 using SessionSet = Command<"token", IfVer, Or<Since>, And<Unchanged>, Del, Meta, Fields, Idle, Abs,
                            Logout, Seen, Follow, Ns>;
 using SessionIncr = Command<"token field increment", Follow, Ns>;

@@ -55,6 +55,21 @@ void WriteJoinedSession(const SessionView& session, const FieldNames& names,
   WriteJoined(head, session, names, data, data, reply);
 }
 
+tl::unexpected<Error> Replaced(const RotatedToken& rotated, TimeMs now) {
+  return Fail(Code::kVerbatim, "REPLACED {} milliseconds ago, the session got another token",
+              std::max<TimeMs>(now - rotated.rotated_at, 0));
+}
+
+/// Fails with REPLACED if `token` is in its grace period, wherever its session is.
+Result<void> CheckNotInGrace(const CommandContext& ctx, const PresentedToken& token) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const std::optional<RotatedToken> rotated = space.RotatedTokenAt(token.key, ctx.now);
+  if (!rotated || ctx.now >= rotated->grace_until) return {};
+  const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);
+  if (found.state != SessionSpace::TokenState::kLive && !found.elsewhere) return {};
+  return Replaced(*rotated, ctx.now);
+}
+
 }  // namespace
 
 Result<void> CheckNotReplaced(const CommandContext& ctx, const PresentedToken& token) {
@@ -63,8 +78,7 @@ Result<void> CheckNotReplaced(const CommandContext& ctx, const PresentedToken& t
   if (found.state != SessionSpace::TokenState::kRotated && !found.reused_elsewhere) return {};
   const std::optional<RotatedToken> rotated = space.RotatedTokenAt(token.key, ctx.now);
   if (!rotated) return {};
-  return Fail(Code::kVerbatim, "REPLACED {} milliseconds ago, the session got another token",
-              std::max<TimeMs>(ctx.now - rotated->rotated_at, 0));
+  return Replaced(*rotated, ctx.now);
 }
 
 void WriteFullSession(const CommandContext& ctx, const OpenedSession& opened, const Namespace& ns,
@@ -106,6 +120,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const auto& options, opt::SessionGet::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
   const PresentedToken token = TokenAt(ctx, args, 1, options);
+  if (options.no_grace) TRY_VOID(CheckNotInGrace(ctx, token));
   const auto opened = OpenSession(space, token, !options.no_touch, ctx.executor.gate().MayWrite(),
                                   ctx.now, ctx.batch, !ctx.client.options.no_touch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
