@@ -16,11 +16,13 @@
 #include "redis_compat/tracking/tracking.h"
 #include "store/base/check.h"
 #include "store/base/clear_buffer.h"
+#include "store/base/inject_bug.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/features.h"
 #include "store/op/op_reader.h"
 #include "store/op/session_op.h"
+#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 namespace {
@@ -121,17 +123,45 @@ void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
   }
 }
 
+/// If the batch has a token's first use, makes even a read wait as long as a rotation does, and
+/// returns the token. Call it before the commit, which may rotate or end the session.
+std::optional<SessionKey> Executor::AskForFirstUse(CommandContext& ctx) {
+  const std::optional<SessionKey> token = FirstUses::In(batch_);
+  if (!token) return std::nullopt;
+  const SessionSpace& sessions = ctx.keys.sessions();
+  const SessionPolicy& policy =
+      sessions.PolicyOf(&sessions.NamespaceOf(sessions.View(*sessions.At(*token))));
+  acks_.AskFor(shard_.durability().promised());
+  if (policy.ack == PolicyAck::kReplicas && ctx.awaited == nullptr) ctx.awaited = &policy;
+  return token;
+}
+
+/// Holds the reply to a command whose token has had a first use that is not durable yet.
+void Executor::AskForEarlierUse(const CommandContext& ctx) {
+  first_uses_.ForgetDurable(shard_);
+  if (ctx.command.spec->token_key == nullptr || InjectBug(Bug::kSecondUseOvertakes)) return;
+  const AckLevel level = first_uses_.LevelFor(ctx.first_token);
+  if (level == AckLevel::kMemory) return;
+  acks_.AskFor(shard_.durability().promised());
+  AskForRequired(shard_, acks_, level);
+}
+
 /// Commits the batch of a handler that has succeeded.
-inline void Executor::Commit(const CommandContext& ctx, Args args, bool of_script) {
+inline void Executor::Commit(CommandContext& ctx, Args args, bool of_script) {
   buffers_.Debit(kBatchCopies * batch_.bytes().size());
   const AckLevel required = batch_.required();
+  std::optional<SessionKey> first_use;
+  if (required != AckLevel::kMemory) [[unlikely]]
+    first_use = AskForFirstUse(ctx);
   if ((ctx.command.spec->flags & kReadonly) != 0 && !of_script && !ctx.client.multi.in_exec &&
       OnlySlides(batch_))
     ++read_slides_;
   ctx.client.reply.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
   acks_.RecordChange(ctx.ack);
-  if (required != AckLevel::kMemory) [[unlikely]]
+  if (required != AckLevel::kMemory) [[unlikely]] {
     AskForRequired(shard_, acks_, required);
+    if (first_use) first_uses_.Add(*first_use, shard_.last_change(), required);
+  }
   if (ctx.free_at_once) [[unlikely]]
     shard_.keys().SweepDetached();
   if (ctx.restored_clock) [[unlikely]]
@@ -211,6 +241,8 @@ struct Executor::CallState {
   if (shard_.replica_acks().readers_lag() &&
       ReportsSessionChange(ctx, std::string_view(call.out).substr(call.start))) [[unlikely]]
     acks_.AwaitReaders();
+  if (!first_uses_.empty()) [[unlikely]]
+    AskForEarlierUse(ctx);
   if (call.is_audited) [[unlikely]]
     audit_.EndRun(call.of_script() ? scripts_->caller() : call.client,
                   std::string_view(call.out).substr(call.start));

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "redis_compat/dispatch/buffer_budget.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/command_meter.h"
+#include "redis_compat/dispatch/first_uses.h"
 #include "redis_compat/dispatch/proof_limiter.h"
 #include "redis_compat/dispatch/services.h"
 #include "redis_compat/dispatch/transactions.h"
@@ -112,7 +114,9 @@ class Executor {
   [[nodiscard]] bool FitsLog() const {
     return batch_.empty() || shard_.HasLogSpace(batch_.bytes().size());
   }
-  void Commit(const CommandContext& ctx, Args args, bool of_script);
+  std::optional<SessionKey> AskForFirstUse(CommandContext& ctx);
+  void AskForEarlierUse(const CommandContext& ctx);
+  void Commit(CommandContext& ctx, Args args, bool of_script);
   void AskForSafety(const CommandContext& ctx, size_t from, size_t to);
   void BeginAudit(const ClientState& client, const Command& command, Args args);
   void TrackRead(const ClientState& client, const CommandSpec& spec, Args args);
@@ -139,6 +143,7 @@ class Executor {
   int64_t last_reading_us_ = 0;
   bool chained_ = false;
   AckDemand acks_;
+  FirstUses first_uses_;
   uint64_t read_slides_ = 0;
   std::string login_key_;
   std::unique_ptr<ScriptRunner> scripts_;

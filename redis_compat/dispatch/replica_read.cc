@@ -22,6 +22,7 @@ ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& sh
     return ReplicaRead::kNoLease;
   const FoundSession found = FindSession(sessions, spec.token_key(args[1]), shard.now());
   if (found.state != SessionSpace::TokenState::kLive || found.old_token) return ReplicaRead::kToken;
+  if (found.view.awaits_use && !InjectBug(Bug::kReplicaHidesFirstUse)) return ReplicaRead::kToken;
   // If the login changed in this millisecond, use the primary. Only it can delay the reply until
   // the next login change would get a different MARK value.
   if (found.view.login_changed_at() >= shard.now()) return ReplicaRead::kToken;

@@ -189,6 +189,12 @@ enum class Bug : uint8_t {
   // Remembered sessions.
   kMoveForgetsRemembered,  // a session that changes shards expires with its token
   kTabsResumeApart,        // each tab that resumes a session replaces the token of the others
+  // Repeated rotations.
+  kFirstUseIsAsynchronous,  // a token's first use is answered before the replicas have it
+  kSecondUseOvertakes,      // so is another use that follows it at once
+  kReplicaHidesFirstUse,    // a replica answers the first read of a token
+  kMoveForgetsRepeat,       // slot migration ends a token's right to repeat its rotation
+  kRepeatKeepsSuccessor,    // a repeat after the grace period returns the same token
   // Consumer groups.
   kMovesWithoutPending,  // a stream that changes shards leaves its pending entries behind
   kFailsWaitingReader,   // a client that only waited when its primary was lost gets an error

@@ -190,7 +190,7 @@ void ChangedParts::RecordValue(const Op& op) {
 void ChangedParts::RecordSession(const Op& op) {
   StatePart part{.kind = PartKind::kSession, .key = op.key};
   if (op.kind == kOpSessionPut || op.kind == kOpSessionSlide || op.kind == kOpSessionMerge ||
-      op.kind == kOpSessionPlace || op.kind == kOpSessionLogout)
+      op.kind == kOpSessionPlace || op.kind == kOpSessionLogout || op.kind == kOpSessionFirstUse)
     return Add(part);
   if (SessionPolicyOp next; slots_ != nullptr && op.kind == kOpSessionPolicy) {
     CHECK(Decode(op, next));

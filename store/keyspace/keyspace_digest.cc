@@ -230,7 +230,7 @@ void DigestSink::OnSession(const CapturedSession& session) {
       .Text(names_.at(view.ns))
       .Text(view.user)
       .Text(view.handle().view())
-      .Number(view.flags & SessionView::kByPut)
+      .Number((view.flags & SessionView::kByPut) | (view.awaits_use ? SessionView::kAwaitsUse : 0))
       .Number(view.version)
       .Number(uint64_t{view.logged_out} << 32 | view.forgotten)
       .Time(session.deadline)

@@ -16,6 +16,10 @@ constexpr uint8_t kHasMeta = 2;
 constexpr uint8_t kHasFields = 4;
 constexpr uint8_t kOrdersFields = 8;  // Nodes before build 9 ignore kOrdersFields.
 
+constexpr uint8_t kDisarms = 1;
+constexpr uint8_t kAwaitsUse = 2;
+constexpr uint8_t kRepeats = 4;
+
 /// Returns the maximum encoded size of a list of strings, including its count.
 size_t BytesMaxOf(StringSpan strings) {
   size_t bytes = kVarintBytesMax * (1 + strings.size());
@@ -198,7 +202,9 @@ void Add(WriteBatch& batch, const SessionRotateOp& op) {
   AppendTimes(payload, {op.grace_until, op.tombstone_ms});
   AppendSized(payload, op.user);
   AppendTimes(payload, {op.seen, op.auth_at, op.abs_start, op.idle_ms, op.abs_ms, op.version});
-  if (op.disarms || op.nonce.chosen()) AppendVarint(payload, op.disarms ? 1 : 0);
+  const int flags =
+      (op.disarms ? kDisarms : 0) | (op.awaits_use ? kAwaitsUse : 0) | (op.repeats ? kRepeats : 0);
+  if (flags != 0 || op.nonce.chosen()) payload += static_cast<char>(flags);
   batch.Add(kOpSessionRotate, 0, op.key.ref(), payload);
 }
 
@@ -216,8 +222,19 @@ bool Decode(const Op& op, SessionRotateOp& out) {
   out.idle_ms = ReadTime(bytes);
   out.abs_ms = ReadTime(bytes);
   out.version = ReadU32(bytes);
-  out.disarms = bytes.left() > 0 && ReadEnum(bytes, 1) != 0;
+  const int flags = bytes.left() > 0 ? ReadEnum(bytes, kDisarms | kAwaitsUse | kRepeats) : 0;
+  out.disarms = (flags & kDisarms) != 0;
+  out.awaits_use = (flags & kAwaitsUse) != 0;
+  out.repeats = (flags & kRepeats) != 0;
   return Done(bytes) && out.next.slot() < kSlotCount;
+}
+
+void Add(WriteBatch& batch, const SessionFirstUseOp& op) {
+  batch.Add(kOpSessionFirstUse, 0, op.key.ref(), "");
+}
+
+bool Decode(const Op& op, SessionFirstUseOp& out) {
+  return ReadKey(op, out.key) && op.payload.empty();
 }
 
 void Add(WriteBatch& batch, const SessionLogoutOp& op) {
@@ -301,13 +318,15 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy) {
             static_cast<TimeMs>(policy.ack)});
   if (policy.ack == PolicyAck::kReplicas) AppendVarint(out, policy.ack_replicas);
   // Omit the newer settings if they are unused, so that older builds can still read the policy.
-  const bool has_max = policy.history_max != kHistoryMaxDefault || policy.anon_unread_ms != 0;
+  const bool has_unread = policy.anon_unread_ms != 0 || policy.repeat_rotation;
+  const bool has_max = policy.history_max != kHistoryMaxDefault || has_unread;
   if (!policy.quota.any() && policy.history_ms == 0 && !has_max) return;
   AppendVarint(out, policy.quota.sessions);
   AppendVarint(out, policy.quota.bytes);
   if (policy.history_ms != 0 || has_max) AppendTimes(out, {policy.history_ms});
   if (has_max) AppendVarint(out, policy.history_max);
-  if (policy.anon_unread_ms != 0) AppendTimes(out, {policy.anon_unread_ms});
+  if (has_unread) AppendTimes(out, {policy.anon_unread_ms});
+  if (policy.repeat_rotation) AppendVarint(out, 1);
 }
 
 bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
@@ -332,6 +351,7 @@ bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
   policy.history_ms = 0;
   policy.history_max = kHistoryMaxDefault;
   policy.anon_unread_ms = 0;
+  policy.repeat_rotation = false;
   if (Done(bytes)) return true;
   quota.sessions = bytes.Varint();
   quota.bytes = bytes.Varint();
@@ -341,7 +361,10 @@ bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
   if (has_max) policy.history_max = ReadU32(bytes);
   const bool has_unread = bytes.left() > 0;
   if (has_unread) policy.anon_unread_ms = ReadTime(bytes);
-  const bool ends_with_setting = has_unread    ? policy.anon_unread_ms != 0
+  const bool has_repeat = bytes.left() > 0;
+  if (has_repeat) policy.repeat_rotation = ReadEnum(bytes, 1) != 0;
+  const bool ends_with_setting = has_repeat    ? policy.repeat_rotation
+                                 : has_unread  ? policy.anon_unread_ms != 0
                                  : has_max     ? policy.history_max != kHistoryMaxDefault
                                  : has_history ? policy.history_ms != 0
                                                : quota.any();

@@ -28,6 +28,7 @@ inline constexpr auto kOpSessionPolicy = static_cast<OpKind>(71);
 inline constexpr auto kOpSessionTrimUser = static_cast<OpKind>(72);
 inline constexpr auto kOpSessionLogout = static_cast<OpKind>(75);
 inline constexpr auto kOpSessionBlockUser = static_cast<OpKind>(78);
+inline constexpr auto kOpSessionFirstUse = static_cast<OpKind>(79);
 
 /// A pseudo-user whose mark records when all sessions of a namespace were revoked. It belongs to no
 /// slot and exists on every shard.
@@ -106,7 +107,8 @@ struct SessionEndOp {
 
 /// Moves a live session from `key` to `next`, and remembers `key` as a rotated token.
 ///   next 18 B | nonce 16 B | grace_until | tombstone | user sized | seen | auth_at | abs_start |
-///   idle | abs | version | disarms, if it is set or the nonce is a chosen one
+///   idle | abs | version | flags, if any is set or the nonce is a chosen one
+/// The flags are 1 for `disarms`, 2 for `awaits_use` and 4 for `repeats`.
 struct SessionRotateOp {
   SessionKey key;
   SessionKey next;
@@ -120,7 +122,16 @@ struct SessionRotateOp {
   TimeMs idle_ms = 0;
   TimeMs abs_ms = 0;
   uint32_t version = 0;
-  bool disarms = false;  // earlier tokens can no longer end the session: see SessionNonce
+  bool disarms = false;     // earlier tokens can no longer end the session: see SessionNonce
+  bool awaits_use = false;  // see SessionView
+  /// The newest rotated token repeats its rotation. It gets `nonce` and stays the newest, and `key`
+  /// is remembered before it, without a successor.
+  bool repeats = false;
+};
+
+/// Clears SessionView::awaits_use of a live session. The payload is empty.
+struct SessionFirstUseOp {
+  SessionKey key;
 };
 
 /// Logs out a live session and ends the grace period of its earlier tokens. The key continues as an
@@ -171,7 +182,8 @@ struct SessionMarkNamespaceOp {
 ///   the numbers of SessionPolicy in order, then strict_login, ack_timeout, preset and ack;
 ///   after kReplicas, how many replicas; if there is a quota or a history, the quota's
 ///   sessions and bytes; the history, if there is one; history_max with all before it, unless
-///   it has its default; anon_unread with all before it, unless it is 0
+///   it has its default; anon_unread with all before it, unless it is 0; with repeat_rotation, all
+///   of them and a 1
 struct SessionPolicyOp {
   std::string_view ns;
   SessionPolicy policy;
@@ -182,6 +194,7 @@ void Add(WriteBatch& batch, const SessionSlideOp& op);
 void Add(WriteBatch& batch, const SessionMergeOp& op);
 void Add(WriteBatch& batch, const SessionEndOp& op);
 void Add(WriteBatch& batch, const SessionRotateOp& op);
+void Add(WriteBatch& batch, const SessionFirstUseOp& op);
 void Add(WriteBatch& batch, const SessionLogoutOp& op);
 void Add(WriteBatch& batch, const SessionMarkUserOp& op);
 void Add(WriteBatch& batch, const SessionTrimUserOp& op);
@@ -201,6 +214,7 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy);
 [[nodiscard]] bool Decode(const Op& op, SessionSlideOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionEndOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionRotateOp& out);
+[[nodiscard]] bool Decode(const Op& op, SessionFirstUseOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionLogoutOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionMarkUserOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionTrimUserOp& out);

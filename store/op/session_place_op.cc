@@ -10,6 +10,9 @@ namespace {
 
 using Form = SessionPlaceOp::Form;
 
+constexpr uint8_t kPlacedByPut = 1;
+constexpr uint8_t kPlacedAwaitsUse = 2;
+
 void AppendToken(std::string& out, const PlacedToken& token) {
   out += token.key.view();
   out += token.nonce.view();
@@ -30,8 +33,9 @@ void AppendSession(std::string& out, const SessionPlaceOp& op) {
   AppendSized(out, op.ns);
   AppendSized(out, op.user);
   out += op.handle.view();
-  AppendTimes(out, {op.created, op.seen, op.auth_at, op.abs_start, op.idle_ms, op.abs_ms,
-                    op.version, op.forgotten, op.by_put ? 1 : 0});
+  AppendTimes(
+      out, {op.created, op.seen, op.auth_at, op.abs_start, op.idle_ms, op.abs_ms, op.version,
+            op.forgotten, (op.by_put ? kPlacedByPut : 0) | (op.awaits_use ? kPlacedAwaitsUse : 0)});
   AppendVarint(out, op.meta.size() / 2);
   for (const std::string_view text : op.meta) AppendSized(out, text);
   AppendVarint(out, op.fields.size());
@@ -55,7 +59,9 @@ void ReadSession(ByteReader& bytes, SessionPlaceOp& out, PlacedParts& parts) {
     *time = ReadTime(bytes);
   out.version = ReadU32(bytes);
   out.forgotten = ReadU32(bytes);
-  out.by_put = ReadEnum(bytes, 1) != 0;
+  const int flags = ReadEnum(bytes, kPlacedByPut | kPlacedAwaitsUse);
+  out.by_put = (flags & kPlacedByPut) != 0;
+  out.awaits_use = (flags & kPlacedAwaitsUse) != 0;
   parts = {};
   for (uint64_t left = bytes.Varint(); left > 0 && bytes.ok(); --left) {
     parts.meta.push_back(bytes.Sized());

@@ -37,9 +37,10 @@ struct PlacedToken {
 ///   kEnded    until
 ///   kRotated  until | session 18 B | nonce 16 B | grace_until | rotated_at
 ///   kSession  ns sized | user sized | handle 12 B | created | seen | auth_at | abs_start | idle |
-///             abs | version | forgotten | by_put u8 | meta: count, then name and value, both sized
+///             abs | version | forgotten | flags u8 | meta: count, then name and value, both sized
 ///             | fields: count, then name sized, version, deleted u8, value sized | rotated tokens:
 ///             count, then key 18 B, nonce 16 B, grace_until, rotated_at | logged_out, unless 0
+/// The flags are 1 for `by_put` and 2 for `awaits_use`.
 struct SessionPlaceOp {
   enum class Form : uint8_t {
     kEmpty = 0,    // nothing; a session stored here has moved to another shard
@@ -68,6 +69,7 @@ struct SessionPlaceOp {
   uint32_t forgotten = 0;
   uint32_t logged_out = 0;  // see SessionView
   bool by_put = false;
+  bool awaits_use = false;  // see SessionView
   StringSpan meta{};
   std::span<const PlacedField> fields{};
   std::span<PlacedToken> tokens{};  // rotated tokens that resolve to the session

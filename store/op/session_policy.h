@@ -59,7 +59,8 @@ struct SessionPolicy {
   SessionQuota quota{};
   TimeMs history_ms = 0;                      // how long ended sessions of users are remembered
   uint32_t history_max = kHistoryMaxDefault;  // history records per user
-  TimeMs anon_unread_ms = 0;  // ends a new anonymous session unless it is read; 0: off
+  TimeMs anon_unread_ms = 0;     // ends a new anonymous session unless it is read; 0: off
+  bool repeat_rotation = false;  // see store/operations/sessions/repeated_rotation.h
 
   friend bool operator==(const SessionPolicy&, const SessionPolicy&) = default;
 };

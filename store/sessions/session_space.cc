@@ -25,6 +25,7 @@ std::string SessionLine(const SessionKey& key, const Entry& entry, const Session
       HexText(view.handle().view()), view.created, view.seen, view.auth_at, view.idle_ms,
       view.abs_start, view.abs_ms, view.version, view.flags & SessionView::kByPut, entry.deadline(),
       view.forgotten, HexText(view.rotated));
+  if (view.awaits_use) line += " (awaits use)";
   if (view.logged_out != 0) line += fmt::format(" (logged out by {})", view.logged_out);
   ForEachMeta(view, *ns.names, [&](const SessionItem& item) {
     line += fmt::format(" {}={}", HexText(item.name), HexText(item.value));
@@ -66,6 +67,10 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
     SessionRotateOp rotate;
     CHECK(Decode(op, rotate));
     writer_.Rotate(header, rotate);
+  } else if (op.kind == kOpSessionFirstUse) {
+    SessionFirstUseOp use;
+    CHECK(Decode(op, use));
+    writer_.FirstUse(use);
   } else if (op.kind == kOpSessionLogout) {
     SessionLogoutOp logout;
     CHECK(Decode(op, logout));
@@ -424,6 +429,7 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
       emit(fmt::format("history-max ns={} {}", HexText(ns.name), policy.history_max));
     if (policy.anon_unread_ms != 0)
       emit(fmt::format("anon-unread ns={} {}", HexText(ns.name), policy.anon_unread_ms));
+    if (policy.repeat_rotation) emit(fmt::format("repeat-rotation ns={}", HexText(ns.name)));
     if (policy.quota.any())
       emit(fmt::format("quota ns={} {} {}", HexText(ns.name), policy.quota.sessions,
                        policy.quota.bytes));

@@ -6,6 +6,7 @@
 
 #include "store/base/check.h"
 #include "store/base/format.h"
+#include "store/base/inject_bug.h"
 #include "store/sessions/value/session_draft.h"
 #include "store/table/access_clock.h"
 
@@ -290,6 +291,9 @@ void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
     CHECK(rotated != nullptr);
     out.parts.tokens.push_back(PlacedTokenOf(token, RotatedToken::Read(*rotated)));
   }
+  // Only the newest rotated token may repeat its rotation, so the right does not pass to another.
+  out.op.awaits_use = view.awaits_use && slots[view.rotated_key(view.rotated_count() - 1).slot()] &&
+                      !InjectBug(Bug::kMoveForgetsRepeat);
   out.op.meta = out.parts.meta;
   out.op.fields = out.parts.fields;
   out.op.tokens = out.parts.tokens;

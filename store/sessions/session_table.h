@@ -242,10 +242,14 @@ class SessionTable {
   [[nodiscard]] bool used_remembering() const { return used_remembering_; }
   /// Whether a policy since startup has had `anon_unread_ms`.
   [[nodiscard]] bool used_unread_limit() const { return used_unread_limit_; }
+  /// Whether a policy since startup has had `repeat_rotation`, or a session `awaits_use`.
+  [[nodiscard]] bool used_repeats() const { return used_repeats_; }
+  void RecordRepeats() { used_repeats_ = true; }
   /// Records the settings of `policy` that older versions cannot read.
   void RecordPolicy(const SessionPolicy& policy) {
     if (policy.history_max != kHistoryMaxDefault) RecordIncidentFeature();
     if (policy.anon_unread_ms != 0) used_unread_limit_ = true;
+    if (policy.repeat_rotation) RecordRepeats();
   }
   void RecordDevice(std::string_view bytes) {
     if (!bytes.empty() && SessionDevice::Read(bytes).needs_remembering()) used_remembering_ = true;
@@ -302,6 +306,7 @@ class SessionTable {
   bool used_incident_features_ = false;
   bool used_remembering_ = false;
   bool used_unread_limit_ = false;
+  bool used_repeats_ = false;
   const SlotSet* own_slots_ = nullptr;
   const SlotSet* held_slots_ = nullptr;
   std::vector<std::pair<SessionKey, TimeMs>> ended_rotated_;  // key, tombstone's end

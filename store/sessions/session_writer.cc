@@ -74,6 +74,7 @@ Entry* SessionWriter::Insert(const SessionKey& key, std::string_view value, Time
   const SessionView session = sessions_.View(*entry);
   quotas_.Replace(session, {}, sessions_.Counted(*entry, session));
   sessions_.namespaces().CountScattered(session, +1);
+  if (session.awaits_use) sessions_.RecordRepeats();
   sessions_.RecordDevice(DeviceBytes(session, *sessions_.NamespaceOf(session).names));
   return entry;
 }
@@ -403,7 +404,17 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
     if (op.nonce.chosen() && !rotated.nonce.chosen()) rotated.nonce = kNoSuccessor;
     if (op.disarms && rotated.nonce.chosen()) rotated.nonce.set_ends_ms(0);
   });
-  draft_.rotated += op.key.view();
+  RotatedToken newest{op.next, op.nonce, op.grace_until, header.time_ms};
+  if (op.repeats) {
+    CHECK(old.awaits_use);
+    const size_t last = draft_.rotated.size() - SessionKey::kBytes;
+    ChangeRotated(std::string_view(draft_.rotated).substr(last),
+                  [&newest](RotatedToken& previous) { previous = newest; });
+    draft_.rotated.insert(last, op.key.view());
+    newest.nonce = kNoSuccessor;
+  } else {
+    draft_.rotated += op.key.view();
+  }
   draft_.own_handle = old.handle();
 
   SessionView& head = draft_.head;
@@ -422,6 +433,7 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   head.idle_ms = op.idle_ms;
   head.abs_ms = op.abs_ms;
   head.version = op.version;
+  head.awaits_use = op.awaits_use;
   Withdraw(op.key, *old_entry, old);
   Entry* const next = Store(op.next, nullptr);
   CHECK(AddToIndex(op.next, next));
@@ -435,10 +447,17 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   sessions_.table().WillReplace(op.key.ref(), *old_entry);
   old_entry = sessions_.table().Resize(op.key.ref(), old_entry, RotatedToken::kBytes);
   old_entry->set_type(ValueType::kTombstone, Encoding::kPlain);
-  const RotatedToken newest{op.next, op.nonce, op.grace_until, header.time_ms};
   newest.Write(*old_entry);
   sessions_.RecordRotated(newest);
   sessions_.table().SetDeadline(op.key.ref(), old_entry, kNoDeadline);
+}
+
+void SessionWriter::FirstUse(const SessionFirstUseOp& op) {
+  Entry* const entry = sessions_.At(op.key);
+  const SessionView session = sessions_.View(*entry);
+  draft_.Load(session, *sessions_.NamespaceOf(session).names);
+  draft_.head.awaits_use = false;
+  Store(op.key, entry);
 }
 
 void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
@@ -466,6 +485,7 @@ void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
   draft_.own_handle = op.handle;
   SessionView& head = draft_.head;
   head.flags &= SessionView::kByPut;
+  head.awaits_use = false;
   head.serial = serial;
   head.user = {};
   head.created = head.seen = head.abs_start = time;
@@ -527,6 +547,7 @@ void SessionWriter::RemoveRotated(const SessionKey& token, const SessionKey& ses
   for (size_t at = 0; at < draft_.rotated.size(); at += SessionKey::kBytes)
     if (std::string_view(draft_.rotated).substr(at, SessionKey::kBytes) == token.view()) {
       draft_.rotated.erase(at, SessionKey::kBytes);
+      if (at == draft_.rotated.size()) draft_.head.awaits_use = false;
       break;
     }
   Store(session, entry);
@@ -563,6 +584,7 @@ void SessionWriter::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
   head.version = op.version;
   head.forgotten = op.forgotten;
   head.logged_out = op.logged_out;
+  head.awaits_use = op.awaits_use;
   if (op.logged_out != 0) sessions_.RecordStoreFeature();
   if (op.handle != DerivedHandle(op.key)) draft_.own_handle = op.handle;
   draft_.SetItems(op);

@@ -51,6 +51,7 @@ class SessionWriter {
   void Merge(TimeMs time, const SessionMergeOp& op);
   void End(TimeMs time, const SessionEndOp& op);
   void Rotate(const RecordHeader& header, const SessionRotateOp& op);
+  void FirstUse(const SessionFirstUseOp& op);
   void Logout(TimeMs time, const SessionLogoutOp& op);
   void Place(TimeMs time, const SessionPlaceOp& op);
 

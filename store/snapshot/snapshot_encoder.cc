@@ -20,7 +20,9 @@ constexpr size_t kBlockBytes = 64 << 10;  // A block is closed once its items re
 
 uint32_t FormatForFeatures(const Keyspace& keys, std::string_view origin) {
   if (keys.UsedGroups()) return kGroupsSince.snapshot_format;
-  if (keys.sessions().used_remembering() || keys.sessions().used_unread_limit()) return 8;
+  if (keys.sessions().used_remembering() || keys.sessions().used_unread_limit() ||
+      keys.sessions().used_repeats())
+    return 8;
   if (keys.HasBlocks() || keys.sessions().used_incident_features()) return 6;
   if (keys.HasRows() || keys.sessions().used_store_features()) return 5;
   if (!origin.empty()) return 3;

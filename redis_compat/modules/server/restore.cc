@@ -30,8 +30,11 @@ namespace {
 /// Checks that all nodes can apply an op of a backup.
 Result<void> CheckNodesRestore(const ClusterControl& cluster, const Keyspace& keys, const Op& op) {
   TRY_VOID(CheckNodesApply(&cluster, keys, op.kind));
-  if (SessionPolicyOp policy;
-      op.kind == kOpSessionPolicy && Decode(op, policy) && policy.policy.anon_unread_ms != 0)
+  // One release has added all of the features below.
+  static_assert(Feature::kRepeatedRotations == Feature::kUnreadSessions &&
+                Feature::kRepeatedRotations == Feature::kRemembering);
+  if (SessionPolicyOp policy; op.kind == kOpSessionPolicy && Decode(op, policy) &&
+                              (policy.policy.anon_unread_ms != 0 || policy.policy.repeat_rotation))
     return CheckSupport(cluster.topology(), Feature::kUnreadSessions, "the backup's policy needs");
   if (op.kind != kOpSessionPlace) return {};
   Result<void> support =
@@ -39,7 +42,7 @@ Result<void> CheckNodesRestore(const ClusterControl& cluster, const Keyspace& ke
   SessionPlaceOp place;
   PlacedParts parts;
   if (support || !Decode(op, place, parts) ||
-      !SessionDevice::Read(place.device()).needs_remembering())
+      !(place.awaits_use || SessionDevice::Read(place.device()).needs_remembering()))
     return {};
   return support;
 }

@@ -7,6 +7,8 @@
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
+#include "redis_compat/modules/sessions/session_waits.h"
+#include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 
@@ -56,6 +58,8 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
     HoldForReuse(ctx);
     return reply.Null();
   }
+  if (IsFirstUse(opened->found)) [[unlikely]]
+    TRY_VOID(AwaitRecordingUse(ctx));
   const SessionView& session = opened->found.view;
   const Namespace& ns = space.NamespaceOf(session);
   if (session.compressed_entry != nullptr) [[unlikely]]

@@ -33,8 +33,9 @@ Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
   const SessionSpace& space = ctx.keys.sessions();
   for (const SessionKey& key : keys) {
     TRY_VOID(AwaitOpenSlot(ctx, key));
-    TRY_VOID(OpenSession(space, PresentedToken({}, key), true, ctx.executor.gate().MayWrite(),
-                         ctx.now, ctx.batch));
+    PresentedToken token({}, key);
+    token.is_from_client = false;
+    TRY_VOID(OpenSession(space, token, true, ctx.executor.gate().MayWrite(), ctx.now, ctx.batch));
   }
   return {};
 }

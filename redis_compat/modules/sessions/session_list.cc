@@ -224,6 +224,8 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
       TRY_VOID(CheckNodesSupport(ctx, "history-max needs", Feature::kIncidents));
     if (policy.anon_unread_ms != 0)
       TRY_VOID(CheckNodesSupport(ctx, "anon-unread needs", Feature::kUnreadSessions));
+    if (policy.repeat_rotation)
+      TRY_VOID(CheckNodesSupport(ctx, "repeat-rotation needs", Feature::kRepeatedRotations));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
     if (of_log && !ctx.shard.durability().has_journal())
       return Fail(

@@ -9,8 +9,9 @@ using SessionCreate = Command<"ns user", Idle, Abs, AuthAt, Or<AuthAge>, Max, Me
 using SessionAnon = Command<"ns", Idle, Abs, Meta, Fields>;
 using SessionPut =
     Command<"ns token user", Nx, Or<Xx>, Idle, Abs, AuthAt, Or<AuthAge>, IfVer, Meta, Fields>;
-using SessionGet = Command<"token", FieldNames, Or<NoData>, NoTouch, IfNewer, MaxAuthAge, Or<Brief>,
-                           Or<Joined>, Mark, NoReuse, NoGrace, Or<Follow>, Device, ReportOnly, From, Seen, Ns>;
+using SessionGet =
+    Command<"token", FieldNames, Or<NoData>, NoTouch, IfNewer, MaxAuthAge, Or<Brief>, Or<Joined>,
+            Mark, NoReuse, NoGrace, Or<Follow>, Device, ReportOnly, From, Seen, Ns>;
 using SessionSet = Command<"token", IfVer, Or<Since>, And<Unchanged>, Del, Meta, Fields, Idle, Abs,
                            Logout, Seen, Follow, Ns>;
 using SessionIncr = Command<"token field increment", Follow, Ns>;

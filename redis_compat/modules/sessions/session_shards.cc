@@ -19,6 +19,7 @@
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
+#include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/rows/user_block.h"
 
@@ -206,7 +207,7 @@ Result<void> OtherShards::AgreeToRotate(const PresentedToken& token) {
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionSpace::Found found = FindSession(sessions, token.key, ctx_.now, token.ns);
   // If the session is not live, the command is either a retry or will be refused.
-  if (!IsLive(found)) return {};
+  if (!IsLive(found) && !MayRepeat(sessions, token.key, found)) return {};
   const std::string_view ns = sessions.NamespaceOf(found.view).name;
   const std::string_view user =
       found.view.anonymous() ? options_.user.value_or("") : found.view.user;

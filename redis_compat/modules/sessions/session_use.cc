@@ -9,6 +9,7 @@
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/operations/sessions/remembered.h"
+#include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -129,6 +130,8 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
     HoldForReuse(ctx);
     return reply.Null();
   }
+  if (IsFirstUse(opened->found)) [[unlikely]]
+    TRY_VOID(AwaitRecordingUse(ctx));
   const SessionView& session = opened->found.view;
   // Stores check a deadline without the data, also in the request that has created the session.
   if (session.unread() && options.no_touch && !options.no_data && ctx.executor.gate().MayWrite())

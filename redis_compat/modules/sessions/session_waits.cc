@@ -5,6 +5,7 @@
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/executor.h"
 #include "redis_compat/dispatch/late_revocation.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/user_checks.h"
@@ -155,6 +156,17 @@ Result<void> AwaitDistinctMark(CommandContext& ctx, const SessionView& session) 
       !client.multi.in_exec && !client.multi.is_open && !ctx.shard.following())
     return ctx.RetryAfter(1);
   return {};
+}
+
+Result<void> AwaitRecordingUse(CommandContext& ctx) {
+  if (ctx.executor.gate().MayWrite()) return {};
+  if (ctx.shard.following())
+    return Fail(Code::kVerbatim, "READONLY The first use of this token must be on the primary");
+  if (ctx.server.clients.paused() != PauseMode::kOff && !ctx.client.multi.in_exec &&
+      !ctx.client.multi.is_open)
+    return ctx.Suspend(await::Event::kUnpaused);
+  return Fail(Code::kVerbatim,
+              "TRYAGAIN The first use of this token is a write, which is not possible now");
 }
 
 std::optional<bool> HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks) {

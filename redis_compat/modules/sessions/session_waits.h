@@ -63,6 +63,10 @@ namespace cloakroom {
 /// further check within it would not change the AuthMark.
 [[nodiscard]] Result<void> AwaitDistinctMark(CommandContext& ctx, const SessionView& session);
 
+/// Waits until a read may write, which it must for a token's first use. Only a pause is awaited.
+///   errors  kVerbatim  READONLY, TRYAGAIN
+[[nodiscard]] Result<void> AwaitRecordingUse(CommandContext& ctx);
+
 /// Whether the session at `key` is outgoing and its destination already has it. No value means
 /// that the destination has not answered yet. The caller must then suspend the command itself.
 ///   asks  whether to query the destination: true in the command's first run

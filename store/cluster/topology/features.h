@@ -59,6 +59,7 @@ enum class Feature : uint8_t {
   kRemembering = 12,      // remembered sessions, and the record of updated fields
   kStandbys = 12,         // also the record of replicas outside the cluster
   kConsumerGroups = 12,
+  kRepeatedRotations = 12,  // the policy repeat-rotation
 };
 
 /// The first release that has `feature`.

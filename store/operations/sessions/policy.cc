@@ -74,11 +74,12 @@ constexpr std::array kNumbers = {
 };
 
 // Clients may read policy settings by position, so new settings must be added at the end.
-constexpr std::array<std::string_view, 20> kOrder = {
-    "idle",         "abs",          "anon-idle",  "anon-abs",       "max",
-    "on-limit",     "grace-ms",     "quantum-ms", "tombstone",      "max-bytes",
-    "on-reuse",     "strict-login", "ack",        "ack-timeout-ms", "preset",
-    "max-sessions", "max-memory",   "history",    "history-max",    "anon-unread"};
+constexpr std::array<std::string_view, 21> kOrder = {
+    "idle",           "abs",          "anon-idle",  "anon-abs",       "max",
+    "on-limit",       "grace-ms",     "quantum-ms", "tombstone",      "max-bytes",
+    "on-reuse",       "strict-login", "ack",        "ack-timeout-ms", "preset",
+    "max-sessions",   "max-memory",   "history",    "history-max",    "anon-unread",
+    "repeat-rotation"};
 
 constexpr std::array<std::string_view, 2> kOnLimit = {"evict", "reject"};
 constexpr std::array<std::string_view, 2> kOnReuse = {"count", "revoke"};
@@ -189,6 +190,7 @@ std::vector<PolicyItem> ListPolicy(const SessionPolicy& stored) {
     if (name == "on-limit") add(kOnLimit[static_cast<size_t>(policy.on_limit)]);
     if (name == "on-reuse") add(kOnReuse[static_cast<size_t>(policy.on_reuse)]);
     if (name == "strict-login") add(kNoYes[policy.strict_login ? 1 : 0]);
+    if (name == "repeat-rotation") add(kNoYes[policy.repeat_rotation ? 1 : 0]);
     if (name == "ack") add(ShowAck(policy));
     if (name == "preset") add(kPresets[static_cast<size_t>(policy.preset)]);
   }
@@ -216,6 +218,9 @@ Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name, std::st
   } else if (lower == "strict-login") {
     TRY(const size_t arg_index, Choose(lower, value, kNoYes));
     policy.strict_login = arg_index == 1;
+  } else if (lower == "repeat-rotation") {
+    TRY(const size_t arg_index, Choose(lower, value, kNoYes));
+    policy.repeat_rotation = arg_index == 1;
   } else if (lower == "preset") {
     TRY(const size_t arg_index, Choose(lower, value, kPresets));
     ApplyPreset(policy, static_cast<PolicyPreset>(arg_index));

@@ -22,7 +22,8 @@ namespace cloakroom {
 /// A failed operation leaves the batch unchanged, with one exception: it may return kNoSession
 /// and add an op that ends the session, which the caller must commit despite the error. This
 /// happens if a rotated token is reused under `on-reuse revoke`, or if the session has timed
-/// out under a preset that is newer than the session.
+/// out under a preset that is newer than the session. After other errors, the batch may hold a
+/// token's first use, which the caller can drop: see repeated_rotation.h.
 ///
 /// An operation that creates or enlarges a session may also evict anonymous sessions, or fail,
 /// because of the namespace's quota: see quota.h.
@@ -120,6 +121,8 @@ struct FoundSession : SessionSpace::Found {
   bool cut = false;  // the stored timeouts were clamped
   /// kEnded: the token has timed out, but the session is remembered. It can be resumed.
   bool is_dormant = false;
+  /// kLive: the token is past its grace period, and is admitted only to repeat its rotation.
+  bool is_repeat = false;
 
   /// Whether the session is in its user's list, and counts toward the session limit.
   [[nodiscard]] bool is_device() const {
@@ -194,7 +197,8 @@ struct RotateRequest {
 };
 /// Gives the session a new token. Repeating the rotation with the old token returns the same
 /// new token during the grace period, if the new token was never delivered (see
-/// RecordUndeliveredRotation), or if the client chooses the same token again.
+/// RecordUndeliveredRotation), or if the client chooses the same token again. See also
+/// repeated_rotation.h.
 ///   errors  kNoSession, kUserMismatch, kRevoked, kSessionLimit, kVersionConflict, kTooBig
 ///           kVerbatim  EXISTS: the chosen token is known already
 [[nodiscard]] Result<IssuedSession> RotateSession(const SessionSpace& space,

@@ -3,6 +3,7 @@
 #include "store/base/hash.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -128,7 +129,7 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const PresentedTo
                                     TimeMs now, Random& random, WriteBatch& batch) {
   FoundSession found = FindSession(space, token.key, now);
   // Only a session's own namespace may learn that it has ended or was rotated, and act on that.
-  if (found.state != TokenState::kLive && found.entry != nullptr &&
+  if ((found.state != TokenState::kLive || IsFirstUse(found)) && found.entry != nullptr &&
       space.NamespaceOf(found.view).name == request.ns)
     found = LookUp(space, PresentedToken(token.text, token.key), true, now, batch);
   if (found.reused_elsewhere) space.RecordRemoteReuse(*found.elsewhere, request.ns);

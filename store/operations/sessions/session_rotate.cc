@@ -6,6 +6,7 @@
 #include "store/base/hash.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -78,6 +79,14 @@ Result<IssuedSession> RotateInGrace(const SessionSpace& space, const PresentedTo
   return SameAnswer(SuccessorToken(token.text, opened.found.nonce), opened);
 }
 
+/// Whether a rotation by an old token is answered with the successor that it already has.
+bool KeepsSuccessor(const SessionSpace& space, const PresentedToken& token,
+                    const FoundSession& found, const RotateRequest& request, TimeMs now) {
+  if (!found.is_repeat) return found.old_token && !request.IsLogin();
+  const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(found.view));
+  return HasJustRepeated(space, token.key, request.grace_ms.value_or(policy.grace_ms), now);
+}
+
 /// Checks that this shard can currently store the new token.
 Result<void> CheckPlace(const SessionSpace& space, const RotateRequest& request,
                         std::string_view user, bool login, TimeMs now) {
@@ -92,6 +101,66 @@ Result<void> CheckPlace(const SessionSpace& space, const RotateRequest& request,
                 "script",
                 request.to ? "id belongs" : "user's sessions belong");
   return request.to ? CheckUnused(space, request.to->key, now) : Result<void>();
+}
+
+/// Replaces the token of the session `found`, which may be rotated.
+Result<IssuedSession> ReplaceToken(const SessionSpace& space, const PresentedToken& token,
+                                   const FoundSession& found, const RotateRequest& request,
+                                   TimeMs now, Random& random, WriteBatch& batch) {
+  const bool checked = request.IsLogin();
+  const SessionView& view = found.view;
+  const Namespace& ns = space.NamespaceOf(view);
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  const std::string_view user = request.user.value_or(view.user);
+  const bool login = user != view.user;
+  TRY_VOID(CheckPlace(space, request, user, login, now));
+  TRY(std::optional<SessionMergeOp> merge, MergeOf(space, found, request.changes));
+  SessionRotateOp op;
+  op.key = found.key;
+  op.awaits_use = policy.repeat_rotation && !checked;
+  op.repeats = found.is_repeat;
+  const uint16_t slot = op.awaits_use ? found.key.slot() : SlotFor(space, user, token.key);
+  op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(checked, policy))
+                        : IssueNonce(slot, random);
+  // Set `disarms` for a reported login, since timestamps cannot tell two logins in one millisecond
+  // apart.
+  op.disarms =
+      RevokesOldTokens(space, view, request, now) || (checked && space.writer().reports_logins());
+  op.grace_until = checked ? now : now + request.grace_ms.value_or(policy.grace_ms);
+  if (op.repeats) op.grace_until = now - 1;  // see HasJustRepeated
+  op.tombstone_ms = policy.tombstone_ms;
+  op.user = user;
+  op.seen = now;
+  TRY(op.auth_at,
+      CheckAuthAt(space, &ns, user, request.auth_at, checked ? now : view.auth_at, now));
+  op.abs_start = checked ? now : view.abs_start;
+  op.idle_ms = login ? policy.idle_ms : view.idle_ms;
+  op.abs_ms = login ? policy.abs_ms : view.abs_ms;
+  SetLifetimes(request.changes, policy, now, op);
+  op.version = view.version + (login || merge ? 1 : 0);
+
+  IssuedSession issued;
+  if (login || request.cap) {
+    const SessionKey* const self = login ? nullptr : &found.key;
+    TRY(issued.evicted, EnforceLimit(space, &ns, user, request.cap, self, now, batch));
+  }
+  if (policy.quota.any()) [[unlikely]]
+    TRY_VOID(
+        FitQuota(space, {&ns, &found, issued.evicted, merge ? &*merge : nullptr}, op, now, batch));
+  issued.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
+  op.next = KeyOfToken(issued.token);
+  space.PrefetchBucket(op.next);  // prefetch the bucket for the new token
+  issued.handle = view.handle();
+  issued.version = op.version;
+  issued.abs = op.abs_start + op.abs_ms;
+  issued.deadline = std::min(now + op.idle_ms, issued.abs);
+  KeepUnread(view, op);
+  Add(batch, op);
+  if (merge) {
+    merge->key = op.next;
+    Add(batch, *merge);
+  }
+  return issued;
 }
 
 }  // namespace
@@ -128,64 +197,26 @@ Result<IssuedSession> RotateSession(const SessionSpace& space, const PresentedTo
                                     const RotateRequest& request, TimeMs now, Random& random,
                                     WriteBatch& batch) {
   if (std::optional<std::string> earlier = EarlierSuccessor(space, token, request, now)) {
-    TRY(const OpenedSession opened, OpenSession(space, *earlier, true, true, now, batch));
+    PresentedToken successor(*earlier);
+    successor.is_from_client = false;
+    TRY(const OpenedSession opened, OpenSession(space, successor, true, true, now, batch));
     return SameAnswer(*std::move(earlier), opened);
   }
-  const bool checked = request.IsLogin();
-  TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
-  TRY_VOID(CheckRotation(opened.found, request));
-  if (opened.found.old_token && !checked)
-    return RotateInGrace(space, token, opened, request.changes, now, batch);
-
-  const SessionView& view = opened.found.view;
-  const Namespace& ns = space.NamespaceOf(view);
-  const SessionPolicy& policy = space.PolicyOf(&ns);
-  const std::string_view user = request.user.value_or(view.user);
-  const bool login = user != view.user;
-  TRY_VOID(CheckPlace(space, request, user, login, now));
-  TRY(std::optional<SessionMergeOp> merge, MergeOf(space, opened.found, request.changes));
-  SessionRotateOp op;
-  op.key = opened.found.key;
-  op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(checked, policy))
-                        : IssueNonce(SlotFor(space, user, token.key), random);
-  // Set `disarms` for a reported login, since timestamps cannot tell two logins in one millisecond
-  // apart.
-  op.disarms =
-      RevokesOldTokens(space, view, request, now) || (checked && space.writer().reports_logins());
-  op.grace_until = checked ? now : now + request.grace_ms.value_or(policy.grace_ms);
-  op.tombstone_ms = policy.tombstone_ms;
-  op.user = user;
-  op.seen = now;
-  TRY(op.auth_at,
-      CheckAuthAt(space, &ns, user, request.auth_at, checked ? now : view.auth_at, now));
-  op.abs_start = checked ? now : view.abs_start;
-  op.idle_ms = login ? policy.idle_ms : view.idle_ms;
-  op.abs_ms = login ? policy.abs_ms : view.abs_ms;
-  SetLifetimes(request.changes, policy, now, op);
-  op.version = view.version + (login || merge ? 1 : 0);
-
-  IssuedSession issued;
-  if (login || request.cap) {
-    const SessionKey* const self = login ? nullptr : &opened.found.key;
-    TRY(issued.evicted, EnforceLimit(space, &ns, user, request.cap, self, now, batch));
+  PresentedToken presented = token;
+  presented.may_repeat = !request.IsLogin();
+  TRY(const OpenedSession opened, OpenSession(space, presented, false, true, now, batch));
+  const FoundSession& found = opened.found;
+  const bool keeps_successor = KeepsSuccessor(space, token, found, request, now);
+  if (found.is_repeat) [[unlikely]] {
+    RotateRequest repeat = request;
+    repeat.changes = {};
+    if (!keeps_successor) return ReplaceToken(space, token, found, repeat, now, random, batch);
+    TRY_VOID(CheckRotation(found, repeat));
+    return SameAnswer(SuccessorToken(token.text, found.nonce), opened);
   }
-  if (policy.quota.any()) [[unlikely]]
-    TRY_VOID(FitQuota(space, {&ns, &opened.found, issued.evicted, merge ? &*merge : nullptr}, op,
-                      now, batch));
-  issued.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
-  op.next = KeyOfToken(issued.token);
-  space.PrefetchBucket(op.next);  // prefetch the bucket for the new token
-  issued.handle = view.handle();
-  issued.version = op.version;
-  issued.abs = op.abs_start + op.abs_ms;
-  issued.deadline = std::min(now + op.idle_ms, issued.abs);
-  KeepUnread(view, op);
-  Add(batch, op);
-  if (merge) {
-    merge->key = op.next;
-    Add(batch, *merge);
-  }
-  return issued;
+  TRY_VOID(CheckRotation(found, request));
+  if (keeps_successor) return RotateInGrace(space, token, opened, request.changes, now, batch);
+  return ReplaceToken(space, token, found, request, now, random, batch);
 }
 
 }  // namespace cloakroom

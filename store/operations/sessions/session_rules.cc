@@ -8,6 +8,7 @@
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/remote_login.h"
+#include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/undelivered.h"
 #include "store/sessions/value/session_draft.h"
@@ -139,8 +140,11 @@ bool Follows(const SessionSpace& space, const PresentedToken& token,
 FoundSession LookUp(const SessionSpace& space, const PresentedToken& token, bool may_write,
                     TimeMs now, WriteBatch& batch) {
   FoundSession found = FindSession(space, token.key, now, token.ns);
-  if (found.state == SessionSpace::TokenState::kLive) [[likely]]
+  if (found.state == SessionSpace::TokenState::kLive) [[likely]] {
+    if (IsFirstUse(found) && token.is_from_client && may_write) [[unlikely]]
+      AddFirstUse(space, found, batch);
     return found;
+  }
   if (found.state == SessionSpace::TokenState::kEnded && found.cut && may_write)
     AddCut(space, found, now, batch);
   if (found.state == SessionSpace::TokenState::kRotated && Follows(space, token, found, now)) {
@@ -148,6 +152,11 @@ FoundSession LookUp(const SessionSpace& space, const PresentedToken& token, bool
     found.old_token = true;
   }
   if (token.if_rotated != IfRotated::kReuse) return found;
+  if (MayRepeat(space, token.key, found)) {
+    if (!token.may_repeat) return found;
+    found.state = SessionSpace::TokenState::kLive;
+    found.old_token = found.is_repeat = true;
+  }
   if (found.reused_elsewhere && may_write) space.RecordRemoteReuse(*found.elsewhere, token.ns);
   if (found.state != SessionSpace::TokenState::kRotated || HasUndeliveredToken(space, found, now) ||
       IsOutgoing(space, found, now))

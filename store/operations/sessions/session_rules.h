@@ -54,7 +54,8 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
                            const SessionSpace::Found& found, TimeMs now);
 
 /// Looks up a token. If `may_write`, adds an op that ends the session when the policy revokes
-/// on reuse of a rotated token, or when the session has expired under a preset.
+/// on reuse of a rotated token, or when the session has expired under a preset. It also records
+/// a first use: see repeated_rotation.h.
 [[nodiscard]] FoundSession LookUp(const SessionSpace& space, const PresentedToken& token,
                                   bool may_write, TimeMs now, WriteBatch& batch);
 

@@ -7,6 +7,7 @@
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/remote_login.h"
+#include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -275,6 +276,7 @@ size_t DestroySessions(const SessionSpace& space, std::span<const PresentedToken
                              (found.view.anonymous() || Follows(space, token, found, now));
     const bool live = found.state == TokenState::kLive || HasUndeliveredToken(space, found, now) ||
                       IsOutgoing(space, found, now) || is_followed ||
+                      (MayRepeat(space, token.key, found) && space.IsOpen(found.key.slot())) ||
                       (found.state == TokenState::kRotated && successor == found.key);
     const bool rotated = !live && found.state == TokenState::kRotated;
     const Namespace& ns = space.NamespaceOf(found.view);

@@ -45,6 +45,8 @@ struct PresentedToken {
   /// If not empty, tokens of sessions in other namespaces are treated as unknown.
   std::string_view ns{};
   IfRotated if_rotated = IfRotated::kReuse;
+  bool is_from_client = true;  // false: the server has derived it, so this is not a first use
+  bool may_repeat = false;     // the command is a renewal: see repeated_rotation.h
 
   PresentedToken(std::string_view token) : text(token), key(KeyOfToken(token)) {}        // NOLINT
   PresentedToken(const std::string& token) : PresentedToken(std::string_view(token)) {}  // NOLINT

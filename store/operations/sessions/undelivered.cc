@@ -25,7 +25,8 @@ void EndUndeliveredSession(const SessionSpace& space, const SessionKey& token, T
 void RecordUndeliveredRotation(const SessionSpace& space, const SessionKey& token, TimeMs now,
                                WriteBatch& batch) {
   const SessionSpace::Found found = space.Find(token, now);
-  if (!IsCurrent(found)) return;
+  // `repeat-rotation` needs no marker, which would keep retired tokens from counting as reuse.
+  if (!IsCurrent(found) || found.view.awaits_use) return;
   const std::string name = NameInSlot(token);
   SessionMarkUserOp op;
   op.ns = space.NamespaceOf(found.view).name;

@@ -309,7 +309,8 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
   PresentedToken id(token);
   id.ns = ns;
   const SessionSpace::Found found = LookUp(space, TokenOfId(space, id, now), may_write, now, batch);
-  if (was_empty && !batch.empty()) named.ended = found.key;
+  if (was_empty && !batch.empty() && found.state != SessionSpace::TokenState::kLive)
+    named.ended = found.key;
   if (found.state == SessionSpace::TokenState::kLive && found.view.user == user &&
       space.NamespaceOf(found.view).name == ns)
     named.live = found.key;

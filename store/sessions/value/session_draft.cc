@@ -284,7 +284,8 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
   if ((flags & SessionView::kAbsStart) != 0) AppendTime(out, head.abs_start, kU48);
   if ((flags & SessionView::kAuthAt) != 0) AppendTime(out, head.auth_at, kU48);
   if (!rotated.empty()) {
-    out += static_cast<char>(rotated.size() / SessionKey::kBytes);
+    out += static_cast<char>(rotated.size() / SessionKey::kBytes +
+                             (head.awaits_use ? SessionView::kAwaitsUse : 0));
     out += rotated;
   }
   if (versions) AppendVarint(out, uint64_t{head.logged_out} << 32 | head.forgotten);

@@ -160,8 +160,11 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
   session.abs_start = (flags & SessionView::kAbsStart) != 0 ? in.Time() : session.created;
   session.auth_at = session.anonymous() ? 0 : session.abs_start;
   if ((flags & SessionView::kAuthAt) != 0) session.auth_at = in.Time();
-  if ((flags & SessionView::kRotated) != 0)
-    session.rotated = in.Bytes(in.Bits(1) * SessionKey::kBytes);
+  if ((flags & SessionView::kRotated) != 0) {
+    const uint64_t count = in.Bits(1);
+    session.awaits_use = count >= SessionView::kAwaitsUse;
+    session.rotated = in.Bytes(count % SessionView::kAwaitsUse * SessionKey::kBytes);
+  }
   if ((flags & SessionView::kVersions) != 0) {
     const uint64_t both = in.Varint();
     session.forgotten = static_cast<uint32_t>(both);
@@ -190,7 +193,7 @@ std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body
   for (const uint8_t flag : {SessionView::kSeen, SessionView::kAbsStart, SessionView::kAuthAt})
     if (has(flag)) (void)in.Bytes(kU48);
   if (has(SessionView::kRotated)) {
-    const auto count = in.Int<uint8_t>();
+    const size_t count = in.Int<uint8_t>() % SessionView::kAwaitsUse;
     well_formed = well_formed && count > 0 && count <= RotatedToken::kMax;
     out.rotated = in.Bytes(count * SessionKey::kBytes);
   }

@@ -38,7 +38,7 @@ using SeenSerial = std::pair<TimeMs, uint64_t>;
 ///   kSeen      seen u48                  else: deadline - idle
 ///   kAbsStart  abs_start u48             else: created
 ///   kAuthAt    auth_at u48               else: abs_start, or 0 if the session is anonymous
-///   kRotated   count u8, 18 B a key      the rotated tokens
+///   kRotated   count u8, 18 B a key      the rotated tokens; the count includes kAwaitsUse
 ///   kVersions  varint                    else: each field has version 1, and none is deleted
 ///
 /// The varint of kVersions is `forgotten` + 2^32 * `logged_out`. With kVersions, the value of each
@@ -58,8 +58,12 @@ struct SessionView {
   static constexpr uint8_t kAuthAt = 32;
   static constexpr uint8_t kRotated = 64;
   static constexpr uint8_t kVersions = 128;
+  /// The bit for `awaits_use` in the count of rotated tokens.
+  static constexpr uint8_t kAwaitsUse = 128;
 
   uint8_t flags = 0;
+  /// The token comes from a renewal under `repeat-rotation`, and nobody has presented it yet.
+  bool awaits_use = false;
   uint32_t version = 0;
   uint32_t shape = 0;         // 0: the description is stored inline
   uint64_t shape_number = 0;  // SessionShape::number

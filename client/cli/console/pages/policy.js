@@ -27,11 +27,12 @@ const HINTS = {
   history: 'How long ended sessions are kept (0: off)',
   'history-max': 'Ended sessions kept per user',
   'anon-unread': 'Ends anonymous sessions that no request reads (0: off)',
+  'repeat-rotation': 'A client that loses a new token can ask again',
 };
 /** @type {Record<string, string[]>} */
 const CHOICES = {
   'on-limit': ['evict', 'reject'], 'on-reuse': ['count', 'revoke'], 'strict-login': ['no', 'yes'],
-  preset: ['none', 'aal1', 'aal2', 'aal3'],
+  preset: ['none', 'aal1', 'aal2', 'aal3'], 'repeat-rotation': ['no', 'yes'],
 };
 const IN_SECONDS = ['idle', 'abs', 'anon-idle', 'anon-abs', 'tombstone', 'history',
   'anon-unread'];
