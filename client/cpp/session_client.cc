@@ -28,6 +28,7 @@ ArgList GetArgs(std::string_view token, const GetOptions& options) {
   if (options.fields && options.fields->empty()) Append(args, "NODATA");
   if (options.fields) AppendList(args, "FIELDS", *options.fields);
   if (!options.touch) Append(args, "NOTOUCH");
+  if (!options.grace) Append(args, "NOGRACE");
   AppendNumber(args, "IFNEWER", options.if_newer);
   AppendSeconds(args, "MAXAUTHAGE", options.auth_age_max);
   if (options.device) Append(args, "DEVICE", *options.device);

@@ -384,8 +384,8 @@ RandomCommands::Words RandomCommands::Policy() {
       words.insert(words.end(), {"max", Number(6), "on-limit", Chance(50) ? "evict" : "reject"});
       break;
     case 3:
-      words.insert(words.end(),
-                   {"on-reuse", Chance(50) ? "count" : "revoke", "grace-ms", Number(2000)});
+      words.insert(words.end(), {"on-reuse", Chance(50) ? "count" : "revoke", "grace-ms",
+                                 Number(2000), "repeat-rotation", Chance(50) ? "yes" : "no"});
       break;
     case 4:
       if (Chance(50))

@@ -140,7 +140,9 @@ class SessionPlayer {
     if (Below(3) == 0) request.to = id;
     if (Below(2) == 0) request.grace_ms = static_cast<TimeMs>(Below(30'000));
     // Rotates the newest token often, so that its session gets too many spent ones.
-    const std::string token = Below(2) == 0 || tokens_.empty() ? AnyToken() : tokens_.back();
+    std::string token = Below(2) == 0 || tokens_.empty() ? AnyToken() : tokens_.back();
+    if (Below(5) == 0 && !rotated_.empty()) token = rotated_;  // a repeat
+    rotated_ = token;
     const auto made = RotateSession(space(), token, request, log_.now, random_, log_.batch);
     if (made) tokens_.push_back(made->token);
   }
@@ -194,6 +196,7 @@ class SessionPlayer {
     policy.grace_ms = static_cast<TimeMs>(Below(2)) * 20'000;
     policy.max = Below(2) == 0 ? 0 : static_cast<uint32_t>(30 + Below(100));
     policy.on_reuse = Below(3) == 0 ? OnReuse::kRevoke : OnReuse::kCount;
+    policy.repeat_rotation = Below(2) == 0;
     policy.preset = static_cast<PolicyPreset>(Below(4));
     policy.history_ms = static_cast<TimeMs>(Below(3)) * kMinuteMs;
     const uint64_t limited = Below(6);
@@ -204,6 +207,7 @@ class SessionPlayer {
   KeyspaceLog& log_;
   SeededRandom dice_;
   SeededRandom random_;
+  std::string rotated_;
   std::vector<std::string> tokens_;
   std::vector<std::string> secrets_;
 };

@@ -163,6 +163,14 @@ void RefreshDevice(Episode& episode);
 /// that resume it. Whatever ends it ends its secret.
 void ResumeInTabs(Episode& episode);
 
+// phone_episodes.cc
+
+/// Under `repeat-rotation`, a token can repeat its renewal through any fault, and do nothing else.
+/// The successors that its repeats have retired are reuse.
+void LoseRefreshReplies(Episode& episode);
+/// Once any node has answered a use of the successor, the previous token is reuse.
+void RaceFirstUse(Episode& episode);
+
 // login_episodes.cc
 
 /// Concurrent logins and rotations respect the session limit. Only a failover may exceed it, by one

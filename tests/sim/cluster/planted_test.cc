@@ -201,6 +201,14 @@ INSTANTIATE_TEST_SUITE_P(Remembered, WorkloadPlantedTest,
                                                    "MoveForgetsRemembered"),
                                          std::pair(Bug::kTabsResumeApart, "TabsResumeApart")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(
+    Phones, WorkloadPlantedTest,
+    testing::Values(std::pair(Bug::kFirstUseIsAsynchronous, "FirstUseIsAsynchronous"),
+                    std::pair(Bug::kSecondUseOvertakes, "SecondUseOvertakes"),
+                    std::pair(Bug::kReplicaHidesFirstUse, "ReplicaHidesFirstUse"),
+                    std::pair(Bug::kMoveForgetsRepeat, "MoveForgetsRepeat"),
+                    std::pair(Bug::kRepeatKeepsSuccessor, "RepeatKeepsSuccessor")),
+    kName);
 INSTANTIATE_TEST_SUITE_P(Pauses, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kLogsWhilePaused, "LogsWhilePaused")),
                          kName);

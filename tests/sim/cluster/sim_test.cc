@@ -152,7 +152,7 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                                          "Evictions", "ReplicaReads", "Refusals", "Except",
                                          "FinalEvictions", "FinalRevocations", "LateRevocations",
                                          "Updates", "FinalUpdates", "Remembered", "Unread",
-                                         "Admission", "QueuedLogins"),
+                                         "Admission", "QueuedLogins", "Phones"),
                          kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);

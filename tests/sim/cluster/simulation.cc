@@ -60,6 +60,7 @@ const std::vector<Workload>& Workloads() {
       {"FinalUpdates", {UpdateFinally}},
       {"Devices", {RefreshDevice}},
       {"Remembered", {ResumeInTabs}},
+      {"Phones", {LoseRefreshReplies, RaceFirstUse, RaceFirstUse}},
       {"Unread", {ReadFirstAtReplica}},
       {"Admission", {RefuseWithoutTrace}},
       {"QueuedLogins", {QueueLogin}},
@@ -91,6 +92,7 @@ bool HasReplicaReads(std::string_view workload, uint64_t seed) {
                                               "Caps",    "Evictions", "Pipelines",   "Atomic",
                                               "Reuse",   "Sockets",   "Devices",     "Remembered"};
   return workload == "ReplicaReads" || workload == "Unread" ||
+         (workload == "Phones" && seed % 3 == 1) ||
          (seed % 7 == 3 && std::ranges::count(kOfSessions, workload) > 0);
 }
 
@@ -103,9 +105,10 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::erase(stories, AwaitStreamEntry);  // a slow link could delay the start of its wait
   std::erase(stories, NameEvicted);       // it checks nothing under faults
   // These cut links, move slots or take long.
-  for (const char* const name : {"Detours", "LateRevocations", "Except", "FinalRevocations",
-                                 "ReplicaReads", "Sockets", "Devices", "Updates", "FinalUpdates",
-                                 "Remembered", "Unread", "Admission", "QueuedLogins", "Groups"})
+  for (const char* const name :
+       {"Detours", "LateRevocations", "Except", "FinalRevocations", "ReplicaReads", "Sockets",
+        "Devices", "Updates", "FinalUpdates", "Remembered", "Unread", "Admission", "QueuedLogins",
+        "Groups", "Phones"})
     for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);
@@ -259,7 +262,8 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
     options.fault = ClusterOptions::kNoFault;
   if (options.workload == "Streams")
     options.fault = seed % 2 == 0 ? "kill" : ClusterOptions::kNoFault;
-  if (options.workload == "FinalEvictions") options.fault = "doom";
+  if (options.workload == "FinalEvictions" || (options.workload == "Phones" && seed % 4 == 0))
+    options.fault = "doom";
   if (options.workload == "LateRevocations") options.fault = "cut";
   if (is_final) options.fault = seed % 3 == 2 ? "doom" : "outage";
   if (options.workload == "Detours") options.fault = seed % 2 == 0 ? "pause" : "cut";

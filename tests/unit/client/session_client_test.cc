@@ -157,8 +157,9 @@ TEST_F(SessionClientTest, AReadPassesTheDeviceCookieAndTheAddress) {
   EXPECT_EQ(refusal.code, Code::kVerbatim);
   EXPECT_EQ(refusal.message, "WRONGDEVICE the session is bound");
   server.WillReply("$-1\r\n");
-  EXPECT_FALSE(client.GetBrief("tok", {.device = "c", .report_only = true}).value());
-  EXPECT_EQ(server.Received(), "SESSION.GET tok DEVICE c REPORTONLY BRIEF");
+  EXPECT_FALSE(
+      client.GetBrief("tok", {.device = "c", .report_only = true, .grace = false}).value());
+  EXPECT_EQ(server.Received(), "SESSION.GET tok NOGRACE DEVICE c REPORTONLY BRIEF");
 }
 
 TEST_F(SessionClientTest, ListedAndEndedSessionsHaveTheirBindingAndAddresses) {

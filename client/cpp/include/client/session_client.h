@@ -49,6 +49,7 @@ struct GetOptions {
   std::optional<std::string> device{};
   bool report_only = false;           // with `device`: count and audit such a read, but admit it
   std::optional<std::string> from{};  // the client's IP address, which the session records
+  bool grace = true;  // false: a token in its grace period fails with kVerbatim and REPLACED
 };
 
 struct SetOptions {

@@ -252,14 +252,16 @@ std::vector<Words> QuestionsForAll() {
 void WriteFixtures(World& world, RespClient& client) {
   std::vector<Words> commands;
   const bool needs_sync = world.outages == World::Outages::kSyncEverySecond;
-  for (const Words& policy : std::vector<Words>{{"default", "ack", needs_sync ? "disk" : "server"},
-                                                {"safe", "ack", "replicas 1"},
-                                                {"put", "ack", "replicas 1"},
-                                                {"cap", "max", "2"},
-                                                {"reuse", "on-reuse", "revoke"},
-                                                {"final", "on-reuse", "revoke", "ack", "server"},
-                                                {"evict", "max", "2"},
-                                                {"reject", "max", "2", "on-limit", "reject"}}) {
+  for (const Words& policy :
+       std::vector<Words>{{"default", "ack", needs_sync ? "disk" : "server"},
+                          {"safe", "ack", "replicas 1"},
+                          {"put", "ack", "replicas 1"},
+                          {"cap", "max", "2"},
+                          {"reuse", "on-reuse", "revoke"},
+                          {"final", "on-reuse", "revoke", "ack", "server"},
+                          {"phones", "on-reuse", "revoke", "repeat-rotation", "yes"},
+                          {"evict", "max", "2"},
+                          {"reject", "max", "2", "on-limit", "reject"}}) {
     Words& words =
         commands.emplace_back(Words{"SESSION.POLICY", policy[0], "SET", "tombstone", "3600",
                                     "history", "3600", "ack-timeout-ms", "1500"});

@@ -44,6 +44,7 @@ WriteBatch OneOfEach() {
   replicated.ack_replicas = 2;
   Add(batch, SessionPolicyOp{"shop", replicated});
   Add(batch, SessionTrimUserOp{"shop", "ana", 1'700'000'000'000, 300, 11});
+  Add(batch, SessionFirstUseOp{KeyOf(6)});
   return batch;
 }
 
@@ -65,6 +66,10 @@ TEST(SessionOpTest, AQuotaFollowsTheRestOfThePolicy) {
   EXPECT_FALSE(ReadPolicy(with + '\0', read)) << "no history is no number";
   policy.history_ms = 1;
   EXPECT_TRUE(ReadPolicy(with + '\1', read) && read == policy);
+  policy.repeat_rotation = true;
+  const std::string earlier_settings = with + std::string("\x01\x14\x00", 3);
+  EXPECT_TRUE(ReadPolicy(earlier_settings + '\1', read) && read == policy);
+  EXPECT_FALSE(ReadPolicy(earlier_settings + '\0', read));
 }
 
 /// Whether an op of any kind can be read.
@@ -79,6 +84,7 @@ bool DecodesAs(const Op& op) {
   SessionMarkNamespaceOp ns;
   SessionPolicyOp policy;
   SessionTrimUserOp trim;
+  SessionFirstUseOp use;
   switch (static_cast<int>(op.kind)) {
     case 64:
       return Decode(op, put, words);
@@ -96,6 +102,8 @@ bool DecodesAs(const Op& op) {
       return Decode(op, ns);
     case 71:
       return Decode(op, policy);
+    case 79:
+      return Decode(op, use);
     default:
       return Decode(op, trim);
   }
@@ -149,7 +157,7 @@ TEST(SessionOpTest, EveryKindComesBack) {
   int kinds = 0;
   for (Op op; reader.Next(op); ++kinds) EXPECT_TRUE(DecodesAs(op)) << static_cast<int>(op.kind);
   EXPECT_TRUE(reader.ok());
-  EXPECT_EQ(kinds, 10) << "one of them twice";
+  EXPECT_EQ(kinds, 11) << "one of them twice";
 }
 
 // A user and a namespace are the op's key, so that a router finds the slot without reading on.

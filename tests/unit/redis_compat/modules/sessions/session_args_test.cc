@@ -80,7 +80,7 @@ TEST_F(SessionArgsTest, ErrorsNameTheArgument) {
   ExpectRefused(
       "ERR no policy 'colour', must be one of: idle, abs, anon-idle, anon-abs, max, on-limit, "
       "grace-ms, quantum-ms, tombstone, max-bytes, on-reuse, strict-login, ack, ack-timeout-ms, "
-      "preset, max-sessions, max-memory, history, history-max, anon-unread",
+      "preset, max-sessions, max-memory, history, history-max, anon-unread, repeat-rotation",
       "SESSION.POLICY", "shop", "SET", "colour", "red");
   ExpectRefused("ERR max-bytes must be a number of bytes or a size such as 100mb, 1 to 67108864",
                 "SESSION.POLICY", "shop", "SET", "max-bytes", "much");

@@ -1,4 +1,4 @@
-// Tests NOREUSE, FOLLOW and EXCEPTHANDLE, the options for WebSockets whose token may be outdated.
+// Tests NOREUSE, NOGRACE, FOLLOW and EXCEPTHANDLE, the options for tokens that may be outdated.
 
 #include <gtest/gtest.h>
 
@@ -56,6 +56,30 @@ TEST_F(SessionSocketsTest, NoreuseOptionReportsARotatedTokenWithoutRevokingTheSe
   EXPECT_TRUE(IsLive());
   h.Run("SESSION.DESTROY", newest);
   EXPECT_EQ(h.Run("SESSION.GET", first, "NOREUSE"), "$-1\r\n");
+}
+
+TEST_F(SessionSocketsTest, NograceOptionAcceptsOnlyTheCurrentToken) {
+  Rotate({"GRACE", "120001"});
+  const uint64_t records = h.Records();
+  for (const char* const option : {"NOTOUCH", "NODATA", "BRIEF", "JOINED", "NOREUSE"})
+    EXPECT_TRUE(h.Run("SESSION.GET", first, "NOGRACE", option).starts_with("-REPLACED 120000 "));
+  EXPECT_EQ(h.Run("SESSION.GET", first, "NOGRACE", "NS", "blog"), "$-1\r\n");
+  EXPECT_EQ(h.Records(), records) << "a refused token extends nothing";
+  EXPECT_EQ(h.Run("SESSION.GET", newest, "NOGRACE"), h.Run("SESSION.GET", first));
+  EXPECT_EQ(h.Run("SESSION.GET", first, "NOGRACE", "FOLLOW"),
+            "-ERR NOGRACE and FOLLOW cannot be used together\r\n");
+  h.Run("SESSION.DESTROY", newest);
+  EXPECT_EQ(h.Run("SESSION.GET", first, "NOGRACE"), "$-1\r\n");
+}
+
+TEST_F(SessionSocketsTest, NograceOptionLeavesReuseDetectionToNoreuse) {
+  h.Run("SESSION.POLICY", "blog", "SET", "on-reuse", "revoke");
+  first = newest = BulksIn(h.Run("SESSION.CREATE", "blog", "ana")).at(1);
+  Rotate();
+  EXPECT_TRUE(h.Run("SESSION.GET", first, "NOGRACE", "NOREUSE").starts_with("-REPLACED "));
+  EXPECT_TRUE(IsLive());
+  EXPECT_EQ(h.Run("SESSION.GET", first, "NOGRACE"), "$-1\r\n");
+  EXPECT_FALSE(IsLive());
 }
 
 TEST_F(SessionSocketsTest, FollowOptionFindsTheSessionAfterEightRotations) {

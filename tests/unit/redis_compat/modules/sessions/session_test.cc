@@ -245,7 +245,7 @@ TEST_F(SessionModuleTest, RevokeCountsWhatItEnded) {
 
 TEST_F(SessionModuleTest, PolicyAndStatsAreMaps) {
   const std::string shown = h.Run("SESSION.POLICY", "shop");
-  EXPECT_EQ(shown.substr(0, 5), "*40\r\n");
+  EXPECT_EQ(shown.substr(0, 5), "*42\r\n");
   EXPECT_EQ(After(shown, "idle"), ":1800\r\n");
   EXPECT_EQ(h.Records(), 0U);
   h.Run("SESSION.POLICY", "default", "SET", "idle", "60");

@@ -11,6 +11,7 @@
 #include "store/cluster/slots/slot_sender.h"
 #include "store/cluster/slots/take_state_op.h"
 #include "store/operations/sessions/remote_login.h"
+#include "store/operations/sessions/repeated_rotation.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/user.h"
 #include "store/sessions/ended_sessions.h"
@@ -31,6 +32,7 @@ struct MovingSessions {
     policy.max = 3;
     policy.quota.sessions = 20;
     policy.on_reuse = seed % 2 == 0 ? OnReuse::kCount : OnReuse::kRevoke;
+    policy.repeat_rotation = seed % 4 >= 2;
     Add(from.batch, SessionPolicyOp{"web", policy});
     from.Apply();
   }
@@ -117,6 +119,7 @@ struct MovingSessions {
     EXPECT_EQ(copied.key, original.key);
     EXPECT_EQ(copied.view.version, original.view.version);
     EXPECT_EQ(copied.view.deadline(), original.view.deadline());
+    EXPECT_EQ(MayRepeat(copy, key, copied), MayRepeat(space, key, original));
   }
   [[nodiscard]] std::vector<std::string> RecordsOf(const SessionSpace& of,
                                                    const SessionKey& key) const {

@@ -35,21 +35,30 @@ TEST(PolicyTest, DefaultsAreTheDocumentedOnes) {
             "idle=1800 abs=2592000 anon-idle=600 anon-abs=86400 max=0 on-limit=evict grace-ms=0 "
             "quantum-ms=60000 tombstone=60 max-bytes=65536 on-reuse=count strict-login=no "
             "ack=server ack-timeout-ms=1000 preset=none max-sessions=0 max-memory=0 history=0 "
-            "history-max=20 anon-unread=0 ");
+            "history-max=20 anon-unread=0 repeat-rotation=no ");
 }
 
 TEST(PolicyTest, SetsEveryItem) {
   SessionPolicy policy;
-  const std::pair<std::string_view, std::string_view> items[] = {
-      {"idle", "1"},          {"abs", "2"},
-      {"anon-idle", "3"},     {"ANON-ABS", "4"},
-      {"max", "5"},           {"on-limit", "REJECT"},
-      {"grace-ms", "6"},      {"quantum-ms", "7"},
-      {"tombstone", "8"},     {"max-bytes", "9"},
-      {"on-reuse", "revoke"}, {"strict-login", "yes"},
-      {"ack", "Disk"},        {"ack-timeout-ms", "10"},
-      {"max-sessions", "11"}, {"MAX-MEMORY", "12Kb"},
-      {"history", "2min"},    {"anon-unread", "1h"}};
+  const std::pair<std::string_view, std::string_view> items[] = {{"idle", "1"},
+                                                                 {"abs", "2"},
+                                                                 {"anon-idle", "3"},
+                                                                 {"ANON-ABS", "4"},
+                                                                 {"max", "5"},
+                                                                 {"on-limit", "REJECT"},
+                                                                 {"grace-ms", "6"},
+                                                                 {"quantum-ms", "7"},
+                                                                 {"tombstone", "8"},
+                                                                 {"max-bytes", "9"},
+                                                                 {"on-reuse", "revoke"},
+                                                                 {"strict-login", "yes"},
+                                                                 {"ack", "Disk"},
+                                                                 {"ack-timeout-ms", "10"},
+                                                                 {"max-sessions", "11"},
+                                                                 {"MAX-MEMORY", "12Kb"},
+                                                                 {"history", "2min"},
+                                                                 {"anon-unread", "1h"},
+                                                                 {"repeat-rotation", "YES"}};
   for (const auto& [name, value] : items)
     EXPECT_TRUE(SetPolicyItem(policy, name, value).has_value()) << name;
   EXPECT_EQ(
@@ -57,7 +66,7 @@ TEST(PolicyTest, SetsEveryItem) {
       "idle=1 abs=2 anon-idle=3 anon-abs=4 max=5 on-limit=reject grace-ms=6 quantum-ms=7 "
       "tombstone=8 max-bytes=9 on-reuse=revoke strict-login=yes ack=disk "
       "ack-timeout-ms=10 preset=none max-sessions=11 max-memory=12288 history=120 history-max=20 "
-      "anon-unread=3600 ");
+      "anon-unread=3600 repeat-rotation=yes ");
   ASSERT_TRUE(SetPolicyItem(policy, "preset", "aal2").has_value());
   EXPECT_EQ(policy.quota, (SessionQuota{11, 12288})) << "a preset leaves the quota";
 }
