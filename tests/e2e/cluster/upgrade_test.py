@@ -173,6 +173,8 @@ class From050(SessionLimits):
                 node.call("SESSION.REMEMBER", token, 600)
             with self.assertRaisesRegex(ReplyError, "anon-unread needs .*0.6.0 on all nodes"):
                 node.call("SESSION.POLICY", "web", "SET", "anon-unread", 3600)
+            with self.assertRaisesRegex(ReplyError, "repeat-rotation needs .*0.6.0 on all nodes"):
+                node.call("SESSION.POLICY", "web", "SET", "repeat-rotation", "yes")
         wait_for(lambda: len({node.call("DEBUG", "DIGEST") for node in (last, *others)}) == 1)
         last.server.stop()
         last.start()
