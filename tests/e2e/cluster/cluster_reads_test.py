@@ -96,6 +96,20 @@ class ReplicaReads(ShardsCase):
         self.assertIsNone(self.replicas[0].call("SESSION.GET", old))
         self.assertIsNone(self.replicas[1].call("SESSION.GET", new))
 
+    def test_replicas_honor_nograce_and_a_first_use_outlasts_a_handover(self) -> None:
+        self.writer.call("SESSION.POLICY", "web", "SET", "repeat-rotation", "yes")
+        old, lost, previous = self.login(), self.login(), self.login()
+        self.writer.call("SESSION.ROTATE", old, "GRACE", 600_000)
+        for node in self.nodes:
+            self.assertRegex(self.connect(node).raw("SESSION.GET", old, "NOGRACE"), b"^-REPLACED ")
+        self.writer.call("SESSION.ROTATE", lost)
+        used = self.writer.call("SESSION.ROTATE", previous)[1]
+        self.assertIsNotNone(self.replicas[0].call("SESSION.GET", used, "NOGRACE"))
+        self.replicas[1].call("CLUSTER", "FAILOVER")
+        self.assertIsNotNone(self.replicas[1].call("SESSION.ROTATE", lost))
+        self.assertRegex(self.connect(self.replicas[1]).raw("SESSION.ROTATE", previous),
+                         b"^-NOSESSION ")
+
     @slow
     def test_paused_replica_does_not_return_a_destroyed_session_when_it_resumes(self) -> None:
         client, process = self.connect(self.replicas[0]), self.replicas[0].server.process
