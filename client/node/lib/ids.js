@@ -81,7 +81,7 @@ const tokenOf = (id) => id.padEnd(22, '.');
  */
 const eitherId = (next, old) => `${next}~${old}`;
 
-/** The ids in a cookie's value, newest first. @param {string} cookie */
-const idsOf = (cookie) => /^(cr_[\w-]{32,35})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
+/** The ids in a cookie's value. This package puts the newer one first. @param {string} cookie */
+const idsOf = (cookie) => /^([\w-]{32,38})~(.+)/.exec(cookie)?.slice(1) ?? [cookie];
 
 module.exports = { derivedId, eitherId, idsOf, isOwnId, newId, slotOf, standInId, tokenOf };

@@ -12,8 +12,9 @@ stand-in as replaced, for as long as the new session lives.
 import enum
 
 from ._errors import Exists, Replaced
+from ._format import MARKS, is_superseded
 from ._replies import named
-from ._state import EITHER, REPLACED, is_superseded
+from ._state import EITHER
 from ._store import RECENT_S, Store, send
 from ._tokens import derived_token
 from ._wire import Plan
@@ -68,7 +69,7 @@ class Arrival:
         that time, and the session lives on."""
         for old in self.ids:
             try:
-                head = yield from self._store.peek(old, "FIELDS", 1, REPLACED)
+                head = yield from self._store.peek(old, *MARKS)
                 if head and is_superseded(old, named(head["fields"])):
                     return old
                 if not head:

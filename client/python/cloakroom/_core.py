@@ -13,6 +13,7 @@ from ._codec import Data
 from ._context import Context
 from ._errors import (NoSession, Replaced, Revoked, SessionLimit, UserMismatch, VersionConflict,
                       WrongDevice)
+from ._format import MARKS, REPLACED, digest, is_superseded
 from ._hold import Hold
 from ._issuer import Issuer
 from ._lifetimes import LONGEST_S, Lifetime, limits
@@ -21,8 +22,7 @@ from ._presented import presented_tokens
 from ._record import Record
 from ._redis_py import CLIENT_ERRORS
 from ._replies import Stored, named, text
-from ._state import (ANONYMOUS, EITHER, ENDED, LOGGED_IN, NEW, REPLACED, SUPERSEDED, UNKNOWN,
-                     Snapshot, digest, is_superseded)
+from ._state import ANONYMOUS, EITHER, ENDED, LOGGED_IN, NEW, SUPERSEDED, UNKNOWN, Snapshot
 from ._store import RECENT_S, SINCE_0_4, Store, send
 from ._wire import Plan, Word
 
@@ -150,7 +150,7 @@ class RequestSession(Issuer):
         response set only the valid one, unless another request has replaced that id meanwhile."""
         if self.token and self.token == self._cookie and self.can_send_cookie:
             with contextlib.suppress(Replaced, *CLIENT_ERRORS):
-                head = yield from self.store.peek(self.token, "FIELDS", 1, REPLACED)
+                head = yield from self.store.peek(self.token, *MARKS)
                 if (head and text(head["user"]) == self.user
                         and not is_superseded(self.token, named(head["fields"]))):
                     self._cookie = None

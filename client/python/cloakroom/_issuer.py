@@ -5,6 +5,7 @@ import contextlib
 import functools
 import secrets
 import time
+from collections.abc import Iterable
 from typing import Any
 
 from ._arrival import CLOSED, OPENED, RENEWED, UNCLAIMED, Arrival
@@ -13,13 +14,14 @@ from ._context import Context
 from ._device_state import DeviceState
 from ._errors import (CookieNotSendable, Exists, NoSession, Quota, Replaced, Revoked,
                       VersionConflict, WrongDevice, log)
+from ._format import LIFETIME, MARKS, NEWEST, is_superseded, tag
 from ._lifetimes import SLACK_S, limits, time_left
 from ._migration import Switch
 from ._origin import Origin
 from ._record import Record
 from ._redis_py import NO_PERMISSION
 from ._replies import device, named, page, text
-from ._state import ANONYMOUS, EITHER, LOGGED_IN, REPLACED, UNKNOWN, Snapshot, is_superseded
+from ._state import ANONYMOUS, EITHER, LOGGED_IN, UNKNOWN, Snapshot
 from ._store import Command, may_have_run, send
 from ._tokens import new_token
 from ._wire import Plan, Word, paired
@@ -153,7 +155,9 @@ class Issuer(Record, DeviceState):
             policy = yield from send("SESSION.POLICY", self.store.namespace)
             words += limits(named(policy)["idle"])
         token = self.next_token(user)
-        rotate = self._rotation(token, new, {}, *words)
+        # A login replaces the lifetime, which the request may have read from Node's field.
+        notes = {name: new.fields[name] for name in self.store.notes if name in new.fields}
+        rotate = self._rotation(token, new, notes, *words, outdated=[LIFETIME])
         # After this request's own revocation, any later one has ended the session, or was made by
         # the same device. So a twin's revocation does not refuse this login.
         is_spared = self._spared == self.handle and self.auth_at is None
@@ -167,7 +171,7 @@ class Issuer(Record, DeviceState):
         """Returns the token that an earlier twin has issued, and its session, if it is current."""
         if token := (yield from arrival.token_of_twin(user)):
             with contextlib.suppress(Replaced, WrongDevice):
-                head = yield from self.store.peek(token, "FIELDS", 1, REPLACED, *self.read_options)
+                head = yield from self.store.peek(token, *MARKS, *self.read_options)
                 if (head and text(head["user"]) == user
                         and not is_superseded(token, named(head["fields"]))):
                     return token, head
@@ -245,11 +249,14 @@ class Issuer(Record, DeviceState):
             yield from send("SESSION.REVOKE", self.store.namespace, previous.user,
                             "HANDLE", 1, previous.handle)
 
-    def _rotation(self, token: str, new: Snapshot, notes: Fields, *words: Word) -> Command:
+    def _rotation(self, token: str, new: Snapshot, notes: Fields, *words: Word,
+                  outdated: Iterable[str] = ()) -> Command:
         """Prepares the command that saves the session under `token`."""
         assert self.token is not None
+        if self._is_tagged:
+            notes = notes | {NEWEST: tag(token)}
         return functools.partial(self.store.first_rotation, self.token, functools.partial(
-            self._write, "ROTATE", "TO", token, *words, *self._changes(new, notes)))
+            self._write, "ROTATE", "TO", token, *words, *self._changes(new, notes, outdated)))
 
     def _rotate(self, token: str, user: str, new: Snapshot, rotation: Plan[Any]) -> Plan[None]:
         assert self.token is not None

@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from ._codec import Fields
 from ._errors import Replaced
+from ._format import is_superseded
 from ._replies import named, text
-from ._state import is_superseded
 from ._store import Command, Store
 from ._wire import Plan
 

@@ -8,12 +8,12 @@ from typing import Any
 from . import _clock
 from ._codec import INTEGER, Data, Fields, fingerprints
 from ._errors import NoSession, Replaced, VersionConflict
+from ._format import MARKS, NEWEST, REPLACED, is_superseded
 from ._hold import Hold
 from ._lifetimes import LONGEST_S, Lifetime, end_of, fit, limits, time_left, timeout
 from ._origin import Origin, read_latest
 from ._replies import VALID_UNTIL, Stored, named, text
-from ._state import (ANONYMOUS, LOGGED_IN, NEW, REPLACED, SUPERSEDED, Snapshot, State, digest,
-                     is_superseded)
+from ._state import ANONYMOUS, LOGGED_IN, NEW, SUPERSEDED, Snapshot, State
 from ._store import Store, send
 from ._wire import Plan, Word, listed, paired
 
@@ -56,6 +56,7 @@ class Record:
         self._reserved: dict[str, str] = {}  # The next token to issue for each user.
         self._version = 0
         self._replaced: list[bytes] = []
+        self._is_tagged = False  # Whether the session has the field NEWEST.
         self._saved = _NOTHING
 
     def stored(self) -> Data:
@@ -130,12 +131,13 @@ class Record:
         """Decodes a session, and returns its data. Returns None if the store's internal fields show
         that the token was replaced or the session has expired."""
         user, version, handle, fields = stored
-        replaced = fields.pop(REPLACED, b"").split()
-        if replaced and digest(token) in replaced and not (self.hold and self.hold.follows(token)):
+        if is_superseded(token, fields) and not (self.hold and self.hold.follows(token)):
             self._stale = token
             if self.hold:
                 self.hold.awaits_cookie = True
             return None
+        replaced, is_tagged = fields.get(REPLACED, b"").split(), NEWEST in fields
+        self.store.hide_private(fields)
         data = self.store.data(fields, user)
         end, noted_at = data.pop(VALID_UNTIL, (0, None))
         lifetime = self._lifetime_of(data)
@@ -159,6 +161,7 @@ class Record:
         self.token, self.user, self.handle, self.valid_until = token, user, handle, end
         self.seen = self._version = version
         self.state, self._replaced = LOGGED_IN if user else ANONYMOUS, replaced
+        self._is_tagged = is_tagged
         if self.hold:
             self.hold.token = token
         elif not self.can_send_cookie:
@@ -218,7 +221,7 @@ class Record:
 
     def _is_superseded(self) -> Plan[bool]:
         assert self.token is not None
-        found = yield from self._read("FIELDS", 1, REPLACED)
+        found = yield from self._read(*MARKS)
         return is_superseded(self.token, named(found["fields"]))
 
     def _merge(self, new: Snapshot, keys: Sequence[str], *words: Word) -> Plan[Any]:
@@ -284,10 +287,10 @@ class Record:
             return {VALID_UNTIL: b"[%.3f,%d.0]" % (end, version)}
         return {VALID_UNTIL: codec.encode([round(end, 3), float(version)])}
 
-    def _changes(self, new: Snapshot, notes: Fields) -> list[Word]:
+    def _changes(self, new: Snapshot, notes: Fields, outdated: Iterable[str] = ()) -> list[Word]:
         old = self._saved.fields
         changed = {key: field for key, field in new.fields.items() if field != old.get(key)}
-        removed = old.keys() - new.fields.keys()
+        removed = (old.keys() - new.fields.keys()).union(outdated)
         for key in self.kept:
             changed.pop(key, None)
             removed.discard(key)

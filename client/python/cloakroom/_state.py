@@ -1,18 +1,11 @@
-"""Defines the states of a request's session, snapshots of its data, and its internal fields."""
+"""Defines the states of a request's session, and snapshots of its data."""
 
 import enum
-import hashlib
 from dataclasses import dataclass
 
 from ._codec import Fields, Fingerprints
 from ._lifetimes import Lifetime
 
-# The field that lists replaced tokens. During a renewal's grace period, concurrent requests can
-# still save and log out with the old token, but this field keeps new requests from using it.
-REPLACED = "_replaced_tokens"
-# A hidden field with the last sent cookie's expiry time, in Unix seconds.
-EXPIRES = "_cookie_expires"
-MAX_AGE = "_cookie_max_age"  # A hidden field with the `max_age` passed to `login`.
 EITHER = "~"  # Separates the old and the new token in the cookie after a lost reply.
 
 
@@ -40,13 +33,3 @@ class Snapshot:
     prints: Fingerprints
     named: str  # The user according to the session data.
     lifetime: Lifetime
-
-
-def digest(token: str) -> bytes:
-    """Hashes a token for the REPLACED field."""
-    return hashlib.sha256(token.encode("utf-8", "surrogateescape")).hexdigest()[:12].encode()
-
-
-def is_superseded(token: str, fields: Fields) -> bool:
-    """Whether a renewal has replaced the token with which these fields were read."""
-    return digest(token) in fields.get(REPLACED, b"").split()

@@ -3,15 +3,16 @@ commands."""
 
 import re
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from ._clock import Age, monotonic
 from ._codec import Codec, Data, Fields
 from ._errors import NoSession, Replaced
+from ._format import PRIVATE
 from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, LOST, NO_PERMISSION, TRY_AGAIN
-from ._replies import Stored, joined, named, stored
+from ._replies import VALID_UNTIL, Stored, joined, named, stored
 from ._wire import PAUSE, Plan, T, Word
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
@@ -86,6 +87,7 @@ class Store:
     codec: Codec
     # Returns the application's secret, from which twins derive their id.
     secret: Callable[[], str | bytes | None] = _no_secret
+    notes: Collection[str] = ()  # The private fields that the framework's session object manages.
     warned: bool = False  # Whether the warning about a preset's shorter lifetime was logged.
     # Until when the server is taken to lack the options of a release.
     _lacks_until: dict[str, float] = field(default_factory=dict)
@@ -196,4 +198,12 @@ class Store:
 
     def storable(self, data: Data) -> Data:
         """Returns the part of the session data that is stored."""
-        return data
+        if PRIVATE.isdisjoint(data):
+            return data
+        return {key: data[key] for key in data if key not in PRIVATE or key in self.notes}
+
+    def hide_private(self, fields: Fields) -> None:
+        """Removes the private fields, apart from `notes` and VALID_UNTIL."""
+        for name in PRIVATE.intersection(fields):
+            if name != VALID_UNTIL and name not in self.notes:
+                del fields[name]

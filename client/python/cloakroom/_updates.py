@@ -1,5 +1,6 @@
 """Sets and removes keys in all of a user's sessions, in the encoding of their store."""
 
+import contextlib
 import contextvars
 import re
 import weakref
@@ -10,15 +11,14 @@ from typing import Any, Protocol
 from . import _clock
 from ._codec import Data, Fields
 from ._core import RequestSession
-from ._errors import Error
+from ._errors import Error, VersionConflict
+from ._format import EXPIRES, MAX_AGE, PRIVATE, REPLACED, UNDO, undo_with
 from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
 from ._replies import VALID_UNTIL, Device, named
-from ._state import EXPIRES, MAX_AGE, REPLACED
 from ._store import Store, is_profile_of, send
 from ._wire import Plan, Sender, Word, listed, paired
 
-_HIDDEN = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL}
-_SIGNS_OF_A_STORE = {*_HIDDEN, "_auth_user_id", "_user_id"}
+_SIGNS_OF_A_STORE = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL, "_auth_user_id", "_user_id"}
 _OLD_SERVER = re.compile("unknown command|command doesn't exist|needs version")
 _SESSIONS_MAX = 8  # How many session objects are tracked per request.
 
@@ -57,6 +57,7 @@ class Rules:
     # The session key that holds the application's user, if the store is not configured to read it.
     login_key: str | None = None
     reads_prolong: Callable[[], bool] = lambda: True
+    is_shared: bool = False  # Whether the other packages may renew the same sessions.
 
 
 class Update:
@@ -84,10 +85,14 @@ class Update:
         fields = {key: store.codec.encode(value) for key, value in self._values.items()}
         if callable(store.user):
             for _, stored in (yield from self._read_all()).values():
+                store.hide_private(stored)
                 self._check_user(store, store.codec.data(stored))
         if not self._rules.reads_prolong():
             yield from self._end_expired(store)
         count = yield from self._update(fields)
+        if self._rules.is_shared:
+            for device in (yield from self._devices(self._user)):
+                yield from self._update_undo(device.handle, dict.fromkeys(self._remove) | fields)
         for own in request_sessions(str(self._user)):
             if (own._room.client is self._room.client and own._room.namespace == store.namespace
                     and (data := own._users_data()) is not None):
@@ -97,7 +102,7 @@ class Update:
     def _check_keys(self) -> None:
         rules = self._rules
         for key in (*self._values, *self._remove):
-            if key in _HIDDEN or key in rules.reserved:
+            if key in PRIVATE or key in rules.reserved:
                 raise ValueError(f"update_all_devices cannot change the key {key!r}, which is "
                                  "reserved for the session's login or lifetime")
             if key in self._values and key in self._remove:
@@ -123,6 +128,16 @@ class Update:
 
     def _update(self, fields: Fields) -> Plan[int]:
         return self._send("UPDATE", "ALL", *listed("DEL", self._remove), *paired("FIELDS", fields))
+
+    def _update_undo(self, handle: str, changes: Mapping[str, bytes | None]) -> Plan[None]:
+        while True:
+            version, stored = yield from self._read(handle)
+            if UNDO not in stored or not (undo := undo_with(stored[UNDO], changes)):
+                return
+            with contextlib.suppress(VersionConflict):
+                yield from self._send("UPDATE", "HANDLE", handle, "IFVER", version,
+                                      *paired("FIELDS", {UNDO: undo}))
+                return
 
     def _end_expired(self, store: Store) -> Plan[None]:
         """Ends the sessions whose stored expiry time has passed. SESSION.UPDATE changes their

@@ -15,9 +15,10 @@ from ._codec import Codec, Data, Fields, plain_json
 from ._core import RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
+from ._format import EXPIRES, LIFETIME, MAX_AGE, PRIVATE, TWO_WEEKS, converted_lifetime
 from ._hold import Hold
 from ._lifetimes import LONGEST_S
-from ._state import ENDED, EXPIRES, MAX_AGE, SUPERSEDED, UNKNOWN
+from ._state import ENDED, SUPERSEDED, UNKNOWN
 from ._store import FindUser, Store, id_in
 from ._updates import Rules, note_session
 from ._wire import Awaits, Client, Plan, T, call, is_asyncio
@@ -26,7 +27,6 @@ __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
 
 MaxAge = int | None | EllipsisType
 
-_TWO_WEEKS = 14 * 86400
 _USER = "\0user"  # The key that passes the user to RequestSession. It is never stored.
 
 
@@ -45,6 +45,12 @@ class _Store(Store):
 
     def storable(self, data: Data) -> Data:
         return {key: value for key, value in data.items() if key != _USER}
+
+    def hide_private(self, fields: Fields) -> None:
+        if LIFETIME in fields:
+            for name, value in converted_lifetime(fields[LIFETIME]).items():
+                fields.setdefault(name, self.codec.encode(value))
+        super().hide_private(fields)
 
     def data(self, fields: Fields, user: str) -> Data:
         return Store.data(self.naming or self, fields, user) | {_USER: user}
@@ -94,13 +100,14 @@ class _Sessions:
             raise TypeError(f"secret must be a str or bytes, not a {type(secret).__name__}")
         self.cloakroom = self._calls(client, namespace)
         self._idle = None if isinstance(max_age, EllipsisType) else _checked(max_age)
-        self._max_age = _TWO_WEEKS if max_age is ... else self._idle
+        self._max_age = TWO_WEEKS if max_age is ... else self._idle
         loads_array = plain_json if serializer is json else None
         codec = Codec(serializer.dumps, serializer.loads, loads_array)
-        self._store = _Store(namespace, _USER, codec, lambda: secret)
+        self._store = _Store(namespace, _USER, codec, lambda: secret, (MAX_AGE, EXPIRES))
         if user is not None:
             self._store.naming = _Naming(namespace, user, codec)
-        self.cloakroom._rules = Rules(self._store.naming or self._store, [_USER])
+        self.cloakroom._rules = Rules(self._store.naming or self._store, [_USER],
+                                      is_shared=serializer is json)
 
     def _user_in(self, data: Data) -> str:
         return self._store.naming.user_of(data) if self._store.naming else ""
@@ -204,7 +211,7 @@ class _Session(DeviceCalls):
             yield from self._save(extend=extend_cookie)
         except NoSession:
             # Raise only if changes were lost, not if the save merely extended the cookie.
-            if self._core.has_changed(self.data | self._notes):
+            if self._core.has_changed(self._with(self._notes)):
                 self._show(self._core.stored())
                 raise
         if self._core.has_two_ids:
@@ -254,11 +261,11 @@ class _Session(DeviceCalls):
         if core.token is None:
             if self.data or create:
                 yield from self._write(core.commit, "", dated)
-        elif (age > 1 + (self._sessions._lifetime(dated) or _TWO_WEEKS) // 100
+        elif (age > 1 + (self._sessions._lifetime(dated) or TWO_WEEKS) // 100
               and extend and core.can_send_cookie and core.state is not UNKNOWN):
             yield from self._write(core.commit, core.user, dated)
             self._prolonged = True
-        elif core.has_changed(self.data | self._notes):
+        elif core.has_changed(self._with(self._notes)):
             yield from self._write(core.commit, core.user, self._notes)
 
     def _dated(self, notes: Data) -> Data:
@@ -266,8 +273,12 @@ class _Session(DeviceCalls):
         max_age = notes.get(MAX_AGE, self._sessions._max_age)
         return notes | {EXPIRES: int(time.time()) + max_age} if max_age else notes
 
+    def _with(self, notes: Data) -> Data:
+        """Returns the data to store. The application's keys cannot replace private fields."""
+        return {key: value for key, value in self.data.items() if key not in PRIVATE} | notes
+
     def _write(self, operation: Callable[[Data], Plan[None]], user: str, notes: Data) -> Plan[None]:
-        data = self.data | notes | {_USER: user}
+        data = self._with(notes) | {_USER: user}
         yield from operation(data)
         self._notes, self._named = notes, self._sessions._user_in(data)
 

@@ -1,8 +1,9 @@
-// The stored form of a session: one JSON field per top-level key, plus hidden fields.
+// The stored form of a session: one JSON field per top-level key, plus private fields. The Python
+// and Go packages share it, and client/FORMAT.md describes it.
 'use strict';
+const { createHash } = require('node:crypto');
 const { monotonicNow, realNow } = require('../clock');
-const { isOwnId } = require('../ids');
-const { counted, record } = require('../link');
+const { CloakroomError, counted, record } = require('../link');
 const { State, liveState } = require('./state');
 
 /** @typedef {Map<string, string>} Fields */
@@ -29,31 +30,63 @@ const NEWEST = '.newest';
 // first. Requests with a replaced id read these values, so they gain no new privileges. `__proto__`
 // is the only field name that version 0.2.0 hides from the application.
 const UNDO = '__proto__';
-const RESERVED = [NEWEST, UNDO];
+// The field in which the other packages list the digests of the ids that they have renewed.
+const DIGESTS = '_replaced_tokens';
+/** The fields that show whether an id has been renewed. */
+const MARKS = [NEWEST, UNDO, DIGESTS];
 // The field in which the core and its adapters store the cookie's lifetime.
 const LIFETIME = '.lifetime';
+// The fields in which Python stores it: the seconds of a login, and the cookie's expiry time.
+const PYTHON_LIFETIME = ['_cookie_max_age', '_cookie_expires'];
 // The single field of a record that cannot be split by key, such as an array or encrypted text.
 const WHOLE = '.text';
+const PRIVATE = new Set([...MARKS, LIFETIME, ...PYTHON_LIFETIME, WHOLE, '_valid_until']);
 const OLD_IDS_MAX = 8; // How many replaced ids the server remembers per session.
 
 /** @param {string} id */
 const tagOf = (id) => JSON.stringify(id.slice(3, 7));
 
-/** @param {Data} data @returns {Fields} */
-function encode(data) {
+/** @param {string} id */
+const digestOf = (id) => createHash('sha256').update(id).digest('hex').slice(0, 12);
+
+/** Returns a field's value, or undefined if it is not JSON. @param {string} json */
+function parse(json) {
+  try {
+    return JSON.parse(json);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * @param {Data} data
+ * @param {Fields} [stored] An unchanged value keeps its text from these fields, because another
+ *   language may have written it with other spacing, or with more digits than a number holds.
+ * @returns {Fields}
+ */
+function encode(data, stored) {
   const fields = new Map();
   for (const name of Object.keys(data)) {
     const json = JSON.stringify(data[name]);
-    if (json !== undefined && !RESERVED.includes(name)) fields.set(name, json);
+    if (json === undefined || (PRIVATE.has(name) && name !== LIFETIME)) continue;
+    const old = stored?.get(name) ?? json;
+    fields.set(name, old === json || JSON.stringify(parse(old)) === json ? old : json);
   }
   return fields;
 }
 
-/** @param {Fields} fields */
+/**
+ * Removes unreadable fields from `fields`, so that a later write leaves them on the server.
+ * @param {Fields} fields
+ */
 function decode(fields) {
   /** @type {Data} */
   const data = {};
-  for (const [name, json] of fields) data[name] = JSON.parse(json);
+  for (const [name, json] of fields) {
+    const value = parse(json);
+    if (value === undefined) fields.delete(name);
+    else data[name] = value;
+  }
   return data;
 }
 
@@ -67,7 +100,7 @@ function hasTag(reply, id) {
   const name = reply[0] + NEWEST + reply[0];
   const at = reply.lastIndexOf(name);
   if (at < 0) return undefined;
-  return isOwnId(id) && reply.startsWith(tagOf(id), at + name.length);
+  return reply.startsWith(tagOf(id), at + name.length);
 }
 
 /** @returns {Undo[]} */
@@ -77,7 +110,16 @@ const parseUndo = (undo = '[]') => JSON.parse(undo);
 const liveUndo = (undo) => parseUndo(undo).filter(({ until }) => until > realNow());
 
 /** @param {Fields} fields @param {string} id */
-const isSuperseded = (fields, id) => fields.has(NEWEST) && fields.get(NEWEST) !== tagOf(id);
+const isSuperseded = (fields, id) => (fields.has(NEWEST) && fields.get(NEWEST) !== tagOf(id))
+  || Boolean(fields.get(DIGESTS)?.includes(digestOf(id)));
+
+/**
+ * Whether an id must see nothing, because another package may have renewed it without keeping the
+ * earlier values.
+ * @param {Fields} fields @param {string} id @param {boolean} isFollowed see `hiddenFields`
+ */
+const isShutOut = (fields, id, isFollowed) => (
+  !isFollowed && fields.has(DIGESTS) && isSuperseded(fields, id));
 
 /**
  * Returns the fields that renewals after the given id have changed, with their earlier values.
@@ -119,19 +161,25 @@ function parseFull(reply) {
 }
 
 /**
- * Returns a session as the given id may see it.
+ * Returns a session as the given id may see it. Fails with REPLACED if it may see nothing.
  * @param {Found} found @param {string} id @param {boolean} isFollowed see `hiddenFields`
+ * @param {(fields: Fields) => string | undefined} [lifetimeIn] finds the value of LIFETIME, which
+ *   otherwise stays hidden like the other private fields
  * @returns {import('./state').Stored}
  */
-function viewOf({ user, handle, updated, fields: all, version: given }, id, isFollowed) {
+function viewOf({ user, handle, updated, fields: all, version: given }, id, isFollowed,
+  lifetimeIn) {
   const version = Number(given);
   if (!version || typeof user !== 'string') throw new Error('unexpected reply to SESSION.GET');
+  if (isShutOut(all, id, isFollowed)) throw new CloakroomError('REPLACED 0');
   const newest = all.get(NEWEST);
   const undo = all.get(UNDO);
   const state = isSuperseded(all, id) ? State.SUPERSEDED : liveState(user);
   const fields = state === State.SUPERSEDED
     ? withChanges(all, hiddenFields(all, id, isFollowed)) : all;
-  for (const name of RESERVED) fields.delete(name);
+  const lifetime = lifetimeIn?.(fields);
+  for (const name of PRIVATE) fields.delete(name);
+  if (lifetime) fields.set(LIFETIME, lifetime);
   const readAt = monotonicNow();
   return { state, id, user, handle, version, seen: version, readAt, fields, newest, undo, updated };
 }
@@ -202,7 +250,7 @@ function changeOptions(changes) {
 }
 
 module.exports = {
-  LIFETIME, NEWEST, UNDO, WHOLE, changeOptions, changedNames, decode, encode, fieldsOf, hasTag,
-  hiddenFields, isSuperseded, liveUndo, nextUndo, parseFull, parseJoined, tagOf, undoWith, viewOf,
-  withChanges,
+  LIFETIME, MARKS, NEWEST, PRIVATE, PYTHON_LIFETIME, UNDO, WHOLE, changeOptions, changedNames,
+  decode, encode, fieldsOf, hasTag, hiddenFields, isShutOut, isSuperseded, liveUndo, nextUndo,
+  parseFull, parseJoined, tagOf, undoWith, viewOf, withChanges,
 };

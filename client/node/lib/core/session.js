@@ -5,7 +5,7 @@
 const { monotonicNow, realNow } = require('../clock');
 const { eitherId, newId, standInId } = require('../ids');
 const { hasCode, noSession, unless } = require('../link');
-const { changedNames, decode, encode, hiddenFields, withChanges } = require('./fields');
+const { changedNames, decode, encode, hiddenFields, isShutOut, withChanges } = require('./fields');
 const { logIn, logInDevice } = require('./login');
 const { MissedChanges } = require('./missed');
 const { State, isRecent, nothing } = require('./state');
@@ -189,7 +189,7 @@ class Session {
 
   /** The keys in which `data` differs from what is stored. @param {Data} data */
   changedKeys(data) {
-    return changedNames(this.stored.fields, encode(data));
+    return changedNames(this.stored.fields, encode(data, this.stored.fields));
   }
 
   /** Returns a copy of the stored session data. */
@@ -363,7 +363,8 @@ class Session {
     // No other request has a new visitor's id, and a check would count as the session's first read.
     if (!this.cookieId && !this.user) return Number(total);
     const marks = await this.confirmId();
-    const isHidden = !marks || hiddenFields(marks, this.id, this.followsRenewals).has(key);
+    const isHidden = !marks || isShutOut(marks, this.id, this.followsRenewals)
+      || hiddenFields(marks, this.id, this.followsRenewals).has(key);
     return isHidden ? undefined : Number(total);
   }
 

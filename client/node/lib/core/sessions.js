@@ -10,7 +10,7 @@ const { idleOption } = require('./writes');
 
 /** @import * as api from '../../core' */
 /** @import { Word } from '../link' */
-/** @import { Data } from './fields' */
+/** @import { Data, Fields } from './fields' */
 /** @import { Scope } from './scope' */
 /** @import { Replacement, Stored } from './state' */
 
@@ -21,6 +21,7 @@ const { idleOption } = require('./writes');
  * @property {number} [graceMs]
  * @property {(message: string) => void} [warn]
  * @property {(data: Data) => number | undefined} [lifetime] returns the cookie lifetime in seconds
+ * @property {(fields: Fields) => string | undefined} [lifetimeIn] as for `viewOf`
  * @property {(id: string) => Promise<void> | void} [retire] called before a session id is
  *   invalidated or logged out
  */
@@ -81,10 +82,11 @@ class Sessions extends Commands {
   #hasWarnedOfPreset = false;
 
   /** @param {Options} options */
-  constructor({ client, namespace, graceMs, warn, lifetime, retire }) {
+  constructor({ client, namespace, graceMs, warn, lifetime, lifetimeIn, retire }) {
     super({ client, namespace, warn });
     this.graceMs = graceMs ?? 10000;
     this.lifetime = lifetime;
+    this.lifetimeIn = lifetimeIn;
     this.retire = retire;
     trackRequests();
   }
@@ -163,7 +165,7 @@ class Sessions extends Commands {
       if (reply === null) return undefined;
       // The client decodes replies as UTF-8, which only an ASCII separator survives.
       if (typeof reply === 'string' && reply[0] > '\x7f') return this.#readFull(id, purpose, check);
-      return viewOf(parseJoined(reply), id, purpose === 'reload');
+      return viewOf(parseJoined(reply), id, purpose === 'reload', this.lifetimeIn);
     });
   }
 
@@ -186,7 +188,8 @@ class Sessions extends Commands {
     const options = READ_OPTIONS[purpose];
     const reply = await this.oldIdOptions.use((isKnown) => (
       this.onToken('GET', id, ...(isKnown ? options : options.slice(0, -1)), ...more)));
-    return reply === null ? undefined : viewOf(parseFull(reply), id, purpose === 'reload');
+    if (reply === null) return undefined;
+    return viewOf(parseFull(reply), id, purpose === 'reload', this.lifetimeIn);
   }
 
   /** Restarts a session's idle timeout. @param {string} id @param {Data} data sets that timeout */

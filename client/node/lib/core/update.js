@@ -2,7 +2,7 @@
 'use strict';
 const { CloakroomError, hasCode, pages, record } = require('../link');
 const {
-  LIFETIME, NEWEST, UNDO, WHOLE, changeOptions, decode, encode, fieldsOf, undoWith, withChanges,
+  PRIVATE, UNDO, WHOLE, changeOptions, decode, encode, fieldsOf, undoWith, withChanges,
 } = require('./fields');
 const { keyChangingUser } = require('./users');
 
@@ -16,7 +16,6 @@ const { keyChangingUser } = require('./users');
  * @property {{encode(data: Data): Fields, decode(fields: Fields): Data | Promise<Data>}} [codec]
  */
 
-const HIDDEN = [LIFETIME, NEWEST, UNDO, WHOLE];
 const PAGE_SIZE = 1000;
 const LISTINGS_MAX = 4;
 
@@ -40,7 +39,7 @@ function parseArguments(set, remove, reserved) {
   }
   for (const [key, value] of values) {
     if (typeof key !== 'string') throw refusal(String(key), 'a key must be a string');
-    if ([...HIDDEN, ...reserved].includes(key)) throw refusal(key, 'the key is reserved');
+    if (PRIVATE.has(key) || reserved.includes(key)) throw refusal(key, 'the key is reserved');
     if (['function', 'symbol'].includes(typeof value)) throw refusal(key, 'the value is not JSON');
   }
   return values;
@@ -83,7 +82,7 @@ async function* sessionsOf(sessions, user) {
  */
 async function changesFor({ userOf, codec = { encode, decode } }, user, values, fields) {
   if (fields?.has(WHOLE)) throw storedWhole();
-  for (const name of HIDDEN) fields?.delete(name);
+  for (const name of PRIVATE) fields?.delete(name);
   const before = fields && await codec.decode(fields);
   const data = withChanges(new Map(Object.entries(before ?? { cookie: {} })), values);
   const encoded = codec.encode(Object.fromEntries(data));

@@ -4,8 +4,8 @@ const { monotonicNow, realNow } = require('../clock');
 const { isOwnId, tokenOf } = require('../ids');
 const { counted, hasCode, noSession, option, record, unless } = require('../link');
 const {
-  NEWEST, UNDO, changeOptions, changedNames, encode, fieldsOf, isSuperseded, liveUndo, nextUndo,
-  tagOf,
+  LIFETIME, MARKS, NEWEST, PYTHON_LIFETIME, UNDO, changeOptions, changedNames, encode, fieldsOf,
+  isSuperseded, liveUndo, nextUndo, tagOf,
 } = require('./fields');
 const { revokedAt } = require('./scope');
 const { State, liveState } = require('./state');
@@ -55,7 +55,7 @@ const loginOf = ({ scope }, user) => (user && scope ? { user, scope } : undefine
  * @returns {Promise<number>} the session's remaining lifetime in milliseconds, or 0 if unknown
  */
 async function put(session, user, id, options, standIn) {
-  const fields = encode(session.data);
+  const fields = encode(session.data, session.stored.fields);
   const sent = session.missed.applyTo(user, fields);
   const tag = isOwnId(id) ? [[NEWEST, tagOf(id)]] : [];
   const began = realNow();
@@ -119,7 +119,7 @@ async function update(session, change, details = {}) {
   const { user = old.user, id = old.id, options = [], alsoHidden = [] } = details;
   const isRotation = change === Change.LOGIN || change === Change.RENEWAL;
   const endsOldIds = change === Change.LOGIN || change === Change.LOGOUT;
-  const fields = encode(session.data);
+  const fields = encode(session.data, old.fields);
   const gained = secondsOf(sessions, session.data) - secondsOf(sessions, session.storedData());
   const words = [
     ...(change === Change.LOGIN ? ['USER', user] : []),
@@ -135,7 +135,9 @@ async function update(session, change, details = {}) {
   const plan = (base) => {
     const sent = session.missed.applyTo(user, fields, old.fields);
     const names = changedNames(old.fields, sent);
-    const changes = names.map((name) => [name, sent.get(name)]);
+    // A login replaces the lifetime, which the request may have read from Python's fields.
+    const lifetimes = change === Change.LOGIN ? [LIFETIME, ...PYTHON_LIFETIME] : [];
+    const changes = [...new Set([...names, ...lifetimes])].map((name) => [name, sent.get(name)]);
     if (isRotation) changes.push([NEWEST, tagOf(id)]);
     const { graceUntil } = session;
     const kept = graceUntil ? nextUndo(base, [...names, ...alsoHidden], newestIn(base), graceUntil)
@@ -242,10 +244,10 @@ async function dropExpiredUndo(session) {
 
 /**
  * Finds out whether another request has renewed the id.
- * @param {Session} session @returns the fields NEWEST and UNDO, unless the id is no longer valid
+ * @param {Session} session @returns the fields of MARKS, unless the id is no longer valid
  */
 async function checkNewest(session) {
-  const { fields } = await session.sessions.peek(session.id, 'FIELDS', 2, NEWEST, UNDO);
+  const { fields } = await session.sessions.peek(session.id, ...counted('FIELDS', MARKS));
   const marks = fields ? fieldsOf(fields) : undefined;
   if (!marks || isSuperseded(marks, session.id)) session.stored.state = State.SUPERSEDED;
   return marks;

@@ -1,6 +1,6 @@
 // Tracks the session cookie's lifetime, which is stored in a hidden session field.
 'use strict';
-const { LIFETIME } = require('../core/fields');
+const { LIFETIME, PYTHON_LIFETIME } = require('../core/fields');
 
 /**
  * @typedef {{maxAge?: number, sentAt: number}} Lifetime `maxAge` is in seconds, and `sentAt` in
@@ -24,6 +24,18 @@ const startingNow = (maxAge) => (maxAge === null ? undefined : { maxAge, sentAt:
 /** @param {Lifetime} [lifetime] */
 const cookieAgeOf = (lifetime) => lifetime && (lifetime.maxAge ?? DEFAULT_COOKIE_AGE);
 
+/**
+ * Returns a session's LIFETIME field, or else converts Python's fields.
+ * @param {import('../core/fields').Fields} fields @param {number | null} [usualMaxAge] the option
+ */
+function lifetimeIn(fields, usualMaxAge) {
+  if (fields.has(LIFETIME)) return fields.get(LIFETIME);
+  const [seconds, expires] = PYTHON_LIFETIME.map((name) => Number(fields.get(name)));
+  if (!expires) return undefined;
+  const maxAge = seconds || (usualMaxAge ?? undefined);
+  return JSON.stringify({ maxAge, sentAt: (expires - (maxAge ?? DEFAULT_COOKIE_AGE)) * 1000 });
+}
+
 /** Whether the cookie must be sent again, to last as long as its session.
  * @param {Lifetime} [lifetime] */
 function isAging(lifetime) {
@@ -41,4 +53,4 @@ function checkMaxAge(maxAge) {
   throw new TypeError(`maxAge must be a positive whole number of seconds, got ${maxAge}`);
 }
 
-module.exports = { LIFETIME, checkMaxAge, cookieAgeOf, isAging, maxAgeOf, startingNow };
+module.exports = { LIFETIME, checkMaxAge, cookieAgeOf, isAging, lifetimeIn, maxAgeOf, startingNow };

@@ -9,7 +9,7 @@ const { text } = require('../link');
 const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { facadeOf, sessionOf } = require('./facade');
-const { checkMaxAge, maxAgeOf } = require('./lifetime');
+const { checkMaxAge, lifetimeIn, maxAgeOf } = require('./lifetime');
 const { Session, formatOf } = require('./session');
 
 /** @import * as api from '../../core' */
@@ -39,7 +39,9 @@ class Sessions {
   constructor({ maxAge, secret, user, ...options }, hasAdapter) {
     if (!hasAdapter) refuseDeviceOptions('the core', options, ['bindToDevice']);
     this.#check = deviceCheck(options);
-    this.#core = new core.Sessions({ ...options, lifetime: maxAgeOf });
+    this.#core = new core.Sessions({
+      ...options, lifetime: maxAgeOf, lifetimeIn: (fields) => lifetimeIn(fields, maxAge),
+    });
     this.#maxAge = checkMaxAge(maxAge);
     if (secret !== undefined && (typeof secret !== 'string' || !secret)) {
       throw new TypeError('the option secret must be a string that is not empty');

@@ -15,6 +15,7 @@ from .._cookies import made_private, needs_secure
 from .._core import RequestSession
 from .._devices import device_meta
 from .._errors import NoSession, RefreshPending, warn_of_dropped_save
+from .._format import EXPIRES
 from .._hold import Hold
 from .._migration import Switch, switch_options
 from .._presented import PresentedTokens
@@ -77,7 +78,7 @@ class CloakroomInterface(SessionInterface):
         self._meta = meta or (lambda request: device_meta(request.environ))
         self._remember_cookie, self._skip = remember_cookie, skip
         self._switched_at, self._keep_old = switch_options(take_over, switched_at, keep_old)
-        self._store = Store(namespace, user, codec(serializer), _secret_key)
+        self._store = Store(namespace, user, codec(serializer), _secret_key, [EXPIRES])
         self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
         self._device_options = device_options(bind_to_device, record_addresses)
         if bind_to_device is not False:

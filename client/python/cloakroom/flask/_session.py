@@ -13,7 +13,8 @@ from .._cookies import BROWSER_AGE_MAX_S, is_shared
 from .._core import RequestSession
 from .._devices import Devices
 from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
-from .._state import ENDED, EXPIRES, NEW
+from .._format import EXPIRES
+from .._state import ENDED, NEW
 from .._updates import note_session
 from .._wire import Plan
 
