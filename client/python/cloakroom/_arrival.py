@@ -16,7 +16,7 @@ from ._format import MARKS, is_superseded
 from ._replies import named
 from ._state import EITHER
 from ._store import RECENT_S, Store, send
-from ._tokens import derived_token
+from ._tokens import SERVER_TOKENS
 from ._wire import Plan
 
 
@@ -83,9 +83,10 @@ class Arrival:
         secret = self._store.secret()
         if not (self._form and secret):
             return None
-        return derived_token(user, secret, self._store.namespace, old, user, *self._form)
+        return self._store.tokens.derived(user, secret, self._store.namespace, old, user,
+                                          *self._form)
 
     def _stand_in(self, old: str) -> str:
         """The id contains the cookie separator, so no cookie can open or end its session."""
-        return derived_token(old, self._store.secret() or b"", self._store.namespace, old,
-                             prefix=EITHER)
+        return SERVER_TOKENS.derived(old, self._store.secret() or b"", self._store.namespace, old,
+                                     prefix=EITHER)

@@ -23,7 +23,6 @@ from ._redis_py import NO_PERMISSION
 from ._replies import device, named, page, text
 from ._state import ANONYMOUS, EITHER, LOGGED_IN, UNKNOWN, Snapshot
 from ._store import Command, may_have_run, send
-from ._tokens import new_token
 from ._wire import Plan, Word, paired
 
 _ADVICE = ("The user was logged out everywhere after this request began. If the request checks or "
@@ -214,9 +213,7 @@ class Issuer(Record, DeviceState):
         token = self.next_token(user) if user or user in self._reserved else None
         command: Command
         if token is None:
-            # SESSION.ANON involves only one shard. Resending it is harmless, because the extra
-            # anonymous session simply expires.
-            command = functools.partial(send, "SESSION.ANON", store.namespace, *words)
+            command = functools.partial(store.create_anonymous, *words)
         elif stand_in:
             command = functools.partial(store.first_rotation, stand_in, functools.partial(
                 store.on, "ROTATE", stand_in, "TO", token, "USER", user, *words))
@@ -302,7 +299,8 @@ class Issuer(Record, DeviceState):
 
     def _random_token(self, user: str) -> str:
         if user not in self._reserved:
-            self._reserved[user] = new_token(user or self.token or secrets.token_hex(4))
+            beside = user or self.token or secrets.token_hex(4)
+            self._reserved[user] = self.store.tokens.random(beside)
         return self._reserved[user]
 
     def _arrival(self) -> Arrival | None:

@@ -12,7 +12,8 @@ from ._codec import Codec, Data, Fields
 from ._errors import NoSession, Replaced
 from ._format import PRIVATE
 from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, LOST, NO_PERMISSION, TRY_AGAIN
-from ._replies import VALID_UNTIL, Stored, joined, named, stored
+from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
+from ._tokens import SERVER_TOKENS, TokenForm
 from ._wire import PAUSE, Plan, T, Word
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
@@ -88,6 +89,7 @@ class Store:
     # Returns the application's secret, from which twins derive their id.
     secret: Callable[[], str | bytes | None] = _no_secret
     notes: Collection[str] = ()  # The private fields that the framework's session object manages.
+    tokens: TokenForm = SERVER_TOKENS
     warned: bool = False  # Whether the warning about a preset's shorter lifetime was logged.
     # Until when the server is taken to lack the options of a release.
     _lacks_until: dict[str, float] = field(default_factory=dict)
@@ -111,6 +113,15 @@ class Store:
                 self._note_refusal(SINCE_0_4, error)
         reply = yield from self.on("GET", token, *words, resend=False)
         return stored(named(reply)) if reply else None
+
+    def create_anonymous(self, *words: Word) -> Plan[Any]:
+        """SESSION.ANON chooses a slot in a shard that is up, so a token of another form takes that
+        slot. Resending the command is harmless, because the extra session simply expires."""
+        reply = yield from send("SESSION.ANON", self.namespace, *words)
+        if self.tokens is SERVER_TOKENS:
+            return reply
+        first = text(named(reply)["token"])
+        return (yield from self.on("ROTATE", first, "TO", self.tokens.random(first), "GRACE", 0))
 
     def peek(self, token: str, *words: Word) -> Plan[dict[str, Any]]:
         """Reads a session without extending it or counting reuse. The result is empty if there is

@@ -1,6 +1,5 @@
-"""Makes session tokens: 35 URL-safe characters, in a chosen cluster slot."""
+"""Makes session tokens in a chosen cluster slot."""
 
-import base64
 import binascii
 import hmac
 import itertools
@@ -11,29 +10,36 @@ from collections.abc import Callable
 
 from redis.crc import REDIS_CLUSTER_HASH_SLOTS, key_slot
 
-_SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair).decode()
-             for pair in itertools.product(string.ascii_letters.encode(), repeat=2)}
+
+class TokenForm:
+    """The characters and the length of a store's tokens. The last two characters set the slot."""
+
+    def __init__(self, alphabet: str, length: int) -> None:
+        self._letters, self._head_length = (alphabet.encode() * 256)[:256], length - 2
+        self._suffixes = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair)
+                          for pair in itertools.product(alphabet.encode(), repeat=2)}
+
+    def random(self, beside: str) -> str:
+        """Returns a random token in the same slot as `beside`, which is a user id or a token."""
+        return self._placed(beside, lambda _: secrets.token_bytes(self._head_length))
+
+    def derived(self, beside: str, secret: str | bytes, *parts: str, prefix: str = "") -> str:
+        """Like `random`, but the same arguments give the same token: an HMAC of `parts`."""
+        key = secret.encode("utf-8", "surrogateescape") if isinstance(secret, str) else secret
+
+        def draw(attempt: int) -> bytes:
+            message = json.dumps(["cloakroom token", attempt, *parts]).encode()
+            return hmac.digest(key, message, "sha512")
+
+        return self._placed(beside, draw, prefix.encode())
+
+    def _placed(self, beside: str, draw: Callable[[int], bytes], prefix: bytes = b"") -> str:
+        slot, attempts = key_slot(beside.encode("utf-8", "surrogateescape")), itertools.count()
+        while True:  # CRC16 is linear, so a table gives the suffix that puts a token in the slot.
+            head = (prefix + draw(next(attempts)).translate(self._letters))[:self._head_length]
+            if suffix := self._suffixes.get(slot ^ key_slot(head + b"\0\0")):
+                return (head + suffix).decode()
 
 
-def new_token(beside: str) -> str:
-    """Returns a random token in the same slot as `beside`, which is a user id or another token."""
-    return _placed(beside, lambda _: secrets.token_urlsafe(25))
-
-
-def derived_token(beside: str, secret: str | bytes, *parts: str, prefix: str = "") -> str:
-    """Like `new_token`, but the same arguments give the same token: an HMAC of `parts`."""
-    key = secret.encode("utf-8", "surrogateescape") if isinstance(secret, str) else secret
-
-    def draw(attempt: int) -> str:
-        message = json.dumps(["cloakroom token", attempt, *parts]).encode()
-        return prefix + base64.urlsafe_b64encode(hmac.digest(key, message, "sha256")).decode()
-
-    return _placed(beside, draw)
-
-
-def _placed(beside: str, draw: Callable[[int], str]) -> str:
-    slot, attempts = key_slot(beside.encode("utf-8", "surrogateescape")), itertools.count()
-    while True:  # CRC16 is linear, so a table gives the suffix that puts a token in the slot.
-        head = draw(next(attempts))[:33]
-        if suffix := _SUFFIXES.get(slot ^ key_slot(head.encode() + b"\0\0")):
-            return head + suffix
+# The form of the server's own tokens. Those in one slot have over 190 random bits.
+SERVER_TOKENS = TokenForm(string.ascii_letters + string.digits + "-_", 35)

@@ -2,6 +2,7 @@
 
 import functools
 import json
+import string
 from datetime import datetime
 from importlib import import_module
 from typing import Any
@@ -24,6 +25,7 @@ from .._devices import Devices
 from .._errors import log
 from .._migration import Switch, switch_options
 from .._store import Store
+from .._tokens import TokenForm
 from .._updates import Rules
 from ._old import EXPIRY, OldEngines
 
@@ -32,6 +34,9 @@ _DEFAULTS: dict[str, Any] = {
     "BIND_TO_DEVICE": False, "RECORD_ADDRESSES": False,
     "TAKE_OVER": None, "SWITCHED_AT": None, "KEEP_OLD": False,
 }
+# Django's own form, because sites keep keys in columns of that width, which may ignore case. The
+# keys in one slot have about 150 random bits.
+_KEYS = TokenForm(string.ascii_lowercase + string.digits, 32)
 
 
 def option(name: str) -> Any:
@@ -102,7 +107,7 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
             if not warning.is_silenced():
                 log().warning("%s %s", warning.msg, warning.hint)
     room = Cloakroom(_client(), option("NAMESPACE"))
-    store = Store(room.namespace, option("USER"), codec, _secret_key)
+    store = Store(room.namespace, option("USER"), codec, _secret_key, tokens=_KEYS)
     reserved = auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY, EXPIRY
     room._rules = Rules(store, reserved,
                         reads_prolong=lambda: bool(settings.SESSION_SAVE_EVERY_REQUEST))
