@@ -33,6 +33,17 @@ class Imports(unittest.TestCase):
         order = list(graphlib.TopologicalSorter(graph).static_order())
         self.assertLess(order.index("cloakroom._wire"), order.index("cloakroom.django"))
 
+    def test_library_that_is_too_old_is_named(self) -> None:
+        for library, version, module, oldest in (
+                ("redis", "3.5.3", "cloakroom", "4.3"), ("Flask", "1.1.4", "cloakroom.flask", "2.0"),
+                ("Django", "3.1.14", "cloakroom.django", "3.2"),
+                ("Channels", "2.4.0", "cloakroom.django", "3.0")):
+            code = (f"import sys, types; sys.modules[{library.lower()!r}] = types.SimpleNamespace("
+                    f"__version__={version!r}); import {module}")
+            done = subprocess.run([sys.executable, "-B", "-c", code], cwd=ROOT, text=True,
+                                  stderr=subprocess.PIPE)
+            self.assertIn(f"needs {library} {oldest} or later, but {version} is", done.stderr)
+
     def test_import_ignores_a_plain_folder_named_valkey(self):
         with tempfile.TemporaryDirectory() as project:
             pathlib.Path(project, "valkey").mkdir()

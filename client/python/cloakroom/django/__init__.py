@@ -1,8 +1,13 @@
 """Django's sessions in Cloakroom: `SESSION_ENGINE = "cloakroom.django"`."""
 
+from .._versions import require
 from ..asgi import CloakroomSocketMiddleware
-from ._hooks import SessionMiddleware
-from ._session import SessionStore
-from ._settings import cloakroom
+
+require("Django", (3, 2))
+require("Channels", (3, 0))
+
+from ._hooks import SessionMiddleware  # noqa: E402
+from ._session import SessionStore  # noqa: E402
+from ._settings import cloakroom  # noqa: E402
 
 __all__ = ["CloakroomSocketMiddleware", "SessionMiddleware", "SessionStore", "cloakroom"]
