@@ -15,7 +15,8 @@ from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpResponse
 from django.test import RequestFactory, override_settings
 from django.utils import timezone
-from django_site import DjangoCase, request_with, saved, stored
+from django_site import ANA, BOB, DjangoCase, request_with, saved, stored
+from redis.crc import key_slot
 
 from cloakroom import Blocked, SessionLimit, Watcher
 from cloakroom._replies import named
@@ -48,6 +49,22 @@ class DjangoTest(DjangoCase):
             late.save()
 
     @override_settings(SESSION_COOKIE_AGE=1000)
+    def test_new_keys_have_djangos_form_and_older_ones_stay_valid(self) -> None:
+        keys = [saved(cart=3).session_key]
+        self.browser.cookies["sessionid"] = older = named(cloakroom().send(
+            "SESSION.ANON", self._testMethodName, "FIELDS", 1, "cart", 3))["token"].decode()
+        self.assert_sees(None, 3)
+        for action in (lambda request: auth.login(request, ANA),
+                       lambda request: request.session.cycle_key(),
+                       lambda request: request.session.reauth(),
+                       lambda request: auth.login(request, BOB)):
+            self.visit(action)
+            keys.append(self.key)
+        self.assertEqual((len(older), len(set(keys))), (35, 5))
+        self.assertRegex(" ".join(keys), r"^([a-z0-9]{32}( |$)){5}$")
+        self.assertEqual([key_slot(key.encode()) for key in keys[1:]],
+                         [key_slot(b"%d" % user.pk) for user in (ANA, ANA, ANA, BOB)])
+
     def test_watch_ends_when_the_session_expires_without_a_save(self):
         watcher, ended = Watcher(check_every=0.02), queue.Queue()
         sessions = [SessionStore(saved(**{auth.SESSION_KEY: "1"}).session_key) for _ in range(3)]
