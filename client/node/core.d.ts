@@ -85,9 +85,14 @@ export interface DeviceOptions {
   bindToDevice?: boolean | BindingOptions;
   /** Records `meta.ip` on each read, so that the device list shows recent `addresses`. */
   recordAddresses?: boolean;
+  /**
+   * Lets clients other than browsers send the id as `Authorization: Bearer`, and get a new one in
+   * the header `Session-Token`.
+   */
+  bearer?: boolean;
 }
 
-export interface SessionsOptions extends WatchOptions, Pick<DeviceOptions, 'recordAddresses'> {
+export interface SessionsOptions extends WatchOptions, Omit<DeviceOptions, 'bindToDevice'> {
   client: Client;
   namespace: string;
   /**
@@ -130,6 +135,11 @@ export interface OpenOptions {
    * `action` tells apart forms that share it.
    */
   form?: { method: string; url: string; action?: string };
+  /**
+   * Finds a request header by its lowercase name, for the option `bearer`. It is used only if the
+   * cookie's value is null or undefined.
+   */
+  header?: (name: string) => string | null | undefined;
   /** Whether a cookie can still be set. If not, calls that need one fail with `NOCOOKIE`. */
   canSetCookie?: () => boolean;
   /** Called as soon as there is a new cookie to set, even if the operation then fails. */
@@ -183,6 +193,10 @@ export interface Session extends SessionData {
   data: SessionData;
   /** Whether the session is bound to a device, but the request has no valid device cookie. */
   readonly wrongDevice: boolean;
+  /** Whether the id travels in headers. No other site can make a browser send this request. */
+  readonly isBearer: boolean;
+  /** The headers to set in place of a cookie after a bearer request. The adapters set them. */
+  readonly bearerHeaders: Record<string, string>;
   /** Whether `commit` is needed, because of unsaved changes, pending calls or a new cookie. */
   readonly needsCommit: boolean;
   /**

@@ -13,6 +13,8 @@ declare global {
     interface Request {
       /** Set if the session is bound to a device, but the request has no valid device cookie. */
       wrongDevice?: true;
+      /** Set if the id travels in headers. No other site can make a browser send this request. */
+      isBearer?: true;
     }
   }
 }
@@ -63,7 +65,8 @@ export class CloakroomStore extends Store {
   clear(callback?: (error?: unknown) => void): Promise<void>;
 
   /**
-   * Replaces `session({ store, ...options })`. Required for `bindToDevice` and `recordAddresses`.
+   * Replaces `session({ store, ...options })`. Required for `bearer`, `bindToDevice` and
+   * `recordAddresses`.
    */
   middleware(options: Omit<SessionOptions, 'store'>): RequestHandler;
   /** Atomically adds to an integer in the session, so that no concurrent increment is lost. */

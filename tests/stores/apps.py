@@ -75,14 +75,14 @@ class App(contextlib.ExitStack):
     can start at once. With `installed`, these variables replace those that lead to the checkout.
     `worker` asks for one long-lived worker, and `sockets` for sockets, with these variables.
     `walks` asks for the site of the walks. `more` has variables that only this application knows.
-    The command `under` runs it."""
+    With `bearer`, the store has that option, and browsers use it. The command `under` runs it."""
 
     def __init__(self, folder: pathlib.Path, store_port: int, mode: str, client: str = "",
                  installed: dict[str, str] | None = None, *, worker: bool = False,
                  timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT,
                  sockets: dict[str, str] | None = None, kind: str = "managed",
                  more: dict[str, str] | None = None, under: tuple[str, ...] = (),
-                 account: tuple[str, ...] = (), walks: bool = False) -> None:
+                 account: tuple[str, ...] = (), walks: bool = False, bearer: bool = False) -> None:
         super().__init__()
         self.about = description(folder)
         if worker:
@@ -91,7 +91,7 @@ class App(contextlib.ExitStack):
             self.about |= self.about["walks"]
         if sockets:
             self.about |= self.about["sockets"]
-        self.mode = mode
+        self.mode, self.is_bearer = mode, bearer
         self.tap = self.enter_context(Tap(store_port, account))
         self.port = servers.free_port()
         scratch = self.enter_context(tempfile.TemporaryDirectory(prefix="cloakroom-stores-"))
@@ -109,7 +109,7 @@ class App(contextlib.ExitStack):
             "PORT": str(self.port), "STORE_PORT": str(self.tap.port),
             "STORE_NAMESPACE": NAMESPACE, "STORE_MODE": mode, "STORE_TIMEOUT_MS": str(timeout_ms),
             "STORE_CLIENT": client or self.about["clients"][0], "STORE_KIND": kind,
-            "SWITCHED_AT": str(time.time_ns() // 10**6)} | (more or {})
+            "STORE_BEARER": "1" * bearer, "SWITCHED_AT": str(time.time_ns() // 10**6)} | (more or {})
         command = [*under, *map(filled, self.about["command"])]
         if self.about.get("hosted"):
             self._start_in(Host(*command), variables)
@@ -162,7 +162,9 @@ class Browser:
     def __init__(self, app: App, agent: str = "Phone") -> None:
         self.app = app
         self.agent = agent
-        self.cookie = ""  # the session's, as name=value
+        self.is_bearer = app.is_bearer  # whether it is a phone, which has its id in headers
+        self.own_headers: dict[str, str] = {}
+        self.cookie = ""  # the session's, as name=value, or a phone's id
         self.cookie_end = 0.0
         self.sent_at = 0.0  # a cookie that ends later was not deleted, however late it arrives
         self.other_cookies: dict[str, str] = {}
@@ -178,8 +180,11 @@ class Browser:
     def send(self, path: str, **query: object) -> http.client.HTTPConnection:
         self.sent_at = time.time()
         connection = http.client.HTTPConnection("127.0.0.1", self.app.port, timeout=PATIENCE)
-        headers = {"User-Agent": self.agent, "Connection": "close"}
-        cookies = "; ".join(filter(None, (self.cookie, *self.other_cookies.values())))
+        headers = {"User-Agent": self.agent, "Connection": "close"} | self.own_headers
+        if self.is_bearer:
+            headers["Authorization"] = f"Bearer {self.cookie or 'none'}"
+        own = "" if self.is_bearer else self.cookie
+        cookies = "; ".join(filter(None, (own, *self.other_cookies.values())))
         connection.request("GET", f"{path}?{urllib.parse.urlencode(query)}",
                            headers=headers | ({"Cookie": cookies} if cookies else {}))
         return connection
@@ -189,7 +194,14 @@ class Browser:
             self.headers, self.got_cookie = response.getheaders(), False
             for line in response.headers.get_all("Set-Cookie", []):
                 self._keep(line)
+            if self.is_bearer and self.got_cookie:
+                raise Unexpected("a bearer request has got the session's cookie")
+            if self.is_bearer and (token := self.header("Session-Token")):
+                self.cookie, self.got_cookie = "" if token == "none" else token, True
             return response.status, response.read()
+
+    def header(self, name: str) -> str | None:
+        return ", ".join(value for key, value in self.headers if key.lower() == name.lower()) or None
 
     def _keep(self, line: str) -> None:
         now = self.sent_at or time.time()

@@ -28,6 +28,8 @@ const FAILED_REFRESH = /(^|,)\s*(unreachable|server_error|quota_exceeded)\b/;
 // Chromium retries a failed device cookie refresh within this many seconds.
 const WAIT_SECONDS_MAX = 600;
 const WAIT_COOKIE_SECONDS = 86400;
+/** The options for which a store must see the request. */
+const REQUEST_OPTIONS = /** @type {const} */ (['bindToDevice', 'recordAddresses', 'bearer']);
 
 /** @param {api.DeviceOptions} options */
 function settingsOf({ bindToDevice = false }) {
@@ -56,26 +58,28 @@ function settingsOf({ bindToDevice = false }) {
 /**
  * Returns a function that builds the device options for a request's SESSION.GET.
  * @param {api.DeviceOptions} options
- * @returns {(deviceCookie: string | null | undefined, meta: () => api.Meta | undefined) => Word[]}
+ * @returns {(deviceCookie: string | null | undefined, meta: () => api.Meta | undefined,
+ *   isBearer?: boolean) => Word[]}
  */
 function deviceCheck(options) {
   const settings = settingsOf(options);
-  const { recordAddresses = false } = options;
-  if (typeof recordAddresses !== 'boolean') {
-    throw new TypeError('the option recordAddresses must be a boolean');
+  const { recordAddresses = false, bearer = false } = options;
+  for (const [name, value] of Object.entries({ recordAddresses, bearer })) {
+    if (typeof value !== 'boolean') throw new TypeError(`the option ${name} must be a boolean`);
   }
-  return (deviceCookie, meta) => [
-    ...(settings ? ['DEVICE', deviceCookie ?? ''] : []),
-    ...(settings?.reportOnly ? ['REPORTONLY'] : []),
+  // With any options, a bearer token opens no bound session.
+  return (deviceCookie, meta, isBearer) => [
+    ...(settings || isBearer ? ['DEVICE', isBearer ? '' : deviceCookie ?? ''] : []),
+    ...(settings?.reportOnly && !isBearer ? ['REPORTONLY'] : []),
     ...(recordAddresses ? option('FROM', meta()?.ip) : []),
   ];
 }
 
 /**
  * Rejects unsupported device options, because ignoring them would give a false sense of security.
- * @param {string} subject @param {any} options
+ * @param {string} subject @param {any} options @param {readonly string[]} names
  */
-function refuseDeviceOptions(subject, options, names = ['bindToDevice', 'recordAddresses']) {
+function refuseDeviceOptions(subject, options, names = REQUEST_OPTIONS) {
   const name = names.find((each) => options[each]);
   if (!name) return;
   throw new TypeError(`${subject} does not support the option ${name}: use CloakroomStore, or the `
@@ -283,4 +287,4 @@ class Binding {
   }
 }
 
-module.exports = { Binding, deviceCheck, guestNameOf, refuseDeviceOptions };
+module.exports = { Binding, REQUEST_OPTIONS, deviceCheck, guestNameOf, refuseDeviceOptions };

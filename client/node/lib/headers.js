@@ -1,5 +1,6 @@
 // Rules about HTTP headers that the adapters of all frameworks share.
 'use strict';
+const { TOKEN_HEADER } = require('./bearer');
 const { CloakroomError, record } = require('./link');
 
 /**
@@ -41,7 +42,8 @@ function isShared(headers) {
 }
 
 /**
- * Keeps shared caches from serving a response's cookie to other users.
+ * Keeps shared caches from serving a response's cookie to other users, and all caches from storing
+ * a bearer token.
  * @param {HeaderMap} headers
  */
 function makePrivate(headers) {
@@ -51,7 +53,7 @@ function makePrivate(headers) {
   const kept = directivesOf(headers.get('cache-control'))
     .filter((each) => !/^(public|private|s-maxage)\b/i.test(each));
   if (!kept.includes('no-store')) kept.push('private');
-  headers.set('cache-control', kept.join(', '));
+  headers.set('cache-control', headers.get(TOKEN_HEADER) ? 'no-store' : kept.join(', '));
 }
 
 /** @param {import('node:http').ServerResponse} res @returns {HeaderMap} */
@@ -73,7 +75,7 @@ function addAtWriteHead(res, headers) {
     const given = added.length && typeof args.at(-1) === 'object' ? args.pop() : undefined;
     for (const [name, value] of Object.entries(record(given))) res.setHeader(name, value);
     for (const [name, value] of added) {
-      const lines = [res.getHeader(name) ?? []].flat().map(String);
+      const lines = name === TOKEN_HEADER ? [] : [res.getHeader(name) ?? []].flat().map(String);
       res.setHeader(name, [...lines.filter((line) => line !== value), value]);
     }
     if (added.length) makePrivate(headersOf(res));

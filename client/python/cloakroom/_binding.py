@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from ._cookies import BROWSER_AGE_MAX_S, needs_secure
 from ._core import RequestSession
+from ._device_state import NO_DEVICE
 from ._errors import Error, RefreshPending, warn
 from ._redis_py import CLIENT_ERRORS
 from ._replies import named, text, texts
@@ -129,9 +130,12 @@ class DeviceCheck:
 
     def __init__(self, options: DeviceOptions, core: RequestSession, cookies: Mapping[str, str],
                  header: Callable[[str], str | None], mount: str) -> None:
+        if core.bearer is not None:
+            options = dataclasses.replace(options, binds=False)
         self._options, self._core, self._mount = options, core, mount.rstrip("/")
         address = core.meta.get("ip") if options.records_addresses else None
-        core.read_options = option("FROM", address or None)
+        core.read_options = [*option("FROM", address or None),
+                             *(NO_DEVICE if core.bearer is not None else ())]
         if not options.binds:
             return
         self._cookie = cookies.get(options.cookie, "")

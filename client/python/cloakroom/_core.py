@@ -9,8 +9,10 @@ from collections.abc import Callable, Sequence
 from datetime import datetime
 
 from ._arrival import CLOSED, OPENED, RENEWED, UNCLAIMED
+from ._bearer import NO_ID
 from ._codec import Data
 from ._context import Context
+from ._device_state import NO_DEVICE
 from ._errors import (NoSession, Replaced, Revoked, SessionLimit, UserMismatch, VersionConflict,
                       WrongDevice)
 from ._format import MARKS, REPLACED, digest, is_superseded
@@ -69,6 +71,15 @@ class RequestSession(Issuer):
             value = f"{value}{EITHER}{self._unconfirmed}" if value else self._unconfirmed
         return None if value == self._cookie or self.state is SUPERSEDED else value
 
+    @property
+    def new_bearer(self) -> str | None:
+        """What a bearer request gets in place of a cookie, if anything."""
+        if self.bearer is None:
+            return None
+        if self.bearer and self.has_ended and self.state is ENDED:
+            return NO_ID
+        return None if self.new_cookie == self.bearer else self.new_cookie
+
     def check_late(self) -> Plan[bool]:
         """Whether another request has replaced the cookie's id during this request, or just before
         it. A new session would then overwrite the browser's newer cookie."""
@@ -95,7 +106,7 @@ class RequestSession(Issuer):
         for token in cookie.split(EITHER)[:2]:
             checks, stale = self.read_options, None
             if self.is_guest:
-                checks = "DEVICE", ""
+                checks = NO_DEVICE
             elif token == self.token or (self.hold and self.hold.follows(token)):
                 checks = ()  # Check the device cookie only on the first read, because it expires.
             elif presented and not checks:
@@ -109,7 +120,7 @@ class RequestSession(Issuer):
                 stored, stale = None, token
             except WrongDevice:
                 stored = None
-                if checks is self.read_options:
+                if checks is self.read_options and self.bearer is None:
                     self.refused, self.voids_device_cookie = token, True
             # Remember the browser's cookie, unless this is a reload with the current token, which
             # the browser may not have received yet.

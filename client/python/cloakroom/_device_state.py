@@ -2,14 +2,19 @@
 
 from collections.abc import Sequence
 
+from ._bearer import FindHeader, bearer_id
 from ._errors import RefreshPending
 from ._wire import Word
+
+NO_DEVICE = "DEVICE", ""  # The option of SESSION.GET that refuses every bound session.
 
 
 class DeviceState:
     # The request's details, which DeviceCheck fills in.
     read_options: Sequence[Word] = ()  # The DEVICE and FROM options of SESSION.GET.
     has_device_cookie = False
+    # The id in the header of a bearer request, which is "" if the client has none yet.
+    bearer: str | None = None
     guest_cookie: str | None = None  # The guest session's cookie. A login or logout clears it.
     # Set if the browser could not refresh its device cookie and still has time to retry. Holds the
     # headers for the error response.
@@ -19,6 +24,16 @@ class DeviceState:
     refused: str | None = None  # The cookie's token, if it is bound to another device.
     is_guest = _was_guest = False  # Whether the token belongs in the guest cookie.
     has_logged_in = voids_device_cookie = False
+
+    def take_bearer(self, header: FindHeader, *cookies: str | None) -> None:
+        """Recognizes a bearer request. Call it before DeviceCheck is created.
+
+        cookies  the session cookie and the guest cookie, each None if the request lacks it
+        """
+        if all(each is None for each in cookies):
+            self.bearer = bearer_id(header)
+        if self.bearer is not None:
+            self.read_options = NO_DEVICE
 
     def _end_guest(self) -> None:
         self.is_guest, self.refused, self.guest_cookie = False, None, None

@@ -36,6 +36,11 @@ class DeviceCalls:
         return self._opened().refused is not None
 
     @property
+    def is_bearer(self) -> bool:
+        """Whether the id travels in headers. No other site can make a browser send this request."""
+        return self._core.bearer is not None
+
+    @property
     def _plans(self) -> SessionPlans:
         return SessionPlans(self._room.client, self._room.namespace)
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from types import EllipsisType
 from typing import Any
 
+from . import _bearer
 from ._calls import AsyncCloakroom, Cloakroom
 from ._codec import Codec, Data, Fields, plain_json
 from ._core import RequestSession
@@ -83,7 +84,7 @@ class _Sessions:
 
     def __init__(self, client: Client, namespace: str, *, max_age: MaxAge = ...,
                  serializer: Any = json, user: FindUser | None = None,
-                 secret: str | bytes | None = None) -> None:
+                 secret: str | bytes | None = None, bearer: bool = False) -> None:
         """
         max_age     seconds that a cookie and its session last without use. By default the policy
                     decides for the session, and the cookie lasts two weeks, or with None until
@@ -93,12 +94,14 @@ class _Sessions:
                     it is a login or a logout
         secret      a long random key that all workers share. With it, a login form that is sent
                     twice makes one device
+        bearer      lets clients other than browsers exchange the id in headers
         """
         if self._calls is Cloakroom and is_asyncio(client):
             raise TypeError("Sessions needs a blocking client; use AsyncSessions")
         if not isinstance(secret, str | bytes | None):
             raise TypeError(f"secret must be a str or bytes, not a {type(secret).__name__}")
         self.cloakroom = self._calls(client, namespace)
+        self._accepts_bearer = _bearer.checked(bearer)
         self._idle = None if isinstance(max_age, EllipsisType) else _checked(max_age)
         self._max_age = TWO_WEEKS if max_age is ... else self._idle
         loads_array = plain_json if serializer is json else None
@@ -141,10 +144,18 @@ class _Session(DeviceCalls):
     def cookie(self) -> Cookie | None:
         """The cookie to set, if any. Send it with error pages too: the id may have changed."""
         core = self._core
+        if self.is_bearer:
+            return None
         is_extended = self._prolonged and core.state is not SUPERSEDED
         if value := core.new_cookie or (is_extended and core.token):
             return Cookie(value, self._notes.get(MAX_AGE, self._sessions._max_age))
         return Cookie("", 0) if core.has_ended and core.state is ENDED and self._cookie else None
+
+    @property
+    def bearer_headers(self) -> dict[str, str]:
+        """The headers to set in place of `cookie` after a bearer request. Often there are none."""
+        token = self._core.new_bearer
+        return dict(_bearer.with_token((), token)) if token else {}
 
     @call
     def login(self, user: str | int, *, max_age: int | None = None,
@@ -219,6 +230,11 @@ class _Session(DeviceCalls):
         self._core.end_headers()
         return self.cookie
 
+    def _id_in(self, cookie: str | None, header: _bearer.FindHeader | None) -> str | None:
+        if header and self._sessions._accepts_bearer:
+            self._core.take_bearer(header, cookie)
+        return self._core.bearer or cookie
+
     def _open(self, cookie: str | None, meta: Mapping[str, str] | None,
               can_set_cookie: bool, form: tuple[str, ...] = ()) -> Plan[None]:
         self._cookie, self._core.meta = cookie, meta or {}
@@ -262,7 +278,8 @@ class _Session(DeviceCalls):
             if self.data or create:
                 yield from self._write(core.commit, "", dated)
         elif (age > 1 + (self._sessions._lifetime(dated) or TWO_WEEKS) // 100
-              and extend and core.can_send_cookie and core.state is not UNKNOWN):
+              and extend and core.can_send_cookie and core.state is not UNKNOWN
+              and not self.is_bearer):
             yield from self._write(core.commit, core.user, dated)
             self._prolonged = True
         elif core.has_changed(self._with(self._notes)):
@@ -338,12 +355,14 @@ class Sessions(_Sessions):
     _calls = Cloakroom
 
     def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
-             can_set_cookie: bool = True, form: tuple[str, ...] = ()) -> Session:
+             can_set_cookie: bool = True, form: tuple[str, ...] = (),
+             header: _bearer.FindHeader | None = None) -> Session:
         """Reads the session of a cookie's value. An unknown value gives an empty session. `meta`
         describes the device. On a WebSocket, pass `can_set_cookie=False`. With the option `secret`,
-        pass the request's method and path as `form`."""
+        pass the request's method and path as `form`. With `bearer`, pass a function that finds a
+        request header as `header`, and None for a missing cookie."""
         session = Session(self)
-        session._run(session._open(cookie, meta, can_set_cookie, form))
+        session._run(session._open(session._id_in(cookie, header), meta, can_set_cookie, form))
         return session
 
 
@@ -354,7 +373,9 @@ class AsyncSessions(_Sessions):
     _calls = AsyncCloakroom
 
     async def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
-                   can_set_cookie: bool = True, form: tuple[str, ...] = ()) -> AsyncSession:
+                   can_set_cookie: bool = True, form: tuple[str, ...] = (),
+                   header: _bearer.FindHeader | None = None) -> AsyncSession:
         session = AsyncSession(self)
+        cookie = session._id_in(cookie, header)
         await session._run(session._open(cookie, meta, can_set_cookie, form))
         return session

@@ -33,6 +33,12 @@ class Browsers(StoreCase):
         (copy := tab.copy()).status("/set", key="flash", value="Please log in")
         return copy.got_cookie
 
+    def test_bearer_header_needs_the_option(self) -> None:
+        client = Browser(self.app)
+        client.own_headers["Authorization"] = "Bearer none"
+        client.get("/login", user="ana")
+        self.assertEqual(bool(client.header("Session-Token")), self.app.is_bearer)
+
     @not_for(LATE_COOKIE)
     def test_replaced_id_sets_no_cookie_and_counts_as_no_reuse(self) -> None:
         for owner, tab in self.replaced_ids("/login", "/reauth", "/renew"):

@@ -24,6 +24,8 @@ MODE = os.environ["STORE_MODE"]
 ENGINES = {"plain": "django.contrib.sessions.backends.cache",
            "usual": "django.contrib.sessions.backends.db"}
 OPTIONS = {"NAMESPACE": os.environ["STORE_NAMESPACE"]}
+if os.environ.get("STORE_BEARER"):
+    OPTIONS |= {"BEARER": True, "BIND_TO_DEVICE": {"report_only": True}}
 if MODE in ("keep", "move"):
     switched_at = datetime.fromtimestamp(int(os.environ["SWITCHED_AT"]) / 1000, timezone.utc)
     OPTIONS |= {"SWITCHED_AT": switched_at, "KEEP_OLD": MODE == "keep"}

@@ -11,7 +11,7 @@ const { call, makeCalls } = require('./calls');
 const { connect } = require('./clients');
 
 const { PORT, STORE_NAMESPACE, STORE_MODE, STORE_KIND, SWITCHED_AT } = process.env;
-const { CHECK_EVERY_MS, MAX_OUTAGE_MS } = process.env;
+const { CHECK_EVERY_MS, MAX_OUTAGE_MS, STORE_BEARER } = process.env;
 
 function storeOf(client) {
   if (['plain', 'usual'].includes(STORE_MODE)) return new RedisStore({ client });
@@ -23,7 +23,10 @@ function storeOf(client) {
   }
   const sockets = CHECK_EVERY_MS
     && { checkEvery: Number(CHECK_EVERY_MS), maxOutage: Number(MAX_OUTAGE_MS) };
-  return new CloakroomStore({ client, namespace: STORE_NAMESPACE, takeOver, ...sockets });
+  const bearer = STORE_BEARER && { bearer: true, bindToDevice: { reportOnly: true } };
+  return new CloakroomStore({
+    client, namespace: STORE_NAMESPACE, takeOver, ...sockets, ...bearer,
+  });
 }
 
 const KEYS = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];
@@ -81,7 +84,7 @@ passport.deserializeUser((user, done) => done(null, user));
 connect().then((client) => {
   const app = express();
   const store = storeOf(client);
-  const sessions = session({
+  const sessions = (STORE_BEARER ? store.middleware.bind(store) : session)({
     store,
     secret: 'only for tests',
     resave: false,

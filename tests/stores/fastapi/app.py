@@ -14,9 +14,11 @@ KEYS = "cart", "lang", "flash", "count", "role", "factor", "sudo"
 env = os.environ.get
 client = {"asyncio": redis.asyncio, "blocking": redis}[env("STORE_CLIENT")].from_url(
     f"redis://127.0.0.1:{env('STORE_PORT')}", socket_timeout=int(env("STORE_TIMEOUT_MS")) / 1000)
+bearer = bool(env("STORE_BEARER"))
 app = FastAPI()
 app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
-                   namespace=env("STORE_NAMESPACE"), max_age=14 * 86400, secret="of the tests")
+                   namespace=env("STORE_NAMESPACE"), max_age=14 * 86400, secret="of the tests",
+                   bearer=bearer, bind_to_device=bearer and {"report_only": True})
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,
                    check_every=int(env("CHECK_EVERY_MS", 10_000)) / 1000,
                    max_outage=int(env("MAX_OUTAGE_MS", 30_000)) / 1000)

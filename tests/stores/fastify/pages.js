@@ -5,6 +5,7 @@ const net = require('node:net');
 
 const OPTIONS = {
   namespace: process.env.STORE_NAMESPACE, maxAge: 14 * 86400, secret: 'only for tests',
+  ...(process.env.STORE_BEARER && { bearer: true, bindToDevice: { reportOnly: true } }),
 };
 
 const KEYS = ['cart', 'lang', 'flash', 'count', 'role', 'factor', 'sudo'];

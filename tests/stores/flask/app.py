@@ -27,8 +27,10 @@ if MODE in ("plain", "usual"):
 else:
     switched_at = None if MODE == "cloakroom" else datetime.fromtimestamp(
         int(os.environ["SWITCHED_AT"]) / 1000, timezone.utc)
-    app.session_interface = CloakroomInterface(client, os.environ["STORE_NAMESPACE"],
-                                               switched_at=switched_at, keep_old=MODE == "keep")
+    bearer = bool(os.environ.get("STORE_BEARER"))
+    app.session_interface = CloakroomInterface(
+        client, os.environ["STORE_NAMESPACE"], switched_at=switched_at, keep_old=MODE == "keep",
+        bearer=bearer, bind_to_device=bearer and {"report_only": True})
 
 
 flask_login.LoginManager(app).user_loader(calls.User)

@@ -31,6 +31,8 @@ class Session {
   cookieId = '';
   /** The `readAt` of the session that the request has left, if any. @type {number | undefined} */
   abandonedReadAt;
+  /** Whether the request itself has ended a session. */
+  hasLeft = false;
   /** The id from the cookie, if that session is bound to another device. */
   refusedId = '';
   /** Whether the next commit must write the device metadata. */
@@ -297,6 +299,7 @@ class Session {
   /** Ends the session. Unlike `destroy`, it leaves a session bound to another device intact. */
   async discard() {
     const wasLive = await this.end();
+    this.hasLeft ||= wasLive;
     if (wasLive) this.stored.replaced = undefined;
     else if (this.id) await this.noteEnded();
     this.abandon();

@@ -8,20 +8,22 @@ const { LIFETIME, cookieAgeOf } = require('./lifetime');
 
 class BrowserCookie {
   #core;
-  #onCookie;
+  #settings;
   /** The value that the browser has or is about to receive. Empty without a session. */
   #value;
   /** The id that stays in the session cookie while the request fails the device check. */
   #refusedId;
   /** The cookie that the next `commit` returns. @type {api.Cookie | undefined} */
   unsent;
+  /** The value that a bearer request gets in place of a cookie. @type {string | undefined} */
+  bearerValue;
 
-  /** @param {Session} core @param {string} value @param {api.OpenOptions['onCookie']} onCookie */
-  constructor(core, value, onCookie) {
+  /** @param {Session} core @param {string} value @param {import('./session').Settings} settings */
+  constructor(core, value, settings) {
     this.#core = core;
     this.#value = core.id && value;
     this.#refusedId = core.refusedId;
-    this.#onCookie = onCookie;
+    this.#settings = settings;
   }
 
   /**
@@ -49,8 +51,9 @@ class BrowserCookie {
     const { cookie: value, data, refusedId } = this.#core;
     this.#value = value;
     this.#refusedId = refusedId;
+    if (this.#settings.isBearer) return void (this.bearerValue = value);
     this.unsent = { value, maxAge: value ? cookieAgeOf(data[LIFETIME]) : 0 };
-    this.#onCookie?.(this.unsent);
+    this.#settings.onCookie?.(this.unsent);
   }
 
   take() {

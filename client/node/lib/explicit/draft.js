@@ -29,12 +29,12 @@ class Draft {
   /** @param {Session} core @param {{data: Data}} view what the application sees
    * @param {Settings} settings */
   constructor(core, view, settings) {
-    const { cookie, device, onCookie, userOf } = settings;
+    const { cookie, device, userOf } = settings;
     const value = (device?.isGuest && device.guestCookie) || cookie;
     this.#core = core;
     this.#view = view;
     this.#settings = settings;
-    this.cookie = new BrowserCookie(core, value, onCookie);
+    this.cookie = new BrowserCookie(core, value, settings);
     this.pending = new PendingUser(core, userOf);
     this.show(core.data);
   }
@@ -56,7 +56,8 @@ class Draft {
 
   get isCookieAging() {
     const { id, isStale } = this.#core;
-    return id !== '' && !isStale && !this.#settings.socket && isAging(this.#lifetime);
+    const { isBearer, socket } = this.#settings;
+    return id !== '' && !isStale && !socket && !isBearer && isAging(this.#lifetime);
   }
 
   /** @returns {import('./lifetime').Lifetime | undefined} */

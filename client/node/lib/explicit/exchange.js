@@ -1,5 +1,6 @@
 // The session handling for one HTTP request and response, shared by all framework adapters.
 'use strict';
+const { TOKEN_HEADER } = require('../bearer');
 const { CookieFormat } = require('../cookie');
 const { newScope, runIn, runningScope, scopeOf } = require('../core/scope');
 const { Binding, guestNameOf } = require('../device');
@@ -44,18 +45,28 @@ function exchangesFor(options) {
     const isSkipped = Boolean(options.skip && await options.skip(request));
     let setCookie = '';
     let isFinished = false;
+    /** @type {api.Session | undefined} */
+    let opened = undefined;
     /**
      * Returns the headers that the response needs, even if it is an error page.
      * @returns {import('../headers').Header[]}
      */
     const added = (areFinal = true) => {
+      if (opened?.isBearer) {
+        const token = opened.bearerHeaders[TOKEN_HEADER];
+        return token ? [[TOKEN_HEADER, token]] : [];
+      }
       const headers = device && !isWebSocket ? device.headers(areFinal) : [];
       return setCookie ? [['set-cookie', setCookie], ...headers] : headers;
     };
     if (raw) addAtWriteHead(raw, added);
     http.onAdded?.(added);
 
-    const session = await sessions.open(isSkipped ? '' : format.parse(header('cookie')), {
+    // A guest cookie also rules out a bearer request.
+    const cookies = header('cookie');
+    const value = format.parse(cookies) ?? (guestFormat.parse(cookies) === undefined ? null : '');
+    const session = opened = await sessions.open(isSkipped ? '' : value, {
+      header,
       isSkipped,
       device,
       scope,
@@ -99,7 +110,7 @@ function exchangesFor(options) {
           transform: (chunk, out) => saveLate().then(() => out.enqueue(chunk)), flush: saveLate,
         })), response)),
       added,
-      setsCookie: () => setCookie !== '',
+      setsCookie: () => setCookie !== '' || (session.isBearer && added().length > 0),
       /**
        * Commits the session once, before the headers are sent. Returns a promise only if it writes.
        * @param {() => Record<string, unknown>} [headers] returns the response headers. Without it,

@@ -1,6 +1,7 @@
 // The session object that applications use, documented in core.d.ts. It runs their calls one at a
 // time, and issues the cookie after each.
 'use strict';
+const { tokenHeaders } = require('../bearer');
 const { beginLogin } = require('../core/scope');
 const { updateAll } = require('../core/update');
 const { noCookie } = require('../headers');
@@ -18,7 +19,7 @@ const { Draft } = require('./draft');
 /** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device, scope?: Scope}} Options */
 /**
  * @typedef {Omit<Options, 'meta'> & {cookie: string, meta: () => api.Meta | undefined,
- *   maxAge?: number | null, userOf?: UserOf}} Settings
+ *   isBearer: boolean, maxAge?: number | null, userOf?: UserOf}} Settings
  */
 
 /**
@@ -82,6 +83,16 @@ class Session {
 
   get wrongDevice() {
     return this.#wasRefused;
+  }
+
+  get isBearer() {
+    return this.#settings.isBearer;
+  }
+
+  /** @returns {Record<string, string>} */
+  get bearerHeaders() {
+    const headers = tokenHeaders(this.#draft.cookie.bearerValue, this.#settings.cookie);
+    return Object.fromEntries(headers.length ? [...headers, ['cache-control', 'no-store']] : []);
   }
 
   get sessionId() {

@@ -1,5 +1,6 @@
 // Implements the `Sessions` class of cloakroom-session/core, documented in core.d.ts.
 'use strict';
+const { bearerIdOf } = require('../bearer');
 const { beginLogin, callerScope, currentScope } = require('../core/scope');
 const core = require('../core/sessions');
 const { updateAll } = require('../core/update');
@@ -23,6 +24,7 @@ const validCookie = (value) => (value && COOKIE_VALUE.test(text(value)) ? value 
 class Sessions {
   #core;
   #check;
+  #acceptsBearer;
   #maxAge;
   #secret;
   #userOf;
@@ -39,6 +41,7 @@ class Sessions {
   constructor({ maxAge, secret, user, ...options }, hasAdapter) {
     if (!hasAdapter) refuseDeviceOptions('the core', options, ['bindToDevice']);
     this.#check = deviceCheck(options);
+    this.#acceptsBearer = options.bearer;
     this.#core = new core.Sessions({
       ...options, lifetime: maxAgeOf, lifetimeIn: (fields) => lifetimeIn(fields, maxAge),
     });
@@ -56,13 +59,17 @@ class Sessions {
 
   /** @param {string | null} [value] @param {import('./session').Options} [options] */
   async open(value, options = {}) {
-    const { device, form, isSkipped, onCookie, socket, scope = callerScope() } = options;
-    const cookie = validCookie(value);
+    const { form, header, isSkipped, onCookie, socket, scope = callerScope() } = options;
+    const mayBeBearer = this.#acceptsBearer && header && typeof value !== 'string';
+    const bearer = mayBeBearer ? bearerIdOf(header) : undefined;
+    const isBearer = bearer !== undefined;
+    const [cookie, device] = isBearer ? [bearer] : [validCookie(value), options.device];
     const isCookieless = options.canSetCookie?.() === false;
     const meta = () => (typeof options.meta === 'function' ? options.meta() : options.meta);
     const purpose = socket ? 'socket' : 'page';
     let stored = await this.#core.open(cookie, purpose,
-      () => this.#check(options.deviceCookie, meta));
+      () => this.#check(options.deviceCookie, meta, isBearer));
+    if (isBearer && stored.isRefused) stored = this.#core.blank();
     if (device && !stored.id && !isSkipped) {
       stored = await device.choose(stored, validCookie(device.guestCookie), purpose);
     }
@@ -73,7 +80,8 @@ class Sessions {
     if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf);
     const session = new Session(stored, {
       canSetCookie: options.canSetCookie ?? (() => !socket),
-      cookie, device, isSkipped, meta, onCookie, socket, maxAge: this.#maxAge, userOf: this.#userOf,
+      cookie, device, isBearer, isSkipped, meta, onCookie, socket,
+      maxAge: this.#maxAge, userOf: this.#userOf,
     });
     scope.explicit = session;
     return facadeOf(session);

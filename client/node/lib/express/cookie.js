@@ -1,6 +1,7 @@
 // express-session sets its cookie from `req.sessionID`, under a fixed name, and even on responses
 // that shared caches may keep. This module makes it send the right cookie, or none.
 'use strict';
+const { TOKEN_HEADER } = require('../bearer');
 const { guestNameOf } = require('../device');
 const { headersOf, isCacheHeader, isShared, makePrivate } = require('../headers');
 
@@ -58,7 +59,8 @@ function sendHeaders(visit, addsHeaders, writeHead) {
   } finally {
     ids.assigned = assigned;
     ids.next = isSaved && core.id ? undefined : next;
-    if (id && String(res.getHeader('set-cookie')).includes(id)) ids.sent = id;
+    const sent = String(res.getHeader(req.isBearer ? TOKEN_HEADER : 'set-cookie'));
+    if (id && sent.includes(id)) ids.sent = id;
   }
 }
 
@@ -68,7 +70,8 @@ function sendHeaders(visit, addsHeaders, writeHead) {
  */
 function withdrawCookie(res, id) {
   if (!res._header || res._headerSent !== false) return;
-  const isOurs = (/** @type {string} */ line) => /^set-cookie:/i.test(line) && line.includes(id);
+  const isOurs = (/** @type {string} */ line) => (
+    /^(set-cookie|session-token):/i.test(line) && line.includes(id));
   res._header = res._header.split('\r\n').filter((/** @type {string} */ line) => !isOurs(line))
     .join('\r\n');
 }

@@ -1,9 +1,10 @@
 // Wraps the express-session middleware so that the store sees the request before reading the
-// session. It needs the device cookie, the client's address and any device proof.
+// session. It needs the device cookie, the client's address, and any device proof or bearer token.
 'use strict';
 const expressSession = /** @type {any} */ (require('express-session'));
 const { Binding, deviceCheck, guestNameOf } = require('../device');
 const { addAtWriteHead } = require('../headers');
+const { presentedId, sendAsHeader, signedCookie } = require('./bearer');
 const { PresentedTokens } = require('./presented');
 const { isPoll } = require('./sockets');
 
@@ -17,6 +18,7 @@ const { isPoll } = require('./sockets');
  * @property {() => import('../link').Word[]} [check]
  * @property {import('../device').Device} [device]
  * @property {string} [guestId]
+ * @property {boolean} [isBearer]
  * @property {boolean} [isOnlyGuest] whether the request has a guest cookie but no session cookie
  */
 
@@ -94,20 +96,28 @@ function showingRequests(site, options, sessionOptions, middleware) {
         res.end(body);
       }).catch(next);
     }
-    const device = req.session ? undefined : binding?.begin(http);
+    const bearer = options.bearer && !req.session ? presentedId(req, name) : undefined;
+    const isBearer = bearer !== undefined;
+    if (isBearer) req.isBearer = true;
+    if (isBearer && canRespond) sendAsHeader(req, res, name, bearer);
+    const device = req.session || isBearer ? undefined : binding?.begin(http);
     if (device) site.devices.set(req, device);
     if (device && canRespond) addAtWriteHead(res, device.headers);
     const guestId = device?.guestCookie && signedId(req, guestNameOf(name), secret);
     const { cookie } = req.headers;
     // Without a session cookie, express-session would not call the store.
     const isOnlyGuest = Boolean(guestId) && !signedId(req, name, secret);
-    if (isOnlyGuest) req.headers.cookie = `${name}=${device?.guestCookie}; ${cookie}`;
+    const shown = isOnlyGuest ? device?.guestCookie
+      : bearer && signedCookie(bearer, secret ?? req.secret);
+    if (shown) req.headers.cookie = `${name}=${shown}; ${cookie ?? ''}`;
     site.opening = {
-      req, device, guestId, isOnlyGuest, check: () => check(device?.cookie, () => site.meta(req)),
+      req, device, guestId, isBearer, isOnlyGuest,
+      check: () => check(device?.cookie, () => site.meta(req), isBearer),
     };
     const restore = () => {
       site.opening = undefined;
-      if (isOnlyGuest) req.headers.cookie = cookie;
+      if (shown && cookie === undefined) delete req.headers.cookie;
+      else if (shown) req.headers.cookie = cookie;
     };
     try {
       return middleware(req, res, (/** @type {unknown} */ error) => {

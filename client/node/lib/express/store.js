@@ -7,7 +7,7 @@ const { Sessions } = require('../core/sessions');
 const { updateAll } = require('../core/update');
 const { hideFalseUser, passportId, userFinder } = require('../core/users');
 const { takeOver } = require('../core/writes');
-const { deviceCheck } = require('../device');
+const { REQUEST_OPTIONS, deviceCheck } = require('../device');
 const { isOwnId } = require('../ids');
 const { CloakroomError, record, text, unless } = require('../link');
 const { addOlderNames } = require('../older-names');
@@ -114,9 +114,9 @@ class CloakroomStore extends expressSession.Store {
    * @param {(req: any) => void} generate
    */
   set generate(generate) {
-    const { bindToDevice, recordAddresses } = this.#options;
-    if ((bindToDevice || recordAddresses) && !this.#isMakingMiddleware) {
-      throw new TypeError('with bindToDevice or recordAddresses, the store must see the request: '
+    const name = REQUEST_OPTIONS.find((each) => this.#options[each]);
+    if (name && !this.#isMakingMiddleware) {
+      throw new TypeError(`with ${name}, the store must see the request: `
         + 'replace session({ store, ...options }) with store.middleware(options)');
     }
     this.#site.generate = generate;
@@ -194,10 +194,13 @@ class CloakroomStore extends expressSession.Store {
 
   /** @param {string} id @param {Purpose} [purpose] @param {Opening} [opening] */
   async #open(id, purpose = this.#held.get(id) ? 'unknown' : 'page', opening = {}) {
-    const { check, device, guestId } = opening;
+    const { check, device, guestId, isBearer } = opening;
     const ownId = opening.isOnlyGuest ? '' : id;
     let core = await this.#sessions.open(ownId, purpose, check);
-    if (!core.id && !core.replaced && !core.isRefused && this.#oldKeys && ownId && !isOwnId(id)) {
+    if (isBearer && core.isRefused) return this.#sessions.blank();
+    // An id from `genid` may be easy to guess, so it needs its signature to migrate.
+    const mayBeOld = ownId && !isBearer && !isOwnId(id);
+    if (!core.id && !core.replaced && !core.isRefused && this.#oldKeys && mayBeOld) {
       core = await this.#takeOver(id, this.#oldKeys, check);
     }
     if (device && !core.id) core = await device.choose(core, guestId, purpose);
@@ -335,6 +338,7 @@ class CloakroomStore extends expressSession.Store {
     const count = await this.#sessions.endAll(user, undefined, this.#findVisit(who)?.scope);
     if (user && core) {
       const visit = this.#visit(who);
+      core.hasLeft ||= count > 0;
       await visit.destroy().finally(() => visit.clear());
     }
     return count;

@@ -71,6 +71,11 @@ class CookieFormat:
                                 (b"cookie", f"{line}; {self._name}={inner}".encode("latin-1"))]
         return cookies.get(self._name, "").strip('"') or None
 
+    def presented(self, scope: Scope) -> tuple[str | None, str | None]:
+        """Returns the session cookie and the guest cookie."""
+        cookies = cookies_of(scope)
+        return cookies.get(self._name), cookies.get(self._name + GUEST)
+
     def rename_inner(self, headers: Headers) -> Headers:
         return [(name, self._inner_name + value[len(self._name):] if self._sets(name, value)
                  else value) for name, value in headers]

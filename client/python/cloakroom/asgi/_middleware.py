@@ -5,6 +5,7 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
+from .._bearer import with_token
 from .._binding import DeviceCheck, device_options, unavailable
 from .._cookies import is_shared, made_private
 from .._devices import device_meta
@@ -14,7 +15,7 @@ from .._presented import PresentedTokens
 from .._store import FindUser
 from .._wire import Client
 from ..core import AsyncSessions, MaxAge
-from ._cookie import CookieFormat, cookies_of, decoded, encoded, form_of, header
+from ._cookie import CookieFormat, Headers, cookies_of, decoded, encoded, form_of, header
 from ._device import answer_proof, contents, header_finder, respond, with_device_headers
 from ._session import LOGIN_KEY, Session
 from ._sockets import App, Message, Receive, Scope, Send, watch_session
@@ -42,6 +43,7 @@ class SessionMiddleware:
                       `report_only`, `max_age`, `path`, `cookie` and `allowed_refresh_initiators`
     record_addresses  lets a session keep the recent values of the meta `ip`
     secret            a long random key. With it, a login form that is sent twice makes one device
+    bearer            lets clients other than browsers exchange the id in headers
     """
 
     def __init__(self, app: App, client: Client, namespace: str, *, session_cookie: str = "session",
@@ -52,7 +54,8 @@ class SessionMiddleware:
                  meta: Callable[[Scope], Mapping[str, str]] = _device,
                  skip: Callable[[Scope], object] | None = None,
                  bind_to_device: bool | Mapping[str, Any] = False,
-                 record_addresses: bool = False, secret: str | bytes | None = None) -> None:
+                 record_addresses: bool = False, secret: str | bytes | None = None,
+                 bearer: bool = False) -> None:
         self.app, self._meta, self._skip = app, meta, skip
         self._cookie = CookieFormat(session_cookie, path, domain, same_site, https_only,
                                     partitioned)
@@ -61,7 +64,7 @@ class SessionMiddleware:
             "path": path, "domain": domain, "samesite": same_site.title(),
             "partitioned": partitioned})
         self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer,
-                                       user=user, secret=secret)
+                                       user=user, secret=secret, bearer=bearer)
         if user is None:
             self._sessions.cloakroom._rules.login_key = LOGIN_KEY
 
@@ -108,12 +111,11 @@ class SessionMiddleware:
         except Exception:
             # Send the error response here, because the framework's error page comes from an outer
             # middleware and would lack the new session cookie.
-            if before_headers and (cookie := session.cookie) and cookie.value:
-                headers = [("content-type", "text/plain"),
-                           self._cookie.line(scope, cookie, session._core.is_guest)]
+            if before_headers and (session._core.new_bearer or (
+                    session.cookie and session.cookie.value)):
+                headers = self._with_id(scope, session, [("content-type", "text/plain")])
                 await send(await with_device_headers(session._device, session._room, {
-                    "type": "http.response.start", "status": 500,
-                    "headers": encoded(made_private(headers))}))
+                    "type": "http.response.start", "status": 500, "headers": encoded(headers)}))
                 await send({"type": "http.response.body", "body": b"Internal Server Error"})
             if session._cleared:
                 await session.logout()
@@ -125,13 +127,15 @@ class SessionMiddleware:
     def _new_session(self, scope: Scope) -> Session:
         session = Session(self._sessions)
         session._core.meta = self._meta(scope) or {}
+        if self._sessions._accepts_bearer:
+            session._core.take_bearer(header_finder(scope), *self._cookie.presented(scope))
         if self._device_options:
             session._device = DeviceCheck(self._device_options, session._core, cookies_of(scope),
                                           header_finder(scope), scope.get("root_path", ""))
         return session
 
     async def _open(self, scope: Scope, session: Session) -> None:
-        cookie = self._cookie.take(scope) or session._core.guest_cookie
+        cookie = self._cookie.take(scope) or session._core.guest_cookie or session._core.bearer
         if self._skip and self._skip(scope):
             cookie, session._core.is_skipped = None, True
         elif _is_automatic(scope):
@@ -141,6 +145,14 @@ class SessionMiddleware:
         scope["session"] = session
         await watch_session(scope)
 
+    def _with_id(self, scope: Scope, session: Session, headers: Headers) -> Headers:
+        """Adds the session's cookie or bearer token, if the client needs one."""
+        if token := session._core.new_bearer:
+            return with_token(headers, token)
+        if not (cookie := session.cookie):
+            return headers
+        return made_private([*headers, self._cookie.line(scope, cookie, session._core.is_guest)])
+
     async def _commit(self, scope: Scope, session: Session, start: Message) -> Message:
         headers, inner = decoded(start), scope.get("session")
         if not isinstance(inner, Session) or inner._room.namespace != session._room.namespace:
@@ -148,10 +160,8 @@ class SessionMiddleware:
         elif inner is session and self._cookie.is_deleted_by(headers):
             session.clear()  # Deleting the cookie is a logout, as with Starlette's signed cookies.
         cookie = await session._finish(not session._core.hold and not is_shared(headers))
-        if cookie:
-            line = self._cookie.line(scope, cookie, session._core.is_guest)
-            headers = made_private([*headers, line])
+        headers = self._with_id(scope, session, headers)
         if cookie or session.accessed:
-            headers.append(("vary", "Cookie"))
+            headers.append(("vary", "Cookie" + ", Authorization" * self._sessions._accepts_bearer))
         return await with_device_headers(session._device, session._room,
                                          {**start, "headers": encoded(headers)})

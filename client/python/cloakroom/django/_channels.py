@@ -11,6 +11,7 @@ from channels.db import database_sync_to_async
 from django.conf import settings
 from django.core.handlers.asgi import ASGIRequest
 
+from .._bearer import NO_ID, with_token
 from .._binding import GUEST, unavailable
 from .._context import Context
 from .._errors import RefreshPending
@@ -48,11 +49,12 @@ def _follow_requests(application: Any) -> None:
 
 
 def _with_right_cookie(start: Message, session: SessionStore) -> Message:
-    """Withholds the session cookie that Channels sets or deletes, or renames it to the guest
-    cookie. A nested Django application has its own session object, so its cookies stay."""
+    """Withholds the session cookie that Channels sets or deletes, or turns it into the guest
+    cookie or a bearer token. A nested Django application has its own session object, so its cookies
+    stay."""
     name, headers = settings.SESSION_COOKIE_NAME, []
     own = f"{name}={session.session_key};", f'{name}="";'
-    is_withheld = session._leaves_cookie() and (
+    is_withheld = session.is_bearer or session._leaves_cookie() and (
         session.modified or settings.SESSION_SAVE_EVERY_REQUEST)
     if not (is_withheld or session._core.is_guest):
         return start
@@ -61,11 +63,14 @@ def _with_right_cookie(start: Message, session: SessionStore) -> Message:
             headers.append((key, value))
         elif not is_withheld:
             headers.append((key, value.replace(name, name + GUEST, 1)))
-    return {**start, "headers": encoded(headers)}
+    token = session._core.new_bearer
+    if token and session._core.has_ended and not session.keys():
+        token = NO_ID  # Channels has saved the empty session that a logout leaves.
+    return {**start, "headers": encoded(with_token(headers, token) if token else headers)}
 
 
 def _check_device(session: SessionStore, scope: Scope) -> None:
-    if device_settings():
+    if device_settings() or option("BEARER"):
         request = ASGIRequest({"method": "GET", **scope}, io.BytesIO())
         request.COOKIES = scope.get("cookies", {})
         session._check_device(request)

@@ -13,6 +13,7 @@ from django.core.handlers.exception import response_for_exception
 from django.http.response import HttpResponseBase
 from django.utils.cache import patch_cache_control, patch_vary_headers
 
+from .._bearer import with_token
 from .._binding import GUEST
 from .._errors import Error, RefreshPending
 from .._redis_py import CLIENT_ERRORS
@@ -20,6 +21,7 @@ from .._state import SUPERSEDED
 from ._passwords import keep_later_hash
 from ._requests import add_headers, header_finder, response_with
 from ._session import SessionStore
+from ._settings import option
 
 
 class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
@@ -72,12 +74,24 @@ def _move_to_guest_cookie(request: Any, response: Any) -> None:
         response.cookies[name] = cookie
 
 
+def _send_bearer_token(request: Any, response: Any) -> None:
+    response.cookies.pop(settings.SESSION_COOKIE_NAME, None)
+    if token := request.session._core.new_bearer:
+        headers = with_token(response.items(), token)
+        for name, _ in list(response.items()):
+            del response[name]
+        add_headers(response, headers)
+        request._cache_update_cache = False  # Older cache middleware ignores no-store.
+
+
 def _process_request(self: Any, request: Any) -> Any:
     """Returns the response if the request is a device proof. Such requests get no session."""
     _django_process_request(self, request)
     if not isinstance(session := request.session, SessionStore):
         return None
     session._check_device(request)
+    if session.is_bearer:  # No other site can make a browser send such a request.
+        request._dont_enforce_csrf_checks = True
     session._core.sent_cookie, session._core.form = session._cookie, (request.method, request.path)
     if not session._device or not session._device.is_proof(
             request.method, request.path_info, header_finder(request)):
@@ -115,8 +129,12 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
             session._undo_login()
     if session._core.has_two_ids:
         session._room._run(session._core.settle_cookie())
-    if cookie := session._core.new_cookie:
+    if session.is_bearer:
+        _send_bearer_token(request, response)
+    elif cookie := session._core.new_cookie:
         _send_new_cookie(session, response, cookie)
+    if session.accessed and option("BEARER"):
+        patch_vary_headers(response, ["Authorization"])
     if session._core.is_guest or session._core.refused:
         _move_to_guest_cookie(request, response)
     if session._device and (added := session._room._run(session._device.headers())):

@@ -14,7 +14,7 @@ from django.contrib.sessions.backends.base import CreateError, SessionBase, Upda
 from django.contrib.sessions.exceptions import SessionInterrupted
 from django.utils.module_loading import import_string
 
-from .._binding import DeviceCheck
+from .._binding import GUEST, DeviceCheck
 from .._calls import Cloakroom
 from .._checker import Audit
 from .._codec import Data
@@ -257,6 +257,13 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         return self._core.token is None and not self._core.has_ended
 
     def _check_device(self, request: Any) -> None:
+        """Applies the options that depend on the client: BEARER, and those for devices."""
+        if option("BEARER") and not self.is_bearer:
+            name = settings.SESSION_COOKIE_NAME
+            self._core.take_bearer(header_finder(request),
+                                   *map(request.COOKIES.get, (name, name + GUEST)))
+            if self._core.bearer:
+                self._session_key = self._cookie = self._core.bearer
         if options := device_settings():
             if options.records_addresses:
                 self._describe(request)

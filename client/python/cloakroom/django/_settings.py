@@ -18,6 +18,7 @@ from django.core.signals import setting_changed
 from django.core.signing import JSONSerializer
 from django.utils.module_loading import import_string
 
+from .._bearer import checked
 from .._binding import DeviceOptions, device_options
 from .._calls import Cloakroom
 from .._codec import Codec, plain_json
@@ -31,7 +32,7 @@ from ._old import EXPIRY, OldEngines
 
 _DEFAULTS: dict[str, Any] = {
     "CLIENT": None, "NAMESPACE": "django", "USER": auth.SESSION_KEY, "META": None,
-    "BIND_TO_DEVICE": False, "RECORD_ADDRESSES": False,
+    "BIND_TO_DEVICE": False, "RECORD_ADDRESSES": False, "BEARER": False,
     "TAKE_OVER": None, "SWITCHED_AT": None, "KEEP_OLD": False,
 }
 # Django's own form, because sites keep keys in columns of that width, which may ignore case. The
@@ -117,6 +118,7 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
 @functools.cache
 def device_settings() -> DeviceOptions | None:
     try:
+        checked(option("BEARER"), "BEARER")
         options = device_options(option("BIND_TO_DEVICE"), option("RECORD_ADDRESSES"), str.upper)
         return options and options.beside(settings.SESSION_COOKIE_NAME, {
             "path": settings.SESSION_COOKIE_PATH, "domain": settings.SESSION_COOKIE_DOMAIN,

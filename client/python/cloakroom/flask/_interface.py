@@ -9,6 +9,7 @@ import flask
 from flask import Flask, Request, Response, after_this_request, has_request_context
 from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
 
+from .._bearer import checked, with_token
 from .._binding import GUEST, DeviceCheck, DeviceOptions, device_options
 from .._calls import Cloakroom
 from .._cookies import made_private, needs_secure
@@ -44,11 +45,16 @@ def _secret_key() -> str | bytes | None:
     return flask.current_app.secret_key if flask.has_app_context() else None
 
 
-def _vary_by_cookie(response: Response) -> None:
+def _vary(response: Response, names: list[str]) -> None:
     if response.headers.getlist("Vary"):
-        response.vary.add("Cookie")
+        response.vary.update(names)
     else:  # Adding the header directly is several times faster than `response.vary`.
-        response.headers.add("Vary", "Cookie")
+        response.headers.add("Vary", ", ".join(names))
+
+
+def _replace_headers(response: Response, headers: list[tuple[str, str]]) -> None:
+    response.headers.clear()
+    response.headers.extend(headers)
 
 
 class CloakroomInterface(SessionInterface):
@@ -62,6 +68,7 @@ class CloakroomInterface(SessionInterface):
     bind_to_device    binds logins to a key in the browser: True, or a dict with any of
                       `report_only`, `max_age`, `path`, `cookie` and `allowed_refresh_initiators`
     record_addresses  lets a session keep the recent values of the meta `ip`
+    bearer            lets clients other than browsers exchange the id in headers
     take_over         migrates the sessions of Flask-Session: `since` is the time of the switch, and
                       `keep` leaves their keys to old workers. `switched_at` and `keep_old` are
                       their older names
@@ -72,11 +79,13 @@ class CloakroomInterface(SessionInterface):
                  serializer: Any = session_json_serializer, remember_cookie: bool = False,
                  skip: Callable[[Request], object] | None = None,
                  bind_to_device: bool | Mapping[str, Any] = False, record_addresses: bool = False,
-                 take_over: Mapping[str, Any] | None = None,
+                 bearer: bool = False, take_over: Mapping[str, Any] | None = None,
                  switched_at: datetime | None = None, keep_old: bool = False) -> None:
         self.cloakroom = Cloakroom(client, namespace)
         self._meta = meta or (lambda request: device_meta(request.environ))
         self._remember_cookie, self._skip = remember_cookie, skip
+        self._accepts_bearer = checked(bearer)
+        self._id_headers = ["Cookie", "Authorization"] if bearer else ["Cookie"]
         self._switched_at, self._keep_old = switch_options(take_over, switched_at, keep_old)
         self._store = Store(namespace, user, codec(serializer), _secret_key, [EXPIRES])
         self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
@@ -94,9 +103,11 @@ class CloakroomInterface(SessionInterface):
         core.meta = self._meta(request)
         if name.startswith("__"):
             self._flags(app)  # Validate the cookie's flags before a login can replace the id.
+        if self._accepts_bearer:
+            core.take_bearer(request.headers.get, *map(request.cookies.get, (name, name + GUEST)))
         options = self._device_options
         device = self._check_device(app, request, core, options) if options else None
-        cookie = request.cookies.get(name) or core.guest_cookie
+        cookie = request.cookies.get(name) or core.guest_cookie or core.bearer
         if ANSWER in request.environ or (self._skip and self._skip(request)):
             cookie, core.is_skipped, core.can_send_cookie = None, True, False
         elif is_socket(request):
@@ -137,7 +148,7 @@ class CloakroomInterface(SessionInterface):
             # There is nothing to save if open_session failed.
             return
         if session.accessed or session.modified:
-            _vary_by_cookie(response)
+            _vary(response, self._id_headers)
         core, session._response = session._core, response
         try:
             if (session._is_worth_storing() and core.state is not UNKNOWN
@@ -152,7 +163,9 @@ class CloakroomInterface(SessionInterface):
                 raise
             warn_of_dropped_save()
         finally:  # Set the cookie even after an error, because the session id may have changed.
-            if core.state is not SUPERSEDED:
+            if token := core.new_bearer:
+                _replace_headers(response, with_token(response.headers.items(), token))
+            elif core.state is not SUPERSEDED and not session.is_bearer:
                 self._send_cookies(app, session, response)
         core.end_headers()
 
@@ -184,10 +197,8 @@ class CloakroomInterface(SessionInterface):
             response.delete_cookie(self.get_cookie_name(app), **self._flags(app))
         elif not proof and not added:
             return
-        _vary_by_cookie(response)
-        headers = made_private([*response.headers.items(), *added])
-        response.headers.clear()
-        response.headers.extend(headers)
+        _vary(response, self._id_headers)
+        _replace_headers(response, made_private([*response.headers.items(), *added]))
 
     def _flags(self, app: Flask) -> dict[str, Any]:
         flags: dict[str, Any] = {

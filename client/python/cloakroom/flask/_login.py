@@ -54,7 +54,7 @@ class RememberMe:
             pairs = [*cookies.items(multi=True), (cookie_name, "")]
             session._request.cookies = type(cookies)(pairs)
         self._reopened = bool(
-            _needs_proof(session) and session.get("_fresh")
+            _needs_proof(session) and session.get("_fresh") and not session.is_bearer
             and not hmac.compare_digest(want_bytes(self._shown_proof), self._proof().encode()))
         # The migration time, set while an older "remember me" cookie may still be used to log in.
         self._claim_at: datetime | None = None
