@@ -109,7 +109,8 @@ class App(contextlib.ExitStack):
             "PORT": str(self.port), "STORE_PORT": str(self.tap.port),
             "STORE_NAMESPACE": NAMESPACE, "STORE_MODE": mode, "STORE_TIMEOUT_MS": str(timeout_ms),
             "STORE_CLIENT": client or self.about["clients"][0], "STORE_KIND": kind,
-            "STORE_BEARER": "1" * bearer, "SWITCHED_AT": str(time.time_ns() // 10**6)} | (more or {})
+            "STORE_BEARER": "1" * bearer,
+            "SWITCHED_AT": str(time.time_ns() // 10**6)} | (more or {})
         command = [*under, *map(filled, self.about["command"])]
         if self.about.get("hosted"):
             self._start_in(Host(*command), variables)
@@ -201,7 +202,8 @@ class Browser:
             return response.status, response.read()
 
     def header(self, name: str) -> str | None:
-        return ", ".join(value for key, value in self.headers if key.lower() == name.lower()) or None
+        values = [value for key, value in self.headers if key.lower() == name.lower()]
+        return ", ".join(values) if values else None
 
     def _keep(self, line: str) -> None:
         now = self.sent_at or time.time()

@@ -22,7 +22,8 @@ sys.path.insert(0, str(servers.ROOT / "client" / "python"))
 from cloakroom._format import PRIVATE  # noqa: E402
 from cloakroom.core import Session, Sessions  # noqa: E402
 
-LISTED = re.findall(r"(?m)^\| `([^`]+)` \|", (servers.ROOT / "client/FORMAT.md").read_text("utf-8"))
+LISTED = re.findall(r"(?m)^\| `([^`]+)` \|",
+                    (servers.ROOT / "client/FORMAT.md").read_text("utf-8"))
 VALUES = {"text": "é€😀\u2028\0\\\"", "half": "\ud83d", "ключ": [1.5, None, True, {"é": -0.25}],
           "digits": "12", "count": -3, "empty": {}, "constructor": 2**53 - 1, "": 1e-7}
 

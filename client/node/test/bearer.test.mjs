@@ -18,7 +18,8 @@ test('bearer', async (t) => {
     const phone = await sessions.open(undefined, { header });
     await phone.login('ana');
     assert.equal(await phone.commit(), undefined);
-    assert.deepEqual(phone.bearerHeaders, { 'session-token': phone.id, 'cache-control': 'no-store' });
+    assert.deepEqual(phone.bearerHeaders,
+      { 'session-token': phone.id, 'cache-control': 'no-store' });
     assert.equal((await sessions.open('', { header })).isBearer, false);
   });
 
@@ -27,7 +28,8 @@ test('bearer', async (t) => {
     let token = 'none';
     const headers = { 'cache-control': 'public, max-age=60', 'cdn-cache-control': 'max-age=60' };
     for (const respond of [() => new Response('', { headers }), () => assert.fail('a bug')]) {
-      const sent = new Request('http://localhost/', { headers: { authorization: `Bearer ${token}` } });
+      const sent = new Request('http://localhost/',
+        { headers: { authorization: `Bearer ${token}` } });
       const response = await withSession(sent, (phone) => phone.login('ana').then(respond));
       token = response.headers.get('session-token');
       const names = ['cache-control', 'cdn-cache-control', 'set-cookie'];
@@ -49,7 +51,8 @@ test('bearer', async (t) => {
       res.end();
     });
     const visit = (path, token) => request(app).get(path).auth(token, { type: 'bearer' });
-    const { body, headers } = await visit('/', (await visit('/login', 'none')).get('session-token'));
+    const login = await visit('/login', 'none');
+    const { body, headers } = await visit('/', login.get('session-token'));
     assert.deepEqual([body, headers['set-cookie'], headers['session-token']],
       [['ana', true, null], ['lang=pt; Path=/'], undefined]);
   });

@@ -35,7 +35,8 @@ class Imports(unittest.TestCase):
 
     def test_library_that_is_too_old_is_named(self) -> None:
         for library, version, module, oldest in (
-                ("redis", "3.5.3", "cloakroom", "4.3"), ("Flask", "1.1.4", "cloakroom.flask", "2.0"),
+                ("redis", "3.5.3", "cloakroom", "4.3"),
+                ("Flask", "1.1.4", "cloakroom.flask", "2.0"),
                 ("Django", "3.1.14", "cloakroom.django", "3.2"),
                 ("Channels", "2.4.0", "cloakroom.django", "3.0")):
             code = (f"import sys, types; sys.modules[{library.lower()!r}] = types.SimpleNamespace("
