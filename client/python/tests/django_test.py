@@ -48,7 +48,6 @@ class DjangoTest(DjangoCase):
         with self.assertRaises(UpdateError):
             late.save()
 
-    @override_settings(SESSION_COOKIE_AGE=1000)
     def test_new_keys_have_djangos_form_and_older_ones_stay_valid(self) -> None:
         keys = [saved(cart=3).session_key]
         self.browser.cookies["sessionid"] = older = named(cloakroom().send(
@@ -65,6 +64,7 @@ class DjangoTest(DjangoCase):
         self.assertEqual([key_slot(key.encode()) for key in keys[1:]],
                          [key_slot(b"%d" % user.pk) for user in (ANA, ANA, ANA, BOB)])
 
+    @override_settings(SESSION_COOKIE_AGE=1000)
     def test_watch_ends_when_the_session_expires_without_a_save(self):
         watcher, ended = Watcher(check_every=0.02), queue.Queue()
         sessions = [SessionStore(saved(**{auth.SESSION_KEY: "1"}).session_key) for _ in range(3)]
