@@ -2,12 +2,14 @@
 
 import contextlib
 import http.client
+import http.server
 import json
 import pathlib
 import re
 import socket
 import sys
 import tempfile
+import threading
 import time
 import unittest
 import urllib.request
@@ -123,6 +125,22 @@ class Requests(SiteCase):
         self.assertIn("user=ana", page(browser, "/", detached=1))
         self.assertIn("Max-Age=1000;", header(browser, "set-cookie"))
         self.assertEqual(header(browser, "cache-control"), "no-store")
+
+    def test_rewrites_and_pipelined_requests_log_no_warning_of_a_leak(self):
+        backend = self.enterContext(
+            http.server.HTTPServer(("127.0.0.1", 0), http.server.BaseHTTPRequestHandler))
+        threading.Thread(target=backend.serve_forever).start()
+        self.addCleanup(backend.shutdown)
+        browser = self.login()
+        self.age(browser.cookie)
+        self.assertEqual(browser.status("/about", backend=backend.server_port), 501)
+        self.assertIn("Max-Age=1000;", header(browser, "set-cookie"))
+        request = "GET /about HTTP/1.1\r\nHost: shop\r\n"
+        with socket.create_connection(("127.0.0.1", self.app.port), apps.PATIENCE) as pipeline:
+            pipeline.sendall(("\r\n".join([request] * 21) + "Connection: close\r\n\r\n").encode())
+            with pipeline.makefile("rb") as replies:
+                self.assertEqual(replies.read().count(b"HTTP/1.1 200"), 21)
+        self.assertNotIn("MaxListenersExceededWarning", self.app.log())
 
     def test_with_session_refuses_to_change_the_id_during_rendering(self):
         self.assertIn("Account: NOCOOKIE", page(self.login(), "/account"))

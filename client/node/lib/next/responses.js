@@ -4,6 +4,7 @@
 const { randomUUID } = require('node:crypto');
 const { subscribe } = require('node:diagnostics_channel');
 const { ServerResponse } = require('node:http');
+const { onClose } = require('../listeners');
 
 const KEY_HEADER = 'x-cloakroom-request';
 
@@ -16,13 +17,12 @@ function trackResponses() {
   const responses = new Map();
   const track = (/** @type {ServerResponse} */ res) => {
     const key = res.req.headers[KEY_HEADER] = randomUUID();
-    const { socket } = res.req;
-    const forget = () => {
+    responses.set(key, res);
+    // Watch the socket too, because a pipelined request's response may never close.
+    const stops = [res, res.req.socket].map((emitter) => onClose(emitter, () => {
       responses.delete(key);
-      socket.off('close', forget);
-    };
-    responses.set(key, res.once('close', forget));
-    socket.once('close', forget); // A pipelined request's response may never close.
+      for (const stop of stops) stop();
+    }));
   };
   subscribe('http.server.request.start', (/** @type {any} */ { response }) => track(response));
   // Next.js may load this module for a request that has already begun.

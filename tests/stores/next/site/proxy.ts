@@ -3,6 +3,8 @@ import { createProxy, getSession, withSession } from '@/lib/session';
 
 const handle = createProxy(async ({ nextUrl, url }) => {
   const query = nextUrl.searchParams;
+  const backend = query.get('backend');
+  if (backend) return NextResponse.rewrite(`http://127.0.0.1:${Number(backend)}/`);
   const user = query.get('as');
   if (user) await withSession((session) => session.login(user));
   if (query.has('guarded') && !(await getSession()).user) {
