@@ -10,6 +10,8 @@ const { beforeHeaders } = require('./responses');
 /** @typedef {ReturnType<typeof exchangesFor<{headers: Headers}>>} Exchanges */
 /** @typedef {Awaited<ReturnType<typeof import('next/headers').cookies>>} Jar */
 
+const TOKEN_HEADER = 'session-token';
+
 /**
  * Whether cookies can be set. During a render, `set` and `delete` are the same throwing function.
  * @param {Jar} jar
@@ -63,7 +65,7 @@ class Visit {
     if (this.#opening && !(this.#precedesAction && !isWritable(jar))) return this.#opening;
     const res = this.#res;
     const method = res?.req.method ?? 'POST';
-    const cookie = this.#cookieHeader(jar);
+    const current = this.#credentials(jar, http.header('cookie'));
     this.#precedesAction = method === 'POST' && isWritable(jar);
     const opening = this.#opening = this.#exchanges.open({ headers }, {
       ...http,
@@ -71,7 +73,7 @@ class Visit {
       // All Server Actions of a page share its path, which is unknown without Node's request.
       form: res ? { method, url: String(res.req.url), action: http.header('next-action') } : null,
       scope: this.#scope,
-      header: (name) => (name === 'cookie' ? cookie : http.header(name)),
+      header: (name) => current.get(name) ?? http.header(name),
       canSetCookie: () => !res?.headersSent && (this.#isSending || !this.#renderCalls),
       onAdded: (added) => this.#sources.push(added),
     });
@@ -109,7 +111,7 @@ class Visit {
     const added = this.#headers(false);
     for (const [name, value] of added) {
       if (name === 'set-cookie') response.cookies.set(parseCookie(value));
-      else response.headers.set(name, value);
+      else if (!this.#res) response.headers.set(name, value);
     }
     if (this.#res || !(added.length || this.isUsed)) return;
     // A Cache-Control header set in proxy.ts overrides the page's, so use the strictest value.
@@ -127,8 +129,10 @@ class Visit {
       if (name === 'set-cookie') {
         jar.set(parseCookie(value));
       } else if (!this.#res) {
-        this.#exchanges.warn('cloakroom-session: a login is not bound to its device: the request '
-          + 'lacks the header x-cloakroom-request');
+        const loss = name === TOKEN_HEADER ? 'a new id cannot be sent'
+          : 'a login is not bound to its device';
+        this.#exchanges.warn(
+          `cloakroom-session: ${loss}: the request lacks the header x-cloakroom-request`);
       }
     }
   }
@@ -144,16 +148,27 @@ class Visit {
   /** Returns the headers to add, keeping the last value of each. @param {boolean} isFinal */
   #headers(isFinal) {
     const all = this.#sources.flatMap((added) => added(isFinal));
-    return [...new Map(all.map((header) => [header.join().split('=')[0], header])).values()];
+    const keyOf = (/** @type {Header} */ [name, value]) => (
+      name === 'set-cookie' ? `${name} ${value.split('=')[0]}` : name);
+    return [...new Map(all.map((header) => [keyOf(header), header])).values()];
   }
 
-  /** The cookies that the browser will have. @param {Jar} jar */
-  #cookieHeader(jar) {
-    const ours = this.#headers(false).filter(([name]) => name === 'set-cookie')
+  /**
+   * Returns the cookies and the bearer id that the client will have, as request headers. A cookie
+   * that it has sent stays in the list even if it is empty, because it rules out a bearer request.
+   * @param {Jar} jar @param {string} sent the request's Cookie header
+   */
+  #credentials(jar, sent = '') {
+    const added = this.#headers(false);
+    const empty = sent.split(';').filter((pair) => pair.includes('='))
+      .map((pair) => ({ name: pair.split('=')[0].trim(), value: '' }));
+    const ours = added.filter(([name]) => name === 'set-cookie')
       .map(([, line]) => parseCookie(line));
-    const values = new Map([...jar.getAll(), ...ours].map(({ name, value }) => [name, value]));
-    return [...values].filter(([, value]) => value)
-      .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('; ');
+    const values = new Map([...empty, ...jar.getAll(), ...ours].map((each) => (
+      [each.name, `${each.name}=${encodeURIComponent(each.value)}`])));
+    const token = new Map(added).get(TOKEN_HEADER);
+    return new Map([['cookie', [...values.values()].join('; ')],
+      ['authorization', token && `Bearer ${token}`]]);
   }
 
   /**
