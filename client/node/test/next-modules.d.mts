@@ -13,6 +13,10 @@ declare module 'next/headers' {
   }>;
 }
 
+declare module 'next/package.json' {
+  export const version: string;
+}
+
 declare module 'next/server' {
   import type { cookies } from 'next/headers';
 

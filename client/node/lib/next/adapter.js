@@ -1,16 +1,19 @@
 // The adapter for the Next.js App Router. next.d.ts documents its API.
 'use strict';
 const { io } = require('next/cache');
-const next = require('next/headers');
+const requestApi = require('next/headers');
 const { NextResponse } = require('next/server');
 const { lazyClient } = require('../clients');
 const { exchangesFor } = require('../explicit/exchange');
 const { responseFor } = require('../explicit/fetch');
 const { unless } = require('../link');
+const { checkVersion } = require('../versions');
 const { trackResponses } = require('./responses');
 const { Visit } = require('./visit');
 
 /** @import * as api from '../../next' */
+
+checkVersion('next', require('next/package.json').version);
 
 /**
  * Next.js bundles this package separately for proxy.ts, pages and routes, and loads it again at
@@ -44,8 +47,8 @@ async function save(session) {
   await session.save().catch(unless('NOSESSION'));
 }
 
-/** @param {api.Options} options @returns {api.Adapter} */
-function cloakroom({ client, ...options }) {
+/** @param {api.Options} options @param {typeof requestApi} next @returns {api.Adapter} */
+function cloakroom({ client, ...options }, next = requestApi) {
   if ('skip' in options) {
     throw new TypeError('the adapter for Next.js has no option skip: use the matcher of proxy.ts');
   }
