@@ -10,7 +10,10 @@ export function start(): string;
 /** Empties the worker's server, including blocks and policies: `beforeEach(reset)`. */
 export function reset(): Promise<void>;
 
-/** Advances the clock of the worker's server. The application's clock is unaffected. */
+/**
+ * Advances the clock of the worker's server, and makes cookies that much closer to their extension.
+ * The application's clock is unaffected.
+ */
 export function advance(milliseconds: number): Promise<void>;
 
 export interface LoginOptions {
@@ -31,3 +34,38 @@ export interface LoginOptions {
  */
 export function login(
   app: object, user: Id | Record<string, unknown>, options?: LoginOptions): Promise<string>;
+
+export interface NextBrowserOptions {
+  /** The cookies that the browser begins with, such as the result of `login`. */
+  cookie?: string;
+  /** Headers for all its requests, such as `user-agent`. */
+  headers?: RequestInit['headers'];
+}
+
+export interface RouteInit extends RequestInit {
+  /** The values of the route's dynamic segments. */
+  params?: Record<string, string | string[]>;
+}
+
+/**
+ * Calls the code of a Next.js application in a request, without a build. It keeps the cookies
+ * between calls, also of a call that throws, and ignores their paths and domains. A call resolves
+ * when the tasks of `after()` are done. `unstable_cache` and `'use cache'` cache nothing.
+ */
+export class NextBrowser {
+  constructor(options?: NextBrowserOptions);
+  /** The header `Cookie` of the next request. `advance` makes cookies expire. */
+  readonly cookie: string;
+  /** The headers of the last response. */
+  readonly headers: Headers;
+  /** Calls a server action. After `redirect()` it rejects with the error `NEXT_REDIRECT`. */
+  action<Args extends unknown[], Result>(
+    action: (...args: Args) => Result, ...args: Args): Promise<Awaited<Result>>;
+  /** Calls a route handler or the proxy. `redirect()` and `notFound()` become responses. */
+  route(
+    handler: (request: any, context: any) => unknown, path?: string, init?: RouteInit,
+  ): Promise<Response>;
+  /** Calls a Server Component, which cannot set cookies. Its children are not rendered. */
+  render<Props, Result>(
+    component: (props: Props) => Result, props?: Props): Promise<Awaited<Result>>;
+}

@@ -1,6 +1,6 @@
 // Tests the servers of cloakroom-session/testing, and the application of its guide.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, mkdirSync, symlinkSync } from 'node:fs';
 import net from 'node:net';
@@ -87,6 +87,27 @@ test('start gives each URL to one worker, and explains bad URLs', async (t) => {
 test('reset and advance explain incorrect use', async () => {
   await assert.rejects(reset(), /call start\(\) first/);
   for (const wrong of [-1, '5', NaN]) await assert.rejects(advance(wrong), /milliseconds/);
+});
+
+test('advance makes a cookie due for its extension, also in another copy of the package', () => {
+  const script = `
+    const { advance, login, reset, start } = require('./testing');
+    for (const file in require.cache) delete require.cache[file];
+    (async () => {
+      const client = await require('redis-5').createClient({ url: start() }).connect();
+      const { Sessions } = require('./core');
+      const sessions = new Sessions({ client, namespace: 'shop', maxAge: 86400 });
+      for (const ms of [0, 2 * 3600000, 0]) {
+        const id = (await login(sessions, 'ana')).slice('sid='.length);
+        await advance(ms);
+        for (const _ of [1, 2]) console.log(Boolean(await (await sessions.open(id)).commit()));
+        await reset();
+      }
+      client.destroy();
+    })();`;
+  const output = execFileSync(process.execPath, ['-e', script],
+    { cwd: PACKAGE, env: { CLOAKROOM_SERVER: PROGRAM }, encoding: 'utf8' });
+  assert.equal(output.trim().replaceAll('\n', ' '), 'false false true false false false');
 });
 
 const skip = parseInt(process.versions.node) < 20 && 'node-redis 6 needs Node 20';

@@ -6,6 +6,7 @@ const { once } = require('node:events');
 const { join } = require('node:path');
 const threads = require('node:worker_threads');
 const { setImmediate } = require('../clock');
+const { testClock } = require('../test-clock');
 
 const START_TIMEOUT_MS = 60000;
 const SERVER = Symbol.for('cloakroom-session: test server');
@@ -51,6 +52,7 @@ async function send(...words) {
 
 async function reset() {
   await send('TEST.RESET');
+  testClock.advancedMs = 0;
   // Let a client created at import time start its handshake before a test can fake timers.
   await new Promise((resolve) => setImmediate(resolve));
 }
@@ -61,6 +63,7 @@ async function advance(milliseconds) {
     throw new TypeError(`advance needs a number of milliseconds, 0 or more, got ${milliseconds}`);
   }
   await send('TEST.ADVANCE', String(Math.round(milliseconds)));
+  testClock.advancedMs += Math.round(milliseconds);
 }
 
 module.exports = { advance, reset, start };

@@ -1,0 +1,16 @@
+// The application's clock, plus the time by which a test has advanced its server. Cookies age on
+// this clock, so that they are extended in a test as they would be after that much real time.
+'use strict';
+const timers = require('node:timers');
+
+/**
+ * Jest and bundlers load this file many times, but all copies get the same module from Node.
+ * @type {{advancedMs: number}}
+ */
+const testClock = /** @type {any} */ (timers)[Symbol.for('cloakroom-session test clock')]
+  ??= { advancedMs: 0 };
+
+/** The time in Unix milliseconds. Outside of tests it equals `Date.now()`. */
+const advancedNow = () => Date.now() + testClock.advancedMs;
+
+module.exports = { advancedNow, testClock };
