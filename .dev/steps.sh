@@ -13,9 +13,11 @@ steps=(
   'long            the browser, the soak test, the benchmarks, and the other slow tests'
   'stores          the session stores with the frameworks of this machine'
   'trixie          the PHP and Ruby stores on Debian 13'
+  'sid             the PHP and Ruby stores on Debian sid, which has the newest frameworks'
   'django          the Python stores with Django 5 and 6'
   'boot3           the Java store with Spring Boot 3'
   'next            the Node store with Next.js'
+  'newest          the Node store with the newest Node.js, frameworks and Redis clients'
   'manual          the set-ups and recipes of the manual in PHP, Ruby and Java'
   'users           Redis clients, job queues and applications of others'
   'chart           the Helm chart on a real Kubernetes'
@@ -29,7 +31,7 @@ steps=(
   'fuzz            the fuzz targets'
 )
 step_names=("${steps[@]%% *}")
-divisible='tests|lint|slow|planted|asan|long|stores|trixie|manual|seeds'  # by labels
+divisible='tests|lint|slow|planted|asan|long|stores|trixie|sid|newest|manual|seeds'  # by labels
 
 # Runs a step, or only its tests that have one of the labels: run_step NAME [LABEL ...]. The labels
 # of `lint` are changed files.
@@ -50,7 +52,7 @@ run_step() {
       [[ $# -gt 0 && ! " $* " =~ \ (node|python|php|ruby|java)\  ]] || export CLOAKROOM_MATRIX='*'
       run_platform debian "${only[@]}"
       ;;
-    trixie | boot3 | next) CLOAKROOM_MATRIX='*' run_platform "$name" "${only[@]}" ;;
+    trixie | sid | boot3 | next | newest) CLOAKROOM_MATRIX='*' run_platform "$name" "${only[@]}" ;;
     django) CLOAKROOM_MATRIX='*' run_stores django5 django6 ;;
     manual) on_platform=$(frameworks_platform) check "$tested" -R '^manual_' "${only[@]}" ;;
     users) run_users ;;

@@ -3,10 +3,12 @@
 than this machine has. The platform is installed in build/platforms at its first use.
 
 trixie, sid       `php` and `ruby` are those of that Debian, whose files are in $CLOAKROOM_SYSTEM
-django5, django6  $CLOAKROOM_PYTHON is a Python from conda-forge with Django, Flask and redis-py"""
+django5, django6  $CLOAKROOM_PYTHON is a Python from conda-forge with Django, Flask and redis-py
+newest            `node` is conda-forge's newest, and the Node tests' libraries are npm's newest"""
 
 import fcntl
 import hashlib
+import json
 import os
 import pathlib
 import re
@@ -33,7 +35,8 @@ PYTHON = ["redis-py", "hiredis", "django-redis", "django-allauth", "djangorestfr
           "channels", "flask=3", "flask-login", "flask-session", "flask-socketio", "pip",
           "setuptools", "fastapi-core", "uvicorn", "wsproto"]
 DEBIAN = {"trixie": PHP + RUBY, "sid": [*PHP, *RUBY, "simplesamlphp"]}
-CONDA = {"django5": ["django=5.2", *PYTHON], "django6": ["django=6", *PYTHON]}
+CONDA = {"django5": ["django=5.2", *PYTHON], "django6": ["django=6", *PYTHON], "newest": ["nodejs"]}
+NODE_PROJECTS = [ROOT / "tests/stores/express", ROOT / "client/node"]
 
 
 def install_debian(suite: str, home: pathlib.Path) -> None:
@@ -77,10 +80,30 @@ def install_conda(name: str, home: pathlib.Path) -> None:
                     "-c", "conda-forge", *CONDA[name]], check=True, stdout=sys.stderr)
 
 
-def variables(name: str) -> dict[str, str]:
-    """Installs the platform if needed. Each list of packages has a folder of its own."""
+def newest_modules() -> list[str]:
+    """The libraries of the Node tests, without the linters. An alias keeps its older version."""
+    versions: dict[str, str] = {}
+    for project in NODE_PROJECTS:
+        manifest = json.loads((project / "package.json").read_text("utf-8"))
+        versions |= manifest.get("dependencies", {}) | manifest.get("devDependencies", {})
+    return [f"{name}@{version if version.startswith('npm:') else 'latest'}"
+            for name, version in versions.items()
+            if not re.search("eslint|^globals$|^typescript$|^@types/", name)]
+
+
+def install_modules(modules: list[str], home: pathlib.Path) -> None:
+    (home / "package.json").write_text("{}")
+    subprocess.run(["npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", *modules],
+                   cwd=home, env=os.environ | {"PATH": f"{home}/bin:{os.environ['PATH']}"},
+                   check=True, stdout=sys.stderr)
+
+
+def enter(name: str) -> list[str]:
+    """Installs the platform if needed, and returns the words that run a command on it. Each list of
+    packages has a folder of its own."""
     packages = CONDA.get(name) or DEBIAN[name] + BOOKWORM_GEMS
-    digest = hashlib.sha256(" ".join(packages).encode()).hexdigest()[:8]
+    modules = newest_modules() if name == "newest" else []
+    digest = hashlib.sha256(" ".join(packages + modules).encode()).hexdigest()[:8]
     home = ROOT / "build" / "platforms" / f"{name}-{digest}"
     home.parent.mkdir(parents=True, exist_ok=True)
     with home.with_suffix(".lock").open("w") as lock:
@@ -89,14 +112,23 @@ def variables(name: str) -> dict[str, str]:
             print(f"installing {name} in {home}", file=sys.stderr)
             shutil.rmtree(home, ignore_errors=True)
             (install_conda if name in CONDA else install_debian)(name, home)
+            if modules:
+                install_modules(modules, home)
             (home / "installed").touch()
+        path = f"PATH={home}/bin:{os.environ['PATH']}"
+        if modules:
+            mounts = [word for project in NODE_PROJECTS
+                      for word in ("--bind", f"{home}/node_modules", f"{project}/node_modules")]
+            return ["bwrap", "--die-with-parent", "--dev-bind", "/", "/", *mounts,
+                    "env", path, "CLOAKROOM_NEWEST=1"]
         if name in CONDA:
-            return {"CLOAKROOM_PYTHON": str(home / "bin" / "python")}
+            return ["env", f"CLOAKROOM_PYTHON={home}/bin/python"]
         lend_libraries(home)
-        return {"CLOAKROOM_SYSTEM": str(home), "PATH": f"{home}/bin:{os.environ['PATH']}"}
+        return ["env", path, f"CLOAKROOM_SYSTEM={home}"]
 
 
 if __name__ == "__main__":
     if len(sys.argv) < 3 or sys.argv[1] not in DEBIAN | CONDA:
         sys.exit(__doc__)
-    os.execvpe(sys.argv[2], sys.argv[2:], os.environ | variables(sys.argv[1]))
+    command = enter(sys.argv[1]) + sys.argv[2:]
+    os.execvp(command[0], command)

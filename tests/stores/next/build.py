@@ -1,6 +1,7 @@
 """Builds site/ in build/next, with the packed cloakroom-session and without a server. The build
 also checks the types of the manual's examples."""
 
+import json
 import os
 import pathlib
 import re
@@ -26,10 +27,10 @@ def copy_sources() -> None:
         shutil.rmtree(SITE / folder, ignore_errors=True)
     shutil.copytree(HERE / "site", SITE, dirs_exist_ok=True)
     shutil.copy(HERE.parent / "fastify/pages.js", SITE / "lib")
-    for page in ("client/node/README.md", "docs/frameworks/next.md"):
+    for page in ("docs/frameworks/next.md", "docs/testing-node.md"):
         text = (ROOT / page).read_text("utf-8")
-        for name, code in re.findall(r"(?s)```\w+\n// (\S+\.[jt]sx?)\n(.*?)```", text):
-            path = SITE / "manual" / name.replace(".js", ".ts")
+        for name, code in re.findall(r"(?s)```\w+\n// (\S+\.tsx?)\n(.*?)```", text):
+            path = SITE / "manual" / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(code, "utf-8")
 
@@ -38,8 +39,13 @@ def install() -> None:
     lock, installed = HERE / "package-lock.json", SITE / "node_modules/.installed"
     for file in (lock, HERE / "package.json"):
         shutil.copy(file, SITE)
-    if not installed.exists() or installed.read_bytes() != lock.read_bytes():
-        run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
+    options = ("--ignore-scripts", "--no-audit", "--no-fund")
+    if "CLOAKROOM_NEWEST" in os.environ:
+        names = json.loads((HERE / "package.json").read_text("utf-8"))["dependencies"]
+        installed.unlink(missing_ok=True)
+        run("npm", "install", *options, *(f"{name}@latest" for name in names if name != "typescript"))
+    elif not installed.exists() or installed.read_bytes() != lock.read_bytes():
+        run("npm", "ci", *options)
         shutil.copy(lock, installed)
     package = SITE / "node_modules/cloakroom-session"
     shutil.rmtree(package, ignore_errors=True)
