@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -23,6 +24,10 @@ CLIENT = servers.ROOT / "client"
 PAGES = servers.ROOT / "docs" / "frameworks"
 AUTOLOAD = CLIENT / "php" / "autoload.php"
 ANA = {"username": "ana", "password": "example"}
+SET_UP = (r"cloakroom\(\{|\bSessions\(|session\(\{|\.middleware\(\{|register\((cloak|fastifyS)|"
+          r"SESSION_ENGINE|CloakroomInterface\(|SessionMiddleware, |session_start\(|handler_id:|"
+          r"'cloakroom' =>|Session::Cloakroom|:cloakroom_store|session\.namespace=")
+LIFETIME = r"(?i)max_?age|cookie_age|lifetime|expire_after|expiresIn|session\.timeout"
 
 # Only Composer can download the project skeletons of Laravel and Symfony. These two replace them.
 LARAVEL = r"""<?php
@@ -110,16 +115,20 @@ class PageCase(unittest.TestCase):
         with (self.folder / name).open(mode, encoding="utf-8") as file:
             file.write(text)
 
+    def write_files(self, text, mode="w"):
+        """A block is a file if it begins with a comment naming one."""
+        for block in blocks(text):
+            if name := re.match(r"(?:<\?php )?[^\w\s]+ ([\w/.]+\.\w+)\W*\n", block):
+                self.write(name[1], block, mode)
+
     def follow(self, text, mode="w"):
-        """Creates and starts a site. A block is a file if it begins with a comment naming one."""
+        """Creates and starts a site."""
         self.port = servers.free_port()
         ports = {"6379": self.server.port, "8000": self.port}
         text = re.sub("6379|8000", lambda found: str(ports[found[0]]), text)
         install, serve = blocks(text, "sh")
         self.execute_in_project("bash", "-ec", f"{self.prelude}\n{install}")
-        for block in blocks(text):
-            if name := re.match(r"(?:<\?php )?[^\w\s]+ ([\w/.]+\.\w+)\W*\n", block):
-                self.write(name[1], block, mode)
+        self.write_files(text, mode)
         with (self.folder.parent / "log").open("w") as log:
             self.site = self.enterContext(subprocess.Popen(
                 ["bash", "-ec", f"{self.prelude}\n{serve}"], cwd=self.folder, stdout=log,
@@ -139,9 +148,21 @@ class PageCase(unittest.TestCase):
     def log(self):
         return (self.folder.parent / "log").read_text("utf-8", "replace")[-4000:]
 
+    def check_lifetimes(self, jar):
+        """The only login and its cookie, in curl's file, must end at about the same time."""
+        client = self.server.connect()
+        self.addCleanup(client.close)
+        sessions = [dict(zip(each[::2], each[1::2]))
+                    for each in client.call("SESSION.SCAN", "shop", "COUNT", 1000)[1]]
+        deadline, = (each[b"deadline"] / 1000 for each in sessions if each[b"user"])
+        cookie_end, = re.findall(r"(?m)^#HttpOnly_(?:\S+\t){4}(\d+)",
+                                 (self.folder / jar).read_text("utf-8"))
+        self.assertAlmostEqual(int(cookie_end), deadline, delta=600)
+
     def check_with_curl(self):
         script, = blocks(section("README.md", "Try it with curl"))
         script += 'visit phone /login -d "${ANA/example/wrong}"  # 401\n'
+        script += 'visit tablet /login -d "$ANA"  # 204\n'
         output = self.execute_in_project("bash", "-ec", script.replace("8000", str(self.port)))
         replies = re.findall(r"(.*?) status (\d+)\n", output, re.DOTALL)
         for (body, status), comment in zip(replies, re.findall("# (.*)", script), strict=True):
@@ -149,6 +170,7 @@ class PageCase(unittest.TestCase):
             if status == "200":
                 self.assertCountEqual([device["meta"]["agent"] for device in json.loads(body)],
                                       re.findall("phone|laptop", comment))
+        self.check_lifetimes("tablet.cookies")
 
     def visit(self, device, path, *options):
         return self.execute_in_project(
@@ -176,6 +198,7 @@ class PageCase(unittest.TestCase):
         self.submit("phone", "password", **credentials | {"password": "wrong"})
         self.assertEqual(lists(), [set(), set()])
         self.submit("phone", "password", **credentials)
+        self.check_lifetimes("phone")
         self.submit("laptop", "password", **credentials)
         self.assertEqual(lists(), [{"phone", "laptop"}] * 2)
         self.submit("phone", "Log out")
@@ -220,6 +243,18 @@ class Node(NodeCase):
     def test_hono_example_logs_in_lists_devices_and_logs_out(self):
         self.check(section("hono.md"))
 
+    def test_readme_has_the_set_up_of_the_next_page(self):
+        readme, page = ([block.split("\n", 1)[1] for block in blocks(text, "[jt]s")] for text in (
+            section(CLIENT / "node" / "README.md", "Next.js"), section("next.md")))
+        self.assertEqual(readme, page[:2])
+
+    def test_each_example_that_sets_up_a_store_names_a_lifetime(self):
+        pages = [servers.ROOT / "README.md", *PAGES.parent.rglob("*.md"),
+                 *CLIENT.glob("*/README.md")]
+        self.assertEqual([(page.name, block) for page in pages
+                          for block in blocks(page.read_text("utf-8"))
+                          if re.search(SET_UP, block) and not re.search(LIFETIME, block)], [])
+
 
 class Next(NodeCase):
     """Needs the packages that next/build.py installs."""
@@ -232,8 +267,28 @@ class Next(NodeCase):
         # The root must contain the linked packages, and agentUpgrade would use the network.
         self.write("next.config.mjs", "export default { turbopack: { root: '/' },"
                                       " experimental: { agentUpgrade: false } };")
-        self.follow(section("next.md") + section(CLIENT / "node" / "README.md", "Next.js"))
+        self.follow(section("next.md"))
         self.check_in_browsers()
+
+    def vitest(self, text):
+        self.link_packages(servers.ROOT / "build/next/node_modules")
+        self.write("package.json", '{"type": "module"}')
+        self.write_files(section("next.md") + text)
+        command, = blocks(section("../testing-node.md", "Next.js"), "sh")
+        return self.execute_in_project(
+            "env", f"CLOAKROOM_SERVER={servers.BUILD}/cloakroom-server", "NO_COLOR=1",
+            "bash", "-ec",
+            f"{self.prelude}\n{command.strip()} --testTimeout=120000 --hookTimeout=120000")
+
+    def test_next_example_passes_the_tests_of_the_testing_page(self):
+        self.assertRegex(self.vitest(section("../testing-node.md", "Next.js")), "Tests +2 passed")
+
+    def test_next_browser_and_a_mock_of_next_headers_work_in_vitest(self):
+        shutil.copytree(HERE / "next" / "unit", self.folder / "unit")
+        inline, = re.findall("add `(.*?)` to Vitest", section("../testing-node.md", "Next.js"))
+        self.write("vitest.config.js",
+                   "export default { test: { server: { deps: { inline: [%s] } } } };" % inline)
+        self.assertRegex(self.vitest(""), "Test Files +2 passed")
 
 
 class Python(PageCase):

@@ -67,6 +67,18 @@ class Install(unittest.TestCase):
                                       NODE_PATH=others), "CloakroomStore")
         self.log_in("express", "fastify", "hono", NODE_PATH=others)
 
+    def test_npm_installs_the_package_from_a_git_url(self) -> None:
+        version = self.execute("npm", "--version")
+        if [*map(int, version.split(".")[:2])] < [11, 19]:
+            self.skipTest(f"npm {version} may ignore the path in a git URL")
+        readme = (servers.ROOT / "client/node/README.md").read_text("utf-8")
+        url, = re.findall(r'`npm install "(git\+.*?)"`', readme)
+        (self.project / "package.json").write_text("{}")
+        for command in (["install", url.replace("file://$PWD", GIT_URL)], ["ci"]):
+            self.execute("npm", *command, "--no-audit", "--cache", self.project / command[0])
+            self.assertTrue((self.project / "node_modules/cloakroom-session/next.mjs").exists())
+        self.log_in("express", NODE_PATH=str(HERE / "express" / "node_modules"))
+
     def pip_install(self, requirement: object) -> None:
         self.execute("/usr/bin/python3", "-m", "venv", "--system-site-packages", "--without-pip",
                      "v")
