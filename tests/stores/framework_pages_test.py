@@ -26,7 +26,7 @@ AUTOLOAD = CLIENT / "php" / "autoload.php"
 ANA = {"username": "ana", "password": "example"}
 SET_UP = (r"cloakroom\(\{|\bSessions\(|session\(\{|\.middleware\(\{|register\((cloak|fastifyS)|"
           r"SESSION_ENGINE|CloakroomInterface\(|SessionMiddleware, |session_start\(|handler_id:|"
-          r"'cloakroom' =>|Session::Cloakroom|:cloakroom_store|session\.namespace=")
+          r"'namespace' =>|Session::Cloakroom|:cloakroom_store|session\.namespace=")
 LIFETIME = r"(?i)max_?age|cookie_age|lifetime|expire_after|expiresIn|session\.timeout"
 
 # Only Composer can download the project skeletons of Laravel and Symfony. These two replace them.
