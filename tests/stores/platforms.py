@@ -81,12 +81,13 @@ def install_conda(name: str, home: pathlib.Path) -> None:
 
 
 def newest_modules() -> list[str]:
-    """The libraries of the Node tests, without the linters. An alias keeps its older version."""
+    """The libraries of the Node tests, without the linters. An alias keeps its older version, and so
+    does connect-redis, whose newer releases the tests cannot `require`."""
     versions: dict[str, str] = {}
     for project in NODE_PROJECTS:
         manifest = json.loads((project / "package.json").read_text("utf-8"))
         versions |= manifest.get("dependencies", {}) | manifest.get("devDependencies", {})
-    return [f"{name}@{version if version.startswith('npm:') else 'latest'}"
+    return [f"{name}@{version if 'npm:' in version or name == 'connect-redis' else 'latest'}"
             for name, version in versions.items()
             if not re.search("eslint|^globals$|^typescript$|^@types/", name)]
 
