@@ -25,7 +25,7 @@ const SET_UPS = {
   'hono': [(load) => load('/hono')],
   'ioredis': [(load) => core(load, { ...options.client, call() {} })],
   'next': [(load) => load('/next')],
-  'redis': [(load) => core(load)],
+  'redis': [(load) => core(load, { ...options.client })],
   'socket.io': [(load) => core(load).guard({ of() {} })],
 };
 
