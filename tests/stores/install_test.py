@@ -75,7 +75,8 @@ class Install(unittest.TestCase):
         url, = re.findall(r'`npm install "(git\+.*?)"`', readme)
         (self.project / "package.json").write_text("{}")
         for command in (["install", url.replace("file://$PWD", GIT_URL)], ["ci"]):
-            self.execute("npm", *command, "--no-audit", "--cache", self.project / command[0])
+            self.execute("npm", *command, "--offline", "--no-audit",
+                         "--cache", self.project / command[0])
             self.assertTrue((self.project / "node_modules/cloakroom-session/next.mjs").exists())
         self.log_in("express", NODE_PATH=str(HERE / "express" / "node_modules"))
 

@@ -24,7 +24,8 @@ const TITLES = {
  * @param {string} name @returns {string | undefined}
  */
 function installedVersion(name) {
-  for (const folder of [...module.paths ?? [], ...process.env.NODE_PATH?.split(delimiter) ?? []]) {
+  const { paths = [] } = /** @type {{paths?: string[]}} */ (module);
+  for (const folder of [...paths, ...process.env.NODE_PATH?.split(delimiter) ?? []]) {
     try {
       const manifest = `${folder}/${name}/package.json`;
       return JSON.parse(readFileSync(/* turbopackIgnore: true */ manifest, 'utf8')).version;

@@ -13,7 +13,10 @@ const { Visit } = require('./visit');
 
 /** @import * as api from '../../next' */
 
-checkVersion('next', require('next/package.json').version);
+const checkNext = () => checkVersion('next', require('next/package.json').version);
+// An old version fails `next build`. `next dev` has no such step, and fails each call instead.
+const IS_DEVELOPMENT = process.env.NODE_ENV === 'development';
+if (!IS_DEVELOPMENT) checkNext();
 
 /**
  * Next.js bundles this package separately for proxy.ts, pages and routes, and loads it again at
@@ -64,6 +67,7 @@ function cloakroom({ client, ...options }, next = requestApi) {
   const visits = shared.visits[JSON.stringify(options)] ??= new WeakMap();
 
   async function currentRequest() {
+    if (IS_DEVELOPMENT) checkNext();
     // Reading the headers makes Next.js stop prerendering, and throw in a shared cache function.
     const [headers, jar] = await Promise.all([next.headers(), next.cookies(), io()]);
     const res = shared.responseOf(headers);
