@@ -68,17 +68,29 @@ class Install(unittest.TestCase):
         self.log_in("express", "fastify", "hono", NODE_PATH=others)
 
     def test_npm_installs_the_package_from_a_git_url(self) -> None:
-        version = self.execute("npm", "--version")
-        if [*map(int, version.split(".")[:2])] < [11, 19]:
-            self.skipTest(f"npm {version} may ignore the path in a git URL")
         readme = (servers.ROOT / "client/node/README.md").read_text("utf-8")
         url, = re.findall(r'`npm install "(git\+.*?)"`', readme)
+        # npm clones the repository for each step, so use one without history.
+        origin = self.project / "origin"
+        shutil.copytree(servers.ROOT / "client/node", origin / "client/node",
+                        ignore=shutil.ignore_patterns("node_modules"))
+        shutil.copy(servers.ROOT / "package.json", origin)
+        for words in (["init"], ["add", "."], ["commit", "--message", "Add the package"]):
+            self.execute("git", "-C", origin, "-c", "user.name=Test",
+                         "-c", "user.email=a@b.example", *words)
         (self.project / "package.json").write_text("{}")
-        for command in (["install", url.replace("file://$PWD", GIT_URL)], ["ci"]):
+        for command in (["install", url.replace("$PWD", str(origin))], ["ci"]):
             self.execute("npm", *command, "--offline", "--no-audit",
                          "--cache", self.project / command[0])
-            self.assertTrue((self.project / "node_modules/cloakroom-session/next.mjs").exists())
-        self.log_in("express", NODE_PATH=str(HERE / "express" / "node_modules"))
+        outer, inner = (json.loads((origin / folder / "package.json").read_text("utf-8"))
+                        for folder in (".", "client/node"))
+        for key in ("name", "version", "engines", "peerDependencies", "peerDependenciesMeta"):
+            self.assertEqual(outer[key], inner[key], "the two package.json files differ")
+        for entry, files in inner["exports"].items():
+            found = self.execute("node", "-p", f"require.resolve('cloakroom-session{entry[1:]}')")
+            wanted = files if isinstance(files, str) else files["default"]
+            self.assertTrue(found.endswith(f"/client/node{wanted[1:]}"), found)
+        self.log_in("express", "fastify", "hono", NODE_PATH=str(HERE / "express" / "node_modules"))
 
     def pip_install(self, requirement: object) -> None:
         self.execute("/usr/bin/python3", "-m", "venv", "--system-site-packages", "--without-pip",

@@ -81,8 +81,8 @@ def install_conda(name: str, home: pathlib.Path) -> None:
 
 
 def newest_modules() -> list[str]:
-    """The libraries of the Node tests, without the linters. An alias keeps its older version, and so
-    does connect-redis, whose newer releases the tests cannot `require`."""
+    """The libraries of the Node tests, without the linters. An alias keeps its older version, and
+    so does connect-redis, whose newer releases the tests cannot `require`."""
     versions: dict[str, str] = {}
     for project in NODE_PROJECTS:
         manifest = json.loads((project / "package.json").read_text("utf-8"))
