@@ -1,0 +1,77 @@
+// Package cloakroomtest gives each test an empty Cloakroom server, whose time it can advance.
+package cloakroomtest
+
+import (
+	"bufio"
+	"cmp"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	cloakroom "cloakroom.example/cloakroom.git/client/go"
+	"github.com/redis/go-redis/v9"
+)
+
+// Server is a server in test mode that belongs to one test.
+type Server struct {
+	Client *redis.Client
+	t      testing.TB
+	ahead  atomic.Int64
+}
+
+// Start runs the program in CLOAKROOM_SERVER, or else cloakroom-server, until the test ends.
+func Start(t testing.TB) *Server {
+	t.Helper()
+	server := exec.Command(cmp.Or(os.Getenv("CLOAKROOM_SERVER"), "cloakroom-server"),
+		"--test-mode", "yes", "--port", "0", "--parent-pid", strconv.Itoa(os.Getpid()))
+	output, err := server.StdoutPipe()
+	server.Stderr = server.Stdout
+	if err = cmp.Or(err, server.Start()); err != nil {
+		t.Fatalf("install cloakroom-server, or set CLOAKROOM_SERVER: %v", err)
+	}
+	t.Cleanup(func() { server.Process.Kill(); server.Wait() })
+	for lines := bufio.NewScanner(output); lines.Scan(); t.Log(lines.Text()) {
+		if _, port, ok := strings.Cut(lines.Text(), "Ready to accept connections on port "); ok {
+			go io.Copy(io.Discard, output)
+			s := &Server{Client: redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port}), t: t}
+			t.Cleanup(func() { s.Client.Close() })
+			return s
+		}
+	}
+	t.Fatal("cloakroom-server has ended")
+	return nil
+}
+
+// Advance makes all sessions older.
+func (s *Server) Advance(d time.Duration) {
+	if err := s.Client.Do(s.t.Context(), "TEST.ADVANCE", d.Milliseconds()).Err(); err != nil {
+		s.t.Fatal(err)
+	}
+	s.ahead.Add(int64(d))
+}
+
+// Now is a clock that follows Advance. Pass it as [cloakroom.Options.Now] to test cookie extension.
+func (s *Server) Now() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) }
+
+// Login logs a user in on a new device, without the application's login page, and returns the cookie.
+func Login(t testing.TB, sessions *cloakroom.Manager, user string, values map[string]any) *http.Cookie {
+	response := httptest.NewRecorder()
+	sessions.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		s := cloakroom.From(r.Context())
+		err := s.Login(r.Context(), user)
+		for key, value := range values {
+			err = cmp.Or(err, s.Set(key, value))
+		}
+		if err = cmp.Or(err, s.Save(r.Context())); err != nil {
+			t.Fatal(err)
+		}
+	})).ServeHTTP(response, httptest.NewRequest("POST", "/", nil))
+	return response.Result().Cookies()[0]
+}

@@ -1,0 +1,16 @@
+// The core module is not listed, because no commit can name itself as a version.
+// `go get` adds it to the application's go.mod, and in this repository go.work supplies it.
+module cloakroom.example/cloakroom.git/client/go/scsstore
+
+go 1.26.0
+
+require (
+	github.com/alexedwards/scs/v2 v2.9.0
+	github.com/redis/go-redis/v9 v9.24.1
+)
+
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
+	golang.org/x/sys v0.50.0 // indirect
+)

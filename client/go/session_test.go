@@ -1,0 +1,197 @@
+// tests/stores runs the contract of all stores. These tests are for what only Go has.
+package cloakroom_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"time"
+
+	cloakroom "cloakroom.example/cloakroom.git/client/go"
+	"github.com/redis/go-redis/v9"
+)
+
+func TestValuesAreTyped(t *testing.T) {
+	type cart struct{ Items []string }
+	site := start(t, cloakroom.Options{})
+	cookie := site.login(map[string]any{"cart": cart{[]string{"tea"}}, "id": int64(1<<63 - 1), "flash": "hi"})
+	site.visit(cookie, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+		equal(t, fmt.Sprint(cloakroom.Get[cart](s, "cart")), "{[tea]} true")
+		equal(t, fmt.Sprint(cloakroom.Get[int64](s, "id")), "9223372036854775807 true")
+		equal(t, fmt.Sprint(cloakroom.Get[int](s, "cart")), "0 false")
+		equal(t, fmt.Sprint(cloakroom.Get[any](s, ".lifetime")), "<nil> false")
+		equal(t, fmt.Sprintln(cloakroom.Pop[string](s, "flash")), "hi true\n")
+		equal(t, s.Set("channel", make(chan int)) != nil && s.Set(".newest", 1) != nil, true)
+	})
+	equal(t, site.sees(cookie), []string{"ana", "cart", "id"})
+}
+
+func TestGoroutinesShareASessionAndRequestsLoseNoChange(t *testing.T) {
+	site := start(t, cloakroom.Options{})
+	cookie := site.login(nil)
+	var requests sync.WaitGroup
+	for i := range 4 {
+		requests.Go(func() {
+			site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+				var helpers sync.WaitGroup
+				for j := range 4 {
+					helpers.Go(func() {
+						_, err := s.Increment(ctx, "count", 1)
+						_, listed := site.Devices(ctx, s.User())
+						equal(t, errors.Join(err, listed, s.Set(fmt.Sprint(i, j), true)), nil)
+					})
+				}
+				helpers.Wait()
+			})
+		})
+	}
+	requests.Wait()
+	site.visit(cookie, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+		equal(t, fmt.Sprint(cloakroom.Get[int](s, "count")), "16 true")
+		equal(t, len(s.Keys()), 17)
+	})
+}
+
+func TestRefusalsMatchTheirErrors(t *testing.T) {
+	for want, command := range map[error][]any{
+		cloakroom.ErrSessionLimit: {"SESSION.POLICY", "shop", "SET", "max", 1, "on-limit", "reject"},
+		cloakroom.ErrBlocked:      {"SESSION.BLOCK", "shop", "ana"},
+	} {
+		site := start(t, cloakroom.Options{})
+		site.login(nil)
+		site.do(command...)
+		site.visit(nil, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+			equal(t, []any{errors.Is(s.Login(ctx, "ana"), want), s.User()}, []any{true, ""})
+		})
+	}
+}
+
+func TestEndedSessionStaysEnded(t *testing.T) {
+	site := start(t, cloakroom.Options{})
+	cookie := site.login(nil)
+	site.do("SESSION.POLICY", "shop", "SET", "history", 60)
+	response := site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+		site.EndAllDevices(context.Background(), "ana")
+		s.Set("cart", 1)
+		for _, call := range []func(context.Context) error{s.Save, s.Renew, s.Reauth} {
+			equal(t, errors.Is(call(ctx), cloakroom.ErrNoSession), true)
+		}
+	})
+	equal(t, []any{response.StatusCode, len(response.Cookies()), site.sees(cookie)}, []any{200, 0, []string{""}})
+	ended, _ := site.EndedDevices(t.Context(), "ana")
+	equal(t, []any{len(ended), ended[0].Reason, ended[0].Meta["ip"]}, []any{1, "revoked", "192.0.2.1"})
+}
+
+func TestCookieIsExtendedButNotInASharedResponse(t *testing.T) {
+	site := start(t, cloakroom.Options{Lifetime: time.Hour, Cookie: http.Cookie{Name: "sid", Secure: true}})
+	cookie := site.login(nil)
+	equal(t, cookie.Raw, "sid="+cookie.Value+"; Path=/; Max-Age=3600; HttpOnly; Secure; SameSite=Lax")
+	site.server.Advance(40 * time.Minute)
+	shared := func(_ context.Context, _ *cloakroom.Session, w http.ResponseWriter) {
+		w.Header().Set("Cache-Control", "public, s-maxage=60, max-age=5")
+	}
+	equal(t, site.visit(cookie, shared).Header.Get("Set-Cookie"), "")
+	equal(t, site.visit(cookie, read).Header.Get("Set-Cookie"), cookie.Raw)
+	equal(t, site.visit(cookie, read).Header.Get("Set-Cookie"), "")
+	renewed := site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, w http.ResponseWriter) {
+		shared(ctx, s, w)
+		w.Header().Set("CDN-Cache-Control", "max-age=60")
+		s.Renew(ctx)
+	})
+	equal(t, []string{renewed.Header.Get("Cache-Control"), renewed.Header.Get("CDN-Cache-Control")},
+		[]string{"max-age=5, private", ""})
+	site.server.Advance(time.Hour)
+	equal(t, site.sees(renewed.Cookies()[0]), []string{""})
+}
+
+func TestOnlyARememberedLoginOutlastsTheBrowser(t *testing.T) {
+	site := start(t, cloakroom.Options{EndsWithBrowser: true})
+	cookie := site.login(nil)
+	equal(t, cookie.MaxAge, 0)
+	equal(t, site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+		equal(t, errors.Join(s.LoginFor(ctx, "ana", time.Hour), s.Reauth(ctx), s.Renew(ctx)), nil)
+	}).Cookies()[0].MaxAge, 3600)
+}
+
+func TestStreamSavesLateChangesButGetsNoNewID(t *testing.T) {
+	site := start(t, cloakroom.Options{})
+	cookie := site.login(nil)
+	site.visit(cookie, func(ctx context.Context, s *cloakroom.Session, w http.ResponseWriter) {
+		equal(t, http.NewResponseController(w).Flush(), nil)
+		equal(t, []error{s.Set("late", 1), s.Login(ctx, "bob"), s.Renew(ctx)},
+			[]error{nil, cloakroom.ErrNoCookie, cloakroom.ErrNoCookie})
+	})
+	equal(t, site.sees(cookie), []string{"ana", "late"})
+	site.visit(nil, func(_ context.Context, s *cloakroom.Session, w http.ResponseWriter) {
+		io.WriteString(w, "page")
+		equal(t, s.Set("late", 1), cloakroom.ErrNoCookie)
+	})
+}
+
+func TestFailedSaveReplacesThePage(t *testing.T) {
+	site := start(t, cloakroom.Options{})
+	site.do("SESSION.POLICY", "shop", "SET", "max-bytes", 200)
+	response := site.visit(site.login(nil), func(_ context.Context, s *cloakroom.Session, w http.ResponseWriter) {
+		s.Set("large", make([]byte, 200))
+		w.Header().Set("Cache-Control", "public")
+		io.WriteString(w, "saved")
+	})
+	body, _ := io.ReadAll(response.Body)
+	equal(t, []any{response.StatusCode, string(body), response.Header.Get("Cache-Control")},
+		[]any{500, "Internal Server Error\n", ""})
+}
+
+func TestErrorPageOfAPanicCarriesTheNewID(t *testing.T) {
+	site, w := start(t, cloakroom.Options{}), httptest.NewRecorder()
+	defer func() { equal(t, []any{recover(), site.sees(w.Result().Cookies()[0])}, []any{"late", []string{"ana"}}) }()
+	site.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		cloakroom.From(r.Context()).Login(r.Context(), "ana")
+		panic("late")
+	})).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
+}
+
+func TestCanceledContextStopsACallButNotTheSave(t *testing.T) {
+	site := start(t, cloakroom.Options{})
+	cookie := site.login(nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	r := httptest.NewRequestWithContext(ctx, "GET", "/", nil)
+	r.AddCookie(cookie)
+	site.serve(r, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+		cancel()
+		_, err := site.Devices(ctx, "ana")
+		equal(t, []any{errors.Is(err, context.Canceled), s.Set("cart", 1)}, []any{true, nil})
+	})
+	equal(t, site.sees(cookie), []string{"ana", "cart"})
+}
+
+func TestBearerIDIsOnlyForClientsThatAreNoBrowsers(t *testing.T) {
+	site := start(t, cloakroom.Options{Bearer: true})
+	for _, sign := range []string{"X-Phone", "Cookie", "Origin", "Sec-Fetch-Site"} {
+		r := httptest.NewRequest("POST", "/", nil)
+		r.Header = http.Header{"Authorization": {"Bearer none"}, sign: {`session="`}}
+		response := site.serve(r, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+			equal(t, []any{s.IsBearer(), s.Login(ctx, "ana")}, []any{sign == "X-Phone", nil})
+		})
+		equal(t, []bool{response.Header.Get("Session-Token") != "", len(response.Cookies()) == 0},
+			[]bool{sign == "X-Phone", sign == "X-Phone"})
+	}
+}
+
+func TestInvalidOptionsPanic(t *testing.T) {
+	client := redis.NewClient(&redis.Options{}) // It never connects.
+	defer client.Close()
+	for _, options := range []cloakroom.Options{{}, {Namespace: "shop", Lifetime: 1800},
+		{Namespace: "shop", Cookie: http.Cookie{Name: "a b"}},
+		{Namespace: "shop", TakeOver: &cloakroom.TakeOver{Since: time.Now()}},
+		{Namespace: "shop", TakeOver: &cloakroom.TakeOver{Decode: cloakroom.FromSCS("user")}}} {
+		func() {
+			defer func() { equal(t, recover() != nil, true) }()
+			cloakroom.New(client, options)
+		}()
+	}
+}

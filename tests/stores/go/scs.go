@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	cloakroom "cloakroom.example/cloakroom.git/client/go"
+	"cloakroom.example/cloakroom.git/client/go/scsstore"
+	"github.com/alexedwards/scs/goredisstore"
+	"github.com/alexedwards/scs/v2"
+)
+
+type scsSession struct {
+	*scs.SessionManager
+	ctx context.Context
+}
+
+func (s scsSession) user() string                    { return s.GetString(s.ctx, "user") }
+func (s scsSession) get(key string) any              { return s.Get(s.ctx, key) }
+func (s scsSession) set(key string, value any) error { s.Put(s.ctx, key, value); return nil }
+func (s scsSession) unset(key string)                { s.Remove(s.ctx, key) }
+func (s scsSession) logout() error                   { return s.Destroy(s.ctx) }
+func (s scsSession) leave() error                    { s.unset("user"); return nil }
+func (s scsSession) save() error                     { return nil }
+
+// renew has a context of its own, as a handler with a timeout does.
+func (s scsSession) renew() error {
+	ctx, cancel := context.WithTimeout(s.ctx, time.Minute)
+	defer cancel()
+	return s.RenewToken(ctx)
+}
+
+func (s scsSession) login(user string, remember time.Duration) error {
+	if err := s.renew(); err != nil {
+		return err
+	} else if remember > 0 {
+		s.SetDeadline(s.ctx, time.Now().Add(remember))
+	}
+	return s.set("user", user)
+}
+
+func (s scsSession) call(name, key string, value any) (any, error) {
+	switch name {
+	case "all":
+		all := map[any]any{}
+		for _, key := range s.Keys(s.ctx) {
+			all[key] = s.get(key)
+		}
+		return all, nil
+	case "id":
+		return "<id>" + s.Token(s.ctx) + "</id>", nil
+	case "pop":
+		return s.Pop(s.ctx, key), nil
+	case "push":
+		list, _ := s.get("list").([]any)
+		return nil, s.set("list", append(list, value))
+	case "clear":
+		return nil, s.Clear(s.ctx)
+	case "save":
+		_, _, err := s.Commit(s.ctx)
+		return nil, err
+	case "hours":
+		s.SetDeadline(s.ctx, time.Now().Add(time.Duration(value.(int))*time.Hour))
+	case "status":
+		return []any{s.Status(s.ctx), time.Until(s.Deadline(s.ctx)).Round(time.Hour)}, nil
+	}
+	return nil, nil
+}
+
+// newSCS returns a manager with its middleware, and with the device calls if it has any.
+func newSCS() (*scs.SessionManager, func(http.Handler) http.Handler, *cloakroom.Store) {
+	manager := scs.New()
+	manager.Lifetime, manager.ErrorFunc = lifetime, fail
+	if !isOurs {
+		manager.Store = goredisstore.New(connect())
+		return manager, manager.LoadAndSave, nil
+	}
+	store := scsstore.New(manager, connect(),
+		scsstore.Options{Namespace: namespace, UserKey: "user", TakeOver: takeOver()})
+	return manager, store.LoadAndSave, store.Store
+}
+
+func scsSite() http.Handler {
+	manager, middleware, devices := newSCS()
+	return middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		serve(w, r, devices, func() (session, context.Context, error) {
+			return scsSession{manager, r.Context()}, r.Context(), nil
+		})
+	}))
+}
