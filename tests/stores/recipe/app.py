@@ -3,7 +3,6 @@ In the mode `plain` it has a session as JSON in a key, so that there is somethin
 
 import binascii
 import contextlib
-import hashlib
 import http.server
 import itertools
 import json
@@ -41,10 +40,6 @@ def new_id(beside: str) -> str:
     return next(each for each in ids if binascii.crc_hqx(each, 0) % 16384 == slot).decode()
 
 
-def digest(token: str) -> str:
-    return hashlib.sha256(token.encode()).hexdigest()[:12]
-
-
 def named(flat: list[typing.Any] | None) -> dict[str, typing.Any]:
     words = [word.decode() if isinstance(word, bytes) else word for word in flat or []]
     return dict(zip(words[::2], words[1::2]))
@@ -59,33 +54,39 @@ def lifetime(seconds: int) -> list[typing.Any]:
     return ["IDLE", seconds, "ABS", seconds]
 
 
+def cookie_note(seconds: int) -> dict[str, str]:
+    return {".lifetime": json.dumps({"maxAge": seconds, "sentAt": int(time.time() * 1000)})}
+
+
 class Session:
     """The session of one request. If `cookie` is set, the response must send it."""
 
     def __init__(self, token: str, meta: dict[str, str], began: float) -> None:
         self.sent_token, self.meta, self.began, self.cookie = token, meta, began, ""
-        self.is_replaced = False  # then the request starts no session, unless it logs in
+        self.is_refused = False  # then the request starts no session, unless it logs in
         found = token and self.load(token)
-        if token and not found and MODE in ("keep", "move"):
+        if token and not found and not self.is_refused and MODE in ("keep", "move"):
             self.take_over(token)
             found = self.load(token)
         about = named(found or None)
         self.version, self.handle = about.get("version", 0), about.get("handle")
         self.token, self.user = token if found else "", about.get("user", "")
         self.data = named(about.get("fields"))
-        self.replaced = self.data.pop("_replaced", "").split()
-        if digest(token) in self.replaced:
-            self.token, self.user, self.data, self.is_replaced = "", "", {}, True
+        note = json.loads(self.data.pop(".lifetime", None) or cookie_note(AGE)[".lifetime"])
+        self.max_age, self.sent_at = note["maxAge"], note["sentAt"] / 1000
+
+    def get(self, token: str, *words: str) -> typing.Any:
+        return call("SESSION.GET", token, "NOGRACE", "DEVICE", "", *words, "NS", NS)
 
     def load(self, token: str) -> typing.Any:
         try:
-            return call("SESSION.GET", token, "NOREUSE", "NS", NS)
+            return self.get(token, "NOREUSE")
         except ReplyError as error:
             kind, age, *_ = str(error).split()
-            if kind != "REPLACED":
+            if kind not in ("REPLACED", "WRONGDEVICE"):
                 raise
-        self.is_replaced = int(age) < 10_000
-        return None if self.is_replaced else call("SESSION.GET", token, "NS", NS)
+        self.is_refused = kind == "WRONGDEVICE" or int(age) < 10_000
+        return None if self.is_refused else self.get(token)
 
     def take_over(self, token: str) -> None:
         text = call("GET", f"old:{token}")
@@ -123,22 +124,21 @@ class Session:
         about = named(reply)
         self.token = about["token"]
         self.cookie = f"{self.token}; Max-Age={seconds}"
-        if about["deadline"] / 1000 < time.time() + seconds - 60 and "cut" not in logged_once:
-            logged_once.add("cut")
-            print("a preset ends sessions before their cookies", flush=True)
 
     def set(self, fields: dict[str, str]) -> None:
         if self.token:
             self.write("SESSION.SET", *pairs("FIELDS", fields))
-        elif not self.is_replaced:
-            self.begin(call("SESSION.ANON", NS, *lifetime(AGE), *pairs("FIELDS", fields)), AGE)
+        elif not self.is_refused:
+            words = [*lifetime(AGE), *pairs("FIELDS", fields | cookie_note(AGE))]
+            self.begin(call("SESSION.ANON", NS, *words), AGE)
 
     def age(self) -> list[typing.Any]:
         return ["AUTHAGE", lambda: int((time.monotonic() - self.began) * 1000)]
 
     def login(self, user: str, seconds: int, fields: dict[str, str] | None = None) -> None:
         token = new_id(user)
-        words = [*lifetime(seconds), *pairs("META", self.meta), *pairs("FIELDS", fields or {})]
+        words = [*lifetime(seconds), *pairs("META", self.meta),
+                 *pairs("FIELDS", (fields or {}) | cookie_note(seconds))]
         reply = self.token and self.user in ("", user) and self.write(
             "SESSION.ROTATE", "TO", token, "USER", user, *self.age(), *words)
         self.forget_old_key()
@@ -148,16 +148,25 @@ class Session:
             if self.user:
                 self.logout()
         self.begin([*reply, "token", token], seconds)
+        if named(reply)["deadline"] / 1000 < time.time() + seconds - 60 and not logged_once:
+            logged_once.add("cut")
+            print("a preset ends sessions before their cookies", flush=True)
 
     def renew(self, fields: dict[str, str]) -> None:
-        note = {"_replaced": " ".join([*self.replaced[-7:], digest(self.token)])}
         token = new_id(self.user or self.token)
         if reply := self.token and self.write(
                 "SESSION.ROTATE", "TO", token, "GRACE", 10000 if self.user else 0,
-                *pairs("FIELDS", fields | note)):
-            self.begin([*reply, "token", token], round(named(reply)["abs"] / 1000 - time.time()))
+                *pairs("FIELDS", fields | cookie_note(self.max_age))):
+            self.begin([*reply, "token", token], self.max_age)
         elif fields:
             self.set(fields)
+
+    def extend_cookie(self) -> None:
+        if self.token and not self.cookie and time.time() - self.sent_at > 60:
+            self.write("SESSION.SET", *pairs("FIELDS", cookie_note(self.max_age)))
+            with contextlib.suppress(ReplyError):
+                if self.get(self.token, "NOREUSE", "NODATA"):
+                    self.cookie = f"{self.token}; Max-Age={self.max_age}"
 
     def end_all(self, user: str) -> None:
         call("SESSION.REVOKE", NS, user, "ALL")
@@ -259,7 +268,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         session = Session(token, {"agent": self.headers["User-Agent"],
                                   "ip": self.client_address[0]}, began)
         wait_at_gate(query)
-        return serve(path, query, session), session.cookie
+        body = serve(path, query, session)
+        session.extend_cookie()
+        return body, session.cookie
 
     def do_GET(self) -> None:
         try:
