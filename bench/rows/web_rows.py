@@ -1,5 +1,5 @@
-"""The rows of the session stores for PHP, Python and Ruby: how much CPU time a page costs the web
-process, with Cloakroom's store and with the framework's usual one."""
+"""The rows of the session stores for PHP, Python, Ruby and Go: how much CPU time a page costs the
+web process, with Cloakroom's store and with the framework's usual one."""
 
 import contextlib
 import functools
@@ -68,7 +68,7 @@ class PhpSite:
 
 
 class CalledSite:
-    """A process that calls its own WSGI or Rack application, so that no web server dilutes the
+    """A process that calls its own application, so that no web server dilutes the
     ratio. For each line "PAGE COUNT" it prints the CPU microseconds of one such request."""
 
     def __init__(self, stack: contextlib.ExitStack, store: Running, *command: str) -> None:
@@ -112,6 +112,7 @@ PHP = 'echo "PHP ", PHP_VERSION, " phpredis ", (new ReflectionExtension("redis")
 LARAVEL = ('require "Illuminate/autoload.php"; require "Predis/autoload.php";'
            'echo " Laravel ", Illuminate\\Foundation\\Application::VERSION;')
 RACK = 'puts "Ruby #{RUBY_VERSION} Rack #{Rack.release} redis-rack #{Redis::Rack::VERSION}"'
+GO = str(peers.ROOT / "tests/stores/go/serve.sh")
 
 ROWS = [
     web_row("php-page", "PHP: the managed store against phpredis's handler, which is written in C",
@@ -129,4 +130,8 @@ ROWS = [
     web_row("rack-page", "Rack: `Rack::Session::Cloakroom` against redis-rack",
             CalledSite, "ruby", "rack_site.rb",
             versions=["ruby", "-rrack", "-rredis/rack/version", "-e", RACK]),
+    web_row("go-page", "Go: the managed store against scs with its `redisstore`",
+            CalledSite, GO, "bench", "managed", versions=[GO, "versions"], pages=PAGES * 10),
+    web_row("scs-page", "Go: scs with the drop-in store against scs with its `redisstore`",
+            CalledSite, GO, "bench", "drop-in", versions=[GO, "versions"], pages=PAGES * 10),
 ]
