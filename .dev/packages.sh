@@ -9,7 +9,7 @@ server_packages=(g++ cmake ninja-build pkg-config mold ccache "${libraries[@]}")
 # What compiling the tests and the benchmarks needs besides.
 check_packages=(libgtest-dev libgmock-dev libbenchmark-dev)
 test_packages=(redis-server redis-tools python3 curl git iproute2 openssl sqlite3 restic haproxy
-  faketime)
+  faketime python3-redis python3-jwt)
 user_packages=(php-cli php-redis python3-redis python3-django-redis prometheus
   prometheus-redis-exporter ruby-sidekiq python3-kombu python3-channels-redis mediawiki
   apache2 php-sqlite3 php-symfony-redis-messenger)
@@ -109,11 +109,19 @@ need_java() {
   command -v mvn >/dev/null || need maven
 }
 
-# Go, from wherever it has come. Debian's is too old for the modules of tests/users.
+# A Go that is new enough for client/go, from wherever it has come. Debian's is too old.
 need_go() {
-  PATH=$PATH:$PWD/build/go/bin
-  command -v go >/dev/null || from_conda "$PWD/build/go" go-nocgo ||
-    fail "these tests need Go: install it, or micromamba"
+  PATH=$PWD/build/go/bin:$PATH
+  go -C client/go list -m >/dev/null 2>&1 || from_conda "$PWD/build/go" 'go-nocgo>=1.26' ||
+    fail "this needs Go 1.26: install it, or micromamba"
+}
+
+# conda-forge has staticcheck ready, and compiling it takes a minute.
+need_staticcheck() {
+  need_go
+  PATH=$PWD/build/staticcheck/bin:$PATH
+  [ -x build/staticcheck/bin/staticcheck ] || from_conda "$PWD/build/staticcheck" staticcheck=2026.1 ||
+    GOBIN=$PWD/build/staticcheck/bin go install honnef.co/go/tools/cmd/staticcheck@2026.1
 }
 
 # Helm and Kubernetes from conda-forge, and a container runtime from Debian, for tests/chart.
@@ -184,6 +192,7 @@ need_linters() {
   need clang-tidy-22 || need clang-tidy
   need_modules client/node
   need_java
+  need_staticcheck
 }
 
 # Installs a cross compiler, and unpacks this Debian's arm64 libraries into build/arm64-root. Some of

@@ -49,7 +49,7 @@ run_step() {
     long) check "$tested" -L '^slow$' -L "^($long)$" "${only[@]}" ;;
     stores)
       # A store that has changed is tested with each client library and each release.
-      [[ $# -gt 0 && ! " $* " =~ \ (node|python|php|ruby|java)\  ]] || export CLOAKROOM_MATRIX='*'
+      [[ $# -gt 0 && ! " $* " =~ \ (node|python|php|ruby|java|go)\  ]] || export CLOAKROOM_MATRIX='*'
       run_platform debian "${only[@]}"
       ;;
     trixie | sid | boot3 | next | newest) CLOAKROOM_MATRIX='*' run_platform "$name" "${only[@]}" ;;

@@ -46,6 +46,8 @@ prepare_tests() {
         ;;
       next) need_node ;;
       java) need_java ;;
+      go) need_go ;;
+      nginx) need nginx-light ;;
       php | ruby)
         if [ -n "${on_platform:-}" ]; then
           need mmdebstrap debian-archive-keyring uidmap bubblewrap
@@ -182,7 +184,7 @@ run_platform() {
       if [ -z "$(frameworks_platform)" ]; then
         check "${stores[@]}"
       else  # the options may leave either half empty
-        check "${stores[@]}" -L '^(node|python|java)$' --no-tests=ignore
+        check "${stores[@]}" -L '^(node|python|java|go)$' --no-tests=ignore
         run_platform trixie "${@:2}" --no-tests=ignore
       fi
       ;;

@@ -95,7 +95,7 @@ cloakroom_e2e("backup_tool;copy_in;copy_out;incident_tool;table_tool" FOR client
 cloakroom_e2e("console;console_pages" FOR client/cli/console)
 cloakroom_e2e("bound_browser;demo;site" FOR client/examples)
 cloakroom_e2e("docs;guarantees;metrics_reference;production;tutorial" FOR docs)
-cloakroom_e2e("accounts;console;incident_tool" FOR docs)  # they take settings from the manual
+cloakroom_e2e("accounts;console;incident_tool;phones" FOR docs)  # they take settings from the manual
 cloakroom_e2e(service FOR docker)
 set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
 cloakroom_script(e2e_differential_few e2e e2e/commands/differential_test.py --rounds 2 --times 1)
@@ -115,14 +115,15 @@ function(cloakroom_store_test name language)
   cloakroom_label(${name} FOR client/${language} NEEDS ${programs})
 endfunction()
 foreach(app express:node fastify:node hono:node django:python flask:python fastapi:python
-        recipe:python php:php laravel:php symfony:php rack:ruby rails:ruby spring:java)
+        recipe:python php:php laravel:php symfony:php rack:ruby rails:ruby spring:java
+        go:go scs:go gorilla:go gin:go echo:go)
   string(REGEX MATCH "(.*):(.*)" _ ${app})
   cloakroom_store_test(stores_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/run.py ${CMAKE_MATCH_1})
 endforeach()
 cloakroom_label("stores_express;stores_django;stores_laravel;stores_rack;stores_spring" basic)
 cloakroom_label(stores_recipe FOR tests/stores/contract)  # it checks the stores' declarations
 foreach(app express:node fastify:node django:python flask:python laravel:php symfony:php rails:ruby
-        spring:java)
+        spring:java go:go)
   string(REGEX MATCH "(.*):(.*)" _ ${app})
   cloakroom_store_test(walks_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/run.py ${CMAKE_MATCH_1} Walks)
   cloakroom_label(walks_${CMAKE_MATCH_1} NEEDS clock_step)
@@ -135,6 +136,11 @@ endforeach()
 cloakroom_script(stores_install "frameworks;packages" stores/install_test.py)
 cloakroom_label(stores_install NEEDS ${programs})
 cloakroom_store_test(stores_spring_install java stores/spring/install_test.py)
+cloakroom_store_test(stores_go_install go stores/go/install_test.py)
+cloakroom_store_test(stores_go_sharing go stores/go/three_languages_test.py)
+cloakroom_label(stores_go_sharing node python)
+cloakroom_store_test(recipe_page python stores/recipe/page_test.py)
+cloakroom_label(recipe_page nginx)
 cloakroom_store_test(recipe_phpunit php stores/manual_test.py PHPUnit)
 cloakroom_store_test(recipe_minitest ruby stores/manual_test.py Minitest)
 foreach(pages Node:node Python:python PHP:php Ruby:ruby)
@@ -176,6 +182,9 @@ cloakroom_package_test(upstream_django python ${python}
                        ${CMAKE_CURRENT_SOURCE_DIR}/stores/django/upstream_test.py -v)
 cloakroom_package_test(package_php php python3 -B -m unittest discover -s tests -p *_test.py -v)
 cloakroom_package_test(package_ruby ruby ruby -I lib test/store_test.rb -v)
+cloakroom_package_test(package_go go env CLOAKROOM_SERVER=${PROJECT_BINARY_DIR}/cloakroom-server
+                       ${PROJECT_SOURCE_DIR}/.dev/go_race.sh go test -vet=off -count=1 work)
+cloakroom_label(package_go basic)
 cloakroom_package_test(package_java java env PYTHONPATH=../../tests/e2e:../../tests/stores python3 -B
                        -m unittest discover -s tests -p *_test.py -v)
 

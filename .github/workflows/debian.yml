@@ -36,7 +36,7 @@ jobs:
       - uses: actions/setup-node@v7
         with:
           node-version: 20
-      - uses: mamba-org/setup-micromamba@v3  # for the current Redis and Valkey, and actionlint
+      - uses: mamba-org/setup-micromamba@v3  # for the current Redis and Valkey, Go, staticcheck and actionlint
         with:
           init-shell: none
           generate-run-shell: false

@@ -83,7 +83,7 @@ class RulesTest(unittest.TestCase):
             self.assertIn("tsan", selected(path), path)
 
     def test_a_store_runs_its_own_language_and_no_simulation_or_sanitizer(self):
-        languages = {f"stores:{each}" for each in ("node", "python", "php", "ruby", "java")}
+        languages = {f"stores:{each}" for each in ("node", "python", "php", "ruby", "java", "go")}
         for language in languages:
             steps = selected(f"client/{language.partition(':')[2]}/src/new")
             self.assertEqual(steps & languages, {language})

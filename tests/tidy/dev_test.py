@@ -257,7 +257,7 @@ class DevTest(unittest.TestCase):
                           if line.startswith("cmake --build")}, {"build/planted", "build/asan"})
         ran = {test for run in runs for test in run.tests}
         stores = {f"stores_{name}" for name in ("express", "django", "laravel", "rack", "spring")}
-        self.assertLessEqual(self.quick.tests | stores, ran)
+        self.assertLessEqual(self.quick.tests | stores | {"package_go"}, ran)
         self.assertEqual(sum("store/wal" in run.tests for run in runs), 1)
 
     def test_all_runs_every_test(self):

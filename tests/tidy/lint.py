@@ -26,6 +26,8 @@ PACKAGES = {
     "client/cli/console": [["../../node/node_modules/.bin/eslint", "--max-warnings", "0"],
                            ["../../node/node_modules/.bin/tsc"]],
     "client/python": [["mypy", "cloakroom", "pytest_cloakroom.py"]],
+    "client/go": [["sh", "-c", "! gofmt -l . ../../tests/stores/go | grep ."],
+                  ["../../.dev/go_race.sh", "sh", "-c", "go vet work && staticcheck work"]],
     "client/java": [["mvn", "--batch-mode", "--quiet", "-P", "lint", "compile",
                      "checkstyle:check"]],
     "client/php": [["phpcs", "-q"]],

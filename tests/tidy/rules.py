@@ -256,7 +256,7 @@ FOLDER_FILES_MAX = 50
 README_LINES_MAX = 60
 # These are manuals, which are read without the pages of docs/.
 MANUALS = ("README.md",
-           *(f"client/{each}/README.md" for each in ("java", "node", "php", "python", "ruby")))
+           *(f"client/{each}/README.md" for each in "go java node php python ruby".split()))
 COLUMNS_MAX = 100
 # The list of sources that no linter sees. It may only get shorter.
 UNLINTED = "tests/tidy/unlinted.txt"

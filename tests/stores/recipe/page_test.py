@@ -53,8 +53,8 @@ class Recipes(unittest.TestCase):
             pathlib.Path(folder, name).write_text(
                 re.sub("|".join(ports), lambda found: str(ports[found[0]]), text))
         nginx = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
-        for command, port in (([PYTHON, "check.py"], ports["9000"]),
-                              ([nginx, "-p", folder, "-c", "nginx.conf", "-e", "stderr"], self.port)):
+        nginx = [nginx, "-p", folder, "-c", "nginx.conf", "-e", "stderr"]
+        for command, port in (([PYTHON, "check.py"], ports["9000"]), (nginx, self.port)):
             self.enterContext(servers.Server(command, port, folder, False))
 
     def shown(self, token: str) -> str | int:
@@ -93,7 +93,8 @@ class Recipes(unittest.TestCase):
 
     def test_managed_store_extends_an_aging_cookie_unless_its_id_was_replaced(self) -> None:
         browser, token = self.logged_in()
-        aging = "SESSION.SET", token, "FIELDS", 1, ".lifetime", json.dumps({"maxAge": 99, "sentAt": 0})
+        note = json.dumps({"maxAge": 99, "sentAt": 0})
+        aging = "SESSION.SET", token, "FIELDS", 1, ".lifetime", note
         self.call(*aging)
         for is_sent in (True, False):
             self.assertEqual((browser.user, browser.got_cookie), ("ana", is_sent))
