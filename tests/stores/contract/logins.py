@@ -89,7 +89,7 @@ class Logins(ContractCase):
     def test_revoked_login_is_reported_with_the_name_of_begin_login(self) -> None:
         known = len(self.app.log())
         self.assertFalse(all(self.outlives_revocation(True, "gate", each) for each in HEAD_STARTS))
-        self.app.wait_for_log("begin_login|beginLogin", known)
+        self.app.wait_for_log("begin_login|[bB]eginLogin", known)
 
     @not_for("recipe")
     def test_older_server_that_denies_time_leaves_the_web_servers_clock(self) -> None:
