@@ -21,7 +21,7 @@ import places  # noqa: E402
 import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
-from contract import browsers, declarations, logins, pairs, updates  # noqa: E402
+from contract import bearer, browsers, declarations, logins, pairs, updates  # noqa: E402
 from walks import suite  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
@@ -80,6 +80,9 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     for prefix, store in stores.items():
         for base in (pairs.Pairs, logins.Logins, browsers.Browsers, updates.Updates):
             found[prefix + base.__name__] = base, ours | store
+    if about.get("bearer"):
+        for base in (bearer.Bearer, *[bearer.BearerBrowsers, bearer.BearerPairs] * matrix.IS_FULL):
+            found[base.__name__] = base, ours | {"kind": "managed"}
     if "walks" in about:
         # The release's jar is slow to build.
         left_out = [suite.Walks.test_walks_with_a_worker_of_the_last_release.__name__] * (
