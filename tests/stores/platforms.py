@@ -36,6 +36,8 @@ PYTHON = ["redis-py", "hiredis", "django-redis", "django-allauth", "djangorestfr
           "setuptools", "fastapi-core", "uvicorn", "wsproto"]
 DEBIAN = {"trixie": PHP + RUBY, "sid": [*PHP, *RUBY, "simplesamlphp"]}
 CONDA = {"django5": ["django=5.2", *PYTHON], "django6": ["django=6", *PYTHON], "newest": ["nodejs"]}
+FROM_PYPI = ["Django", "Flask", "Flask-SocketIO", "channels", "fastapi", "starlette", "redis",
+             "django-redis", "django-allauth", "djangorestframework"]
 NODE_PROJECTS = [ROOT / "tests/stores/express", ROOT / "client/node"]
 
 
@@ -78,6 +80,9 @@ def install_conda(name: str, home: pathlib.Path) -> None:
         sys.exit(SKIPPED)
     subprocess.run(["micromamba", "create", "-qy", "-p", home, "--override-channels",
                     "-c", "conda-forge", *CONDA[name]], check=True, stdout=sys.stderr)
+    if name == "django6":  # conda-forge gets new releases months later than PyPI.
+        subprocess.run([home / "bin/python", "-m", "pip", "install", "--quiet", "--upgrade",
+                        *FROM_PYPI], check=True, stdout=sys.stderr)
 
 
 def newest_modules() -> list[str]:
