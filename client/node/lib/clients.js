@@ -2,6 +2,7 @@
 'use strict';
 const { withRealImmediate } = require('./clock');
 const { close, withSpare } = require('./spare');
+const { checkVersion } = require('./versions');
 
 /**
  * @typedef {object} Driver
@@ -188,6 +189,7 @@ function driverOf(client) {
   if (typeof client?.sendCommand !== 'function') {
     throw new TypeError('client must be a client of node-redis or ioredis');
   }
+  checkVersion(isIoredis(client) ? 'ioredis' : 'redis');
   return isIoredis(client) ? ioredisDriver(client) : nodeRedisDriver(client);
 }
 

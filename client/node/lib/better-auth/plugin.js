@@ -7,6 +7,7 @@ const { lazyClient } = require('../clients');
 const { beginLogin, currentScope, newScope, runIn, runningScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { refuseDeviceOptions } = require('../device');
+const { checkVersion } = require('../versions');
 const { SessionModel } = require('./adapter');
 const { Rows, SCOPE, UNLIMITED, parseReference } = require('./rows');
 
@@ -140,7 +141,8 @@ function cloakroom({ client, namespace, ...others }) {
   return {
     id: 'cloakroom',
     beginLogin: () => beginLogin(currentScope()),
-    init(/** @type {any} */ { adapter, options, tables }) {
+    init(/** @type {any} */ { adapter, options, tables, version }) {
+      checkVersion('better-auth', version);
       if (!options.database || options.secondaryStorage) {
         throw new TypeError('cloakroom-session needs Better Auth with a database and without '
           + 'secondaryStorage. Otherwise it keeps sessions where a logout does not end them');

@@ -73,8 +73,13 @@ function beginLogin(scope) {
 function trackRequests() {
   if (shared.isTracking) return;
   shared.isTracking = true;
-  requests.subscribe((/** @type {any} */ { request, response }) => (
-    context.enterWith(scopeOf(request, response))));
+  requests.subscribe((/** @type {any} */ { request, response }) => {
+    const [scope, { emit }] = [scopeOf(request, response), request];
+    context.enterWith(scope);
+    // From Node 24 on, `enterWith` does not reach the events of the request's body.
+    request.emit = (/** @type {unknown[]} */ ...args) => (
+      runIn(currentScope() ?? scope, () => emit.apply(request, args)));
+  });
 }
 
 /**

@@ -3,6 +3,7 @@
 'use strict';
 const { clearTimeout, monotonicNow, realNow, setTimeout } = require('../clock');
 const { record } = require('../link');
+const { onClose } = require('../listeners');
 const { keyOf } = require('./records');
 
 const MARGIN_MS = 1000;
@@ -24,7 +25,7 @@ function keepAlive({ sessions, followsCookie }, read, res, touches) {
   let timer;
   const later = (/** @type {() => unknown} */ step, /** @type {number} */ ms) => {
     if (ms > REQUEST_MS_MAX) return;
-    if (!timer) res.on('close', () => clearTimeout(timer));
+    if (!timer) onClose(res, () => clearTimeout(timer));
     timer = setTimeout(() => res.headersSent || res.destroyed || step(),
       Math.max(ms, QUICK_REQUEST_MS)).unref();
   };

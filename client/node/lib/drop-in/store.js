@@ -11,6 +11,7 @@ const { refuseDeviceOptions } = require('../device');
 const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
 const { addOlderNames } = require('../older-names');
+const { checkVersion } = require('../versions');
 const { keepAlive } = require('./keep-alive');
 const { Origins, reqOf } = require('./origins');
 const { METADATA, Records, generationOf, keyOf, nothing } = require('./records');
@@ -62,6 +63,9 @@ class DropInStore extends Store {
   /** @param {api.DropInOptions} options */
   constructor(options) {
     super();
+    checkVersion('express');
+    checkVersion('express-session');
+    checkVersion('@fastify/session');
     for (const name of /** @type {const} */ (['user', 'meta', 'warn'])) {
       if (options[name] !== undefined && typeof options[name] !== 'function') {
         throw new TypeError(`the option \`${name}\` must be a function`);

@@ -6,6 +6,7 @@ const { newScope, runIn, runningScope, scopeOf } = require('../core/scope');
 const { Binding, guestNameOf } = require('../device');
 const { addAtWriteHead, isEventStream, isShared, isStreamed } = require('../headers');
 const { unless } = require('../link');
+const { onClose } = require('../listeners');
 const { Sessions } = require('./sessions');
 
 /** @import * as api from '../../core' */
@@ -92,10 +93,12 @@ function exchangesFor(options) {
       if (!session.isModified()) return;
       await session.save().catch(unless('NOSESSION'));
     };
-    raw?.once('close', () => {
-      if (!raw.headersSent || raw.chunkedEncoding === false) return;
-      saveLate().catch((error) => warn(`cloakroom-session: save after stream failed: ${error}`));
-    });
+    if (raw) {
+      onClose(raw, () => {
+        if (!raw.headersSent || raw.chunkedEncoding === false) return;
+        saveLate().catch((error) => warn(`cloakroom-session: save after stream failed: ${error}`));
+      });
+    }
 
     return {
       session,

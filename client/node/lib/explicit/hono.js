@@ -15,6 +15,21 @@ function discard(c) {
   c.status(500);
 }
 
+/**
+ * Returns the pattern at which the running middleware is mounted. Hono 5 has moved `routePath` to
+ * hono/route, which works only on requests of the same copy of Hono. The application may use
+ * another copy than this package would load, so read the router's matches as that module does.
+ * @param {any} req @returns {string}
+ */
+function routePathOf(req) {
+  if ('routePath' in req) return req.routePath;
+  const matches = Object.getOwnPropertySymbols(Object.getPrototypeOf(req))
+    .map((symbol) => req[symbol]).find(Array.isArray);
+  const path = matches?.[0]?.[req.routeIndex]?.[0]?.[1]?.path;
+  if (typeof path === 'string') return path;
+  throw new Error('cloakroom-session does not support bindToDevice with this version of Hono');
+}
+
 /** @param {Options} options @returns {MiddlewareHandler} */
 function cloakroom(options) {
   const { sessions, binding, open } = exchangesFor(options);
@@ -27,7 +42,7 @@ function cloakroom(options) {
     const http = {
       method: c.req.method,
       url: c.req.url,
-      mount: () => /^(.*)\/\*$/.exec(c.req.routePath)?.[1] ?? '',
+      mount: () => /^(.*)\/\*$/.exec(routePathOf(c.req))?.[1] ?? '',
       header: (name) => c.req.header(name),
       isHttps: () => c.req.url.startsWith('https:'),
       // @hono/node-server provides `incoming` and `outgoing`.

@@ -1,6 +1,7 @@
 // Tracks the session cookie's lifetime, which is stored in a hidden session field.
 'use strict';
 const { LIFETIME, PYTHON_LIFETIME } = require('../core/fields');
+const { advancedNow } = require('../test-clock');
 
 /**
  * @typedef {{maxAge?: number, sentAt: number}} Lifetime `maxAge` is in seconds, and `sentAt` in
@@ -19,7 +20,7 @@ const DEFAULT_COOKIE_EARLY_SECONDS = 3600;
 const maxAgeOf = (data) => data[LIFETIME]?.maxAge;
 
 /** @param {number | null} [maxAge] @returns {Lifetime | undefined} */
-const startingNow = (maxAge) => (maxAge === null ? undefined : { maxAge, sentAt: Date.now() });
+const startingNow = (maxAge) => (maxAge === null ? undefined : { maxAge, sentAt: advancedNow() });
 
 /** @param {Lifetime} [lifetime] */
 const cookieAgeOf = (lifetime) => lifetime && (lifetime.maxAge ?? DEFAULT_COOKIE_AGE);
@@ -43,7 +44,7 @@ function isAging(lifetime) {
   const { maxAge, sentAt } = lifetime;
   const seconds = maxAge ? Math.min(maxAge * EARLY_SHARE_MAX, EARLY_SECONDS_MAX)
     : DEFAULT_COOKIE_EARLY_SECONDS;
-  return Date.now() - sentAt > seconds * 1000;
+  return advancedNow() - sentAt > seconds * 1000;
 }
 
 /** @param {number | null} [maxAge] */

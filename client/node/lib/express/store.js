@@ -13,6 +13,7 @@ const { CloakroomError, record, text, unless } = require('../link');
 const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { stopOnClose } = require('../sockets/watcher');
+const { checkVersion } = require('../versions');
 const {
   RESERVED_KEYS, defaultMeta, isExpired, secondsOf, snapshot, withExpiry,
 } = require('./data');
@@ -66,6 +67,8 @@ class CloakroomStore extends expressSession.Store {
   /** @param {api.StoreOptions} options */
   constructor(options) {
     super();
+    checkVersion('express');
+    checkVersion('express-session');
     deviceCheck(options); // Validates the device options.
     this.#options = options;
     this.#sessions = new Sessions({

@@ -2,6 +2,7 @@
 // recovery.
 'use strict';
 const { nextTick } = require('../clock');
+const { checkVersion } = require('../versions');
 const { stopOnClose } = require('./watcher');
 
 /** @import { CloseReason, Watch } from '../../sockets' */
@@ -55,6 +56,7 @@ class SocketIo {
    */
   guard(io) {
     if (typeof io?.of !== 'function') throw new TypeError('guard needs a server of Socket.IO');
+    checkVersion('socket.io');
     const middlewares = (this.#forSockets && io.engine?.middlewares) ?? [];
     middlewares.forEach((/** @type {any} */ middleware, /** @type {number} */ at) => {
       if (this.#guarded.has(middleware)) return;

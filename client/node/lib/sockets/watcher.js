@@ -8,6 +8,7 @@ const { sendToNode } = require('../clients');
 const { clearInterval, monotonicNow, setImmediate, setInterval, setTimeout, sleep } =
   require('../clock');
 const { hasCode, record, sender } = require('../link');
+const { onClose } = require('../listeners');
 const { SideConnection } = require('./side-connection');
 const { Subscription } = require('./subscription');
 
@@ -46,7 +47,7 @@ function takeBatch(entries) {
 function stopOnClose(watching, emitter, isClosed) {
   const stop = () => watching.then((watch) => watch.stop());
   if (isClosed) stop();
-  else emitter.once('close', stop);
+  else onClose(emitter, stop);
   return watching;
 }
 
