@@ -4,13 +4,12 @@ response. Logins are explicit calls."""
 import asyncio
 import contextlib
 import json
-import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from types import EllipsisType
 from typing import Any
 
-from . import _bearer
+from . import _bearer, _clock
 from ._calls import AsyncCloakroom, Cloakroom
 from ._codec import Codec, Data, Fields, plain_json
 from ._core import RequestSession
@@ -288,7 +287,7 @@ class _Session(DeviceCalls):
     def _dated(self, notes: Data) -> Data:
         """Returns the hidden fields plus the cookie's expiry time, counted from now."""
         max_age = notes.get(MAX_AGE, self._sessions._max_age)
-        return notes | {EXPIRES: int(time.time()) + max_age} if max_age else notes
+        return notes | {EXPIRES: int(_clock.now()) + max_age} if max_age else notes
 
     def _with(self, notes: Data) -> Data:
         """Returns the data to store. The application's keys cannot replace private fields."""

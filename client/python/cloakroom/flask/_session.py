@@ -7,6 +7,7 @@ from typing import Any, Protocol
 from flask import Flask, Request, Response, g, has_app_context
 from flask.sessions import SecureCookieSession
 
+from .. import _clock
 from .._calls import Cloakroom
 from .._codec import Data
 from .._cookies import BROWSER_AGE_MAX_S, is_shared
@@ -179,8 +180,10 @@ class CloakroomSession(Devices, SecureCookieSession):
             end = app.session_interface.get_expiration_time(app, self)
             if end is None:
                 expires = None
-            elif new_cookie or not expires or self._needs_extension(end.timestamp() - expires):
-                expires = int(end.timestamp())
+            else:
+                due = end.timestamp() + _clock.advanced_s
+                if new_cookie or not expires or self._needs_extension(due - expires):
+                    expires = int(due)
         core.auth_at = self.auth_at
         try:
             self._room._run(operation(self._data() | ({EXPIRES: expires} if expires else {})))

@@ -88,6 +88,16 @@ class LoginTest(WithServer):
                 client.get("/?renew=1")
                 self.assertEqual((client.get("/").json(), len(client.cookies)), ([user, 3], 1))
 
+    def test_advance_makes_a_cookie_due_for_its_extension(self):
+        permanent = flask_app()
+        permanent.before_request(lambda: setattr(flask.session, "permanent", True))
+        for client in (permanent.test_client(), TestClient(fastapi_app(max_age=14 * 86400))):
+            testing.login(client, "ana")
+            client.get("/")
+            for seconds, is_extended in ((0, False), (86400, True), (0, False)):
+                testing.advance(seconds)
+                self.assertEqual("set-cookie" in client.get("/").headers, is_extended)
+
     def test_login_with_httpx_finds_a_mounted_application(self):
         outer = fastapi.FastAPI()
         outer.mount("/shop", fastapi_app(user=lambda data: data["profile"]))
