@@ -21,12 +21,12 @@ CPP = r"/.*\.(cc|h)"
 SERVER = f"(store|redis_compat){CPP}"
 TOOL = f"client/(cli|cpp){CPP}"
 SIMULATIONS = "tests:sim planted asan:sim long:sim"
-ALL_STORES = "stores trixie django boot3 next manual stores-upgrade"
+ALL_STORES = "stores trixie sid django boot3 next newest manual stores-upgrade"
 # Each language's store, on all its platforms.
-NODE = "stores:node next stores-upgrade"
+NODE = "stores:node next newest stores-upgrade"
 PYTHON = "stores:python django stores-upgrade"
-PHP = "stores:php trixie:php manual:php stores-upgrade"
-RUBY = "stores:ruby trixie:ruby manual:ruby stores-upgrade"
+PHP = "stores:php trixie:php sid:php manual:php stores-upgrade"
+RUBY = "stores:ruby trixie:ruby sid:ruby manual:ruby stores-upgrade"
 JAVA = "stores:java boot3 manual:java stores-upgrade"
 
 RULES = (
@@ -83,7 +83,8 @@ RULES = (
     Rule("a test compares the states of all stores", r"client/.*/[sS]tate\.(js|php|rb)",
          "stores:for:tests/stores/contract"),
     Rule("the stores are packed and installed",
-         r"client/(node|python|php|ruby)/(?!tests?/).* client/pack\.sh", "stores:packages"),
+         r"client/(node|python|php|ruby)/(?!tests?/).* client/pack\.sh package\.json",
+         "stores:packages"),
     Rule("the packages contain it, or their tests run it",
          r"LICENSE client/pack\.sh client/(node|python)/.*(testing|manual|pytest_).* "
          r"client/python/pyproject\.toml client/node/package\.json "
@@ -110,7 +111,7 @@ RULES = (
     Rule("a unit test reads its example", r"store/.*FORMAT\.md", "tests:unit"),
     Rule("the tests of the stores read it",
          r"docs/(clients|stores|sockets|production|testing[\w-]*)\.md", "stores:frameworks"),
-    Rule("its examples are run", r"docs/frameworks/.*\.md docs/testing\.md",
+    Rule("its examples are run", r"docs/frameworks/.*\.md docs/testing(-node)?\.md",
          "stores:frameworks manual next"),
     Rule("the soak test follows it", r"docs/(production|recipes|incidents)\.md",
          "long:soak service"),
@@ -143,7 +144,8 @@ RULES = (
     Rule("the test of the systemd units", r"tests/service/.*\.py", "service"),
     Rule("the tests of all stores", r"tests/stores/((contract|sites|walks)/)?\w+\.(py|php)",
          ALL_STORES),
-    Rule("an application in Node", "tests/stores/(express|fastify|hono|next)/.*", NODE),
+    Rule("an application in Node",
+         r"tests/stores/(express|fastify|hono|next)/.* tests/stores/package\.json", NODE),
     Rule("an application in Python", "tests/stores/(django|flask|fastapi|recipe|sites/allauth)/.*",
          PYTHON),
     Rule("an application in PHP",

@@ -198,6 +198,14 @@ run_platform() {
       ;;
     boot3) CLOAKROOM_BOOT=3 check "${stores[@]}" -R '^(stores_spring|package_java)$' ;;
     next) check "$tested" -L '^next$' ;;
+    newest)
+      if command -v micromamba >/dev/null; then
+        need bubblewrap
+        on_platform=$platform check "$tested" -L '^(node|next)$' -L '^(frameworks|next)$' "${@:2}"
+      else
+        echo "skipped $platform: needs micromamba" >>"$results"
+      fi
+      ;;
     *) fail "there is no platform $platform: see ./dev help" ;;
   esac
 }
