@@ -116,6 +116,7 @@ RULES = (
     Rule("the soak test follows it", r"docs/(production|recipes|incidents)\.md",
          "long:soak service"),
     Rule("it lists the alerts", r"docs/operations\.md", "users"),
+    Rule("the queues' tests use its account", r"docs/queues\.md", "users"),
     Rule("it has benchmark tables", r"docs/(performance|sharding|tables)\.md", "long:bench"),
     Rule("the console's tests use its account", r"docs/console\.md", "long:browser"),
 
