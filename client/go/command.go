@@ -1,6 +1,7 @@
 package cloakroom
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,9 +97,10 @@ func (s *Store) call(ctx context.Context, words ...any) (any, error) {
 		_, isReply := errors.AsType[redis.Error](err)
 		code, detail, _ := strings.Cut(err.Error(), " ")
 		isLost := !isReply || code == "UNCERTAIN"
-		if giveUp.IsZero() {
-			giveUp = time.Now().Add(3 * time.Second)
+		if cluster, ok := s.client.(*redis.ClusterClient); ok && !isReply {
+			cluster.ReloadState(ctx) // go-redis looks for a new primary only if it may resend the command.
 		}
+		giveUp = cmp.Or(giveUp, time.Now().Add(3*time.Second))
 		if (code == "TRYAGAIN" || isLost && name != "SESSION.INCR" && name != "SESSION.REVOKE") &&
 			time.Now().Before(giveUp) && ctx.Err() == nil {
 			if isResent = isResent || isLost; isLost && name == "SESSION.ROTATE" {

@@ -18,7 +18,7 @@ import (
 // user's, whose login it ends. A refusal is [ErrSessionLimit], [ErrBlocked] or [ErrRevoked], and changes nothing.
 func (s *Session) Login(ctx context.Context, user string) error {
 	defer s.lock()()
-	return s.logIn(ctx, login{user, seconds(s.m.options.Lifetime), s.m.usualCookie(), false})
+	return s.logIn(ctx, login{user, s.m.idleSeconds, s.m.usualCookie(), false})
 }
 
 // LoginFor is like [Session.Login] with another lifetime, as for "remember me".

@@ -42,10 +42,13 @@ type Options struct {
 	Now func() time.Time
 }
 
+type sessionKey struct{}
+
 // Manager is the managed store: it owns the ids, the cookie and the lifetime of sessions.
 type Manager struct {
 	*Store
 	options       Options
+	idleSeconds   int64
 	presetWarning sync.Once
 }
 
@@ -69,10 +72,9 @@ func New(client redis.UniversalClient, o Options) *Manager {
 			http.Error(w, "Internal Server Error", http.StatusInternalServerError)
 		}
 	}
-	return &Manager{Store: newStore(Store{client, o.Namespace, o.Meta, o.TakeOver, "scs:session:", encodeJSON}), options: o}
+	return &Manager{Store: newStore(Store{client, o.Namespace, o.Meta, o.TakeOver, "scs:session:", encodeJSON}),
+		options: o, idleSeconds: seconds(o.Lifetime)}
 }
-
-type sessionKey struct{}
 
 // From returns the session of a request's context. It panics outside of [Manager.Handler].
 func From(ctx context.Context) *Session {

@@ -192,7 +192,7 @@ func (s *Session) open(ctx context.Context) error {
 func (s *Session) migrate(ctx context.Context, id string) error {
 	return s.m.migrate(ctx, id, func(old []byte, ttl int64) ([]any, error) {
 		user, values, err := s.m.takeOver.Decode(old)
-		fields, idle := Fields{}.with(s.m.usualCookie()), seconds(s.m.options.Lifetime)
+		fields, idle := Fields{}.with(s.m.usualCookie()), s.m.idleSeconds
 		for key, value := range values {
 			field, invalid := encodeJSON(key, value)
 			fields[key], err = field, cmp.Or(err, invalid)
@@ -214,7 +214,7 @@ func (s *Session) save(ctx context.Context) error {
 		return err // The cookie of a new session would overwrite the newer one.
 	}
 	// The absolute timeout is the longest, because reads extend the cookie but not that timeout.
-	fields, idle := s.values().with(s.m.usualCookie()), seconds(s.m.options.Lifetime)
+	fields, idle := s.values().with(s.m.usualCookie()), s.m.idleSeconds
 	reply, err := s.m.call(ctx, "SESSION.ANON", s.m.namespace, "IDLE", idle, "ABS", secondsMax, fields.options())
 	if id := text(named(reply)["token"]); err == nil {
 		s.stored, s.changes, s.owesCookie = stored{id: id, version: 1, fields: fields}, Fields{}, true
@@ -237,9 +237,7 @@ func (s *Session) write(ctx context.Context, command string, private Fields, wor
 	return reply, err
 }
 
-func (s *Session) lifetime() (lifetime, bool) {
-	return s.fields.lifetime(seconds(s.m.options.Lifetime))
-}
+func (s *Session) lifetime() (lifetime, bool) { return s.fields.lifetime(s.m.idleSeconds) }
 
 // cookie returns the private changes for a cookie that is sent now.
 func (m *Manager) cookie(l lifetime, isPersistent bool) Fields {
@@ -251,7 +249,7 @@ func (m *Manager) cookie(l lifetime, isPersistent bool) Fields {
 }
 
 func (m *Manager) usualCookie() Fields {
-	return m.cookie(lifetime{MaxAge: seconds(m.options.Lifetime)}, !m.options.EndsWithBrowser)
+	return m.cookie(lifetime{MaxAge: m.idleSeconds}, !m.options.EndsWithBrowser)
 }
 
 // extendCookie resends a cookie that would end well before its session, or has two ids. A failure can wait.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -193,5 +194,29 @@ func TestInvalidOptionsPanic(t *testing.T) {
 			defer func() { equal(t, recover() != nil, true) }()
 			cloakroom.New(client, options)
 		}()
+	}
+}
+
+func TestClusterClientFindsTheNewPrimary(t *testing.T) {
+	s := start(t, cloakroom.Options{})
+	cookie := s.login(nil)
+	var hasFailedOver atomic.Bool
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
+			node := redis.ClusterNode{Addr: "127.0.0.1:0"}
+			if hasFailedOver.Load() {
+				node.Addr = s.server.Client.Options().Addr
+			}
+			return []redis.ClusterSlot{{End: 16383, Nodes: []redis.ClusterNode{node}}}, nil
+		},
+	})
+	defer client.Close()
+	client.ForEachMaster(t.Context(), func(context.Context, *redis.Client) error { return nil })
+	hasFailedOver.Store(true)
+	s.Manager = cloakroom.New(client, cloakroom.Options{Namespace: "shop"})
+	for pages := 1; s.sees(cookie) == nil; pages++ {
+		if pages == 5 {
+			t.Fatal("the store still dials the old primary")
+		}
 	}
 }

@@ -38,8 +38,7 @@ func New(client redis.UniversalClient, options Options, keyPairs ...[]byte) *Sto
 			return values, err
 		},
 	})
-	defaults := &sessions.Options{Path: "/", MaxAge: 30 * 86400}
-	return &Store{core.Store, securecookie.CodecsFromPairs(keyPairs...), defaults, core}
+	return &Store{core.Store, securecookie.CodecsFromPairs(keyPairs...), &sessions.Options{Path: "/", MaxAge: 30 * 86400}, core}
 }
 
 // SetMaxAge sets the default lifetime of sessions, and of the cookie's signature, in seconds.
@@ -68,8 +67,8 @@ func (s *Store) Get(r *http.Request, name string) (*sessions.Session, error) {
 	return sessions.GetRegistry(s.begin(r)).Get(s, name)
 }
 
-// failure is the key of a load's error. gin only logs that, and a save would then replace the cookie.
-type failure struct{}
+// unloaded is the id of a session whose load has failed. gin only logs that error, and lets the handler go on.
+const unloaded = "unloaded"
 
 // New loads a session. An ended one gets a new id, so a copy of its cookie gains nothing from the next login.
 func (s *Store) New(r *http.Request, name string) (*sessions.Session, error) {
@@ -82,7 +81,7 @@ func (s *Store) New(r *http.Request, name string) (*sessions.Session, error) {
 	}
 	fields, err := s.core.Load(s.begin(r).Context(), id)
 	if err != nil {
-		session.Values[failure{}] = err
+		session.ID = unloaded
 	} else if fields != nil {
 		session.ID, session.IsNew = id, false
 		session.Values, err = s.core.Join(fields)
@@ -92,14 +91,14 @@ func (s *Store) New(r *http.Request, name string) (*sessions.Session, error) {
 
 // Save stores the values that the request has changed, and sets the cookie.
 func (s *Store) Save(r *http.Request, w http.ResponseWriter, session *sessions.Session) (err error) {
-	if err, ok := session.Values[failure{}].(error); ok {
-		return err
+	if session.ID == unloaded {
+		return errors.New("gorillastore: a session cannot be saved after its load has failed")
 	} else if !session.IsNew && r.Context().Value(s.Store) == nil { // Without that context, it could undo a logout.
 		return errors.New("gorillastore: save with the request that has loaded the session, or use Store.Handler")
 	}
 	ctx, value := context.WithoutCancel(s.begin(r).Context()), ""
 	if maxAge := session.Options.MaxAge; maxAge <= 0 {
-		err = s.core.Destroy(ctx, session.ID)
+		err = s.Renew(r.WithContext(ctx), session)
 	} else {
 		session.ID = cmp.Or(session.ID, rand.Text()+rand.Text())
 		fields, invalid := s.core.Split(session.Values)
@@ -116,7 +115,7 @@ func (s *Store) Save(r *http.Request, w http.ResponseWriter, session *sessions.S
 
 // Renew ends a session's id, and the next save keeps its values under a new one. Call it at each login.
 func (s *Store) Renew(r *http.Request, session *sessions.Session) (err error) {
-	if err = s.core.Destroy(r.Context(), session.ID); err == nil {
+	if err = s.core.Destroy(r.Context(), session.ID); err == nil && session.ID != unloaded {
 		session.ID = ""
 	}
 	return err

@@ -72,4 +72,23 @@ func TestSaveAfterAFailedLoadKeepsTheCookie(t *testing.T) {
 	if open(store, cookie).save("flash", "Please log in") != "" {
 		t.Error("a new session has replaced the login")
 	}
+	logout := open(store, cookie)
+	clear(logout.Values)
+	logout.Options.MaxAge = -1
+	if logout.save("flash", "Goodbye") != "" {
+		t.Error("a logout has succeeded without ending the session")
+	}
+}
+
+func TestLoginAfterALogoutInOneRequestGetsANewID(t *testing.T) {
+	store, _ := start(t)
+	cookie := open(store, "").save("user", "ana")
+	v := open(store, cookie)
+	v.Options.MaxAge = -1
+	v.save("user", "")
+	v.Options.MaxAge = 60
+	next := v.save("user", "bob")
+	if open(store, next).Values["user"] != "bob" || !open(store, cookie).IsNew {
+		t.Error("only the new cookie may open the new login")
+	}
 }

@@ -75,9 +75,8 @@ func (adapter) Find(string) ([]byte, bool, error)      { return nil, false, errU
 func (adapter) Commit(string, []byte, time.Time) error { return errUnsupported }
 func (adapter) Delete(string) error                    { return errUnsupported }
 func (adapter) All() (map[string][]byte, error)        { return nil, errUnsupported }
-func (a adapter) DeleteCtx(ctx context.Context, token string) error {
-	return a.core.Destroy(ctx, token)
-}
+
+func (a adapter) DeleteCtx(ctx context.Context, id string) error { return a.core.Destroy(ctx, id) }
 
 func (a adapter) FindCtx(ctx context.Context, token string) ([]byte, bool, error) {
 	fields, err := a.core.Load(ctx, token)
