@@ -65,11 +65,14 @@ class Page(InFolder):
         self.refresh(tokens)
 
     def test_thief_cannot_follow_the_phone(self) -> None:
-        phone = self.refresh(self.first)
-        self.pass_an_hour()
-        thief = self.refresh(self.first)
-        self.assert_refused("refresh", phone["refresh_token"])
-        self.assert_logged_out(thief)
+        for refreshes in (1, 20):
+            thief = self.page["log_in"]("ana@example.org", "Phone")
+            phone = self.refresh(thief)
+            self.pass_an_hour()
+            for _ in range(refreshes):
+                thief = self.refresh(thief)
+            self.assert_refused("refresh", phone["refresh_token"])
+            self.assert_logged_out(thief)
 
     def test_logouts_end_access_tokens_at_once(self) -> None:
         tablet = self.page["log_in"]("ana@example.org", "Tablet")
@@ -82,13 +85,14 @@ class Page(InFolder):
         self.assert_logged_out(tablet)
 
     def test_altered_and_expired_tokens_are_refused(self) -> None:
-        token = self.first["refresh_token"].partition(".")[0]
-        for altered in ("", token, f"{token}.bob", f"{token}.{'x' * 2000}"):
-            self.assert_refused("refresh", altered)
-        claims = jwt.decode(self.first["access_token"], KEY, algorithms=["HS256"])
-        for altered in ("", jwt.encode(claims, KEY[::-1]), jwt.encode(claims, "", "none"),
-                        jwt.encode({**claims, "exp": int(time.time()) - 60}, KEY)):
-            self.assert_refused("user_of", altered)
+        for function, kind, other in (("refresh", "refresh", "access"),
+                                      ("user_of", "access", "refresh")):
+            claims = self.page["claims_of"](self.first[f"{kind}_token"], kind)
+            for altered in ("", self.first[f"{other}_token"], jwt.encode(claims, KEY[::-1]),
+                            jwt.encode(claims, "", "none"),
+                            jwt.encode({**claims, "exp": int(time.time()) - 60}, KEY)):
+                self.assert_refused(function, altered)
+        self.refresh(self.first)
 
 
 class Repeats(InFolder):
