@@ -443,10 +443,15 @@ bool OtherShards::EndSeparated(const PresentedToken& token) {
 
 Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns,
                                                              std::string_view user) {
-  if (checks_ == nullptr || !options_.except ||
-      !AllSupport(*cluster_->topology(), Feature::kSessionTransits))
-    return std::nullopt;
+  if (cluster_ == nullptr || !options_.except) return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
+  if (checks_ == nullptr) {
+    // A token stays separated from its session even when the cluster has shrunk to one shard.
+    const auto rotated = sessions.RotatedTokenAt(KeyOfToken(*options_.except), ctx_.now);
+    if (!rotated || ctx_.now >= rotated->grace_until) return std::nullopt;
+  } else if (!AllSupport(*cluster_->topology(), Feature::kSessionTransits)) {
+    return std::nullopt;
+  }
   const auto follow = [&](const SessionKey& key) {
     return sessions.Owns(key.slot()) ? SuccessorSession(sessions, key, ctx_.now).value_or(key)
                                      : key;
@@ -455,6 +460,7 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
   const Namespace* const known = sessions.FindNamespace(ns);
   if (known == nullptr || sessions.users().Count(*known, user, ctx_.now) == 0) return std::nullopt;
   if (!sessions.Owns(token.slot())) {
+    if (checks_ == nullptr) return std::nullopt;
     if (ctx_.client.multi.in_exec && InjectBug(Bug::kEndsSparedDevice)) return std::nullopt;
     if (ctx_.client.multi.in_exec)
       return Fail(
