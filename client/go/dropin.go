@@ -44,12 +44,12 @@ type Library[K comparable] struct {
 type DropIn[K comparable] struct {
 	*Store
 	options DropInOptions
-	library Library[K]
+	host    Library[K] // the library that owns the ids and the cookie
 }
 
 // NewDropIn returns a DropIn, and sends no command. It panics if an option is invalid.
 func NewDropIn[K comparable](client redis.UniversalClient, o DropInOptions, library Library[K]) *DropIn[K] {
-	d := &DropIn[K]{options: o, library: library}
+	d := &DropIn[K]{options: o, host: library}
 	encode := func(key string, value any) (string, error) {
 		if key == o.UserKey || key == library.OwnKey {
 			return "", fmt.Errorf("cloakroom: the key %q holds the user, or belongs to the store", key)
@@ -79,8 +79,8 @@ func (d *DropIn[K]) Split(values map[K]any) (Fields, error) {
 		kind := reflect.TypeOf(value)
 		isPlain := kind == reflect.TypeFor[int]() || kind == reflect.TypeFor[bool]() ||
 			kind == reflect.TypeFor[string]() && utf8.ValidString(text(value))
-		if !isPlain || !isString || !d.library.IsGob {
-			data, err := d.library.Marshal(map[K]any{key: value})
+		if !isPlain || !isString || !d.host.IsGob {
+			data, err := d.host.Marshal(map[K]any{key: value})
 			if value = (serialized{data}); err != nil {
 				return nil, err
 			}
@@ -101,7 +101,7 @@ func (d *DropIn[K]) Join(fields Fields) (values map[K]any, err error) {
 		} else if n, invalid := strconv.Atoi(field); invalid == nil {
 			value = n
 		} else if own := (serialized{}); json.Unmarshal([]byte(field), &own) == nil && own.Data != nil {
-			one, invalid := d.library.Unmarshal(own.Data)
+			one, invalid := d.host.Unmarshal(own.Data)
 			maps.Copy(values, one)
 			err = cmp.Or(err, invalid)
 			continue
@@ -195,7 +195,7 @@ func (d *DropIn[K]) Load(ctx context.Context, id string) (Fields, error) {
 	found, err := d.load(ctx, id)
 	if v.sent = cmp.Or(v.sent, id); err == nil && found.handle == "" && d.takeOver != nil {
 		if err = d.migrate(ctx, id, func(old []byte, ttl int64) ([]any, error) {
-			values, unreadable := d.library.Unmarshal(old)
+			values, unreadable := d.host.Unmarshal(old)
 			fields, invalid := d.Split(values)
 			user, err := d.userOf(fields)
 			words := []any{"SESSION.SAVE", d.namespace, id, "IDLE", ttl, d.label(v, user), fields.options()}
@@ -310,7 +310,7 @@ func (d *DropIn[K]) copied(ctx context.Context, v *dropInVisit, own Fields, user
 	for _, r := range v.records {
 		continues := r.user != "" && user != ""
 		for name := range r.fields { // Without UserKey, any key may hold the login.
-			continues = continues || d.options.UserKey == "" && name != d.library.OwnKey && own[name] != ""
+			continues = continues || d.options.UserKey == "" && name != d.host.OwnKey && own[name] != ""
 		}
 		if err := d.refresh(ctx, r); err != nil {
 			return nil, err
