@@ -1,6 +1,5 @@
 """Tests of the option `bearer` beyond those that tests/stores runs with each framework."""
 
-import importlib.util
 import unittest
 from typing import Any
 
@@ -38,8 +37,6 @@ class Sites(BindingCase):
         self.assertEqual(self.visit(token, "everywhere").headers["Session-Token"], "none")
 
     def test_socket_takes_a_token_despite_its_origin(self) -> None:
-        if not hasattr(self.Site, "socket_view") and not hasattr(self.Site, "socket_consumer"):
-            self.skipTest("the site has no sockets")
         self.start_site(self.Site, bearer=True)
         phone = Browser(self.site)
         phone.headers = bearer(self.visit("none", "login").headers["Session-Token"]) | {
@@ -62,7 +59,6 @@ class Starlette(Sites, unittest.TestCase):
     Site = sites.StarletteSite
 
 
-@unittest.skipUnless(importlib.util.find_spec("channels"), "needs Channels")
 class Channels(Sites, unittest.TestCase):
     Site = sites.ChannelsSite
 

@@ -1,5 +1,6 @@
 // Holds one request's session, shared by proxy.ts, Server Actions, route handlers and rendering.
 'use strict';
+const { TOKEN_HEADER } = require('../bearer');
 const { callerScope } = require('../core/scope');
 const { addAtWriteHead, headersOf, makePrivate } = require('../headers');
 const { beforeHeaders } = require('./responses');
@@ -9,8 +10,6 @@ const { beforeHeaders } = require('./responses');
 /** @import { exchangesFor } from '../explicit/exchange' */
 /** @typedef {ReturnType<typeof exchangesFor<{headers: Headers}>>} Exchanges */
 /** @typedef {Awaited<ReturnType<typeof import('next/headers').cookies>>} Jar */
-
-const TOKEN_HEADER = 'session-token';
 
 /**
  * Whether cookies can be set. During a render, `set` and `delete` are the same throwing function.
