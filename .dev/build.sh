@@ -71,7 +71,7 @@ tune() {
   sources=$(find store redis_compat -name '*.cc' -o -name '*.h' | sort |
     xargs cat CMakeLists.txt bench/train.py | sha256sum)
   [ "$sources" != "$(cat build/tuned/trained 2>/dev/null)" ] || return 0
-  need python3 redis-tools
+  need python3 redis-tools openssl
   [ ! -f build/tuned/trained ] || rm -rf build/tuned  # an unfinished build is resumed
   configure tuned -DCLOAKROOM_TESTS=OFF -DCLOAKROOM_BENCH=OFF -DCLOAKROOM_PROFILE=record
   cmake --build build/tuned --target cloakroom-server

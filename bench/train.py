@@ -4,9 +4,12 @@
 release build."""
 
 import contextlib
+import pathlib
 import subprocess
+import tempfile
 
 import servers
+from certificates import Authority
 from clusters import Node, ShardsCase, is_level, is_whole
 from on_disk import info, wait_for
 from resp import Connection, send_all
@@ -89,6 +92,40 @@ def train_groups(client: Connection) -> None:
         send_all(client, [("XACK", "jobs", "workers", each) for each in ids])
 
 
+def train_extensions(client: Connection, port: int) -> None:
+    """Trains reads that extend their session, as a user's first page in each minute does."""
+    client.call("SESSION.POLICY", "web", "SET", "quantum-ms", 0)
+    train(port, {f"SESSION.GET {TOKEN}": 4, f"SESSION.GET {TOKEN} BRIEF": 8}, share=2)
+    client.call("SESSION.POLICY", "web", "SET", "quantum-ms", 60_000)
+
+
+def train_large_values(client: Connection, port: int) -> None:
+    for add in (f"XADD large * event completed jobId {NUMBER}", f"RPUSH large element{NUMBER}",
+                f"HSET large field{NUMBER} value{NUMBER}", f"SADD large member{NUMBER}",
+                f"ZADD large {NUMBER} member{NUMBER}"):
+        benchmark(port, "-r 1000000 -c 2 -P 100 -n 20000", add)
+        for _ in range(3):
+            client.call("RESTORE", "copy", 0, client.call("DUMP", "large"), "REPLACE")
+            client.call("COPY", "large", "copy", "REPLACE")
+        client.call("DEL", "large", "copy")
+
+
+def train_tls(authority: Authority, asks_for_certificates: str) -> None:
+    """Trains commands, full handshakes, and resumed ones."""
+    port, tls = servers.free_port(), authority.context(authority.client)
+    with servers.cloakroom("--tls-port", port, *authority.server_options(), "--tls-auth-clients",
+                           asks_for_certificates) as server:
+        train(server.port, {}, share=0.2)
+        for load in ("-c 2 -n 5000", "-c 4 -P 16 -n 40000"):
+            benchmark(port, f"{' '.join(authority.cli_options())} -r {KEYS // 5} {load}",
+                      f"SESSION.GET {TOKEN} BRIEF")
+        session = None
+        for number in range(40):
+            with contextlib.closing(Connection(port, tls=tls, session=session)) as client:
+                client.call("PING")
+                session = client.socket.session if number % 4 else None
+
+
 def train_cluster() -> None:
     """Trains replication, slot migration, and forwarding by replicas and between shards."""
     nodes = [Node() for _ in range(4)]
@@ -145,8 +182,14 @@ def main() -> None:
             train(server.port, SESSION_LOAD, text_fields(40, 20_000), share=0.1)
             train(server.port, SESSION_LOAD, text_fields(20, 2000), share=0.3)
             benchmark(server.port, "-r 1000 -c 20 -k 0 -n 5000", f"SESSION.GET {TOKEN} BRIEF")
+            train_extensions(client, server.port)
             train(server.port, LOAD)
             train_groups(client)
+            train_large_values(client, server.port)
+    with tempfile.TemporaryDirectory() as folder:
+        authority = Authority(pathlib.Path(folder, "ca"))
+        for asks_for_certificates in ("yes", "no"):
+            train_tls(authority, asks_for_certificates)
     train_cluster()
     train_site()
 
