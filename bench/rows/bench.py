@@ -21,6 +21,7 @@ import durability_rows
 import express_rows
 import friend_rows
 import id_rows
+import large_rows
 import memory_rows
 import pack_rows
 import page
@@ -31,6 +32,7 @@ import results
 import scale_rows
 import script_rows
 import shard_rows
+import shop_rows
 import site_rows
 import spring_rows
 import throughput_rows
@@ -40,10 +42,10 @@ import web_rows
 from context import Context
 
 # A file of rows for each kind of question.
-ROW_FILES = [command_rows, collection_rows, script_rows, throughput_rows, express_rows, web_rows,
-             spring_rows, tls_rows, memory_rows, pack_rows, pause_rows, durability_rows,
+ROW_FILES = [command_rows, collection_rows, script_rows, large_rows, throughput_rows, express_rows,
+             web_rows, spring_rows, tls_rows, memory_rows, pack_rows, pause_rows, durability_rows,
              replication_rows, cluster_rows, shard_rows, scale_rows, id_rows, user_rows,
-             friend_rows, site_rows]
+             friend_rows, shop_rows, site_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 3
 # The page compares with both of these, in this version or a later one.
@@ -56,8 +58,7 @@ def parse_arguments(arguments):
     parser = argparse.ArgumentParser(
         prog="./dev bench",
         description=__doc__,
-        epilog="`./dev bench list` lists the rows, `./dev bench micro` runs the microbenchmarks. "
-               "A page keeps the figures of other rows only if their setup is the same.")
+        epilog="`./dev bench list` lists the rows, `./dev bench micro` runs the microbenchmarks.")
     parser.add_argument("rows", nargs="*", metavar="ROW", help="rows to measure (default: all)")
     parser.add_argument("--peer", action="append", default=[], metavar="NAME=BINARY",
                         help="a server to compare with, started with redis-server's options; it "
@@ -70,9 +71,8 @@ def parse_arguments(arguments):
                         help="fraction of the entries and requests, for a quick look (default 1)")
     parser.add_argument("--out", type=pathlib.Path,
                         help="the page for the figures, with the raw results beside it (default: "
-                             "docs/performance.md, or build/bench/figures.md for some of the rows, "
-                             "a quick look, old peers or a tree with changes; raw results in "
-                             "build/bench)")
+                             "docs/performance.md, or build/bench/figures.md for a quick look, old "
+                             "peers or a tree with changes; raw results in build/bench)")
     parser.add_argument("--quiet", action="store_true", help="print the figures only")
     options = parser.parse_args(arguments)
     if options.rows == ["list"]:
@@ -99,10 +99,6 @@ def parse_arguments(arguments):
                           "baseline": options.baseline, "commit": results.commit_of(peers.ROOT),
                           "versions": versions(options)}
     unfit = unfit_for_report(options.scale, compared)
-    # A row with a table of its own states its own setup.
-    if not (unfit or len(options.rows) == len(ROWS) or all(row.table for row in options.rows)
-            or page.has_setup(REPORT.read_text("utf-8"), options.conditions)):
-        unfit = "docs/performance.md holds one run of all rows"
     if options.out is None:
         options.out = ASIDE if unfit else REPORT
         if unfit:
@@ -240,7 +236,7 @@ def main(arguments):
             stored = results.save(options.raw, row, measured, curves,
                                   {**options.conditions, "tools": row.tools()})
             print_row(row, measured, time.monotonic() - began)
-            page.write(options.out, row, ROWS, stored)
+            page.write(options.out, row, ROWS, stored, len(options.rows) == len(ROWS))
         except Exception:  # the other rows are still worth measuring
             print(f"{row.name}: failed: {traceback.format_exc()}", file=sys.stderr)
             failed.append(row.name)

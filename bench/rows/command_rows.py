@@ -12,12 +12,14 @@ from row import Row
 from turns import Figures, in_turns
 
 KEYS = 100_000
+MANY_SESSIONS = 1_000_000
 TURNS = 25
 KEY = "sess:" + "f" * 20 + RANDOM
 VALUE = "v" * 150
 FIELDS = " ".join(f"{name} {'v' * 26}" for name in ("name", "lang", "role", "cart", "csrf"))
 GET, SET = ("GET", KEY), ("SET", KEY, VALUE)
 BRIEF, GETEX = ("SESSION.GET", KEY, "BRIEF"), ("GETEX", KEY, "EX", 1800)
+READS = {"full": ("SESSION.GET", KEY), "brief": BRIEF}
 # Realistic session sizes: (fields, bytes, number of sessions).
 SIZES = {"2kb": (20, 2000, 20_000), "20kb": (40, 20_000, 5000)}
 WORKERS = 20
@@ -82,19 +84,35 @@ def run_set_log(context: Context) -> tuple[dict, dict]:
         for name, server in running.items()}), {}
 
 
-def with_sessions(context: Context) -> dict[str, Running]:
+def with_sessions(context: Context, count: int = KEYS) -> dict[str, Running]:
     return context.filled(lambda server: fill(
         context, server, f"SESSION.PUT web {KEY} {RANDOM} IDLE 1800 FIELDS 5 {FIELDS}"
-        if server.peer.is_cloakroom else f"SET {KEY} {VALUE} EX 1800"))
+        if server.peer.is_cloakroom else f"SET {KEY} {VALUE} EX 1800", count))
 
 
 def run_session_get(context: Context) -> tuple[dict, dict]:
-    ours = {"full": ("SESSION.GET", KEY), "brief": BRIEF}
     return in_turns(context, TURNS, {
         name: {metric: functools.partial(hit_cpu_us, context, server,
                                          words if server.peer.is_cloakroom else GETEX, PIPELINE)
-               for metric, words in ours.items()}
+               for metric, words in READS.items()}
         for name, server in with_sessions(context).items()}), {}
+
+
+def run_session_extend(context: Context) -> tuple[dict, dict]:
+    def turn(server: Running) -> Figures:
+        def read_us(words: tuple) -> float:
+            return checked_cpu_us(server, words, requests_of(context, PIPELINE),
+                                  context.count(MANY_SESSIONS), pipeline=PIPELINE)
+
+        if not server.peer.is_cloakroom:
+            return dict.fromkeys(READS, read_us(GETEX))
+        return {metric: read_us(words) for metric, words in READS.items()}
+
+    running = with_sessions(context, MANY_SESSIONS)
+    for build in context.builds:
+        running[build.name].call("SESSION.POLICY", "web", "SET", "quantum-ms", 0)
+    return in_turns(context, 11, {name: {"all": functools.partial(turn, server)}
+                                  for name, server in running.items()}), {}
 
 
 def run_session_size(count: int, size: int, sessions: int, context: Context) -> tuple[dict, dict]:
@@ -162,12 +180,15 @@ def run_get(clients: int, context: Context) -> tuple[dict, dict]:
 
 FEW = {"p50_us_1": "1 client: median latency, us", "cpu_us_1": "1 client: CPU, us",
        "p50_us_4": "4 clients: median latency, us", "cpu_us_4": "4 clients: CPU, us"}
+REPLIES = {"full": "full reply: CPU, us", "brief": "BRIEF: CPU, us"}
 MANY = f"{CLIENTS} clients, pipeline {PIPELINE}"
 
 ROWS = [
     Row("set-log", "SET with the write-ahead log, no pipelining", run_set_log, FEW),
     Row("session-get", f"SESSION.GET of five fields, against GETEX; {MANY}", run_session_get,
-        {"full": "full reply: CPU, us", "brief": "BRIEF: CPU, us"}),
+        REPLIES),
+    Row("session-extend", f"session-get, where each read extends one of {MANY_SESSIONS:,} sessions",
+        run_session_extend, REPLIES),
     *(Row(f"session-{name}", f"sessions of {count} text fields in {size // 1000} kB, against "
           f"strings of that size; {WORKERS} clients",
           functools.partial(run_session_size, count, size, sessions),

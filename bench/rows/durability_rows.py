@@ -96,14 +96,22 @@ def run_image(context):
 
 
 def run_recovery(context, sessions=SESSIONS, tail=TAIL):
+    def prepare(server):
+        fill_sessions(context, server, sessions)
+        save(server, "BGREWRITEAOF")
+        load(server, "--keys", context.count(tail), "--preload-only", "--pipeline", 64)
+
+    return restarts(context, prepare)
+
+
+def restarts(context, prepare):
+    """Measures how long each peer takes to load what prepare(server) has stored."""
     folders = {}
     for peer in context.peers:
         folder = folders[peer.name] = context.stack.enter_context(
             tempfile.TemporaryDirectory(prefix="cloakroom-bench-"))
         with peer.start(*LOG, folder=folder) as server:
-            fill_sessions(context, server, sessions)
-            save(server, "BGREWRITEAOF")
-            load(server, "--keys", context.count(tail), "--preload-only", "--pipeline", 64)
+            prepare(server)
 
     def measure(peer):
         began = time.monotonic()

@@ -1,9 +1,10 @@
 """Writes the figures of a row into the tables of a page, and leaves the rest of the page alone.
 
 A row has one line that says how it was measured, and below it one line for each figure. It stays
-in the table in which it stands, so people arrange the tables and write the text between them. All
-figures of a page are from one setup."""
+in the table in which it stands, so people arrange the tables and write the text between them. The
+first line names the row's commit, and whatever else differs from the setup that the page states."""
 
+import functools
 import pathlib
 import re
 import statistics
@@ -16,6 +17,7 @@ from row import Row
 
 HEAD = "| Row | Figure | Cloakroom | Best other | Ratio |\n|---|---|---|---|---|\n"
 SETUP = re.compile(r"(?<=<!-- setup -->\n).*?(?=<!-- end -->\n)", re.DOTALL)
+USUAL = "Unless a row says otherwise: "
 EMPTY = f"# Figures\n\n{HEAD}\n<!-- setup -->\n<!-- end -->\n"
 
 Stored = dict[str, typing.Any]  # the return value of results.save
@@ -54,9 +56,17 @@ def table_of_all_servers(metrics: dict[str, str], measured: dict) -> str:
     return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
 
 
-def lines_of(row: Row, stored: Stored) -> str:
+def row_with_table(name: str, title: str, run: typing.Callable, metrics: dict[str, str],
+                   tools: typing.Callable[[], dict[str, str]] = dict) -> Row:
+    return Row(name, title, run, metrics, functools.partial(table_of_all_servers, metrics), tools)
+
+
+def lines_of(row: Row, stored: Stored, text: str) -> str:
     tools = ", ".join(f"{tool} {version}" for tool, version in stored["tools"].items())
-    return (f"| **{row.name}** | *{row.title}*{tools and f' ({tools})'} | | | |\n"
+    usual = setup_in(text)
+    notes = [tools, f"commit {stored['commit']}",
+             *(fact for fact in setup_of(stored) if fact not in usual)]
+    return (f"| **{row.name}** | *{row.title}* ({'; '.join(filter(None, notes))}) | | | |\n"
             + figure_lines(row, stored["measured"]))
 
 
@@ -70,15 +80,16 @@ def place_of(text: str, row: Row, rows: list[Row]) -> tuple[int, int]:
     return first, first
 
 
-def setup_of(stored: Stored, **more: str) -> str:
+def setup_of(stored: Stored, **more: str) -> list[str]:
     scale = "" if stored["scale"] == 1 else f" at scale {stored['scale']:g}"
-    return "; ".join([
-        f"commit {stored['commit']}", f"{stored['runs']} run{'s' * (stored['runs'] != 1)}{scale}",
-        *(f"{what}: {version}" for what, version in (stored["versions"] | more).items())])
+    return [f"{stored['runs']} run{'s' * (stored['runs'] != 1)}{scale}",
+            *(f"{what}: {version}" for what, version in (stored["versions"] | more).items())]
 
 
-def has_setup(text: str, stored: Stored) -> bool:
-    return f"\nMeasured at {setup_of(stored)}.\n" in text
+def setup_in(text: str) -> list[str]:
+    """The facts of the setup that a page states."""
+    found = re.search(rf"(?m)^{USUAL}(.*)\.$", text)
+    return found[1].split("; ") if found else []
 
 
 def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> None:
@@ -92,22 +103,23 @@ def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> Non
     else:
         text = f"{page.read_text('utf-8') if page.exists() else EMPTY}\n{begin}{end}"
     head, _, rest = text.partition(begin)
-    page.write_text(f"{head}{begin}{table}\n`./dev bench {row.name}`: {row.title} "
-                    f"({setup_of(stored, **stored['tools'])}).\n"
+    setup = "; ".join([f"commit {stored['commit']}", *setup_of(stored, **stored["tools"])])
+    page.write_text(f"{head}{begin}{table}\n`./dev bench {row.name}`: {row.title} ({setup}).\n"
                     f"{rest[rest.index(end):]}", "utf-8")
 
 
-def write(page: pathlib.Path, row: Row, rows: list[Row], stored: Stored) -> None:
-    """Writes the figures of `row` to the page, and removes figures from any other setup. Redraws
-    the row's plot if the page shows it."""
+def write(page: pathlib.Path, row: Row, rows: list[Row], stored: Stored,
+          measures_all: bool = False) -> None:
+    """Writes the figures of `row` to the page, and redraws its plot if the page shows it. A run
+    that measures all rows makes its setup the page's, and removes the figures of another one."""
     if row.table:
         write_table(page, row, row.table(stored["measured"]), stored)
         return
     text = page.read_text("utf-8") if page.exists() else EMPTY
-    if not has_setup(text, stored):
+    if setup_in(text) != setup_of(stored) and (measures_all or not setup_in(text)):
         text = re.sub(r"(?m)^(\| \*\*.*\n)(?:\| \| .*\n)*", r"\1", text)
-        text = SETUP.sub(lambda _: f"Measured at {setup_of(stored)}.\n", text)
+        text = SETUP.sub(lambda _: f"{USUAL}{'; '.join(setup_of(stored))}.\n", text)
     begin, end = place_of(text, row, rows)
-    page.write_text(text[:begin] + lines_of(row, stored) + text[end:], "utf-8")
+    page.write_text(text[:begin] + lines_of(row, stored, text) + text[end:], "utf-8")
     if f"(plots/{row.name}.svg)" in text:
         results.draw(page.parent / "plots", stored)

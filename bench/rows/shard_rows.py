@@ -15,7 +15,7 @@ from row import Row
 from shard_sites import Shards
 from turns import Figures, Probes, builds_in_turns
 
-KEYS = 300_000
+KEYS = 2_000_000
 RATE = 10_000
 SESSIONS = 100_000
 

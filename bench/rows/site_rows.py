@@ -1,9 +1,10 @@
-"""Benchmarks of a whole site: the total cost of a highly available store under ordinary traffic,
-the memory of a shop that crawlers visit, and the restart of a large server."""
+"""Benchmarks of a whole site: the total cost of a highly available store under ordinary traffic."""
 
 import base64
+import collections
 import contextlib
 import functools
+import itertools
 import os
 import pathlib
 import random
@@ -11,20 +12,22 @@ import time
 import typing
 
 from peers import Peer  # type: ignore[attr-defined]  # see tls_rows.py
-import page
+import tls_library
 from cluster_rows import FAST
 from context import Context
-from durability_rows import run_recovery
-from on_disk import wait_for
+from page import row_with_table
+from production_sites import ProductionCluster, ProductionSentinelSite
 from resp import Connection, ReplyError, send_all
-from row import Row
-from sites import Cluster, SentinelSite, process_cpu_s
-from turns import Figures, Measured
+from servers import Server
+from sites import Cluster, SentinelSite, cpu_s, process_cpu_s
+from turns import Figures, Measured, in_turns
 
 SESSIONS = 300_000
 ACTIVE = 20_000
 PAGES_A_SECOND = 1000
 PAGES_A_WRITE = 20
+VISITORS = 32_000  # with two pages each, they return after a little more than the quantum
+PAGES_A_LOGIN = 50
 IDLE_TIMEOUT_S = 1800  # the idle timeout of the default policy
 QUANTUM_S = 60  # by default, reads extend a session only once in this interval
 HOUR_S = 3600
@@ -33,11 +36,12 @@ MEMORY_OPTIONS = ("--maxmemory-policy", "noeviction", "--maxmemory-evict-anonymo
                   "--maxmemory-keys", "25%")
 OLDER_MEMORY_OPTIONS = ("--maxmemory-policy", "sessions-anonymous-first")
 NO_TIMED_SNAPSHOTS = ("--appendonly", "yes", "--save", "")
-SHOP_SESSIONS = 1_000_000
-CRAWLERS_SHARE = 3.3 / 5.6  # One shop reports that crawlers had 3.3 of its 5.6 million sessions.
-COOKIE_HOURS = 14 * 24
-RESTART_SESSIONS = 10_000_000
-RESTART_RECORDS = 1_000_000
+
+
+class Page(typing.NamedTuple):
+    user: int
+    logs_out: bool = False
+    login: int | None = None  # another user, who logs in after this page
 
 
 def fields() -> list[bytes]:
@@ -75,37 +79,47 @@ def has_key_limit(build: Peer) -> bool:
 class Shop:
     """A web application and its store. Redis keeps each session in one string."""
 
-    def __init__(self, stack: contextlib.ExitStack, peer: Peer) -> None:
+    def __init__(self, stack: contextlib.ExitStack, peer: Peer, is_production: bool,
+                 quantum_ms: int) -> None:
         self.peer = peer
-        self.tokens: list[bytes] = []
+        self.tokens: dict[int, bytes] = {}  # by user
+        site: Cluster | SentinelSite
         if peer.is_cloakroom:
             is_current = has_key_limit(peer)
             memory = MEMORY_OPTIONS if is_current else OLDER_MEMORY_OPTIONS
-            cluster = Cluster(stack, peer, options=(*PRODUCTION, *memory))
+            site = cluster = (ProductionCluster if is_production else Cluster)(
+                stack, peer, (*PRODUCTION, *memory))
             running = [node.server for node in cluster.nodes if node.server]
-            self.client = cluster.nodes[cluster.primary()].connect()
-            self.client.call("SESSION.POLICY", "shop", "SET", "history", "90d", "history-max", 100,
-                             *(("anon-unread", HOUR_S) if is_current else ()))
+            direct = cluster.nodes[cluster.primary()].connect()
+            direct.call("SESSION.POLICY", "shop", "SET", "history", "90d", "history-max", 100,
+                        "quantum-ms", quantum_ms, *(("anon-unread", HOUR_S) if is_current else ()))
         else:
-            site = SentinelSite(stack, peer.binary, *FAST, options=NO_TIMED_SNAPSHOTS)
-            running, self.client = site.running, site.connect()
-        stack.callback(self.client.close)
+            site = (ProductionSentinelSite if is_production else SentinelSite)(
+                stack, peer.binary, *FAST, options=NO_TIMED_SNAPSHOTS)
+            running, direct = site.running, site.connect()
+        self.client = stack.enter_context(contextlib.closing(direct))
         self.pids = [server.process.pid for server in running if server.process]
+        self.proxies: list[Server] = []
+        if isinstance(site, ProductionCluster | ProductionSentinelSite):
+            self.client = stack.enter_context(contextlib.closing(site.proxy.connect()))
+            self.proxies = [site.proxy.server]
+            for pid in self.pids:
+                tls_library.check(peer.name, pid)
 
     def ask(self, *commands: tuple) -> list[typing.Any]:
         return ask(self.client, commands)
 
-    def log_in(self, users: range) -> None:
+    def log_in(self, users: typing.Sequence[int]) -> None:
         if self.peer.is_cloakroom:
-            self.tokens += [reply[1] for reply in self.ask(
+            tokens = [reply[1] for reply in self.ask(
                 *(("SESSION.CREATE", "shop", user, "FIELDS", 3, *fields()) for user in users))]
         else:
-            keys = [b"sess:" + random.randbytes(16).hex().encode() for _ in users]
-            self.ask(*(("SET", key, b"|".join(fields()), "EX", IDLE_TIMEOUT_S) for key in keys))
-            self.tokens += keys
+            tokens = [b"sess:" + random.randbytes(16).hex().encode() for _ in users]
+            self.ask(*(("SET", key, b"|".join(fields()), "EX", IDLE_TIMEOUT_S) for key in tokens))
+        self.tokens.update(zip(users, tokens))
 
-    def serve_page(self, user: int, number: int) -> None:
-        token = self.tokens[user]
+    def serve_page(self, page: Page, number: int) -> None:
+        token = self.tokens[page.user]
         if self.peer.is_cloakroom:
             self.ask(("SESSION.GET", token, "BRIEF"))
             write: tuple = ("SESSION.SET", token, "FIELDS", 1, "cart", number)
@@ -114,123 +128,124 @@ class Shop:
             write = ("SET", token, value, "EX", IDLE_TIMEOUT_S)
         if number % PAGES_A_WRITE == 0:
             self.ask(write)
+        if page.logs_out:
+            self.ask(("SESSION.DESTROY" if self.peer.is_cloakroom else "DEL", token))
+        if page.login is not None:
+            self.log_in([page.login])
 
     def used(self) -> Figures:
         """Returns the resources that all processes have used since they started."""
         return {"cpu_ms": sum(process_cpu_s(pid) + children_cpu_s(pid) for pid in self.pids) * 1e3,
-                "disk_kb": sum(proc_number(pid, "io", "write_bytes") for pid in self.pids) / 1e3}
+                "disk_kb": sum(proc_number(pid, "io", "write_bytes") for pid in self.pids) / 1e3,
+                **({"proxy_cpu_ms": cpu_s(self.proxies) * 1e3} if self.proxies else {})}
 
     def rss_mib(self) -> float:
         return sum(proc_number(pid, "status", "VmRSS") for pid in self.pids) / 1024
 
 
-def serve_pages(shops: list[Shop], users: int, seconds: float) -> None:
+def random_pages(users: int) -> typing.Iterator[Page]:
+    while True:
+        yield Page(random.randrange(users))
+
+
+def short_visits(users: int) -> typing.Iterator[Page]:
+    """Users take turns, and each round outlasts the quantum. So every other page extends a session,
+    and the rest are second pages of recent visitors. A user who logs out soon logs in again."""
+    recent: collections.deque[int] = collections.deque(maxlen=users // 20)
+    away = None
+    for visit, user in enumerate(itertools.cycle(random.sample(range(users), users))):
+        step = visit % (PAGES_A_LOGIN // 2)
+        if step == 1:
+            away = user
+        else:
+            recent.append(user)
+        yield Page(user, logs_out=step == 1)
+        yield Page(random.choice(recent), login=away if step == 3 else None)
+
+
+def rates(shops: list[Shop], during: typing.Callable[[float], None],
+          seconds: float) -> list[Figures]:
+    """What each shop uses per second in during(seconds). A client that falls behind still sends
+    all pages, so that does not lower the figures."""
+    before = [shop.used() for shop in shops]
+    during(seconds)
+    return [{metric: (total - its[metric]) / seconds for metric, total in shop.used().items()}
+            for shop, its in zip(shops, before)]
+
+
+def serve_pages(context: Context, shops: list[Shop], pages: typing.Iterator[Page],
+                seconds: float) -> None:
     """Sends each page to all shops in random order, because the first finds the cores idle."""
     began_s = time.monotonic()
-    for number in range(int(seconds * PAGES_A_SECOND)):
+    for number, page in zip(range(int(seconds * PAGES_A_SECOND)), pages):
         time.sleep(max(0, began_s + number / PAGES_A_SECOND - time.monotonic()))
-        user = random.randrange(users)
         for shop in random.sample(shops, len(shops)):
-            shop.serve_page(user, number)
+            shop.serve_page(page, number)
+    if (pace := seconds / (time.monotonic() - began_s)) < 0.95:
+        context.say(f"warning: the client reached only {pace * PAGES_A_SECOND:.0f} pages per "
+                    "second, so fixed costs weigh too much")
 
 
-def run_site(context: Context) -> tuple[dict, dict]:
+def record(measured: Measured[str], shops: list[Shop], found: list[Figures], prefix: str) -> None:
+    for shop, its in zip(shops, found):
+        for metric, value in its.items():
+            measured.setdefault(shop.peer.name, {}).setdefault(prefix + metric, []).append(value)
+
+
+def open_shops(context: Context, is_production: bool,
+               quantum_ms: int) -> tuple[list[Shop], Measured[str]]:
+    """Returns a filled shop for each peer, and what they used while they were empty and idle."""
     random.seed(1)
-    shops = [Shop(context.stack, peer) for peer in context.peers]
-    measured: Measured[str] = {shop.peer.name: {} for shop in shops}
-
-    def measure_rates(prefix: str, during: typing.Callable[[], None]) -> None:
-        began_s, before = time.monotonic(), {shop: shop.used() for shop in shops}
-        during()
-        for shop in shops:
-            for metric, total in shop.used().items():
-                rate = (total - before[shop][metric]) / (time.monotonic() - began_s)
-                measured[shop.peer.name].setdefault(prefix + metric, []).append(rate)
-
+    shops = [Shop(context.stack, peer, is_production, quantum_ms) for peer in context.peers]
+    measured: Measured[str] = {}
     for _ in range(context.runs):
-        measure_rates("idle_", lambda: time.sleep(context.seconds(7)))
+        record(measured, shops, rates(shops, time.sleep, context.seconds(7)), "idle_")
     for first in range(0, context.count(SESSIONS), 100):
         for shop in shops:
             shop.log_in(range(first, first + 100))
     # The pause lets snapshots and log rewrites finish, and makes the next read of each session
     # extend it.
-    seconds = context.seconds(QUANTUM_S)
-    time.sleep(seconds)
+    time.sleep(context.seconds(QUANTUM_S))
+    return shops, measured
+
+
+def run_site(context: Context) -> tuple[dict, dict]:
+    shops, measured = open_shops(context, False, QUANTUM_S * 1000)
+    serve = functools.partial(serve_pages, context, shops, random_pages(context.count(ACTIVE)))
     for run in range(context.runs):
-        began_s = time.monotonic()
-        measure_rates("", lambda: serve_pages(shops, context.count(ACTIVE), seconds))
-        if (pace := seconds / (time.monotonic() - began_s)) < 0.95:
-            context.say(f"warning: the client reached only {pace * PAGES_A_SECOND:.0f} pages per "
-                        "second, so the costs are too low; compare fewer servers at once")
-        # Memory is measured only after the first run, before idle sessions are compressed.
-        for shop in shops:
-            measured[shop.peer.name].setdefault("rss_mib", [shop.rss_mib()])
+        record(measured, shops, rates(shops, serve, context.seconds(QUANTUM_S)), "")
+        if run == 0:  # later, idle sessions are compressed
+            record(measured, shops, [{"rss_mib": shop.rss_mib()} for shop in shops], "")
         context.say(f"run {run + 1} of {context.runs}")
     return measured, {}
 
 
-def visit(peer: Peer, is_crawler: bool) -> list[tuple]:
-    """The commands of a first page, which creates a session, and of a person's second page."""
-    token, seconds = random.randbytes(16).hex(), COOKIE_HOURS * HOUR_S
-    pages: list[tuple]
-    if peer.is_cloakroom:
-        pages = [("SESSION.PUT", "shop", token, "", "IDLE", seconds, "ABS", seconds,
-                  "FIELDS", 3, *fields()), ("SESSION.GET", token, "BRIEF")]
-    else:
-        pages = [("SET", f"sess:{token}", b"|".join(fields()), "EX", seconds),
-                 ("GET", f"sess:{token}")]
-    return pages[:1] if is_crawler else pages
+def run_production(context: Context) -> tuple[dict, dict]:
+    """The shops take turns, because one client cannot keep the pace with all of them at once."""
+    def turn(shop: Shop, pages: typing.Iterator[Page]) -> Figures:
+        serve = functools.partial(serve_pages, context, [shop], pages)
+        return rates([shop], serve, context.seconds(3))[0]
+
+    context.stack.enter_context(tls_library.preloaded())
+    visitors = context.count(VISITORS)
+    shops, measured = open_shops(context, True, QUANTUM_S * 1000 * visitors // VISITORS)
+    record(measured, shops, [{"rss_mib": shop.rss_mib()} for shop in shops], "")
+    busy = in_turns(context, 3, {
+        shop.peer.name: {"all": functools.partial(turn, shop, short_visits(visitors))}
+        for shop in shops})
+    return {name: its | measured[name] for name, its in busy.items()}, {}
 
 
-def run_crawlers(context: Context) -> tuple[dict, dict]:
-    """Replays the lifetime of a cookie hour by hour, which leads to the steady state. Crawlers'
-    sessions thus end between those that stay, and those of the last hour are still there."""
-    random.seed(1)
-    hours: list[list[bool]] = [[] for _ in range(COOKIE_HOURS)]
-    count = context.count(SHOP_SESSIONS)
-    for number in range(count):
-        hours[number * COOKIE_HOURS // count].append(random.random() < CRAWLERS_SHARE)
-    needed = count - sum(map(sum, hours[:-1]))
-
-    def measure(peer: Peer) -> Figures:
-        options = ("--test-mode", "yes", "--pack-after", "0") if peer.is_cloakroom else ()
-        with peer.start(*options) as server:
-            def stored() -> int:
-                if not peer.is_cloakroom:
-                    return server.call("DBSIZE")
-                stats = server.call("SESSION.STATS", "shop")
-                return stats[stats.index(b"live") + 1]
-
-            if peer.is_cloakroom:
-                server.call("SESSION.POLICY", "shop", "SET", "anon-unread", HOUR_S)
-            for hour in hours:
-                if peer.is_cloakroom:
-                    server.call("TEST.ADVANCE", HOUR_S * 1000)
-                for first in range(0, len(hour), 100):
-                    ask(server.control, [command for is_crawler in hour[first:first + 100]
-                                         for command in visit(peer, is_crawler)])
-            wait_for(lambda: stored() == (needed if peer.is_cloakroom else count))
-            return {"rss_mib": server.settled_rss() / (1 << 20), "sessions": stored()}
-
-    return context.once(measure), {}
-
-
-def row_with_table(name: str, title: str, run: typing.Callable, metrics: dict[str, str]) -> Row:
-    return Row(name, title, run, metrics, functools.partial(page.table_of_all_servers, metrics))
-
+FIGURES = {"cpu_ms": "CPU, ms per second", "disk_kb": "Disk writes, kB per second",
+           "rss_mib": "RSS before compression, MiB",
+           "idle_cpu_ms": "CPU while empty and idle, ms per second"}
+TRAFFIC = f"{PAGES_A_SECOND:,} pages per second, and one in {PAGES_A_WRITE} writes"
 
 ROWS = [
     row_with_table("site", f"{SESSIONS:,} sessions of 1 kB, of which {ACTIVE:,} are active; "
-                   f"{PAGES_A_SECOND:,} pages per second, and one in {PAGES_A_WRITE} writes",
-                   run_site,
-                   {"cpu_ms": "CPU, ms per second", "disk_kb": "Disk writes, kB per second",
-                    "rss_mib": "RSS before compression, MiB",
-                    "idle_cpu_ms": "CPU while empty and idle, ms per second"}),
-    row_with_table("rss-crawlers", f"{SHOP_SESSIONS:,} anonymous sessions of 1 kB in 14 days, of "
-                   f"which crawlers create {CRAWLERS_SHARE:.0%}", run_crawlers,
-                   {"sessions": "Stored sessions", "rss_mib": "RSS without compression, MiB"}),
-    row_with_table("restart", f"{RESTART_SESSIONS:,} sessions in a snapshot and "
-                   f"{RESTART_RECORDS:,} records in the log",
-                   functools.partial(run_recovery, sessions=RESTART_SESSIONS, tail=RESTART_RECORDS),
-                   {"load_s": "Time to load, s", "rss_mib": "RSS afterwards, MiB"}),
+                   f"{TRAFFIC}", run_site, FIGURES),
+    row_with_table("site-production", f"{SESSIONS:,} sessions of 1 kB, of which {VISITORS:,} are "
+                   f"active; {TRAFFIC}; one in {PAGES_A_LOGIN} logs in, and one logs out",
+                   run_production, FIGURES | {"proxy_cpu_ms": "CPU of HAProxy, ms per second"},
+                   tls_library.version),
 ]

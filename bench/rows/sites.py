@@ -44,9 +44,9 @@ def cpu_s(running: list[servers.Server]) -> float:
 
 
 def start_node(stack: contextlib.ExitStack, peer: Peer, *arguments: str,
-               options: tuple[str, ...] = peers.LOG) -> Node:
+               options: tuple[str, ...] = peers.LOG, node: Node | None = None) -> Node:
     """Starts a cluster node of a Cloakroom build. It is killed when `stack` closes."""
-    node = Node()
+    node = node or Node()
     node.binary = peer.binary
     stack.callback(shutil.rmtree, node.folder, ignore_errors=True)
     node.start(*arguments, *options)
@@ -58,11 +58,13 @@ class Cluster:
     """A Cloakroom cluster of three nodes, each of which accepts writes."""
 
     def __init__(self, stack: contextlib.ExitStack, peer: Peer,
-                 options: tuple[str, ...] = peers.LOG) -> None:
-        first = start_node(stack, peer, options=options)
+                 options: tuple[str, ...] = peers.LOG, nodes: typing.Sequence[Node] = ()) -> None:
+        self.nodes = list(nodes) or [Node() for _ in range(3)]
+        first = start_node(stack, peer, options=options, node=self.nodes[0])
         first.call("CLUSTER", "CREATE")
-        joins = ("--cluster-join", f"127.0.0.1:{first.link_port}")
-        self.nodes = [first, *(start_node(stack, peer, *joins, options=options) for _ in range(2))]
+        for node in self.nodes[1:]:
+            start_node(stack, peer, "--cluster-join", f"127.0.0.1:{first.link_port}",
+                       options=options, node=node)
         wait_for(lambda: is_whole(first, 3))
 
     def connect(self) -> Connection:
@@ -95,32 +97,37 @@ class SentinelSite:
     def __init__(self, stack: contextlib.ExitStack, binary: str, *settings: str,
                  options: tuple[str, ...] = peers.LOG) -> None:
         self.binary = binary
-        self.options = options
         self.folders = [tempfile.mkdtemp(prefix="cloakroom-bench-") for _ in range(6)]
         self.ports = [servers.free_port() for _ in range(6)]
         self.running: list[servers.Server] = []
         stack.callback(self.stop)
         for number in range(3):
             follows = ("--replicaof", "127.0.0.1", str(self.ports[0])) if number else ()
-            self.running.append(self.start(number, *follows))
+            self.running.append(self.start(number, "--dir", self.folders[number], *options,
+                                           "--repl-diskless-sync-delay", "0", *follows))
         wait_for(lambda: self.has_replicas(0, 2))
         for number in range(3, 6):
             config = pathlib.Path(self.folders[number], "sentinel.conf")
             config.write_text("\n".join([
-                f"port {self.ports[number]}", f"dir {self.folders[number]}",
+                f"dir {self.folders[number]}",
                 f"sentinel monitor {self.NAME} 127.0.0.1 {self.ports[0]} 2",
                 *(f"sentinel {each}" for each in settings)]), encoding="ascii")
-            self.running.append(servers.Server([self.binary, str(config), "--sentinel"],
-                                               self.ports[number], self.folders[number], True))
+            self.running.append(self.start(number, str(config), "--sentinel"))
         wait_for(lambda: all(self.is_known(number) for number in range(3, 6)))
 
     def start(self, number: int, *arguments: str) -> servers.Server:
-        command = [self.binary, "--port", str(self.ports[number]), "--dir", self.folders[number],
-                   "--repl-diskless-sync-delay", "0", *self.options, *arguments]
+        command = [self.binary, *arguments, *self.listening(self.ports[number])]
         return servers.Server(command, self.ports[number], self.folders[number], True)
 
+    def listening(self, port: int) -> list[str]:
+        """The options with which a server or Sentinel accepts what `open` connects."""
+        return ["--port", str(port)]
+
+    def open(self, port: int) -> Connection:
+        return Connection(port, timeout=5)
+
     def ask(self, number: int, *words: str) -> typing.Any:
-        client = Connection(self.ports[number], timeout=5)
+        client = self.open(self.ports[number])
         try:
             return client.call(*words)
         finally:
@@ -148,7 +155,7 @@ class SentinelSite:
         raise ConnectionRefusedError("no Sentinel answers")
 
     def connect(self) -> Connection:
-        client = Connection(self.master_port(), timeout=5)
+        client = self.open(self.master_port())
         if client.call("ROLE")[0] == b"master":
             return client
         client.close()

@@ -6,6 +6,7 @@ import tempfile
 
 # Importing peers adds tests/e2e to sys.path. mypy confuses the module with tests/e2e/peers.py.
 from peers import NOTHING_KEPT, load, servers  # type: ignore[attr-defined]
+import tls_library
 from certificates import RSA, Authority
 from context import Context
 from redis_tools import CLIENTS, PIPELINE
@@ -30,11 +31,13 @@ def run_tls(mutual: bool, cases: dict[str, tuple], context: Context) -> tuple[di
     ca = Authority(pathlib.Path(folder, "ca"), RSA)
     shown = ca.cli_options() if mutual else ["--tls", "--cacert", ca.cert]
     sides = {}
+    context.stack.enter_context(tls_library.preloaded())
     for peer in context.peers:
         port = servers.free_port()
         server = context.stack.enter_context(peer.start(
             *NOTHING_KEPT, "--tls-port", str(port), *ca.server_options(),
             "--tls-auth-clients", "yes" if mutual else "no"))
+        tls_library.check(peer.name, server.process.pid)
         load(server, *data, "--preload-only", "--pipeline", 64)
         server.port = port
         sides[peer.name] = {case: functools.partial(cpu_us, context, server, *how, *data, *shown)
@@ -43,7 +46,7 @@ def run_tls(mutual: bool, cases: dict[str, tuple], context: Context) -> tuple[di
 
 
 ROWS = [Row(name, title, functools.partial(run_tls, mutual, cases),
-            {case: f"{case}: CPU, us" for case in cases})
+            {case: f"{case}: CPU, us" for case in cases}, tools=tls_library.version)
         for name, title, mutual, cases in (
             ("tls", "clients without certificates", False, COMMANDS | CONNECTIONS),
             ("tls-mutual", "mutual TLS: clients with certificates", True, CONNECTIONS))]

@@ -5,6 +5,7 @@ neither rots. What they measure here means nothing; that the counts add up does.
 import contextlib
 import dataclasses
 import io
+import itertools
 import json
 import os
 import pathlib
@@ -34,8 +35,11 @@ import one_row_or_two  # noqa: E402
 import page  # noqa: E402
 import peers  # noqa: E402
 import postgres  # noqa: E402
+import production_sites  # noqa: E402
 import results  # noqa: E402
+import site_rows  # noqa: E402
 import sqlite_forms  # noqa: E402
+import tls_library  # noqa: E402
 import user_import  # noqa: E402
 import web_rows  # noqa: E402
 from context import Context  # noqa: E402
@@ -348,7 +352,7 @@ class Page(unittest.TestCase):
         self.page = pathlib.Path(shutil.copy(bench.REPORT, self.folder))
         self.rows = {row.name: row for row in bench.ROWS}
 
-    def write(self, name, rows=bench.ROWS, kernel="k", **others):
+    def write(self, name, rows=bench.ROWS, kernel="k", measures_all=False, **others):
         """Enters a ratio of 0.7, and returns the page."""
         row = next(row for row in rows if row.name == name)
         measured = {"cloakroom": dict.fromkeys(row.metrics, [7]),
@@ -356,7 +360,7 @@ class Page(unittest.TestCase):
         page.write(self.page, row, rows, results.save(
             self.folder / "raw", row, measured, {"cloakroom": [[1, 5.0]]},
             {"commit": "c0ffee", "versions": {"kernel": kernel}, "runs": 1, "scale": 1,
-             "tools": {}}))
+             "tools": {}}), measures_all)
         return self.page.read_text("utf-8")
 
     def test_the_page_has_each_row_once(self):
@@ -367,7 +371,6 @@ class Page(unittest.TestCase):
         self.write("set-p16")
         before = self.write("get-p16", redis={"cpu_us": [14]}).splitlines()
         after = self.write("get-p16").splitlines()
-        self.assertTrue(after[-2].endswith("at commit c0ffee; 1 run; kernel: k."))
         self.assertEqual([pair for pair in zip(before, after, strict=True) if len(set(pair)) > 1], [
             ("| | CPU, us | 7.00 | 14.0 redis | 0.500 |",
              "| | CPU, us | 7.00 | 10.0 redis | 0.700 |")])
@@ -382,10 +385,19 @@ class Page(unittest.TestCase):
         stored = json.loads((self.folder / "raw" / "get-p16.json").read_text("utf-8"))
         self.assertEqual(stored["baseline_ratios"], {"cpu_us": [3.5]})
 
-    def test_the_figures_of_another_setup_are_removed(self):
-        self.assertRegex(self.write("get-p16", kernel="old", other={"cpu_us": [8]}),
-                         "(?s)8.00 other.*kernel: old")
-        self.assertNotRegex(self.write("set-p16"), "8.00 other|kernel: old")
+    def test_a_row_names_its_commit_and_what_differs_from_the_setup(self):
+        before = self.page.read_text("utf-8")
+        after = self.write("get-p16")
+        self.assertRegex(after, r"\*\*get-p16\*\*.* \(commit c0ffee; 1 run; kernel: k\) \|")
+        own = r"\| \*\*get-p16.*\n.*\n"
+        self.assertEqual(re.sub(own, "", after), re.sub(own, "", before))
+
+    def test_a_run_of_all_rows_removes_the_figures_of_another_setup(self):
+        self.assertRegex(self.write("get-p16", kernel="old", measures_all=True,
+                                    other={"cpu_us": [8]}),
+                         r"(?s)\(commit c0ffee\).*8.00 other.*otherwise: 1 run; kernel: old")
+        self.assertIn("8.00 other", self.write("set-p16", kernel="old", measures_all=True))
+        self.assertNotRegex(self.write("set-p16", measures_all=True), "8.00 other|kernel: old")
 
     def test_a_new_row_follows_the_one_before_it(self):
         first = self.rows["get-p16"]
@@ -446,6 +458,7 @@ class Orchestrator(unittest.TestCase):
                                   "rss-sessions", "full-sync", "tls-mutual", "collections-p16",
                                   "cluster-reads", "cluster-sockets", "shards-reads", "xadd-p16",
                                   "groups-p16", "groups-backlog", "rss-events", "rss-crawlers",
+                                  "large-values", "large-restart",
                                   "--runs", 1, "--scale", 0.001, "--out", report)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertIn("compares with: Redis server", done.stderr)
@@ -456,7 +469,8 @@ class Orchestrator(unittest.TestCase):
             self.assertRegex(stored["commit"], "^([0-9a-f]{10}(-dirty)?|unknown)$")
             text = report.read_text("utf-8")
             for expected in ("| **get-p16** |", "| **rss-sessions** |", "redis: Redis server",
-                             f"Measured at commit {stored['commit']}; 1 run at scale 0.001"):
+                             f"(commit {stored['commit']})", "otherwise: 1 run at scale 0.001",
+                             "(OpenSSL 3.", "| stream, RESTORE: CPU, ms |"):
                 self.assertIn(expected, text)
 
     def test_a_baseline_is_compared_in_each_kind_of_row_that_it_supports(self):
@@ -525,14 +539,47 @@ class Orchestrator(unittest.TestCase):
     def test_a_site_and_a_restart_are_compared_with_each_server(self):
         with tempfile.TemporaryDirectory() as folder:
             report = pathlib.Path(folder, "figures.md")
-            done = self.run_bench("site", "restart", "--runs", 1, "--scale", 0.0001,
-                                  "--out", report)
+            done = self.run_bench("site", "site-production", "restart", "--runs", 1, "--scale",
+                                  0.0001, "--out", report)
             self.assertEqual(done.returncode, 0, done.stderr)
             text = report.read_text("utf-8")
-        self.assertEqual(text.count("| Cloakroom | Redis | Ratio to Redis |"), 2)
+        self.assertEqual(text.count("| Cloakroom | Redis | Ratio to Redis |"), 3)
         self.assertIn("| Disk writes", text)  # a tmpfs counts none
-        for label in ("CPU, ms", "CPU while", "RSS before", "Time to load"):
+        for label in ("CPU, ms", "CPU while", "CPU of HAProxy", "RSS before", "Time to load"):
             self.assertRegex(text, rf"\| {label}[^|]*(\| [*0-9.,]+ ){{3}}\|")
+
+    def test_half_of_the_pages_of_the_production_site_extend_a_live_session(self):
+        read_s, away, extensions, logouts = {}, set(), 0, 0
+        pages = list(itertools.islice(site_rows.short_visits(site_rows.VISITORS), 200_000))
+        for number, visit in enumerate(pages):
+            self.assertNotIn(visit.user, away)
+            now_s = number / site_rows.PAGES_A_SECOND
+            if visit.user not in read_s or now_s - read_s[visit.user] >= site_rows.QUANTUM_S:
+                read_s[visit.user] = now_s
+                extensions += 1
+            if visit.logs_out:
+                away.add(visit.user)
+                logouts += 1
+            if visit.login is not None:
+                away.remove(visit.login)
+                read_s[visit.login] = now_s
+        self.assertEqual((extensions, logouts, away),
+                         (len(pages) // 2, len(pages) // site_rows.PAGES_A_LOGIN, set()))
+
+    def test_haproxy_is_not_started_for_servers_of_another_site(self):
+        with contextlib.ExitStack() as stack, self.assertRaisesRegex(RuntimeError, "not the site"):
+            production_sites.Proxy(stack, None, "    server other 127.0.0.2:1 check\n")
+
+    def test_a_server_with_another_openssl_is_noticed_or_gets_ours(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        for path in tls_library.ours():
+            shutil.copy(path, folder)
+        redis = peers.Peer("redis", shutil.which("redis-server"))
+        with unittest.mock.patch.dict(os.environ, LD_LIBRARY_PATH=folder):
+            with redis.start() as server, self.assertRaisesRegex(RuntimeError, f"loaded {folder}"):
+                tls_library.check("redis", server.process.pid)
+            with tls_library.preloaded(), redis.start() as server:
+                tls_library.check("redis", server.process.pid)
 
     def test_an_express_page_is_measured_with_both_stores(self):
         with tempfile.TemporaryDirectory() as folder:
