@@ -62,6 +62,12 @@ Result<void> TlsConnection::Write(std::string_view bytes) {
   return {};
 }
 
+void TlsConnection::KeepBuffers() {
+  SSL_clear_mode(connection_.get(), SSL_MODE_RELEASE_BUFFERS);
+  // Since OpenSSL 3.2, the record layer has a copy of the mode, which only SSL_set_mode updates.
+  SSL_set_mode(connection_.get(), 0);
+}
+
 void TlsConnection::End() {
   ForgetTlsErrors();
   SSL_shutdown(connection_.get());

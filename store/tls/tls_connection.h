@@ -43,6 +43,8 @@ class TlsConnection {
   [[nodiscard]] Result<Taken> Read(std::span<char> space);
   /// Writes all of `bytes` to the wire.
   [[nodiscard]] Result<void> Write(std::string_view bytes);
+  /// Keeps the record buffers from now on. Plaintext is still wiped as it is read.
+  void KeepBuffers();
   /// Sends close_notify.
   void End();
 

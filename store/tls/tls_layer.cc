@@ -41,7 +41,16 @@ bool TlsLayer::AdmitHandshake(TlsStream& stream) {
   return false;
 }
 
+void TlsLayer::CountRead(TlsStream& stream) {
+  if (stream.keeps_buffers_ || buffer_keepers_ == kBufferKeepersMax || ++stream.reads_ < kBusyReads)
+    return;
+  stream.keeps_buffers_ = true;
+  ++buffer_keepers_;
+  stream.tls_->KeepBuffers();
+}
+
 void TlsLayer::Forget(const TlsStream& stream) {
+  if (stream.keeps_buffers_) --buffer_keepers_;
   if (stream.is_queued_) std::erase(queued_, &stream);
   if (!stream.resumes_) return;
   std::erase(later_, &stream);

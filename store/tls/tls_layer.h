@@ -40,6 +40,11 @@ class TlsLayer {
   /// so thousands at once would stall the loop until the node is taken for dead.
   static constexpr size_t kHandshakesMax = 8;
 
+  /// OpenSSL allocates 17 KB for each record, and wipes all of them after a read. A few busy
+  /// connections keep their two buffers instead, until they close.
+  static constexpr size_t kBufferKeepersMax = 64;
+  static constexpr uint32_t kBusyReads = 100;  // the reads after which a connection counts as busy
+
   /// AES-GCM is safe for 2^24.5 records per key (RFC 8446, section 5.5), so each end updates its
   /// key after `records_max` records. A handshake fails after `handshake_max_ms`, so that a stalled
   /// peer cannot hold memory forever.
@@ -66,6 +71,8 @@ class TlsLayer {
   [[nodiscard]] StreamPtr Secure(StreamPtr plain, TlsSide side, const TlsContext& context,
                                  Done done, const std::string& host = {});
 
+  [[nodiscard]] size_t buffer_keepers() const { return buffer_keepers_; }
+
  private:
   friend class TlsStream;
 
@@ -73,6 +80,8 @@ class TlsLayer {
   void Later(TlsStream& stream);
   /// Whether `stream` may begin its handshake now. If not, it is resumed when it may.
   [[nodiscard]] bool AdmitHandshake(TlsStream& stream);
+  /// Lets a busy `stream` keep its buffers, unless too many others do.
+  void CountRead(TlsStream& stream);
   void Forget(const TlsStream& stream);
   void ResumeAll();
 
@@ -84,6 +93,7 @@ class TlsLayer {
   std::vector<TlsStream*> resuming_;     // used by ResumeAll; closed streams become nullptr
   std::deque<TlsStream*> queued_;        // wait to begin their handshakes
   size_t handshakes_ = 0;                // begun since the last ResumeAll
+  size_t buffer_keepers_ = 0;            // streams whose connection keeps its buffers
   std::array<char, 64 << 10> received_;  // shared read buffer for encrypted input
 };
 

@@ -153,6 +153,7 @@ void TlsStream::Deliver() {
 /// empty, or the stream has ended or is broken. Later records are read in the next iteration.
 size_t TlsStream::Decrypt(std::span<char> space) {
   if (!tls_) return wire_.Take(space);
+  layer_.CountRead(*this);
   const Result<TlsConnection::Taken> taken = tls_->Read(space);
   if (wire_.output_bytes() > 0) wire_.Flush();  // Send any TLS protocol output, such as an alert.
   if (!taken) {

@@ -90,12 +90,14 @@ class TlsStream final : public Stream, private StreamEvents {
   std::string write_;           // the pending Write
   size_t encrypted_bytes_ = 0;  // prefix of write_ that is encrypted
   size_t ahead_bytes_ = 0;      // encrypted by TryWrite, but not reported as taken
+  uint32_t reads_ = 0;          // see TlsLayer::CountRead
 
   State state_ = State::kHandshake;
   const bool between_nodes_;
   bool resumes_ = false;    // the layer will call Resume
   bool is_queued_ = false;  // the layer has not admitted the handshake yet
   bool from_loop_ = false;  // in an event of the plain stream, or in Resume
+  bool keeps_buffers_ = false;
   bool plain_reading_ = false;
   bool reading_ = false;
   bool writing_ = false;     // the Written event is still due

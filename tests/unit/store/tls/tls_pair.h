@@ -74,24 +74,31 @@ struct TlsEnd final : StreamEvents {
 class TlsPair {
  public:
   TlsPair(const TlsContext& clients, const TlsContext& servers, TlsSide side = TlsSide::kServer) {
+    Connect(client, clients, server, servers, side);
+  }
+
+  /// Connects two more ends through the same layer.
+  void Connect(TlsEnd& caller, const TlsContext& clients, TlsEnd& callee, const TlsContext& servers,
+               TlsSide side) {
     const ConnectingPtr connecting = network.Connect({"10.0.0.2", 7000}, [&](Result<StreamPtr> to) {
-      Begin(client, *std::move(to), TlsSide::kClient, clients);
+      Begin(caller, *std::move(to), TlsSide::kClient, clients);
     });
-    client.wire = network.LetConnect();
+    caller.wire = network.LetConnect();
     ListenAddress address;
     address.port = 7000;
     const ListenerPtr listener =
         network
-            .Listen(address, [&](StreamPtr from) { Begin(server, std::move(from), side, servers); })
+            .Listen(address, [&](StreamPtr from) { Begin(callee, std::move(from), side, servers); })
             .value();
-    server.wire = network.Connect(7000, "10.0.0.1");
+    callee.wire = network.Connect(7000, "10.0.0.1");
   }
 
   /// Moves at most `bytes_max` in each direction, and runs the loop once. Returns whether anything
   /// has moved.
-  bool Step(size_t bytes_max = SIZE_MAX) {
-    const bool moved = Carry(client, server, bytes_max);
-    const bool back = Carry(server, client, bytes_max);
+  bool Step(size_t bytes_max = SIZE_MAX) { return Step(client, server, bytes_max); }
+  bool Step(TlsEnd& caller, TlsEnd& callee, size_t bytes_max = SIZE_MAX) {
+    const bool moved = Carry(caller, callee, bytes_max);
+    const bool back = Carry(callee, caller, bytes_max);
     network.Poll();
     return moved || back;
   }

@@ -86,6 +86,31 @@ TEST_F(TlsStreamTest, OnlyAFewHandshakesBeginInEachIteration) {
   }
 }
 
+// Otherwise thousands of pooled connections would hold 34 KB each.
+TEST_F(TlsStreamTest, OnlyAFewBusyConnectionsKeepTheirBuffers) {
+  std::vector<TlsEnd> readers(TlsLayer::kBufferKeepersMax + 1);
+  std::vector<TlsEnd> writers(readers.size());
+  for (size_t i = 0; i < readers.size(); ++i)
+    pair.Connect(writers[i], Context(), readers[i], Context(), TlsSide::kServer);
+  const auto send = [&](uint32_t records) {
+    for (size_t i = 0; i < readers.size(); ++i) {
+      for (int flight = 0; flight < 3; ++flight) pair.Step(writers[i], readers[i]);
+      readers[i].received.clear();
+      for (uint32_t sent = 0; sent < records; ++sent)
+        ASSERT_EQ(writers[i].stream->TryWrite("x"), 1U);
+      while (pair.Step(writers[i], readers[i])) {
+      }
+      ASSERT_EQ(readers[i].received, std::string(records, 'x'));
+    }
+  };
+  send(3);
+  EXPECT_EQ(pair.layer.buffer_keepers(), 0U);
+  send(2 * TlsLayer::kBusyReads);
+  EXPECT_EQ(pair.layer.buffer_keepers(), TlsLayer::kBufferKeepersMax);
+  readers.clear();
+  EXPECT_EQ(pair.layer.buffer_keepers(), 0U);
+}
+
 TEST_F(TlsStreamTest, WithoutReadingTheHandshakeEndsAndBytesWait) {
   server.stream->StopReading();
   client.stream->Write("hello", 0);
