@@ -1,6 +1,7 @@
 """A cluster-aware client that generates load at a fixed rate, in a separate process."""
 
 import binascii
+import contextlib
 import dataclasses
 import gc
 import multiprocessing
@@ -13,6 +14,7 @@ from resp import Connection, encode
 
 VALUE = b"v" * 150
 REDIRECTS_MAX = 5
+FILL_BATCH = 3000
 
 
 def slot_of(key: bytes) -> int:
@@ -72,11 +74,22 @@ class AwareClient:
 
 
 def fill(port: int, keys: int) -> None:
-    client = AwareClient(port)
-    for first in range(0, keys, 1000):
-        names = map(key_of, range(first, min(first + 1000, keys)))
-        client.run([Request(slot_of(key), encode(["SET", key, VALUE])) for key in names])
-    assert client.errors == 0
+    """Stores the keys in a cluster whose slots do not move. AwareClient would take much longer."""
+    ports = owners(port)
+    head, _, tail = encode(["SET", key_of(0), VALUE]).partition(key_of(0))
+    with contextlib.ExitStack() as stack:
+        links = {each: stack.enter_context(contextlib.closing(Connection(each)))
+                 for each in {ports[slot] for slot in range(SLOTS)}}
+        for first in range(0, keys, FILL_BATCH):
+            batches: dict[int, list[bytes]] = {each: [] for each in links}
+            for key in map(key_of, range(first, min(first + FILL_BATCH, keys))):
+                batches[ports[slot_of(key)]].append(head + key + tail)
+            for each, batch in batches.items():
+                links[each].send_bytes(b"".join(batch))
+            for each, batch in batches.items():
+                for _ in batch:
+                    if (reply := links[each].read_raw()) != b"+OK\r\n":
+                        raise RuntimeError(f"SET has returned {reply!r}")
 
 
 def keep_asking(port: int, keys: int, rate: int,
