@@ -30,7 +30,7 @@ PEERS_CHECK = r"""
     default-server check check-ssl verify none inter 1s rise 1 fall 3
 """
 # Checks use OpenSSL's default key exchange, as the TLS rows do, whichever one the machine prefers.
-# HAProxy has an option for that only since 2.9.
+# HAProxy 2.6 has no option for that.
 KEY_EXCHANGE = "openssl_conf=a\n[a]\nssl_conf=b\n[b]\nsystem_default=c\n[c]\nGroups=X25519\n"
 
 
