@@ -1,8 +1,11 @@
 #pragma once
 
+#include <absl/container/btree_map.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <vector>
 
 #include "store/base/time.h"
@@ -12,7 +15,7 @@ namespace cloakroom {
 
 /// A histogram of sessions by deadline, exact to the millisecond. It counts expired sessions
 /// without reading them. A deadline takes about 7 bytes for one session, and about 20 for
-/// thousands. A change is O(log n).
+/// thousands. A change is O(log n), amortized.
 class DeadlineCounts {
  public:
   /// Adds its allocations to `memory_bytes`, which must outlive the histogram.
@@ -50,21 +53,45 @@ class DeadlineCounts {
   struct Chunk {
     std::vector<Cell> cells;
     SessionCounts sum;
-  };
-  using Chunks = std::map<Key, Chunk>;  // by a lower bound of their keys, with the same high bits
+    uint32_t lowest = 0;  // the offsets of the first and the last cell
+    uint32_t highest = 0;
 
-  /// Decodes the sums of the key at `index`, and advances `index` to the next key.
-  static SessionCounts Read(const Chunk& chunk, size_t& index);
-  /// Adds to the sums of a key, modulo 2^64.
-  void Change(Key key, uint64_t sessions, uint64_t bytes);
+    void RecordRange() {
+      lowest = cells.front().offset;
+      highest = cells.back().offset;
+    }
+    /// Where `offset` would be if the cells were spread evenly. Reads no cell.
+    [[nodiscard]] size_t Guess(Key offset) const;
+    /// The index of the first cell whose offset is at least `offset`.
+    [[nodiscard]] size_t FirstCellFrom(Key offset) const;
+    /// Decodes the sums of the key at `index`, and advances `index` to the next key.
+    SessionCounts Read(size_t& index) const;
+  };
+  /// By a lower bound of their keys, with the same high bits.
+  using Chunks = absl::btree_map<Key, std::unique_ptr<Chunk>>;
+
+  /// An addition to the sums of a key, modulo 2^64.
+  struct Change {
+    Key key = 0;
+    uint64_t sessions = 0;
+    uint64_t bytes = 0;
+  };
+  /// Adds `change` to the total, and to the pending changes.
+  void Add(const Change& change);
+  /// Moves the pending changes into the chunks.
+  void StorePending();
+  /// The chunk for `key`, or the end if there is none yet.
+  [[nodiscard]] Chunks::iterator ChunkOf(Key key);
+  /// Applies a change to the chunk that ChunkOf has returned.
+  void Store(const Change& change, Chunks::iterator at);
   /// Splits, merges or erases a chunk whose size has changed.
   void Rebalance(Chunks::iterator at);
   /// Sets a chunk's capacity to slightly more than `size` cells. 0 frees the cells.
   void Reserve(Chunk& chunk, size_t size);
 
-  /// Caches the sum of the sessions that LiveAt found expired. Change keeps it up to date.
+  /// Caches the sum of the sessions that LiveAt found expired. Store keeps it up to date.
   struct Prefix {
-    SessionCounts sum;  // of the keys below `end`
+    SessionCounts sum;  // of the chunks' keys below `end`
     Key end = 0;
     Key next = UINT64_MAX;  // there is no key in [end, next)
   };
@@ -73,6 +100,11 @@ class DeadlineCounts {
   size_t& memory_bytes_;
   Chunks chunks_;
   SessionCounts total_;
+  /// Changes that are in the total, but not yet in the chunks. They are stored in batches, whose
+  /// cache misses overlap, so a single change searches nothing.
+  std::vector<Change> pending_;
+  Key pending_min_ = UINT64_MAX;  // the lowest key in `pending_`
+  size_t newest_ = 0;             // the pending change that last added a session, if it exists
   mutable Prefix expired_;
 };
 

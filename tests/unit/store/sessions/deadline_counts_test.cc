@@ -47,6 +47,24 @@ TEST_F(DeadlineCountsTest, LiveSessionCountsMatchAFullScanUnderRandomChanges) {
   }
 }
 
+// Many sessions share each deadline, and are extended to the newest one, with gaps between bursts.
+TEST_F(DeadlineCountsTest, LiveSessionCountsMatchAFullScanWhileBurstsOfReadsExtendThem) {
+  std::vector<CountedSession> sessions(5000);
+  TimeMs newest = kStart;
+  for (size_t step = 0; step < 60'000; ++step) {
+    if (random() % 40 == 0) newest += random() % 100 == 0 ? 1'000'000 : 1;
+    CountedSession& session = sessions[random() % sessions.size()];
+    CountedSession next = session.empty() || random() % 10 == 0 ? NextRandom(1) : session;
+    next.deadline = newest;
+    counts.Replace(session, next);
+    session = next;
+    if (step % 101 != 0) continue;
+    const TimeMs time = newest - static_cast<TimeMs>(random() % (random() % 2 == 0 ? 2 : 200));
+    ASSERT_EQ(counts.LiveAt(time), Scan(sessions, time)) << step;
+    ASSERT_EQ(counts.total(), Scan(sessions, 0)) << step;
+  }
+}
+
 TEST_F(DeadlineCountsTest, DrainingASubsetOfSessionsKeepsTheCountOfTheRest) {
   DeadlineCounts part(memory_bytes);
   std::vector<CountedSession> others;
