@@ -24,6 +24,10 @@ constexpr size_t kArgsKept = size_t{64} << 10;
 // The work budget for expiring entries before an iteration executes commands.
 constexpr size_t kDueBudget = 256;
 
+/// Whether a new group of requests would probably overrun a time limit. Its remaining requests
+/// would then be parsed and hashed again, and a pipeline's replies would need a second send.
+bool IsNearlyUsed(int64_t used_us, int64_t limit_us) { return 3 * used_us >= 2 * limit_us; }
+
 // Detects cross-protocol attacks: a browser that is tricked into posting a form to this server
 // sends lines that start with POST or Host:.
 bool IsHttp(std::string_view arg) {
@@ -106,6 +110,7 @@ bool Iteration::Run() {
     }
     ExecuteGroup();
     AfterGroup();
+    if (IsNearlyUsed(UsedUs(), kIterationMaxUs)) break;
   }
   while (Connection* const connection = queues_.First(Queue::kExhausted))
     queues_.MoveTo(*connection, Queue::kBacklog);
@@ -156,6 +161,11 @@ void Iteration::RunBusy() {
   EmptyArena();
   DestroyClosed();
   arena_.Reset(client_memory_.budget().HardCapacity() / 4);
+}
+
+/// The time from the start of the iteration to the end of the latest command.
+int64_t Iteration::UsedUs() const {
+  return dispatcher_.executor().last_reading_us() - meter_.since_us();
 }
 
 void Iteration::DateInput() {
@@ -212,7 +222,8 @@ void Iteration::FillGroup() {
   args_.Clear();
   // Swap with an empty vector to release the capacity, which assignment would keep.
   if (args_.views.capacity() > kArgsKept) std::vector<std::string_view>().swap(args_.views);
-  while (items_.size() < kGroup) {
+  // A connection joins only a group that is less than half full, so a short pipeline stays whole.
+  while (items_.size() < kGroup / 2) {
     Connection* const connection = Pick();
     if (connection == nullptr) return;
     Parse(*connection);
@@ -335,7 +346,7 @@ void Iteration::Execute(const Item& item) {
     EndMark(connection.client, mark, out);
   if (was_blocked && !connection.client.is_blocked()) [[unlikely]]
     blocked_.Remove(connection);
-  late_ = dispatcher_.executor().last_reading_us() - meter_.since_us() > kIterationMaxUs;
+  late_ = UsedUs() > kIterationMaxUs;
   if (outcome.postponed) [[unlikely]] {
     Suspend(item, Queue::kSuspended);
     replies_.NeedsFlush(connection);
@@ -524,7 +535,7 @@ void Iteration::AfterGroup() {
     if (!visits_[i].more) {
       queues_.MoveTo(connection, Queue::kIdle);
       if (connection.peer_ended) replies_.CloseAfterReply(connection);
-    } else if (connection.used_us >= connection.share_us) {
+    } else if (IsNearlyUsed(connection.used_us, connection.share_us)) {
       queues_.MoveTo(connection, Queue::kExhausted);
     } else if (visits_[i].fresh && connection.taken < kQuantum) {
       queues_.MoveTo(connection, Queue::kFresh, true);

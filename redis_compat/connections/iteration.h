@@ -121,6 +121,7 @@ class Iteration final : public ConnectionEvents {
     Dispatcher::Prepared prepared;
   };
 
+  [[nodiscard]] int64_t UsedUs() const;
   void DateInput();
   void EndDue();
   [[nodiscard]] Connection* Pick();

@@ -138,6 +138,22 @@ TEST_F(TurnTest, ADeepPipelineHasAShareOfEachTurnWhileOthersAreServed) {
   EXPECT_LE(answered, Iteration::kIterationMaxUs / kCommandUs + 1);
 }
 
+// An interrupted pipeline would be parsed twice, and answered in two writes.
+TEST_F(TurnTest, ShortPipelinesAreNotInterruptedAtTheEndOfAnIteration) {
+  std::vector<SimPeerPtr> peers;
+  for (int i = 0; i < 20; ++i) peers.push_back(Connect());
+  network.Settle();
+  clock.Tick(2);
+  for (const SimPeerPtr& peer : peers) peer->Send(Times(13, "PING\r\n"));
+  network.Poll();
+  EXPECT_EQ(peers.back()->writes, 0U) << "the requests take several iterations";
+  network.Settle();
+  for (const SimPeerPtr& peer : peers) {
+    EXPECT_EQ(peer->Take(), Times(13, "+PONG\r\n"));
+    EXPECT_EQ(peer->writes, 1U);
+  }
+}
+
 // A refused command takes time as well.
 TEST_F(TurnTest, RefusedCommandsCountTowardsTheTimeOfATurn) {
   const SimPeerPtr deep = Connect();
