@@ -10,6 +10,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/op/session_policy.h"
 #include "store/op/write_batch.h"
+#include "store/sessions/session_extension.h"
 #include "store/shard/shard.h"
 #include "store/table/entry.h"
 
@@ -89,6 +90,8 @@ struct CommandContext {
   /// Set together with `ends_login` by a handler that has called AckDemand::SetPolled. Without
   /// this flag, a delivery left over from a failed command could hold a later reply.
   bool is_polled = false;
+  /// Set by a read whose batch has only the op with this effect.
+  SessionExtension extension;
   /// The access clock that RESTORE gives the first key after the commit.
   std::optional<uint32_t> restored_clock;
   /// Called after the batch is committed. A command that takes several batches writes no reply

@@ -117,6 +117,7 @@ bool MustKeepWaiting(Shard& shard, const ServerControl& server, const await::Cap
 Result<void> RunHandlerAgain(CommandContext& ctx, Args args, Reply& reply, size_t start) {
   const LookupCounters counted = ctx.lookups;
   ctx.batch.Clear();
+  ctx.extension = {};
   if (ctx.events != nullptr) ctx.events->Clear();
   reply.out().resize(start);
   TRY_VOID(ctx.command.spec->handler(ctx, args, reply));

@@ -153,10 +153,14 @@ inline void Executor::Commit(CommandContext& ctx, Args args, bool of_script) {
   std::optional<SessionKey> first_use;
   if (required != AckLevel::kMemory) [[unlikely]]
     first_use = AskForFirstUse(ctx);
-  if ((ctx.command.spec->flags & kReadonly) != 0 && !of_script && !ctx.client.multi.in_exec &&
-      OnlySlides(batch_))
-    ++read_slides_;
-  ctx.client.reply.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
+  const bool is_lone_read =
+      (ctx.command.spec->flags & kReadonly) != 0 && !of_script && !ctx.client.multi.in_exec;
+  const bool only_extends = is_lone_read && ctx.extension.entry != nullptr;
+  if (only_extends || (is_lone_read && OnlySlides(batch_))) ++read_slides_;
+  if (only_extends)
+    ctx.client.reply.written = shard_.CommitExtension(batch_, ctx.extension);
+  else
+    ctx.client.reply.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
   acks_.RecordChange(ctx.ack);
   if (required != AckLevel::kMemory) [[unlikely]] {
     AskForRequired(shard_, acks_, required);

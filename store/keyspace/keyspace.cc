@@ -334,6 +334,18 @@ void Keyspace::Apply(const RecordHeader& header, std::string_view ops,
   CHECK(reader.ok());
 }
 
+void Keyspace::Extend(const RecordHeader& header, std::string_view ops,
+                      const SessionExtension& extension) {
+  impl_->databases.AdvanceTo(header.time_ms);
+  impl_->compressor.RecordChanges(ops.size());
+  if (impl_->change_observer != nullptr) [[unlikely]] {
+    Op op;
+    CHECK(OpReader(ops).Next(op));
+    impl_->change_observer->WillApply(op);
+  }
+  impl_->sessions.writer().Extend(extension);
+}
+
 // Freeing memory
 
 // Each kind of work gets a share of the budget, so that none can starve another. Unused budget goes

@@ -28,6 +28,7 @@ class Databases;
 class EventObserver;
 class IdleCompressor;
 class SessionSpace;
+struct SessionExtension;
 
 /// The whole state of one shard: the databases and the sessions. Apply is the only function that
 /// changes it. Readers pass the time as `now`, and never get an entry whose deadline has passed,
@@ -131,6 +132,8 @@ class Keyspace {
   ///   positions  those of the WriteBatch; empty: the keys are hashed here
   void Apply(const RecordHeader& header, std::string_view ops,
              std::span<const Position> positions = {});
+  /// Like Apply, if `ops` is the one op whose effect is `extension`.
+  void Extend(const RecordHeader& header, std::string_view ops, const SessionExtension& extension);
 
   /// The time of the record that is being applied, or was applied last.
   [[nodiscard]] TimeMs applied_time() const;

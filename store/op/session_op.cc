@@ -140,9 +140,10 @@ bool Decode(const Op& op, SessionPutOp& out, std::vector<std::string_view>& stri
 }
 
 void Add(WriteBatch& batch, const SessionSlideOp& op) {
-  std::string payload;
-  AppendTimes(payload, {op.seen, op.idle_ms});
-  batch.Add(kOpSessionSlide, 0, op.key.ref(), payload);
+  Payload payload(kNumbersBytesMax);
+  payload.Time(op.seen);
+  payload.Time(op.idle_ms);
+  batch.Add(kOpSessionSlide, 0, op.key.ref(), payload.view());
 }
 
 bool Decode(const Op& op, SessionSlideOp& out) {

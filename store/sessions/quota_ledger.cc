@@ -38,9 +38,9 @@ SessionCounts SumLive(const auto& histograms, const Namespace* ns, TimeMs now) {
 
 // Session counts
 
-bool QuotaLedger::CountsAsForeign(const SessionView& session) const {
+bool QuotaLedger::CountsAsForeign(const SessionKey& key) const {
   if (counted_ == nullptr) return false;
-  const Position at = SessionKey::FromBytes(session.key).position();
+  const Position at = key.position();
   return !(at.Prefix() < counted_->boundary ? counted_->to : counted_->from)[at.slot];
 }
 
@@ -55,9 +55,14 @@ void QuotaLedger::Replace(const SessionView& session, const CountedSession& befo
   ns.counts -= before.counts();
   ns.counts += after.counts();
   while (deadlines_.size() <= ns.id) deadlines_.emplace_back(histogram_bytes_);
-  deadlines_[ns.id].Replace(before, after);
-  if (CountsAsForeign(session)) [[unlikely]]
-    ForeignOf(ns.id).Replace(before, after);
+  Reschedule(ns.id, SessionKey::FromBytes(session.key), before, after);
+}
+
+void QuotaLedger::Reschedule(uint32_t ns, const SessionKey& key, const CountedSession& before,
+                             const CountedSession& after) {
+  deadlines_[ns].Replace(before, after);
+  if (CountsAsForeign(key)) [[unlikely]]
+    ForeignOf(ns).Replace(before, after);
 }
 
 void QuotaLedger::UncountCovered(Namespace& ns, ManySessions& covered) {
@@ -270,7 +275,7 @@ void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
     const SessionCounts one =
         CountedSession{entry.deadline(), draft.CountedBytes(), view.anonymous()}.counts();
     sums[view.ns] += one;
-    if (CountsAsForeign(view)) foreign[view.ns] += one;
+    if (CountsAsForeign(SessionKey::FromBytes(view.key))) foreign[view.ns] += one;
     by_deadline[{view.ns, entry.deadline()}] += one;
   });
   std::map<uint32_t, SessionCounts> live = sums;

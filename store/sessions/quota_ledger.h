@@ -54,6 +54,9 @@ class QuotaLedger {
   /// Updates the counts for a session that is added, changed or removed.
   void Replace(const SessionView& session, const CountedSession& before,
                const CountedSession& after);
+  /// The part of Replace that suffices if only the deadline changes.
+  void Reschedule(uint32_t ns, const SessionKey& key, const CountedSession& before,
+                  const CountedSession& after);
   /// Subtract the sessions that a new revocation covers: one user's, or the whole namespace's.
   void UncountCovered(Namespace& ns, ManySessions& covered);
   void UncountAll(Namespace& ns);
@@ -84,7 +87,7 @@ class QuotaLedger {
     uint64_t boundary = 0;                       // `to` applies below this prefix
     std::map<uint32_t, DeadlineCounts> foreign;  // the sessions in other slots, by namespace
   };
-  [[nodiscard]] bool CountsAsForeign(const SessionView& session) const;
+  [[nodiscard]] bool CountsAsForeign(const SessionKey& key) const;
   /// Brings `counted_` up to date with the shard's slots, within the work limit.
   void RecordSlots() const;
   void BeginRecount(const SlotSet& own) const;

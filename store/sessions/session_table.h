@@ -20,6 +20,7 @@
 #include "store/op/session_place_op.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/namespaces.h"
+#include "store/sessions/session_extension.h"
 #include "store/sessions/session_history.h"
 #include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_counts.h"
@@ -129,6 +130,15 @@ class SessionTable {
   }
   [[nodiscard]] uint64_t BytesOf(const Entry& session) const {
     return Counted(session, View(session)).bytes;
+  }
+  /// The effect of recording a use of the live session in `entry`. It is empty if more changes
+  /// than the deadline and the namespace's histogram.
+  [[nodiscard]] SessionExtension ExtensionOf(const Entry& entry, const SessionView& session,
+                                             TimeMs now) const {
+    if (!session.SlidesInPlace(now, session.idle_ms) ||
+        (session.flags & SessionView::kOrdered) != 0)
+      return {};
+    return {&entry, session.ns, Counted(entry, session), now + session.idle_ms};
   }
   /// Whether a logout's merge, such as a flash message, is small enough to be exempt from the
   /// memory limit and the quota. That happens once per login, and logins are subject to both.

@@ -6,6 +6,7 @@
 
 #include <utility>
 #include "store/base/check.h"
+#include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/sessions/ended_sessions.h"
 #include "store/sessions/value/rotated_token.h"
@@ -318,18 +319,35 @@ void SessionWriter::Slide(const SessionSlideOp& op) {
   Entry* const entry = sessions_.At(op.key);
   const SessionView session = sessions_.View(*entry);
   const TimeMs deadline = op.seen + op.idle_ms;
-  if (op.idle_ms == session.idle_ms && op.seen >= session.seen && deadline <= session.abs() &&
-      (session.flags & SessionView::kSeen) == 0) [[likely]] {
+  if (session.SlidesInPlace(op.seen, op.idle_ms)) [[likely]] {
     if ((session.flags & SessionView::kOrdered) != 0)
       users_.index().SetTimes(session.ns, session.user, session.handle(), op.seen, deadline);
     const CountedSession before = sessions_.Counted(*entry, session);
     sessions_.table().SetDeadline(op.key.ref(), entry, deadline);
     return Recount(*entry, session, before);
   }
+  // The entry of a remembered session outlasts its token, and keeps its deadline.
+  if (op.idle_ms == session.idle_ms && op.seen >= session.seen && deadline < entry->deadline()) {
+    DCHECK(session.own_seen != nullptr);
+    sessions_.table().WillChange(op.key.ref());
+    if ((session.flags & SessionView::kOrdered) != 0)
+      users_.index().SetTimes(session.ns, session.user, session.handle(), op.seen,
+                              entry->deadline());
+    std::memcpy(const_cast<char*>(session.own_seen), &op.seen, kU48);
+    return;
+  }
   draft_.Load(session, *sessions_.NamespaceOf(session).names);
   draft_.head.seen = op.seen;
   draft_.head.idle_ms = op.idle_ms;
   Store(op.key, entry);
+}
+
+void SessionWriter::Extend(const SessionExtension& extension) {
+  const auto& [entry, ns, before, deadline] = extension;
+  const SessionKey key = SessionKey::FromBytes(entry->key());
+  DCHECK(entry == sessions_.At(key) && before == sessions_.Counted(*entry, sessions_.View(*entry)));
+  sessions_.table().SetDeadline(key.ref(), const_cast<Entry*>(entry), deadline);
+  quotas_.Reschedule(ns, key, before, {deadline, before.bytes, before.anonymous});
 }
 
 void SessionWriter::Merge(TimeMs time, const SessionMergeOp& op) {

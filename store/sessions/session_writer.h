@@ -48,6 +48,8 @@ class SessionWriter {
   // Ops.
   void Put(const RecordHeader& header, const SessionPutOp& op);
   void Slide(const SessionSlideOp& op);
+  /// Has the same effect as Slide with the op that `extension` was made from.
+  void Extend(const SessionExtension& extension);
   void Merge(TimeMs time, const SessionMergeOp& op);
   void End(TimeMs time, const SessionEndOp& op);
   void Rotate(const RecordHeader& header, const SessionRotateOp& op);

@@ -141,6 +141,18 @@ uint64_t Shard::Commit(WriteBatch& batch) {
   return header.sequence;
 }
 
+uint64_t Shard::CommitExtension(WriteBatch& batch, const SessionExtension& extension) {
+  DCHECK(!open_ && batch.positions().size() == 1);
+  if (!keeps_origin_ && !keys_.origin().empty()) [[unlikely]]
+    return Commit(batch);
+  const RecordHeader header = NextHeader();
+  ++changes_;
+  Append(header, batch.bytes());
+  keys_.Extend(header, batch.bytes(), extension);
+  batch.Clear();
+  return header.sequence;
+}
+
 void Shard::OpenRecord() {
   CHECK(!open_);
   open_ = true;

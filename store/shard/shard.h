@@ -63,6 +63,8 @@ class Shard {
   /// when it closes. Returns the record's sequence number. For an empty batch, that is the number
   /// of the newest record, open or not.
   uint64_t Commit(WriteBatch& batch);
+  /// A cheaper Commit for a batch of one op, whose effect is `extension`. No record may be open.
+  uint64_t CommitExtension(WriteBatch& batch, const SessionExtension& extension);
   /// The commits between OpenRecord and CloseRecord (one EXEC) become one record, or none if
   /// there are no commits. The calls do not nest, and BeginIteration and Sweep must not run between
   /// them.

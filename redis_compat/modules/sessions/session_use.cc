@@ -141,6 +141,8 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   if (session.compressed_entry != nullptr && WantsData(options, session) && !options.no_touch)
       [[unlikely]]
     ctx.RecordRead(*session.compressed_entry);
+  if (opened->slid && ctx.batch.positions().size() == 1)
+    ctx.extension = space.ExtensionOf(*opened->found.entry, session, ctx.now);
   const Namespace& ns = space.NamespaceOf(session);
   if (options.brief)
     WriteBriefSession(session, *ns.names, options, reply);

@@ -135,6 +135,7 @@ struct OpenedSession {
   FoundSession found;
   TimeMs seen = 0;
   TimeMs deadline = 0;
+  bool slid = false;  // the batch has a SessionSlideOp for this use
 };
 /// Finds the live session of a token, and may record its use, which extends ("slides") its
 /// deadline.

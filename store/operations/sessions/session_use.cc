@@ -28,6 +28,7 @@ void RecordUse(const SessionSpace& space, OpenedSession& opened, TimeMs now, Wri
   const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(view));
   if (!SlideIsDue(view, opened.deadline, policy, now) && !view.unread()) return;
   Add(batch, SessionSlideOp{opened.found.key, now, view.idle_ms});
+  opened.slid = true;
   opened.seen = now;
   opened.deadline = SlidDeadline(view, now);
 }

@@ -194,7 +194,7 @@ constexpr std::array<Extent, 256> kExtents = [] {
 
 int64_t IntegerOf(const char* at, size_t bytes, bool negative) {
   uint64_t bits = 0;
-  std::memcpy(&bits, at, bytes);
+  while (bytes > 0) bits = bits << 8 | static_cast<uint8_t>(at[--bytes]);
   return static_cast<int64_t>(negative ? ~bits : bits);
 }
 

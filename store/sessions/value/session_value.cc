@@ -1,7 +1,6 @@
 #include "store/sessions/value/session_value.h"
 
 #include <algorithm>
-#include <cstring>
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
@@ -31,13 +30,19 @@ class Cursor {
     DCHECK(at_ != nullptr);
     return value;
   }
-  uint64_t Bits(size_t bytes) {
-    uint64_t value = 0;
-    std::memcpy(&value, at_, bytes);
-    at_ += bytes;
-    return value;
+  template <typename T>
+  uint64_t Int() {
+    return LoadInt<T>(Bytes(sizeof(T)).data());
   }
-  TimeMs Time() { return static_cast<TimeMs>(Bits(kU48)); }
+  // Two loads are faster than copying five or six bytes into a word.
+  uint64_t U40() {
+    const uint64_t low = Int<uint32_t>();
+    return low | Int<uint8_t>() << 32;
+  }
+  TimeMs Time() {
+    const uint64_t low = Int<uint32_t>();
+    return static_cast<TimeMs>(low | Int<uint16_t>() << 32);
+  }
   std::string_view Bytes(uint64_t size) {
     const std::string_view bytes(at_, size);
     at_ += size;
@@ -130,13 +135,13 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
   SessionView session;
   session.key = entry.key();
   Cursor in(session.key.end());
-  const auto flags = static_cast<uint8_t>(in.Bits(1));
+  const auto flags = static_cast<uint8_t>(in.Int<uint8_t>());
   session.flags = flags;
   session.shape = static_cast<uint32_t>(in.Varint());
   session.version = static_cast<uint32_t>(in.Varint());
   session.serial = in.Varint();
   session.created =
-      deadline - static_cast<TimeMs>((static_cast<uint64_t>(deadline) - in.Bits(kU40)) & kU40Mask);
+      deadline - static_cast<TimeMs>((static_cast<uint64_t>(deadline) - in.U40()) & kU40Mask);
   session.user = in.Bytes(in.Varint());
 
   const auto fill = [&session](const SessionShape& shape) {
@@ -156,12 +161,13 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
 
   if ((flags & SessionView::kHandle) != 0)
     session.own_handle = in.Bytes(SessionHandle::kBytes).data();
-  session.seen = (flags & SessionView::kSeen) != 0 ? in.Time() : deadline - session.idle_ms;
+  if ((flags & SessionView::kSeen) != 0) session.own_seen = in.at();
+  session.seen = session.own_seen != nullptr ? in.Time() : deadline - session.idle_ms;
   session.abs_start = (flags & SessionView::kAbsStart) != 0 ? in.Time() : session.created;
   session.auth_at = session.anonymous() ? 0 : session.abs_start;
   if ((flags & SessionView::kAuthAt) != 0) session.auth_at = in.Time();
   if ((flags & SessionView::kRotated) != 0) {
-    const uint64_t count = in.Bits(1);
+    const uint64_t count = in.Int<uint8_t>();
     session.awaits_use = count >= SessionView::kAwaitsUse;
     session.rotated = in.Bytes(count % SessionView::kAwaitsUse * SessionKey::kBytes);
   }

@@ -47,7 +47,7 @@ using SeenSerial = std::pair<TimeMs, uint64_t>;
 /// Everything before the values is the "head", which is never compressed.
 ///
 /// Most heads take 11 bytes plus the user's name. Extending the idle timeout (a "slide")
-/// changes only the entry's deadline.
+/// changes only the entry's deadline, or only `seen` if the session is remembered.
 struct SessionView {
   static constexpr uint8_t kByPut = 1;
   /// The user's sessions are ordered by last use, so each slide must update the index.
@@ -76,6 +76,7 @@ struct SessionView {
   std::string_view key;
   std::string_view user;
   const char* own_handle = nullptr;  // nullptr: derived from the key
+  const char* own_seen = nullptr;    // nullptr: derived from the entry's deadline
   TimeMs abs_start = 0;
   TimeMs auth_at = 0;
   uint32_t forgotten = 0;    // the latest version among deletions that were dropped
@@ -104,6 +105,10 @@ struct SessionView {
   [[nodiscard]] TimeMs login_changed_at() const { return std::max(abs_start, auth_at); }
   /// When the session's token times out. The entry of a remembered session may last longer.
   [[nodiscard]] TimeMs deadline() const { return seen + idle_ms < abs() ? seen + idle_ms : abs(); }
+  /// Whether a use at `time` with this idle timeout leaves the value as it is.
+  [[nodiscard]] bool SlidesInPlace(TimeMs time, TimeMs idle) const {
+    return idle == idle_ms && time >= seen && time + idle <= abs() && (flags & kSeen) == 0;
+  }
   /// If false, no field is deleted.
   [[nodiscard]] bool may_have_deleted() const { return (flags & kVersions) != 0; }
   [[nodiscard]] size_t rotated_count() const { return rotated.size() / SessionKey::kBytes; }
