@@ -2,8 +2,13 @@
 
 #include <array>
 #include <cstddef>
+#include <cstring>
 
 #include "store/base/coding.h"
+
+#if defined(__x86_64__)
+#include <wmmintrin.h>
+#endif
 
 namespace cloakroom {
 namespace {
@@ -39,9 +44,7 @@ inline uint64_t Fold(uint64_t word, size_t following) {
   return crc;
 }
 
-}  // namespace
-
-uint64_t Crc64(uint64_t crc, std::string_view bytes) {
+uint64_t Crc64ByTables(uint64_t crc, std::string_view bytes) {
   const char* at = bytes.data();
   size_t left = bytes.size();
   for (; left >= kSlices; left -= kSlices, at += kSlices)
@@ -49,6 +52,52 @@ uint64_t Crc64(uint64_t crc, std::string_view bytes) {
   for (; left > 0; --left, ++at)
     crc = kTables[0][(crc ^ static_cast<unsigned char>(*at)) & 0xFF] ^ (crc >> 8);
   return crc;
+}
+
+#if defined(__x86_64__)
+constexpr size_t kFoldBytes = 64;
+
+/// x to the power of `n`, modulo the polynomial. Bit 63 is the coefficient of 1.
+constexpr int64_t PowerOfX(size_t n) {
+  uint64_t power = uint64_t{1} << 63;
+  for (; n > 0; --n) power = (power >> 1) ^ ((power & 1) * kReflectedPolynomial);
+  return static_cast<int64_t>(power);
+}
+
+/// Folds each block into the next, by carry-less multiplication, which leaves one block with the
+/// checksum of all. A product of reflected numbers has an extra factor x.
+///   precondition  `blocks` has a positive multiple of kFoldBytes
+__attribute__((target("pclmul"))) uint64_t Crc64ByFolding(uint64_t crc, std::string_view blocks) {
+  constexpr int64_t kForLow = PowerOfX(8 * kFoldBytes + 64 - 1);
+  constexpr int64_t kForHigh = PowerOfX(8 * kFoldBytes - 1);
+  const __m128i factors = _mm_set_epi64x(kForHigh, kForLow);
+  __m128i sums[kFoldBytes / sizeof(__m128i)];
+  std::memcpy(sums, blocks.data(), kFoldBytes);
+  sums[0] ^= _mm_cvtsi64_si128(static_cast<int64_t>(crc));
+  for (size_t at = kFoldBytes; at < blocks.size();) {
+#pragma GCC unroll 4
+    for (__m128i& sum : sums) {
+      sum = _mm_clmulepi64_si128(sum, factors, 0x00) ^ _mm_clmulepi64_si128(sum, factors, 0x11) ^
+            _mm_loadu_si128(reinterpret_cast<const __m128i*>(blocks.data() + at));
+      at += sizeof sum;
+    }
+  }
+  return Crc64ByTables(0, {reinterpret_cast<const char*>(sums), kFoldBytes});
+}
+
+const bool kCanFold = __builtin_cpu_supports("pclmul") != 0;
+#endif
+
+}  // namespace
+
+uint64_t Crc64(uint64_t crc, std::string_view bytes) {
+#if defined(__x86_64__)
+  if (kCanFold && bytes.size() >= 2 * kFoldBytes) {
+    const size_t folded = bytes.size() - bytes.size() % kFoldBytes;
+    return Crc64ByTables(Crc64ByFolding(crc, bytes.substr(0, folded)), bytes.substr(folded));
+  }
+#endif
+  return Crc64ByTables(crc, bytes);
 }
 
 }  // namespace cloakroom

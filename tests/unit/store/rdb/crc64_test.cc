@@ -13,11 +13,12 @@ TEST(Crc64Test, KnownAnswers) {
   EXPECT_EQ(Crc64(0, ""), 0U);
 }
 
-// Bytes come in pieces of any size; sixteen are taken at a time, and the rest one by one.
+// Bytes come in pieces of any size; 64 or sixteen are taken at a time, and the rest one by one.
 TEST(Crc64Test, PiecesGiveTheSameAsTheWhole) {
   std::string bytes;
-  for (int i = 0; i < 100; ++i) bytes.push_back(static_cast<char>(i * 37));
-  const uint64_t whole = Crc64(0, bytes);
+  for (int i = 0; i < 400; ++i) bytes.push_back(static_cast<char>(i * 37));
+  uint64_t whole = 0;
+  for (const char& byte : bytes) whole = Crc64(whole, {&byte, 1});
   for (size_t cut = 0; cut <= bytes.size(); ++cut)
     EXPECT_EQ(Crc64(Crc64(0, bytes.substr(0, cut)), bytes.substr(cut)), whole) << cut;
 }
