@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "store/base/check.h"
+#include "store/collections/element_runs.h"
 #include "store/table/element.h"
 #include "store/table/entry.h"
 #include "store/table/table.h"
@@ -32,8 +33,9 @@ class Collection {
   [[nodiscard]] virtual size_t CountBlockBytes() const = 0;
   /// O(size).
   [[nodiscard]] virtual std::unique_ptr<Collection> Copy() const = 0;
-  /// Adds an element from a snapshot. Returns false if it is a duplicate or invalid for this type.
-  [[nodiscard]] virtual bool Load(const Element& element) = 0;
+  /// Adds up to kRunElementsMax elements from a snapshot. Returns false if one is a duplicate or
+  /// invalid for this type.
+  [[nodiscard]] virtual bool Load(ElementRun elements) = 0;
   /// Frees about `budget` elements of a discarded collection. See Table::Drain.
   virtual bool Drain(size_t budget) = 0;
 

@@ -8,6 +8,7 @@
 
 #include "store/base/position.h"
 #include "store/base/time.h"
+#include "store/op/op.h"
 #include "store/table/element.h"
 #include "store/table/entry.h"
 
@@ -57,8 +58,10 @@ class CollectionType {
   /// list, they append.
   ///   key_deadline  set before the elements' deadlines, which may expire the key.
   ///                 kNoDeadline keeps the key's current deadline
-  virtual void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements,
-                   TimeMs key_deadline, WriteBatch& batch) const = 0;
+  void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
+           WriteBatch& batch) const;
+  /// The kind of the op that inserts an element called `name`: see WriteBatch::PutElements.
+  [[nodiscard]] virtual OpKind PutKind(std::string_view name) const = 0;
 
   // Applying this type's ops: see CollectionOpOf.
 
@@ -106,11 +109,6 @@ class NamedType : public CollectionType {
   /// visited whole, whatever the cursor.
   virtual uint64_t Scan(const Entry& entry, TimeMs now, uint64_t cursor,
                         VisitElement visit) const = 0;
-  void ForEach(const Entry& entry, TimeMs now, VisitElement visit) const override {
-    uint64_t cursor = 0;
-    do cursor = Scan(entry, now, cursor, visit);
-    while (cursor != 0);
-  }
 
   /// Adds the op that removes the elements `names`. It ignores absent ones.
   virtual void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,15 +9,6 @@
 #include "store/table/element.h"
 
 namespace cloakroom {
-
-/// The strings of `elements` as a WriteBatch takes them: name, value, name, value, ...
-[[nodiscard]] inline std::vector<std::string_view> NamesAndValues(
-    std::span<const Element> elements) {
-  std::vector<std::string_view> strings;
-  strings.reserve(2 * elements.size());
-  for (const Element& each : elements) strings.insert(strings.end(), {each.name, each.value});
-  return strings;
-}
 
 /// Owns copies of elements, for use after the callback that received them has returned.
 class ElementBuffer {

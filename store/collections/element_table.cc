@@ -3,10 +3,13 @@
 #include <absl/container/btree_set.h>
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <utility>
+#include <vector>
 
 #include "store/base/hash.h"
+#include "store/base/prefetch.h"
 #include "store/table/table_capture.h"
 
 namespace cloakroom {
@@ -53,18 +56,50 @@ Position ElementTable::Locate(const void* context, std::string_view name) {
 
 const Entry* ElementTable::Find(std::string_view name) const { return table_.Find(Ref(name)); }
 
-void ElementTable::Put(const Element& element) {
-  const KeyRef ref = Ref(element.name);
+// A scan does not read the entries, so each is prefetched and then waits in a ring for its visit.
+void ElementTable::ForEach(TimeMs now, VisitElement visit) const {
+  constexpr size_t kAhead = 32;
+  std::array<const Entry*, kAhead> ring{};
+  size_t found = 0;
+  const auto pass = [&](const Entry* next) {
+    const Entry* const entry = std::exchange(ring[found++ % kAhead], next);
+    if (entry != nullptr && entry->LiveAt(now)) visit(ElementOf(*entry));
+  };
+  uint64_t cursor = 0;
+  do {
+    cursor = table_.Scan(cursor, [&pass](Entry& entry) {
+      Prefetch(&entry);
+      Prefetch(reinterpret_cast<const char*>(&entry) + 48);
+      pass(&entry);
+    });
+  } while (cursor != 0);
+  for (size_t i = 0; i < kAhead; ++i) pass(nullptr);
+}
+
+void ElementTable::Put(const Element& element) { Put(Ref(element.name), element); }
+
+void ElementTable::PutAll(ElementRun elements) {
+  DCHECK(elements.size() <= kRunElementsMax);
+  std::array<uint64_t, kRunElementsMax> hashes;
+  for (size_t i = 0; i < elements.size(); ++i) {
+    hashes[i] = HashBytes(elements[i].name, seed_);
+    table_.PrefetchBucket(PositionOfHash(hashes[i]));
+  }
+  for (size_t i = 0; i < elements.size(); ++i)
+    Put({elements[i].name, PositionOfHash(hashes[i])}, elements[i]);
+}
+
+void ElementTable::Put(const KeyRef& name, const Element& element) {
   const std::string_view value = element.value;
-  Entry* entry = table_.Find(ref);
+  Entry* entry = table_.Find(name);
   if (entry == nullptr)
-    entry = table_.Insert(ref, ValueType::kString, Encoding::kPlain, value.size());
+    entry = table_.Insert(name, ValueType::kString, Encoding::kPlain, value.size());
   else if (entry->value_size() != value.size())
-    entry = table_.Resize(ref, entry, value.size());
+    entry = table_.Resize(name, entry, value.size());
   else
-    table_.WillChange(ref);
+    table_.WillChange(name);
   if (!value.empty()) std::memcpy(entry->value_data(), value.data(), value.size());
-  if (entry->deadline() != element.deadline) SetDeadline(ref, entry, element.deadline);
+  if (entry->deadline() != element.deadline) SetDeadline(name, entry, element.deadline);
 }
 
 bool ElementTable::Remove(ElementReader names) {
@@ -143,16 +178,21 @@ Table::Memory ElementTable::memory() const {
 
 std::unique_ptr<Collection> ElementTable::Copy() const {
   auto copy = std::make_unique<ElementTable>(seed_);
-  uint64_t cursor = 0;
-  do cursor = table_.Scan(cursor, [&copy](Entry& entry) { copy->Put(ElementOf(entry)); });
-  while (cursor != 0);
+  std::vector<Element> run;
+  ForEach(kBeforeAllDeadlines, [&](const Element& each) {
+    run.push_back(each);
+    if (run.size() < kRunElementsMax) return;
+    copy->PutAll(run);
+    run.clear();
+  });
+  copy->PutAll(run);
   return copy;
 }
 
-bool ElementTable::Load(const Element& element) {
+bool ElementTable::Load(ElementRun elements) {
   const size_t before = table_.size();
-  Put(element);
-  return table_.size() > before;
+  PutAll(elements);
+  return table_.size() == before + elements.size();
 }
 
 bool ElementTable::Drain(size_t budget) {

@@ -37,10 +37,14 @@ class ElementTable final : public Collection {
   [[nodiscard]] const Table& table() const { return table_; }
   /// The entry of the element `name`, even if expired, or nullptr.
   [[nodiscard]] const Entry* Find(std::string_view name) const;
+  /// Visits the elements that are live at `now`, in the order of a scan but faster.
+  void ForEach(TimeMs now, VisitElement visit) const;
 
   /// Sets the value and deadline of an element, and adds it if it is absent. O(1), and O(log size)
   /// if its deadline changes.
   void Put(const Element& element);
+  /// Puts at most kRunElementsMax elements, with overlapping cache misses.
+  void PutAll(ElementRun elements);
   /// Removes the elements `names`, ignoring absent ones. Returns whether any elements remain.
   [[nodiscard]] bool Remove(ElementReader names);
   /// Sets the deadline of the element `name`, if it is live at `now`. O(log size).
@@ -60,7 +64,7 @@ class ElementTable final : public Collection {
   [[nodiscard]] Table::Memory memory() const override;
   [[nodiscard]] size_t CountBlockBytes() const override { return table_.CountBlockBytes(); }
   [[nodiscard]] std::unique_ptr<Collection> Copy() const override;
-  [[nodiscard]] bool Load(const Element& element) override;
+  [[nodiscard]] bool Load(ElementRun elements) override;
   bool Drain(size_t budget) override;
   [[nodiscard]] std::unique_ptr<Capture> BeginCapture(TimeMs time, TakeElement take) override;
   [[nodiscard]] bool captured() const override { return table_.captured(); }
@@ -70,6 +74,7 @@ class ElementTable final : public Collection {
 
   [[nodiscard]] static Position Locate(const void* context, std::string_view name);
   [[nodiscard]] KeyRef Ref(std::string_view name) const { return {name, Locate(this, name)}; }
+  void Put(const KeyRef& name, const Element& element);
   void SetDeadline(const KeyRef& name, Entry* entry, TimeMs deadline);
   void Erase(const KeyRef& name, Entry* entry);
 

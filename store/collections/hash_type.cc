@@ -19,11 +19,11 @@ namespace {
 
 void PutTableFields(CollectionEdit& edit, ElementReader elements) {
   ElementTable& table = ElementTable::Of(*edit.entry());
-  while (elements.more()) {
-    const std::string_view field = elements.Next();
-    if (table.RemoveIfDead(field, edit.context().now)) edit.CountExpired();
-    table.Put({field, elements.Next()});
-  }
+  ForEachRun(elements, /*has_values=*/true, [&](ElementRun fields) {
+    for (const Element& field : fields)
+      if (table.RemoveIfDead(field.name, edit.context().now)) edit.CountExpired();
+    table.PutAll(fields);
+  });
 }
 
 // Compact hashes with field deadlines
@@ -213,6 +213,9 @@ class HashType final : public NamedType {
   [[nodiscard]] size_t Size(const Entry& entry, TimeMs now) const override {
     return HashSize(entry, now);
   }
+  void ForEach(const Entry& entry, TimeMs now, VisitElement visit) const override {
+    HashForEach(entry, now, visit);
+  }
   bool Find(const Entry& entry, std::string_view name, TimeMs now,
             VisitElement visit) const override {
     const std::optional<Element> field = HashFind(entry, name, now);
@@ -224,19 +227,8 @@ class HashType final : public NamedType {
     return HashScan(entry, now, cursor, visit);
   }
 
-  void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
-           WriteBatch& batch) const override {
-    if (elements.empty()) return;
-    std::vector<std::string_view> strings;
-    std::vector<FieldDeadline> deadlines;
-    strings.reserve(2 * elements.size());
-    for (const Element& field : elements) {
-      strings.insert(strings.end(), {field.name, field.value});
-      if (field.deadline != kNoDeadline) deadlines.push_back({field.name, field.deadline});
-    }
-    batch.HashSet(db, key, strings);
-    if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
-    batch.HashSetDeadlines(db, key, deadlines);
+  [[nodiscard]] OpKind PutKind(std::string_view /*name*/) const override {
+    return OpKind::kHashSet;
   }
   void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,
               WriteBatch& batch) const override {

@@ -68,9 +68,8 @@ std::optional<Element> HashFind(const Entry& entry, std::string_view field, Time
 }
 
 void HashForEach(const Entry& entry, TimeMs now, VisitElement visit) {
-  uint64_t cursor = 0;
-  do cursor = HashScan(entry, now, cursor, visit);
-  while (cursor != 0);
+  if (HashIsCompact(entry)) return ForEachCompact(entry, now, visit);
+  ElementTable::Of(entry).ForEach(now, visit);
 }
 
 uint64_t HashScan(const Entry& entry, TimeMs now, uint64_t cursor, VisitElement visit) {

@@ -19,8 +19,9 @@ class ItemCollection::ItemCapture final : public Capture {
     constexpr size_t kBytesAUnit = 1 << 10;
     const ItemView items(*rest_);
     size_t taken = 0;
+    ByteBuffer scratch;
     items.While(items.all(), false, [&](std::string_view item) {
-      of_.VisitItem(item, take_);
+      of_.VisitItem(item, scratch, take_);
       ++taken;
       budget -= std::min(budget, 1 + item.size() / kBytesAUnit);
       return budget > 0;
@@ -88,8 +89,7 @@ bool SmallItems::WriteBack(Encoding encoding) {
 }
 
 void SmallItems::BecomeLarge(std::unique_ptr<ItemCollection> large) {
-  CompactWalk walk(bytes_);
-  for (CompactItem item; walk.Next(item);) large->tree().Insert(large->size(), item.bytes);
+  large->tree().Append(bytes_);
   edit_.BecomeLarge(std::move(large));
 }
 

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "store/base/byte_buffer.h"
 #include "store/collections/collection.h"
 #include "store/collections/collection_edit.h"
 #include "store/collections/collection_type.h"
@@ -60,8 +61,8 @@ class ItemCollection : public Collection {
  private:
   class ItemCapture;
 
-  /// Decodes `item` and visits the resulting element.
-  virtual void VisitItem(std::string_view item, VisitElement visit) const = 0;
+  /// Decodes `item` and visits the resulting element, which may be encoded in `scratch`.
+  virtual void VisitItem(std::string_view item, ByteBuffer& scratch, VisitElement visit) const = 0;
 
   ItemTree tree_;
   bool captured_ = false;

@@ -294,13 +294,16 @@ void ItemTree::Insert(size_t index, std::string_view item) {
   DCHECK(index <= size_);
   if (size_ == 0) Own(root_).inner().Attach(0, NewLeaf(), 0);
   do {
-    if (root_->count < kFanout) continue;
-    Inner* const above = NewInner();
-    above->Attach(0, root_, size_);
-    UpdateKey(*above, 0);
-    root_ = above;
+    if (root_->count == kFanout) RaiseRoot();
   } while (!InsertBelow(Own(root_).inner(), size_, index, item, index == 0 || index == size_));
   ++size_;
+}
+
+void ItemTree::RaiseRoot() {
+  Inner* const above = NewInner();
+  above->Attach(0, root_, size_);
+  UpdateKey(*above, 0);
+  root_ = above;
 }
 
 /// Inserts an item below a node that has space for another child. Returns false if a node was split
@@ -365,6 +368,57 @@ inline void ItemTree::UpdateKey(Inner& parent, size_t child) const {
   Node& node = *parent.children[child];
   parent.keys[child] =
       node.is_leaf ? order_->KeyOf(CompactAt(node.leaf().items(), 0).bytes) : node.inner().keys[0];
+}
+
+// Appending runs of items
+
+void ItemTree::Append(std::string_view compact) {
+  if (compact.empty()) return;
+  size_t height = 1;
+  for (Node* node = root_; node->count > 0 && !node->inner().children[0]->is_leaf; ++height)
+    node = node->inner().children[0];
+  for (;; ++height) {
+    size_ += Fill(root_, height, compact);
+    if (compact.empty()) return;
+    RaiseRoot();
+  }
+}
+
+/// Moves items from the front of `compact` to the end of a node, until either runs out. Returns
+/// their number. A leaf has the height 0.
+size_t ItemTree::Fill(Node*& node, size_t height, std::string_view& compact) {
+  if (Own(node).is_leaf) return FillLeaf(node, compact);
+  Inner& inner = node->inner();
+  size_t added = 0;
+  for (size_t at = inner.count == 0 ? 0 : inner.count - 1U; at < kFanout && !compact.empty();
+       ++at) {
+    const bool is_new = at == inner.count;
+    if (is_new) inner.Attach(at, height == 1 ? NewLeaf() : NewInner(), 0);
+    const size_t items = Fill(inner.children[at], height - 1, compact);
+    inner.counts[at] += items;
+    added += items;
+    if (is_new) UpdateKey(inner, at);
+  }
+  return added;
+}
+
+size_t ItemTree::FillLeaf(Node*& node, std::string_view& compact) {
+  const size_t held = node->count;
+  const size_t before = node->leaf().bytes;
+  size_t count = held;
+  size_t bytes = 0;
+  CompactWalk walk(compact);
+  for (CompactItem item; count < kLeafItemsMax && walk.Next(item); ++count) {
+    const auto end = static_cast<size_t>(item.bytes.data() + item.bytes.size() - compact.data());
+    if (count > 0 && sizeof(Leaf) + before + end > kNodeBytes) break;
+    bytes = end;
+    if (observer_ != nullptr) observer_->Added(item.bytes, node->id);
+  }
+  if (count == held) return 0;
+  std::memcpy(Resize(node, before + bytes).data() + before, compact.data(), bytes);
+  node->count = static_cast<uint8_t>(count);
+  compact.remove_prefix(bytes);
+  return count - held;
 }
 
 // Splitting and merging nodes

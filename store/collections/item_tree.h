@@ -84,6 +84,9 @@ class ItemTree {
 
   /// Inserts `item` before the one at `index`, or at the end. `item` must not point into the tree.
   void Insert(size_t index, std::string_view item);
+  /// Adds the items in `compact` at the end, a whole leaf at a time. They must not point into the
+  /// tree.
+  void Append(std::string_view compact);
   /// Removes `count` items from `index` on, which must exist. O(log size + their leaves), and in an
   /// observed tree O(log size + count).
   void Erase(size_t index, size_t count);
@@ -127,6 +130,9 @@ class ItemTree {
                                  bool at_an_end);
   [[nodiscard]] char* OpenGap(Node*& leaf, size_t index, size_t bytes);
   void Put(Node*& leaf, size_t index, std::string_view item);
+  void RaiseRoot();
+  size_t Fill(Node*& node, size_t height, std::string_view& compact);
+  size_t FillLeaf(Node*& node, std::string_view& compact);
   bool EraseBelow(Inner& node, size_t total, size_t index, size_t count, bool merges);
   void Cut(Node*& leaf, size_t index, size_t count);
   size_t Filter(Node*& node, FunctionRef<bool(std::string_view)> erases);

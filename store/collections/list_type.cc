@@ -2,8 +2,8 @@
 
 #include <vector>
 
+#include "store/base/byte_buffer.h"
 #include "store/collections/item_sequence.h"
-#include "store/op/write_batch.h"
 
 namespace cloakroom {
 namespace {
@@ -15,13 +15,18 @@ class LargeList final : public ItemCollection {
     copy->tree().CopyFrom(tree());
     return copy;
   }
-  [[nodiscard]] bool Load(const Element& element) override {
-    tree().Insert(size(), element.name);
+  [[nodiscard]] bool Load(ElementRun elements) override {
+    ByteBuffer compact;
+    for (const Element& each : elements) compact.AppendSized(each.name);
+    tree().Append(compact.view());
     return true;
   }
 
  private:
-  void VisitItem(std::string_view item, VisitElement visit) const override { visit({item}); }
+  void VisitItem(std::string_view item, ByteBuffer& /*scratch*/,
+                 VisitElement visit) const override {
+    visit({item});
+  }
 };
 
 bool IsSmallList(size_t elements, size_t bytes) {
@@ -42,8 +47,9 @@ void SpliceList(const Op& op, CollectionEdit& edit) {
   }
   ItemTree& tree = ItemCollection::Of(*edit.entry()).tree();
   tree.Erase(range.first, range.count);
+  if (range.first == tree.size() && op.count > 1) return tree.Append(op.payload);
   ElementReader elements(op.payload);
-  if (range.first > 0 || op.count == 1 || tree.size() == 0) {
+  if (range.first > 0 || op.count == 1) {
     for (size_t at = range.first; elements.more(); ++at) tree.Insert(at, elements.Next());
     return;
   }
@@ -71,14 +77,8 @@ class ListType final : public CollectionType {
     list.ForEach(list.all(), false, [&visit](std::string_view item) { visit({item}); });
   }
 
-  void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
-           WriteBatch& batch) const override {
-    if (elements.empty()) return;
-    std::vector<std::string_view> items;
-    items.reserve(elements.size());
-    for (const Element& element : elements) items.push_back(element.name);
-    batch.ListSplice(db, key, WriteBatch::kListEnd, 0, items);
-    if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
+  [[nodiscard]] OpKind PutKind(std::string_view /*name*/) const override {
+    return OpKind::kListSplice;
   }
   [[nodiscard]] bool Apply(const Op& op, CollectionEdit& edit) const override {
     if (op.kind == OpKind::kListRemove) return EraseRange(op, edit);

@@ -1,6 +1,9 @@
 #include "store/collections/pending_entries.h"
 
 #include <algorithm>
+#include <utility>
+
+#include "store/base/byte_buffer.h"
 
 namespace cloakroom {
 
@@ -33,6 +36,26 @@ PendingEntries::Place PendingEntries::Find(StreamId id, uint32_t consumer) const
 
 void PendingEntries::Insert(size_t index, const PendingEntry& entry) {
   tree_->Insert(index, {reinterpret_cast<const char*>(&entry), kItemBytes});
+}
+
+bool PendingEntries::IsAfterAll(const PendingEntry& entry) const {
+  if (size() == 0) return true;
+  const ItemRun run = tree_->LeafAt(size() - 1);
+  const PendingEntry last = EntryOf(ItemAt(run, run.count - 1));
+  return std::pair(Rank(last.consumer), last.id) < std::pair(Rank(entry.consumer), entry.id);
+}
+
+void PendingEntries::InsertSorted(std::span<const PendingEntry> entries) {
+  constexpr size_t kRunBytes = 16 << 10;
+  for (; !entries.empty() && !IsAfterAll(entries[0]); entries = entries.subspan(1))
+    Insert(Find(entries[0].id, entries[0].consumer).index, entries[0]);
+  ByteBuffer compact;
+  for (const PendingEntry& each : entries) {
+    compact.AppendSized({reinterpret_cast<const char*>(&each), kItemBytes});
+    if (compact.size() < kRunBytes && &each != &entries.back()) continue;
+    tree_->Append(compact.view());
+    compact.Clear();
+  }
 }
 
 void PendingEntries::EraseAllOf(uint32_t consumer) {

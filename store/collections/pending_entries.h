@@ -5,6 +5,7 @@
 #include <cstring>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string_view>
 
 #include "store/base/time.h"
@@ -50,6 +51,10 @@ class PendingEntries final : private ItemTree::Order {
 
   /// Precondition: `index` is the entry's Place, and it is not there.
   void Insert(size_t index, const PendingEntry& entry);
+  /// Whether the place of `entry` is the end of the sequence.
+  [[nodiscard]] bool IsAfterAll(const PendingEntry& entry) const;
+  /// Precondition: `entries` are absent, distinct, and sorted like the sequence.
+  void InsertSorted(std::span<const PendingEntry> entries);
   void Erase(size_t index, size_t count = 1) { tree_->Erase(index, count); }
   /// Removes all entries of a consumer. O(size).
   void EraseAllOf(uint32_t consumer);

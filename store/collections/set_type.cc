@@ -1,7 +1,5 @@
 #include "store/collections/set_type.h"
 
-#include <vector>
-
 #include "store/base/number.h"
 #include "store/base/put.h"
 #include "store/collections/collection_edit.h"
@@ -74,7 +72,7 @@ struct SmallSet {
 
 void PutTableMembers(CollectionEdit& edit, ElementReader members) {
   ElementTable& table = ElementTable::Of(*edit.entry());
-  while (members.more()) table.Put({members.Next()});
+  ForEachRun(members, /*has_values=*/false, [&table](ElementRun run) { table.PutAll(run); });
 }
 
 void PutMembers(CollectionEdit& edit, ElementReader members) {
@@ -128,6 +126,9 @@ class SetType final : public NamedType {
   [[nodiscard]] size_t Size(const Entry& entry, TimeMs /*now*/) const override {
     return SetSize(entry);
   }
+  void ForEach(const Entry& entry, TimeMs /*now*/, VisitElement visit) const override {
+    SetForEach(entry, [&visit](std::string_view member) { visit({member}); });
+  }
   bool Find(const Entry& entry, std::string_view name, TimeMs /*now*/,
             VisitElement visit) const override {
     const bool found = SetContains(entry, name);
@@ -139,15 +140,7 @@ class SetType final : public NamedType {
     return SetScan(entry, cursor, [&visit](std::string_view member) { visit({member}); });
   }
 
-  void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
-           WriteBatch& batch) const override {
-    if (elements.empty()) return;
-    std::vector<std::string_view> members;
-    members.reserve(elements.size());
-    for (const Element& element : elements) members.push_back(element.name);
-    batch.SetAdd(db, key, members);
-    if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
-  }
+  [[nodiscard]] OpKind PutKind(std::string_view /*name*/) const override { return OpKind::kSetAdd; }
   void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,
               WriteBatch& batch) const override {
     batch.SetRemove(db, key, names);

@@ -36,9 +36,9 @@ bool SetContains(const Entry& entry, std::string_view member) {
 }
 
 void SetForEach(const Entry& entry, FunctionRef<void(std::string_view member)> visit) {
-  uint64_t cursor = 0;
-  do cursor = SetScan(entry, cursor, visit);
-  while (cursor != 0);
+  if (entry.encoding() != Encoding::kTable) return static_cast<void>(SetScan(entry, 0, visit));
+  ElementTable::Of(entry).ForEach(kBeforeAllDeadlines,
+                                  [&visit](const Element& member) { visit(member.name); });
 }
 
 uint64_t SetScan(const Entry& entry, uint64_t cursor,

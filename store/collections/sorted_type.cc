@@ -4,9 +4,7 @@
 #include <optional>
 #include <string>
 #include <unordered_set>
-#include <vector>
 
-#include "store/collections/element_buffer.h"
 #include "store/collections/sorted_value.h"
 #include "store/op/write_batch.h"
 
@@ -87,11 +85,8 @@ class SortedSetType final : public NamedType {
     return SortedScan(entry, cursor, [&visit](const Scored& each) { visit(each.AsElement()); });
   }
 
-  void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
-           WriteBatch& batch) const override {
-    if (elements.empty()) return;
-    batch.SortedAdd(db, key, NamesAndValues(elements));
-    if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
+  [[nodiscard]] OpKind PutKind(std::string_view /*name*/) const override {
+    return OpKind::kSortedAdd;
   }
   void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,
               WriteBatch& batch) const override {
@@ -118,8 +113,9 @@ class SortedSetType final : public NamedType {
     }
     if (op.kind == OpKind::kSortedRemove) return RemoveScored(edit, elements);
     if (!edit.is_large()) PutIntoSmall(edit, elements);
-    while (elements.more())
-      LargeSortedSet::Of(*edit.entry()).Put(NextScored(elements), edit.context().scratch);
+    ForEachRun(elements, /*has_values=*/true, [&edit](ElementRun members) {
+      LargeSortedSet::Of(*edit.entry()).PutAll(members, edit.context().scratch);
+    });
     return true;
   }
 

@@ -1,5 +1,6 @@
 #include "store/collections/sorted_value.h"
 
+#include <array>
 #include <string>
 
 #include "store/base/hash.h"
@@ -53,7 +54,10 @@ uint32_t LargeSortedSet::HashOf(std::string_view member) const {
 }
 
 std::optional<double> LargeSortedSet::ScoreOf(std::string_view member) const {
-  const uint32_t hash = HashOf(member);
+  return ScoreOf(member, HashOf(member));
+}
+
+inline std::optional<double> LargeSortedSet::ScoreOf(std::string_view member, uint32_t hash) const {
   for (const MemberIndex::Slot& slot : index_.BucketOf(hash)) {
     if (slot.hash != hash) continue;
     if (const std::optional<double> score = FindScore(tree().ItemsOf(slot.leaf), member))
@@ -71,7 +75,7 @@ uint64_t LargeSortedSet::Scan(uint64_t cursor, FunctionRef<void(const Scored&)> 
   return index_.After(static_cast<uint32_t>(cursor));
 }
 
-void LargeSortedSet::Put(const Scored& scored, std::string& scratch) {
+size_t LargeSortedSet::Put(const Scored& scored, std::string& scratch) {
   // Prefetch the leaf for the member's new rank while looking up its old rank.
   const ItemView set(tree());
   const ItemRun run = set.RunBefore(scored.score, IsBefore(scored));
@@ -81,7 +85,37 @@ void LargeSortedSet::Put(const Scored& scored, std::string& scratch) {
   scored.AppendTo(scratch);
   const size_t to = run.CountBefore(IsBefore(scored));
   if (old) tree().Erase(from, 1);
-  tree().Insert(from < to ? to - 1 : to, scratch);
+  const size_t rank = from < to ? to - 1 : to;
+  tree().Insert(rank, scratch);
+  return rank;
+}
+
+void LargeSortedSet::PutAll(ElementRun members, std::string& scratch) {
+  constexpr size_t kAhead = 4;
+  DCHECK(!members.empty() && members.size() <= kRunElementsMax);
+  const auto scored_at = [members](size_t i) {
+    return Scored{members[i].name, Scored::ScoreOfValue(members[i].value)};
+  };
+  std::array<uint32_t, kRunElementsMax> hashes;
+  for (size_t i = 1; i < members.size(); ++i) {
+    hashes[i] = HashOf(members[i].name);
+    index_.PrefetchHead(hashes[i]);
+  }
+  size_t rank = Put(scored_at(0), scratch);
+  for (size_t i = 1; i < members.size(); ++i) {
+    if (i + kAhead < members.size()) index_.PrefetchSlots(hashes[i + kAhead]);
+    const Scored scored = scored_at(i);
+    const bool is_last = rank + 1 == size() && scored_at(i - 1) < scored;
+    const bool is_first = rank == 0 && scored < scored_at(i - 1);
+    if ((!is_last && !is_first) || ScoreOf(scored.member, hashes[i])) {
+      rank = Put(scored, scratch);
+      continue;
+    }
+    scratch.clear();
+    scored.AppendTo(scratch);
+    rank = is_last ? size() : 0;
+    tree().Insert(rank, scratch);
+  }
 }
 
 void LargeSortedSet::Remove(std::string_view member) {
@@ -110,15 +144,17 @@ std::unique_ptr<Collection> LargeSortedSet::Copy() const {
   return copy;
 }
 
-bool LargeSortedSet::Load(const Element& element) {
-  if (!IsScore(element.value)) return false;
+bool LargeSortedSet::Load(ElementRun elements) {
+  for (const Element& each : elements)
+    if (!IsScore(each.value)) return false;
   const size_t before = size();
   std::string scratch;
-  Put({element.name, Scored::ScoreOfValue(element.value)}, scratch);
-  return size() > before;
+  PutAll(elements, scratch);
+  return size() == before + elements.size();
 }
 
-void LargeSortedSet::VisitItem(std::string_view item, VisitElement visit) const {
+void LargeSortedSet::VisitItem(std::string_view item, ByteBuffer& /*scratch*/,
+                               VisitElement visit) const {
   visit(Scored::Of(item).AsElement());
 }
 

@@ -28,9 +28,12 @@ class LargeSortedSet final : private ItemTree::Order,
   [[nodiscard]] std::optional<double> ScoreOf(std::string_view member) const;
   /// Visits some members and returns the next cursor, as Table::Scan does.
   uint64_t Scan(uint64_t cursor, FunctionRef<void(const Scored&)> visit) const;
-  /// Adds a member or updates its score. O(log size).
+  /// Adds a member or updates its score, and returns its rank. O(log size).
   ///   scratch  a temporary buffer; overwritten
-  void Put(const Scored& scored, std::string& scratch);
+  size_t Put(const Scored& scored, std::string& scratch);
+  /// Puts members with valid scores. New members that extend the set at either end need no search:
+  /// snapshots and our dumps list them in ascending order, and Redis's dumps in descending order.
+  void PutAll(ElementRun members, std::string& scratch);
   /// Ignores an absent member. O(log size).
   void Remove(std::string_view member);
   /// Prefetches what the removal of the first members needs, for a set that is used as a queue.
@@ -38,11 +41,12 @@ class LargeSortedSet final : private ItemTree::Order,
 
   [[nodiscard]] Table::Memory memory() const override;
   [[nodiscard]] std::unique_ptr<Collection> Copy() const override;
-  [[nodiscard]] bool Load(const Element& element) override;
+  [[nodiscard]] bool Load(ElementRun elements) override;
 
  private:
   [[nodiscard]] uint32_t HashOf(std::string_view member) const;
-  void VisitItem(std::string_view item, VisitElement visit) const override;
+  [[nodiscard]] std::optional<double> ScoreOf(std::string_view member, uint32_t hash) const;
+  void VisitItem(std::string_view item, ByteBuffer& scratch, VisitElement visit) const override;
   [[nodiscard]] double KeyOf(std::string_view item) const override;
   void Added(std::string_view item, ItemTree::LeafId leaf) override;
   void Removed(std::string_view item, ItemTree::LeafId leaf) override;

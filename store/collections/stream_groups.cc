@@ -66,11 +66,30 @@ void StreamGroup::Put(const GroupElement& element) {
     consumer.seen = element.time;
     consumer.active = element.active;
   } else if (found != consumers_.end()) {
-    const PendingEntry entry{element.id, element.time, element.count, found->second.number};
-    by_id_.Insert(RemovePending(entry.id), entry);
-    by_consumer_.Insert(by_consumer_.Find(entry.id, entry.consumer).index, entry);
-    ++found->second.pending;
+    PutPending({element.id, element.time, element.count, found->second.number});
   }
+}
+
+void StreamGroup::PutPending(const PendingEntry& entry) {
+  by_id_.Insert(RemovePending(entry.id), entry);
+  by_consumer_.Insert(by_consumer_.Find(entry.id, entry.consumer).index, entry);
+  ++numbered_[entry.consumer]->second.pending;
+}
+
+void StreamGroup::PutAllPending(std::vector<PendingEntry>& entries) {
+  const auto sort_by = [&entries](auto member) {
+    if (!std::ranges::is_sorted(entries, {}, member)) std::ranges::stable_sort(entries, {}, member);
+  };
+  sort_by(&PendingEntry::id);
+  // Entries that may replace another are put one by one. The rest are new, and after all others.
+  const bool repeats = std::ranges::adjacent_find(entries, {}, &PendingEntry::id) != entries.end();
+  auto rest = entries.begin();
+  for (; rest != entries.end() && (repeats || !by_id_.IsAfterAll(*rest)); ++rest) PutPending(*rest);
+  entries.erase(entries.begin(), rest);
+  by_id_.InsertSorted(entries);
+  sort_by(&PendingEntry::consumer);
+  by_consumer_.InsertSorted(entries);
+  for (const PendingEntry& each : entries) ++numbered_[each.consumer]->second.pending;
 }
 
 StreamConsumer& StreamGroup::AddConsumer(std::string_view name) {
@@ -264,11 +283,28 @@ StreamGroups StreamGroups::Snapshot() {
   return snapshot;
 }
 
-void VisitGroupElement(const GroupElement& element, VisitElement visit) {
-  std::string encoded;
-  element.AppendName(encoded);
-  element.AppendValue(encoded);
-  ByteReader bytes(encoded);
+void StreamGroups::Bulk::Put(const GroupElement& element) {
+  if (element.kind != GroupKind::kPending) return groups_.Put(element);
+  if (group_ == groups_.groups_.end() || group_->first != element.group) {
+    Finish();
+    group_ = groups_.groups_.find(element.group);
+    if (group_ == groups_.groups_.end()) return;
+  }
+  if (const StreamConsumer* const owner = group_->second.FindConsumer(element.consumer))
+    held_.push_back({element.id, element.time, element.count, owner->number});
+}
+
+void StreamGroups::Bulk::Finish() {
+  if (held_.empty()) return;
+  groups_.Edit(group_, [this](StreamGroup& edited) { edited.PutAllPending(held_); });
+  held_.clear();
+}
+
+void VisitGroupElement(const GroupElement& element, std::string& scratch, VisitElement visit) {
+  scratch.clear();
+  element.AppendName(scratch);
+  element.AppendValue(scratch);
+  ByteReader bytes(scratch);
   visit({bytes.Sized(), bytes.Sized()});
 }
 

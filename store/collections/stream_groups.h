@@ -56,6 +56,9 @@ class StreamGroup {
   /// Copies all but the pending entries into this new group.
   void CopyConsumers(const StreamGroup& from);
   void Put(const GroupElement& element);
+  void PutPending(const PendingEntry& entry);
+  /// Has the effect of PutPending for each of `entries`, which it reorders.
+  void PutAllPending(std::vector<PendingEntry>& entries);
   [[nodiscard]] StreamConsumer& AddConsumer(std::string_view name);
   void RemoveConsumer(std::string_view name);
   /// Returns the index in by_id_ at which the entry was, or would have been.
@@ -75,6 +78,7 @@ class StreamGroup {
 /// The consumer groups of a stream, as a collection of GroupElements.
 class StreamGroups {
  public:
+  class Bulk;
   using Groups = std::map<std::string, StreamGroup, std::less<>>;
   /// Upper bounds on the memory of a new element, without its names.
   static constexpr size_t kGroupBytesMax = 3 << 10;
@@ -126,8 +130,27 @@ class StreamGroups {
   size_t unshared_bytes_ = 0;
 };
 
-/// Visits `element` as an element of its stream.
-void VisitGroupElement(const GroupElement& element, VisitElement visit);
+/// Puts many elements, with the same result as StreamGroups::Put. It holds pending entries back, to
+/// add them in sorted runs. Nothing else may use the groups until Finish.
+class StreamGroups::Bulk {
+ public:
+  explicit Bulk(StreamGroups& groups) : groups_(groups), group_(groups.groups_.end()) {}
+
+  void Put(const GroupElement& element);
+  void Finish();
+
+ private:
+  StreamGroups& groups_;
+  Groups::iterator group_;  // of the held entries
+  std::vector<PendingEntry> held_;
+};
+
+/// Visits `element` as an element of its stream. A loop passes `scratch`, a temporary buffer.
+void VisitGroupElement(const GroupElement& element, std::string& scratch, VisitElement visit);
+inline void VisitGroupElement(const GroupElement& element, VisitElement visit) {
+  std::string scratch;
+  VisitGroupElement(element, scratch, visit);
+}
 /// The name of `element`.
 [[nodiscard]] std::string NameOf(const GroupElement& element);
 

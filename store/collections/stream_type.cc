@@ -3,14 +3,15 @@
 #include <algorithm>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "store/collections/stream_value.h"
 #include "store/collections/value_types.h"
-#include "store/op/write_batch.h"
 
 namespace cloakroom {
 namespace {
+
+// An op with fewer elements is applied one by one, which needs no temporary memory.
+constexpr size_t kBulkElementsMin = 16;
 
 // The size limit of a compact stream. Every change copies it, but a tree costs over a kilobyte.
 constexpr size_t kSmallStreamBytesMax = 2 << 10;
@@ -102,6 +103,22 @@ void ApplyToStream(const Op& op, Edit& stream) {
   }
 }
 
+void PutManyEntries(const Op& op, LargeStreamEdit& stream) {
+  ForEachRun(ElementReader(op.payload), /*has_values=*/true, [&stream](ElementRun run) {
+    for (; !(run = run.subspan(stream.large.Append(run))).empty(); run = run.subspan(1))
+      PutStreamElement(stream, StreamId::Of(run[0].name), run[0].value);
+  });
+}
+
+void PutManyIntoGroups(const Op& op, StreamGroups& groups) {
+  StreamGroups::Bulk bulk(groups);
+  for (ElementReader elements(op.payload); elements.more();) {
+    const std::string_view name = elements.Next();
+    bulk.Put(GroupElement::Of(name, elements.Next()));
+  }
+  bulk.Finish();
+}
+
 void MakeStreamLarge(CollectionEdit& edit) {
   const StreamView small(edit.entry());
   auto large = std::make_unique<LargeStream>();
@@ -118,6 +135,7 @@ void ApplyToGroups(const Op& op, CollectionEdit& edit) {
   if (!edit.is_large() && !puts) return;
   if (!edit.is_large()) MakeStreamLarge(edit);
   StreamGroups& groups = LargeStream::Of(*edit.entry()).groups();
+  if (puts && op.count >= kBulkElementsMin) return PutManyIntoGroups(op, groups);
   for (ElementReader elements(op.payload); elements.more();) {
     const std::string_view name = elements.Next();
     if (puts) {
@@ -158,29 +176,20 @@ class StreamType final : public CollectionType {
   }
   void ForEach(const Entry& entry, TimeMs /*now*/, VisitElement visit) const override {
     const StreamView stream(&entry);
-    stream.items().ForEach(stream.items().all(), false,
-                           [&](std::string_view item) { stream.EntryOf(item).Visit(visit); });
+    ByteBuffer value;
+    stream.items().ForEach(stream.items().all(), false, [&](std::string_view item) {
+      stream.EntryOf(item).Visit(value, visit);
+    });
     VisitHead(stream.head(), visit);
-    stream.groups().While({}, [&visit](const GroupElement& each) {
-      VisitGroupElement(each, visit);
+    std::string scratch;
+    stream.groups().While({}, [&](const GroupElement& each) {
+      VisitGroupElement(each, scratch, visit);
       return true;
     });
   }
 
-  void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
-           WriteBatch& batch) const override {
-    if (elements.empty()) return;
-    std::vector<std::string_view> names_values;
-    std::vector<GroupElement> of_groups;
-    for (const Element& each : elements) {
-      if (GroupElement::IsName(each.name))
-        of_groups.push_back(GroupElement::Of(each.name, each.value));
-      else
-        names_values.insert(names_values.end(), {each.name, each.value});
-    }
-    batch.StreamPut(db, key, names_values);
-    batch.GroupPut(db, key, of_groups);
-    if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
+  [[nodiscard]] OpKind PutKind(std::string_view name) const override {
+    return GroupElement::IsName(name) ? OpKind::kGroupPut : OpKind::kStreamPut;
   }
   [[nodiscard]] bool Apply(const Op& op, CollectionEdit& edit) const override {
     if (IsGroupOp(op.kind)) {
@@ -192,7 +201,10 @@ class StreamType final : public CollectionType {
       MakeStreamLarge(edit);
     if (edit.is_large()) {
       LargeStreamEdit large{LargeStream::Of(*edit.entry()), edit.context().scratch};
-      ApplyToStream(op, large);
+      if (op.kind == OpKind::kStreamPut && op.count >= kBulkElementsMin)
+        PutManyEntries(op, large);
+      else
+        ApplyToStream(op, large);
     } else {
       SmallStreamEdit small(edit);
       ApplyToStream(op, small);

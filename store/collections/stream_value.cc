@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/hash.h"
+
 namespace cloakroom {
 namespace {
 
@@ -28,8 +30,9 @@ class StreamCapture final : public Collection::Capture {
       if (!entries_->Step(budget)) return false;
       VisitHead(head_, take_);
     }
+    std::string scratch;
     return groups_.While(after, [&](const GroupElement& each) {
-      VisitGroupElement(each, take_);
+      VisitGroupElement(each, scratch, take_);
       budget -= std::min<size_t>(budget, 1);
       if (budget == 0) emitted_ = NameOf(each);
       return budget > 0;
@@ -58,10 +61,17 @@ void StreamItem::Encode(std::string& item) const {
   item.append(prefix, static_cast<size_t>(end - prefix)).append(rest);
 }
 
-void StreamEntry::Visit(VisitElement visit) const {
-  std::string value;
-  fields.AppendTo(value);
-  visit({id.name().view(), value});
+void StreamItem::AppendTo(ByteBuffer& compact) const {
+  const size_t size = 1 + VarintBytes(id.ms) + VarintBytes(id.sequence) + rest.size();
+  char* const at = PutVarint(compact.Tail(kVarintBytesMax + size), size);
+  *at = static_cast<char>(shape);
+  compact.Wrote(PutBytes(PutVarint(PutVarint(at + 1, id.ms), id.sequence), rest));
+}
+
+void StreamEntry::Visit(ByteBuffer& scratch, VisitElement visit) const {
+  scratch.Clear();
+  scratch.Wrote(fields.Put(scratch.Tail(fields.size_bytes())));
+  visit({id.name().view(), scratch.view()});
 }
 
 void VisitHead(const StreamHead& head, VisitElement visit) {
@@ -75,10 +85,38 @@ void LargeStream::Insert(size_t index, StreamId id, std::string_view value, std:
   tree().Insert(index, scratch);
 }
 
+[[gnu::flatten]] size_t LargeStream::Append(ElementRun elements) {
+  ByteBuffer compact;
+  // An entry counts as a use of its shape only once it is in the tree. Until then the shape is
+  // pinned by an extra use, or ShapeFor could give it to other names.
+  std::string pinned;
+  uint8_t shape = 0;
+  size_t count = 0;
+  for (const Element& each : elements) {
+    if (GroupElement::IsName(each.name) || StreamId::Of(each.name) <= head_.last) break;
+    head_.last = StreamId::Of(each.name);
+    const StreamFields fields = StreamFields::Of(each.value);
+    if (shape == 0 || NamesOf(shape) != fields.names) {
+      shape = ShapeFor(fields.names);
+      if (shape != 0) {
+        ++shapes_[shape - 1U].uses;
+        pinned += static_cast<char>(shape);
+      }
+    }
+    StreamItem{shape, head_.last, shape == 0 ? each.value : fields.values}.AppendTo(compact);
+    ++count;
+  }
+  tree().Append(compact.view());
+  for (const char each : pinned) --shapes_[static_cast<uint8_t>(each) - 1U].uses;
+  head_.added = std::min<uint64_t>(head_.added + count, INT64_MAX);
+  return count;
+}
+
 /// Finds or creates the shape with these field names. Returns 0 if there is no room for it.
 uint8_t LargeStream::ShapeFor(std::string_view names) {
-  auto shape =
-      std::ranges::find_if(shapes_, [names](const Shape& each) { return each.names == names; });
+  const uint64_t hash = HashBytes(names, 0);
+  auto shape = std::ranges::find_if(
+      shapes_, [&](const Shape& each) { return each.hash == hash && each.names == names; });
   if (shape == shapes_.end()) {
     if (names.size() > kStreamShapeBytesMax) return 0;
     // Reuse an unused shape only if no snapshot is running, which may need it for removed entries.
@@ -89,6 +127,7 @@ uint8_t LargeStream::ShapeFor(std::string_view names) {
     }
     name_bytes_ += names.size() - shape->names.size();
     std::string(names).swap(shape->names);
+    shape->hash = hash;
   }
   return static_cast<uint8_t>(shape - shapes_.begin() + 1);
 }
@@ -122,24 +161,30 @@ std::unique_ptr<Collection> LargeStream::Copy() const {
   return copy;
 }
 
-bool LargeStream::Load(const Element& element) {
-  if (GroupElement::IsName(element.name)) {
-    GroupElement loaded;
-    const size_t before = groups_.size();
-    if (loaded.ReadName(element.name) && loaded.ReadValue(element.value)) groups_.Put(loaded);
-    return groups_.size() > before;
+bool LargeStream::Load(ElementRun elements) {
+  const auto is_of_group = [](const Element& each) { return GroupElement::IsName(each.name); };
+  for (const Element& each : elements) {
+    GroupElement read;
+    if (is_of_group(each) ? !read.ReadName(each.name) || !read.ReadValue(each.value)
+                          : !IsStreamElement(each.name, each.value))
+      return false;
   }
-  if (!IsStreamElement(element.name, element.value)) return false;
-  const StreamId id = StreamId::Of(element.name);
-  if (id == kZeroStreamId) {
-    const StreamId newest = head_.last;
-    head_ = StreamHead::Of(element.value);
-    return head_.last >= newest;
+  while (!(elements = elements.subspan(Append(elements))).empty()) {
+    if (is_of_group(elements[0])) {
+      const ElementRun run(elements.begin(), std::ranges::find_if_not(elements, is_of_group));
+      const size_t before = groups_.size();
+      StreamGroups::Bulk bulk(groups_);
+      for (const Element& each : run) bulk.Put(GroupElement::Of(each.name, each.value));
+      bulk.Finish();
+      if (groups_.size() != before + run.size()) return false;
+      elements = elements.subspan(run.size());
+    } else {
+      if (StreamId::Of(elements[0].name) != kZeroStreamId) return false;
+      const StreamId newest = std::exchange(head_, StreamHead::Of(elements[0].value)).last;
+      if (head_.last < newest) return false;
+      elements = elements.subspan(1);
+    }
   }
-  if (id <= head_.last) return false;
-  head_.last = id;
-  std::string scratch;
-  Insert(tree().size(), id, element.value, scratch);
   return true;
 }
 
@@ -147,8 +192,8 @@ std::unique_ptr<Collection::Capture> LargeStream::BeginCapture(TimeMs time, Take
   return std::make_unique<StreamCapture>(ItemCollection::BeginCapture(time, take), *this, take);
 }
 
-void LargeStream::VisitItem(std::string_view item, VisitElement visit) const {
-  StreamView(*this).EntryOf(item).Visit(visit);
+void LargeStream::VisitItem(std::string_view item, ByteBuffer& scratch, VisitElement visit) const {
+  StreamView(*this).EntryOf(item).Visit(scratch, visit);
 }
 
 double LargeStream::KeyOf(std::string_view item) const { return StreamItem::Of(item).id.SortKey(); }
@@ -189,7 +234,7 @@ ItemRange StreamView::Between(StreamId first, StreamId last) const {
   return {before, first > last ? 0 : CountThrough(last) - before};
 }
 
-StreamEntry StreamView::EntryOf(std::string_view item) const {
+[[gnu::flatten]] StreamEntry StreamView::EntryOf(std::string_view item) const {
   const auto [shape, id, rest] = StreamItem::Of(item);
   return {id, shape == 0 ? StreamFields::Of(rest) : StreamFields{large_->NamesOf(shape), rest}};
 }

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "store/base/byte_buffer.h"
 #include "store/collections/item_sequence.h"
 #include "store/collections/stream_groups.h"
 #include "store/op/stream_element.h"
@@ -32,6 +33,8 @@ struct StreamItem {
   }
   /// Replaces the contents of `item`.
   void Encode(std::string& item) const;
+  /// Appends the item with its size, in the format of compact.h.
+  void AppendTo(ByteBuffer& compact) const;
 };
 
 /// A large stream. Its elements are the entries in order, the head, and those of its groups.
@@ -54,23 +57,27 @@ class LargeStream final : private ItemTree::Order,
   /// Inserts an entry, whose `value` is encoded StreamFields, without changing the head.
   ///   scratch  a temporary buffer; overwritten
   void Insert(size_t index, StreamId id, std::string_view value, std::string& scratch);
+  /// Appends the leading `elements` that are entries with new, ascending ids, and advances the
+  /// head. Returns their number.
+  size_t Append(ElementRun elements);
 
   [[nodiscard]] size_t size() const override { return tree().size() + 1 + groups_.size(); }
   [[nodiscard]] Table::Memory memory() const override;
   [[nodiscard]] size_t CountBlockBytes() const override;
   [[nodiscard]] std::unique_ptr<Collection> Copy() const override;
   bool Drain(size_t budget) override;
-  [[nodiscard]] bool Load(const Element& element) override;
+  [[nodiscard]] bool Load(ElementRun elements) override;
   [[nodiscard]] std::unique_ptr<Capture> BeginCapture(TimeMs time, TakeElement take) override;
 
  private:
   struct Shape {
     std::string names;
+    uint64_t hash = 0;  // of the names
     size_t uses = 0;
   };
 
   [[nodiscard]] uint8_t ShapeFor(std::string_view names);
-  void VisitItem(std::string_view item, VisitElement visit) const override;
+  void VisitItem(std::string_view item, ByteBuffer& scratch, VisitElement visit) const override;
   [[nodiscard]] double KeyOf(std::string_view item) const override;
   void Added(std::string_view item, ItemTree::LeafId leaf) override;
   void Removed(std::string_view item, ItemTree::LeafId leaf) override;
@@ -86,7 +93,8 @@ struct StreamEntry {
   StreamFields fields;
 
   /// Visits the entry as an element of its collection.
-  void Visit(VisitElement visit) const;
+  ///   scratch  a temporary buffer; overwritten
+  void Visit(ByteBuffer& scratch, VisitElement visit) const;
 };
 /// Visits a head as an element of its collection.
 void VisitHead(const StreamHead& head, VisitElement visit);

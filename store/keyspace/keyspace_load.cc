@@ -102,19 +102,25 @@ Result<void> KeyspaceLoader::AddBytes(uint64_t number, std::string_view bytes) {
   return large->bytes.size() == large->size ? End(number) : Result<void>();
 }
 
-Result<void> KeyspaceLoader::AddElement(uint64_t number, const Element& element, bool has_value) {
+Result<void> KeyspaceLoader::AddElements(uint64_t number, ElementRun elements, bool has_values) {
   TRY(Large* const large, Find(number));
-  if (large->type == ValueType::kString || TypeOf(large->type).has_values() != has_value ||
-      (element.deadline != kNoDeadline && large->type != ValueType::kHash))
+  const auto misfit = [number] {
     return Fail(Code::kDamaged, "an element does not fit into the value {}", number);
-  if (!element.LiveAt(time_) || element.deadline > kDeadlineMax)
-    return Fail(Code::kDamaged, "a field has the invalid expiry time {}", element.deadline);
-  ++large->elements;
+  };
+  if (large->type == ValueType::kString || TypeOf(large->type).has_values() != has_values ||
+      elements.size() > large->size - large->elements)
+    return misfit();
+  for (const Element& each : elements) {
+    if (each.deadline != kNoDeadline && large->type != ValueType::kHash) return misfit();
+    if (!each.LiveAt(time_) || each.deadline > kDeadlineMax)
+      return Fail(Code::kDamaged, "a field has the invalid expiry time {}", each.deadline);
+  }
+  large->elements += elements.size();
   if (Collection* const collection = large->collection.get()) {
-    if (!collection->Load(element))
+    if (!collection->Load(elements))
       return Fail(Code::kDamaged, "an element of the value {} appears twice", number);
   } else {
-    AppendTimed(large->bytes, element);
+    for (const Element& each : elements) AppendTimed(large->bytes, each);
   }
   return large->elements == large->size ? End(number) : Result<void>();
 }

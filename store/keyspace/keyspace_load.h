@@ -43,8 +43,8 @@ class KeyspaceLoader {
   /// numbered from 0 in the order of these calls; `entry.number` is ignored.
   [[nodiscard]] Result<void> Begin(const LargeEntry& entry);
   [[nodiscard]] Result<void> AddBytes(uint64_t number, std::string_view bytes);
-  /// `has_value`: the element comes with a value, which may be empty.
-  [[nodiscard]] Result<void> AddElement(uint64_t number, const Element& element, bool has_value);
+  /// Adds 1 to kRunElementsMax elements. `has_values`: they come with values, which may be empty.
+  [[nodiscard]] Result<void> AddElements(uint64_t number, ElementRun elements, bool has_values);
   /// Completes the load.
   ///   errors  kDamaged  a large entry lacks some of its parts
   [[nodiscard]] Result<void> Finish() const;

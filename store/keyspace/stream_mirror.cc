@@ -106,11 +106,12 @@ bool StreamMirror::SendEntries(Piece& piece) {
     });
   }
   piece.sink.BeginElements(piece.db, piece.entry);
+  ByteBuffer scratch;
   for (const auto& [id, fields] : entries) {
     if (id > end) break;
     sent_ = id;
     if (!fields.names.empty()) {
-      StreamEntry{id, fields}.Visit(piece);
+      StreamEntry{id, fields}.Visit(scratch, piece);
       continue;
     }
     piece({id.name().view(), kStandIn});

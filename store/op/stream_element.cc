@@ -30,7 +30,7 @@ size_t StreamFields::Count() const {
   return count;
 }
 
-bool IsStreamElement(std::string_view name, std::string_view value) {
+[[gnu::flatten]] bool IsStreamElement(std::string_view name, std::string_view value) {
   if (name.size() != sizeof(StreamId::Name)) return false;
   ByteReader bytes(value);
   if (StreamId::Of(name) == kZeroStreamId) {

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "store/base/coding.h"
+#include "store/base/put.h"
 
 namespace cloakroom {
 
@@ -98,6 +99,13 @@ struct StreamFields {
   void AppendTo(std::string& out) const {
     AppendSized(out, names);
     out += values;
+  }
+  [[nodiscard]] size_t size_bytes() const {
+    return VarintBytes(names.size()) + names.size() + values.size();
+  }
+  /// Writes size_bytes() at `out`, and returns their end.
+  [[nodiscard]] char* Put(char* out) const {
+    return PutBytes(PutBytes(PutVarint(out, names.size()), names), values);
   }
   /// Calls `visit` with the name and the value of each field.
   template <typename Visit>

@@ -5,6 +5,7 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/op/group_element.h"
+#include "store/op/op_elements.h"
 
 namespace cloakroom {
 namespace {
@@ -13,6 +14,8 @@ namespace {
 // at once.
 constexpr size_t kShortKey = 200;
 constexpr size_t kPrefixBytes = 1 + kShortKey + 5 * kVarintBytesMax;
+
+constexpr size_t kGroupBytes = 4 << 10;  // A group's trees take memory even while they are empty.
 
 }  // namespace
 
@@ -182,7 +185,6 @@ void WriteBatch::StreamTrim(uint32_t db, const KeyRef& key, StreamId last) {
 }
 
 void WriteBatch::GroupPut(uint32_t db, const KeyRef& key, std::span<const GroupElement> elements) {
-  constexpr size_t kGroupBytes = 4 << 10;  // A group's trees take memory even while they are empty.
   if (elements.empty()) return;
   Prefix(OpKind::kGroupPut, db, key, {elements.size()});
   for (const GroupElement& each : elements) {
@@ -198,6 +200,27 @@ void WriteBatch::GroupRemove(uint32_t db, const KeyRef& key,
   if (elements.empty()) return;
   Prefix(OpKind::kGroupRemove, db, key, {elements.size()});
   for (const GroupElement& each : elements) each.AppendName(bytes_);
+}
+
+void WriteBatch::PutElements(OpKind kind, uint32_t db, const KeyRef& key,
+                             const OpElements& elements, OpenOp& open) {
+  constexpr size_t kExtendedBytesMax = 1 << 30;  // The payload of an op must stay below 4 GiB.
+  DCHECK(elements.count() > 0);
+  if (open.kind != kind || open.end != bytes_.size() ||
+      open.end - open.count_at + elements.bytes().size() > kExtendedBytesMax) {
+    if (kind == OpKind::kListSplice)
+      Prefix(kind, db, key, {kListEnd, 0, 0});
+    else
+      Prefix(kind, db, key, {0});
+    open = {.kind = kind, .count_at = bytes_.size() - 1};
+  }
+  const size_t count_bytes = VarintBytes(open.count);
+  open.count += elements.count();
+  bytes_.insert(open.count_at, VarintBytes(open.count) - count_bytes, '\0');
+  PutVarint(bytes_.data() + open.count_at, open.count);
+  open.end = bytes_.append(elements.bytes()).size();
+  if (kind == OpKind::kGroupPut) beyond_ += kGroupBytes * elements.count();
+  if (kind != OpKind::kHashSet && kind != OpKind::kSetAdd) RecordPut(kind);
 }
 
 void WriteBatch::Repeat(const Op& op, const KeyRef& key) {

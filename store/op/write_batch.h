@@ -18,6 +18,7 @@
 
 namespace cloakroom {
 
+class OpElements;
 struct GroupElement;
 
 /// A field of a hash and its deadline, which may be kNoDeadline.
@@ -93,6 +94,21 @@ class WriteBatch {
   void GroupPut(uint32_t db, const KeyRef& key, std::span<const GroupElement> elements);
   /// Removes them, and ignores absent ones. A group or consumer takes all that it has with it.
   void GroupRemove(uint32_t db, const KeyRef& key, std::span<const GroupElement> elements);
+
+  /// The op that PutElements has last written for one key.
+  struct OpenOp {
+    OpKind kind{};
+    size_t count = 0;
+    size_t count_at = 0;  // offsets in bytes()
+    size_t end = 0;
+  };
+  /// Adds at least one element to the collection at `key`, with an op of `kind` that creates the
+  /// key if it is absent. For a list, it appends. If `open` is of that kind and still the last op,
+  /// it is extended instead, so that a value which arrives in parts is applied at once.
+  void PutElements(OpKind kind, uint32_t db, const KeyRef& key, const OpElements& elements,
+                   OpenOp& open);
+  /// Makes room for ops of `bytes` more.
+  void Reserve(size_t bytes) { bytes_.reserve(bytes_.size() + bytes); }
 
   /// Copies a decoded collection op into the batch. `key` must be the op's key.
   void Repeat(const Op& op, const KeyRef& key);

@@ -47,10 +47,11 @@ Result<void> SnapshotDecoder::Item(ItemKind kind) {
     case ItemKind::kUserMark:
       return UserMark();
     case ItemKind::kBytes:
+      return Bytes();
     case ItemKind::kField:
     case ItemKind::kTimedField:
     case ItemKind::kMember:
-      return Part(kind);
+      return Elements(kind);
     case ItemKind::kShape:
       return Shape(/*is_shared=*/true);
     case ItemKind::kNamespace:
@@ -207,16 +208,31 @@ Result<void> SnapshotDecoder::Entry(bool large) {
   return loader_->Add({db, key, type, encoding, deadline, value});
 }
 
-Result<void> SnapshotDecoder::Part(ItemKind kind) {
+Result<void> SnapshotDecoder::Bytes() {
   const uint64_t number = in_.Varint();
-  const std::string_view first = in_.Sized();
-  const bool is_field = kind == ItemKind::kField || kind == ItemKind::kTimedField;
-  const std::string_view value = is_field ? in_.Sized() : std::string_view();
-  const TimeMs deadline = kind == ItemKind::kTimedField ? Deadline() : kNoDeadline;
+  const std::string_view bytes = in_.Sized();
   if (!in_.ok()) return NotWellFormed();
-  if (loader_ == nullptr) return {};
-  if (kind == ItemKind::kBytes) return loader_->AddBytes(number, first);
-  return loader_->AddElement(number, {first, value, deadline}, is_field);
+  return loader_ == nullptr ? Result<void>() : loader_->AddBytes(number, bytes);
+}
+
+/// Reads an element, and the items after it that have the same kind and belong to the same value.
+Result<void> SnapshotDecoder::Elements(ItemKind kind) {
+  const uint64_t number = in_.Varint();
+  const bool has_values = kind != ItemKind::kMember;
+  run_.clear();
+  for (;;) {
+    Element& element = run_.emplace_back();
+    element.name = in_.Sized();
+    if (has_values) element.value = in_.Sized();
+    if (kind == ItemKind::kTimedField) element.deadline = Deadline();
+    ByteReader next = in_;
+    if (run_.size() == kRunElementsMax || static_cast<ItemKind>(next.Int<uint8_t>()) != kind ||
+        next.Varint() != number || !next.ok())
+      break;
+    in_ = next;
+  }
+  if (!in_.ok()) return NotWellFormed();
+  return loader_ == nullptr ? Result<void>() : loader_->AddElements(number, run_, has_values);
 }
 
 }  // namespace cloakroom

@@ -40,7 +40,8 @@ class SnapshotDecoder {
   [[nodiscard]] Result<void> Ended();
   [[nodiscard]] Result<void> UserMark();
   [[nodiscard]] Result<void> Entry(bool large);
-  [[nodiscard]] Result<void> Part(ItemKind kind);
+  [[nodiscard]] Result<void> Bytes();
+  [[nodiscard]] Result<void> Elements(ItemKind kind);
   [[nodiscard]] std::span<const RotatedToken> RotatedTokens();
   [[nodiscard]] TimeMs Deadline();
   [[nodiscard]] TimeMs Time();
@@ -54,6 +55,7 @@ class SnapshotDecoder {
   uint64_t expired_ = 0;
   uint64_t shapes_ = 0;
   std::vector<std::string_view> names_;
+  std::vector<Element> run_;
   std::array<RotatedToken, RotatedToken::kMax> rotated_;
 };
 

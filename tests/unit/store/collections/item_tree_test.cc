@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "store/collections/item_sequence.h"
 #include "store/collections/sorted_value.h"
@@ -40,7 +41,12 @@ TEST(ItemTreeTest, ItemTreeBehavesLikeADequeWithImmutableSnapshots) {
         const size_t at =
             random.Below(4) == 0 ? random.Below(model.size() + 1) : random.Below(2) * model.size();
         const auto place = model.begin() + static_cast<ptrdiff_t>(at);
-        if (round < 4 || i % 4 == 0) {
+        if (i % 100 == 0) {
+          std::string compact;
+          for (uint64_t left = random.Below(100); left > 0; --left)
+            AppendSized(compact, model.emplace_back(random.Below(1200), static_cast<char>(left)));
+          tree.Append(compact);
+        } else if (round < 4 || i % 4 == 0) {
           const std::string item(random.Below(random.Below(50) == 0 ? 3000 : 600),
                                  static_cast<char>(i));
           tree.Insert(at, item);
@@ -73,6 +79,33 @@ TEST(ItemTreeTest, ItemTreeFillsItsNodesAndFreesThemOnErase) {
     EXPECT_LT(tree.node_bytes(), 30 * tree.size());
     tree.Erase(0, tree.size());
     EXPECT_EQ(tree.node_bytes(), empty_bytes);
+  }
+}
+
+// A leaf holds 64 short items, 3 of 300 bytes, or one long item. An inner node has 42 children.
+TEST(ItemTreeTest, AppendedRunsFillEveryNode) {
+  for (const auto& [item_bytes, per_leaf] : {std::pair(6U, 64U), {300U, 3U}, {1100U, 1U}}) {
+    for (const size_t leaves : {1, 42, 42 * 42}) {
+      for (const size_t count : {leaves * per_leaf - 1, leaves * per_leaf, leaves * per_leaf + 1}) {
+        ItemTree tree;
+        ItemModel model;
+        for (std::string compact; model.size() < count;) {
+          model.push_back(std::to_string(model.size()));
+          model.back().resize(item_bytes);
+          AppendSized(compact, model.back());
+          if (model.size() % 1000 == 0 || model.size() == count)
+            tree.Append(std::exchange(compact, {}));
+        }
+        ASSERT_TRUE(ItemsOf(tree, false) == model) << count;
+        ASSERT_EQ(tree.node_bytes(), tree.CountNodeBytes()) << count;
+        for (size_t at = 0; at < count; at += per_leaf)
+          ASSERT_EQ(tree.LeafAt(at).count, std::min<size_t>(per_leaf, count - at));
+        tree.Insert(count / 2, "middle");
+        ASSERT_EQ(ItemView(tree).At(count / 2), "middle");
+        tree.Erase(0, tree.size());
+        ASSERT_EQ(tree.node_bytes(), ItemTree().node_bytes());
+      }
+    }
   }
 }
 

@@ -111,9 +111,9 @@ TEST(StreamGroupsTest, LoadRefusesRepeatedOrphanedAndTruncatedElements) {
   const auto load = [&stream](const GroupElement& element) {
     bool loaded = false;
     VisitGroupElement(element, [&](const Element& each) {
-      EXPECT_FALSE(stream.Load({each.name.substr(0, 17), each.value}));
-      EXPECT_FALSE(stream.Load({each.name, each.value.substr(0, 1)}));
-      loaded = stream.Load(each);
+      EXPECT_FALSE(stream.Load(std::array{Element{each.name.substr(0, 17), each.value}}));
+      EXPECT_FALSE(stream.Load(std::array{Element{each.name, each.value.substr(0, 1)}}));
+      loaded = stream.Load({&each, 1});
     });
     return loaded;
   };

@@ -120,10 +120,23 @@ TEST_P(CollectionTypeTest, SnapshotLoaderRejectsMalformedAndDuplicateElements) {
   const Element element{contents.begin()->first, contents.begin()->second};
   KeyspaceLoader loader(log.keys, log.now);
   ASSERT_TRUE(loader.Begin({0, 0, "k", GetParam(), Encoding::kTable, kNoDeadline, 3}));
-  EXPECT_FALSE(loader.AddElement(0, element, !type.has_values()));
-  ASSERT_TRUE(loader.AddElement(0, element, type.has_values()));
-  EXPECT_EQ(loader.AddElement(0, element, type.has_values()).has_value(), type.named() == nullptr)
+  EXPECT_FALSE(loader.AddElements(0, {&element, 1}, !type.has_values()));
+  ASSERT_TRUE(loader.AddElements(0, {&element, 1}, type.has_values()));
+  EXPECT_EQ(loader.AddElements(0, {&element, 1}, type.has_values()).has_value(),
+            type.named() == nullptr)
       << "it comes twice";
+}
+
+TEST_P(CollectionTypeTest, SnapshotLoaderRejectsRepeatsAndExcessWithinARun) {
+  const Contents contents = Make(kSmall);
+  std::vector<Element> run;
+  for (const auto& [name, value] : contents) run.push_back({name, value});
+  run.push_back({run[0].name, type.has_values() ? "99999999" : ""});
+  KeyspaceLoader loader(log.keys, log.now);
+  ASSERT_TRUE(loader.Begin({0, 0, "k", GetParam(), Encoding::kTable, kNoDeadline, kSmall - 1}));
+  EXPECT_FALSE(loader.AddElements(0, ElementRun(run).first(kSmall), type.has_values()));
+  ASSERT_TRUE(loader.Begin({0, 0, "l", GetParam(), Encoding::kTable, kNoDeadline, run.size()}));
+  EXPECT_EQ(loader.AddElements(1, run, type.has_values()).has_value(), type.named() == nullptr);
 }
 
 INSTANTIATE_TEST_SUITE_P(All, CollectionTypeTest, testing::ValuesIn(AllCollectionTypes()),
