@@ -234,9 +234,4 @@ ItemRange StreamView::Between(StreamId first, StreamId last) const {
   return {before, first > last ? 0 : CountThrough(last) - before};
 }
 
-[[gnu::flatten]] StreamEntry StreamView::EntryOf(std::string_view item) const {
-  const auto [shape, id, rest] = StreamItem::Of(item);
-  return {id, shape == 0 ? StreamFields::Of(rest) : StreamFields{large_->NamesOf(shape), rest}};
-}
-
 }  // namespace cloakroom

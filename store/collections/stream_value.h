@@ -132,7 +132,10 @@ class StreamView {
     return {first, size() - first};
   }
   /// Decodes one of items().
-  [[nodiscard]] StreamEntry EntryOf(std::string_view item) const;
+  [[nodiscard]] StreamEntry EntryOf(std::string_view item) const {
+    const auto [shape, id, rest] = StreamItem::Of(item);
+    return {id, shape == 0 ? StreamFields::Of(rest) : StreamFields{large_->NamesOf(shape), rest}};
+  }
 
  private:
   StreamHead head_;

@@ -96,10 +96,6 @@ struct StreamFields {
     ByteReader bytes(value);
     return {bytes.Sized(), bytes.Bytes(bytes.left())};
   }
-  void AppendTo(std::string& out) const {
-    AppendSized(out, names);
-    out += values;
-  }
   [[nodiscard]] size_t size_bytes() const {
     return VarintBytes(names.size()) + names.size() + values.size();
   }

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <cstdint>
-#include <cstring>
 #include <string_view>
 
 #include "store/rdb/compact_form.h"
@@ -13,7 +12,7 @@ namespace cloakroom {
 /// Decodes a signed little-endian integer of 1 to 8 bytes.
 [[nodiscard]] inline int64_t LoadSigned(std::string_view bytes) {
   uint64_t value = 0;
-  std::memcpy(&value, bytes.data(), bytes.size());
+  for (size_t i = bytes.size(); i-- > 0;) value = value << 8 | static_cast<uint8_t>(bytes[i]);
   const unsigned unused_bits = 64 - 8 * static_cast<unsigned>(bytes.size());
   return static_cast<int64_t>(value << unused_bits) >> unused_bits;
 }

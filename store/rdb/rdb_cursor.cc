@@ -24,17 +24,11 @@ bool DecompressLzf(std::string_view compressed, std::string& out) {
 
 }  // namespace
 
-std::string_view RdbCursor::Bytes(uint64_t size) {
-  if (state_ != State::kOk) return {};
-  if (size > bytes_.size() - at_) {
-    state_ = State::kShort;
-    needed_ = at_ + size;
-    if (needed_ < size) needed_ = std::numeric_limits<uint64_t>::max();
-    return {};
-  }
-  const std::string_view bytes = bytes_.substr(at_, size);
-  at_ += size;
-  return bytes;
+void RdbCursor::Lack(uint64_t size) {
+  if (state_ != State::kOk) return;
+  state_ = State::kShort;
+  needed_ = at_ + size;
+  if (needed_ < size) needed_ = std::numeric_limits<uint64_t>::max();
 }
 
 RdbCursor::Head RdbCursor::ReadHead() {
@@ -64,7 +58,7 @@ uint64_t RdbCursor::Length() {
   return ok() ? head.value : 0;
 }
 
-std::string_view RdbCursor::String(std::string& decoded) {
+std::string_view RdbCursor::LongOrEncoded(std::string& decoded) {
   const uint64_t start = offset();
   const Head head = ReadHead();
   if (!ok()) return {};

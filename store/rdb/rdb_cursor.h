@@ -40,7 +40,14 @@ class RdbCursor {
     const std::string_view bytes = Bytes(sizeof(T));
     return bytes.size() == sizeof(T) ? LoadInt<T>(bytes.data()) : T{};
   }
-  [[nodiscard]] std::string_view Bytes(uint64_t size);
+  [[nodiscard]] std::string_view Bytes(uint64_t size) {
+    if (!ok() || size > bytes_.size() - at_) [[unlikely]] {
+      Lack(size);
+      return {};
+    }
+    at_ += size;
+    return {bytes_.data() + at_ - size, size};
+  }
   void Skip(uint64_t size) { static_cast<void>(Bytes(size)); }
 
   /// Reads a length, which has one of four forms:
@@ -52,10 +59,19 @@ class RdbCursor {
   void SkipLength() { static_cast<void>(Length()); }
 
   /// Reads a string. The view points into the input, or into `decoded` if the string is encoded.
-  [[nodiscard]] std::string_view String(std::string& decoded);
+  [[nodiscard]] std::string_view String(std::string& decoded) {
+    const bool is_short = ok() && at_ < bytes_.size() && static_cast<uint8_t>(bytes_[at_]) < 64;
+    return is_short ? Bytes(Byte()) : LongOrEncoded(decoded);
+  }
   /// Skips a string without decoding it.
   void SkipString();
 
+  /// In state kShort, ends the unit after the `used` bytes that were complete, and becomes ok.
+  void EndUnitAt(size_t used) {
+    if (state_ != State::kShort) return;
+    state_ = State::kOk;
+    at_ = used;
+  }
   /// Marks the unit just read as malformed: "offset 17: expected ...".
   void Fail(uint64_t offset, std::string_view expected);
 
@@ -64,7 +80,9 @@ class RdbCursor {
     bool special = false;  // `value` is one of kRdbInt8 .. kRdbLzf, or unknown
     uint64_t value = 0;
   };
+  void Lack(uint64_t size);
   Head ReadHead();
+  std::string_view LongOrEncoded(std::string& decoded);
   std::string_view Special(uint64_t encoding, uint64_t start, std::string* decoded);
   std::string_view Lzf(uint64_t start, std::string* decoded);
 

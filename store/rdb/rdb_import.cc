@@ -53,6 +53,7 @@ Result<void> RdbImport::Begin(const RdbKey& key) {
   key_.deadline = OwnDeadline(key.deadline);
   expired_ = key_.deadline != kNoDeadline && key_.deadline <= options_.now;
   made_ = false;
+  open_ = {};
   if (expired_) return {};
   ref_ = keys_.Ref(key.key);
   keys_.PrefetchBucket(key.db, ref_.position);  // Applying the batch will read this bucket.
@@ -61,16 +62,17 @@ Result<void> RdbImport::Begin(const RdbKey& key) {
   return {};
 }
 
-Result<void> RdbImport::Part(std::span<const std::string_view> strings) {
+Result<void> RdbImport::String(std::string_view value) {
   if (expired_) return {};
   made_ = true;
-  if (key_.type == ValueType::kString) {
-    batch_.PutString(key_.db, ref_, strings[0], key_.deadline);
-  } else {
-    part_.clear();
-    ForEachElementIn(key_.type, strings, [this](const Element& each) { part_.push_back(each); });
-    TypeOf(key_.type).Put(key_.db, ref_, part_, kNoDeadline, batch_);
-  }
+  batch_.PutString(key_.db, ref_, value, key_.deadline);
+  return CommitIfLarge();
+}
+
+Result<void> RdbImport::Part(OpKind kind, const OpElements& elements) {
+  if (expired_) return {};
+  made_ = true;
+  batch_.PutElements(kind, key_.db, ref_, elements, open_);
   return CommitIfLarge();
 }
 
@@ -129,6 +131,9 @@ Result<void> RdbImport::CommitIfLarge() {
   return batch_.bytes().size() < options_.batch_bytes_max ? Result<void>() : Finish();
 }
 
-Result<void> RdbImport::Finish() { return batch_.empty() ? Result<void>() : commit_(batch_); }
+Result<void> RdbImport::Finish() {
+  open_ = {};
+  return batch_.empty() ? Result<void>() : commit_(batch_);
+}
 
 }  // namespace cloakroom

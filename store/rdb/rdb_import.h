@@ -59,7 +59,8 @@ class RdbImport final : public RdbSink {
   [[nodiscard]] TimeMs wall_offset_ms() const override { return options_.wall_offset_ms; }
   Result<void> Aux(std::string_view name, std::string_view value) override;
   Result<void> Begin(const RdbKey& key) override;
-  Result<void> Part(std::span<const std::string_view> strings) override;
+  Result<void> String(std::string_view value) override;
+  Result<void> Part(OpKind kind, const OpElements& elements) override;
   Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                  TimeMs deadline) override;
   Result<void> End() override;
@@ -77,8 +78,8 @@ class RdbImport final : public RdbSink {
   Report report_;
   RdbKey key_;
   KeyRef ref_;
-  std::vector<Element> part_;  // reusable buffer
-  ElementBuffer timed_;        // the key's fields with deadlines, not yet in the batch
+  WriteBatch::OpenOp open_;
+  ElementBuffer timed_;  // the key's fields with deadlines, not yet in the batch
   bool expired_ = false;
   bool made_ = false;  // part of the key has been added to a batch
 };

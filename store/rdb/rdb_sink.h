@@ -1,12 +1,12 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string_view>
 
 #include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/collections/value_types.h"
+#include "store/op/op_elements.h"
 #include "store/rdb/rdb_format.h"
 
 namespace cloakroom {
@@ -32,13 +32,13 @@ class RdbSink {
   /// File metadata: redis-ver, ctime, repl-id, ...
   virtual Result<void> Aux(std::string_view /*name*/, std::string_view /*value*/) { return {}; }
 
-  /// Starts a string or collection. Calls to Part and End follow. Empty collections are skipped.
+  /// Starts a string or collection. Its value and a call to End follow. Empty collections are
+  /// skipped.
   virtual Result<void> Begin(const RdbKey& key) = 0;
-  /// Delivers a whole string as one item, or a collection's next elements: alternating fields and
-  /// values, members and scores (see IsScore), a stream's names and values, or plain
-  /// elements. The views are valid only during the call. If a field is repeated, its last value
-  /// wins.
-  virtual Result<void> Part(std::span<const std::string_view> strings) = 0;
+  virtual Result<void> String(std::string_view value) = 0;
+  /// Delivers a collection's next elements, at least one, for an op of `kind`. If a field is
+  /// repeated, its last value wins.
+  virtual Result<void> Part(OpKind kind, const OpElements& elements) = 0;
   /// A hash field with its own deadline (Redis 7.4, Valkey 9), in unix milliseconds.
   virtual Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                          TimeMs deadline) = 0;
@@ -53,7 +53,8 @@ class RdbSink {
 class IgnoringRdbSink : public RdbSink {
  public:
   Result<void> Begin(const RdbKey& /*key*/) override { return {}; }
-  Result<void> Part(std::span<const std::string_view> /*strings*/) override { return {}; }
+  Result<void> String(std::string_view /*value*/) override { return {}; }
+  Result<void> Part(OpKind /*kind*/, const OpElements& /*elements*/) override { return {}; }
   Result<void> FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
                                  TimeMs /*deadline*/) override {
     return {};
@@ -61,13 +62,5 @@ class IgnoringRdbSink : public RdbSink {
   Result<void> End() override { return {}; }
   Result<void> Other(const RdbKey& /*key*/, std::string_view /*type*/) override { return {}; }
 };
-
-/// Calls `visit` for each collection element in the argument of RdbSink::Part.
-inline void ForEachElementIn(ValueType type, std::span<const std::string_view> strings,
-                             VisitElement visit) {
-  const bool has_values = TypeOf(type).has_values();
-  for (size_t i = 0; i < strings.size(); i += has_values ? 2 : 1)
-    visit({strings[i], has_values ? strings[i + 1] : std::string_view()});
-}
 
 }  // namespace cloakroom

@@ -24,14 +24,16 @@ namespace cloakroom {
 //   entry:  flags, id minus the master id as two numbers | n (name, value), or one value for each
 //           master field | the number of the entry's elements so far
 
-/// Calls `take` with the id and the encoded StreamFields of each live entry of an untrusted node.
+/// Calls `take` with the id and the fields of each live entry of an untrusted node.
 ///   errors  kInvalid for a malformed node, and the errors of `take`
 [[nodiscard]] Result<void> ReadStreamNode(
     std::string_view master_id, std::string_view listpack,
-    FunctionRef<Result<void>(StreamId, std::string_view)> take);
+    FunctionRef<Result<void>(StreamId, const StreamFields&)> take);
 
 /// Begins a value of type kRdbStream: see RedisForm::BeginElements.
 [[nodiscard]] std::unique_ptr<ElementWriter> BeginRdbStream(std::string& out, const Entry& entry,
                                                             TimeMs wall_offset_ms);
+/// Appends a whole value of that type.
+void AppendRdbStream(std::string& out, const Entry& entry, TimeMs wall_offset_ms);
 
 }  // namespace cloakroom

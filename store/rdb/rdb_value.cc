@@ -10,7 +10,9 @@
 #include "store/base/check.h"
 #include "store/base/number.h"
 #include "store/collections/scored.h"
+#include "store/op/op_reader.h"
 #include "store/rdb/compact_form.h"
+#include "store/rdb/listpack_reader.h"
 #include "store/rdb/rdb_stream.h"
 
 namespace cloakroom {
@@ -23,7 +25,6 @@ size_t TupleSize(RdbLayout layout) {
     case RdbLayout::kListpackTriplesX:
       return 3;
     case RdbLayout::kZiplists:
-    case RdbLayout::kNodes:
     case RdbLayout::kZiplistMembers:
     case RdbLayout::kListpackMembers:
     case RdbLayout::kIntset:
@@ -61,39 +62,24 @@ TimeMs StorableFieldDeadline(int64_t deadline) {
 
 }  // namespace
 
-Result<void> RdbParts::Add(std::string_view text) {
-  Hold(text);
-  return FlushFull();
+// Parts avoid both a call of the sink for each element, and holding a large collection in memory.
+template <typename... Strings>
+[[gnu::always_inline]] inline Result<void> RdbValueReader::Emit(const Strings&... strings) {
+  constexpr size_t kPartElementsMax = 256;
+  constexpr size_t kPartBytesMax = 64 << 10;
+  part_.Add(strings...);
+  if (part_.count() < kPartElementsMax && part_.bytes().size() < kPartBytesMax) [[likely]]
+    return {};
+  return Flush();
 }
 
-Result<void> RdbParts::Add(std::string_view field, std::string_view value) {
-  Hold(field);
-  Hold(value);
-  return FlushFull();
-}
-
-void RdbParts::Hold(std::string_view text) {
-  bytes_.append(text);
-  ends_.push_back(bytes_.size());
-}
-
-Result<void> RdbParts::FlushFull() {
-  return ends_.size() < kStringsMax && bytes_.size() < kBytesMax ? Result<void>() : Flush();
-}
-
-Result<void> RdbParts::Flush() {
-  if (ends_.empty()) return {};
-  strings_.clear();
-  size_t start = 0;
-  for (const size_t end : ends_) {
-    strings_.push_back(std::string_view(bytes_).substr(start, end - start));
-    start = end;
-  }
-  Result<void> done = sink_.Part(strings_);
-  ends_.clear();
-  if (bytes_.capacity() > 2 * kBytesMax) bytes_ = std::string();
-  bytes_.clear();
-  return done;
+[[gnu::noinline]] Result<void> RdbValueReader::Flush() {
+  if (part_.count() == 0) return {};
+  TRY_VOID(Begin());
+  const OpKind kind = TypeOf(key_->type).PutKind(ElementReader(part_.bytes()).Next());
+  Result<void> taken = sink_.Part(kind, part_);
+  part_.Clear();
+  return taken;
 }
 
 void RdbValueReader::Start(const RdbType& type, const RdbKey& key) {
@@ -143,7 +129,7 @@ Result<bool> RdbValueReader::String(RdbCursor& cursor) {
   const std::string_view value = cursor.String(decoded_[0]);
   if (!cursor.ok()) return false;
   TRY_VOID(Begin());
-  TRY_VOID(sink_.Part({&value, 1}));
+  TRY_VOID(sink_.String(value));
   TRY_VOID(End());
   return true;
 }
@@ -157,9 +143,15 @@ Result<bool> RdbValueReader::Counted(RdbCursor& cursor) {
     left_ = count;
     return count == 0;
   }
-  TRY_VOID(Element(cursor));
-  if (!cursor.ok() || --*left_ > 0) return false;
-  if (begun_) TRY_VOID(End());
+  // Read all elements that have arrived. An incomplete one begins the next unit.
+  for (const size_t first = cursor.used(); *left_ > 0; --*left_) {
+    const size_t start = cursor.used();
+    TRY_VOID(Element(cursor));
+    if (cursor.ok()) continue;
+    if (start > first) cursor.EndUnitAt(start);
+    return false;
+  }
+  TRY_VOID(End());
   return true;
 }
 
@@ -168,9 +160,7 @@ Result<void> RdbValueReader::Element(RdbCursor& cursor) {
   if (layout_ == RdbLayout::kZiplists || layout_ == RdbLayout::kNodes) return Node(cursor);
   if (layout_ == RdbLayout::kMembers) {
     const std::string_view member = cursor.String(decoded_[0]);
-    if (!cursor.ok()) return {};
-    TRY_VOID(Begin());
-    return parts_.Add(member);
+    return cursor.ok() ? Emit(member) : Result<void>();
   }
   uint64_t until = 0;
   if (layout_ == RdbLayout::kPairsDeadlines || layout_ == RdbLayout::kPairsTimes)
@@ -207,14 +197,19 @@ Result<void> RdbValueReader::ScoredElement(RdbCursor& cursor) {
 }
 
 /// Reads a node of a list.
-Result<void> RdbValueReader::Node(RdbCursor& cursor) {
+[[gnu::flatten]] Result<void> RdbValueReader::Node(RdbCursor& cursor) {
   compact_at_ = cursor.offset();
   const uint64_t kind = layout_ == RdbLayout::kNodes ? cursor.Length() : kRdbListpackNode;
   const std::string_view bytes = cursor.String(decoded_[0]);
   if (!cursor.ok()) return {};
-  if (kind == kRdbPlainNode) return CompactElement(bytes);
-  if (kind == kRdbListpackNode) return ReadCompact(bytes);
-  return Malformed(fmt::format("expected a kind of node of a list, not {}", kind));
+  if (kind == kRdbPlainNode) return Emit(bytes);
+  if (kind != kRdbListpackNode)
+    return Malformed(fmt::format("expected a kind of node of a list, not {}", kind));
+  if (layout_ == RdbLayout::kZiplists) return ReadCompact(bytes);
+  ListpackReader node(bytes);
+  while (node.Next()) TRY_VOID(Emit(node.Text()));
+  const Result<void> read = node.Finish();
+  return read ? read : Malformed(read.error().message);
 }
 
 Result<bool> RdbValueReader::StreamUnit(RdbCursor& cursor) {
@@ -237,12 +232,14 @@ Result<void> RdbValueReader::StreamNode(RdbCursor& cursor) {
   const std::string_view listpack = cursor.String(decoded_[1]);
   if (!cursor.ok()) return {};
   Result<void> taken;
-  const Result<void> read =
-      ReadStreamNode(master_id, listpack, [&](StreamId id, std::string_view value) -> Result<void> {
+  const Result<void> read = ReadStreamNode(
+      master_id, listpack, [&](StreamId id, const StreamFields& fields) -> Result<void> {
         if (id <= std::exchange(stream_.newest, id))
           return Fail(Code::kInvalid, "expected ascending ids in a stream");
         if (stream_.entries++ == 0) stream_.oldest = id;
-        return taken = EmitField(id.name().view(), value, kNoDeadline);
+        Result<void> emitted = Emit(id, fields);
+        if (!emitted) taken = emitted;
+        return emitted;
       });
   if (taken && !read) return Malformed(read.error().message);
   return taken;
@@ -262,8 +259,9 @@ Result<bool> RdbValueReader::StreamNumbers(RdbCursor& cursor) {
   if (entries != stream_.entries)
     return Malformed(
         fmt::format("expected the stream length {}, not {}", stream_.entries, entries));
-  TRY_VOID(EmitField(kZeroStreamId.name().view(), head.Encode(), kNoDeadline));
+  TRY_VOID(Emit(kZeroStreamId.name().view(), head.Encode()));
   if (groups == 0) return EndStream();
+  TRY_VOID(Flush());  // The elements of groups have another op.
   stream_.last = head.last;
   groups_.emplace(layout_, groups);
   return false;
@@ -282,8 +280,8 @@ Result<bool> RdbValueReader::GroupUnit(RdbGroupReader& groups, RdbCursor& cursor
         element->count = element->id == stream_.oldest ? 1 : 0;
     }
     element->ShiftTimes(-sink_.wall_offset_ms());
-    VisitGroupElement(*element,
-                      [&](const auto& each) { taken = parts_.Add(each.name, each.value); });
+    VisitGroupElement(*element, value_,
+                      [&](const auto& each) { taken = Emit(each.name, each.value); });
   }
   TRY_VOID(taken);
   return groups.done() ? EndStream() : false;
@@ -305,7 +303,7 @@ Result<bool> RdbValueReader::Compact(RdbCursor& cursor) {
   const std::string_view compact = cursor.String(decoded_[0]);
   if (!cursor.ok()) return false;
   TRY_VOID(ReadCompact(compact));
-  if (begun_) TRY_VOID(End());
+  TRY_VOID(End());
   return true;
 }
 
@@ -328,10 +326,7 @@ tl::unexpected<Error> RdbValueReader::Malformed(std::string_view what) const {
 
 Result<void> RdbValueReader::CompactElement(std::string_view element) {
   const size_t tuple = TupleSize(layout_);
-  if (tuple == 1) {
-    TRY_VOID(Begin());
-    return parts_.Add(element);
-  }
+  if (tuple == 1) return Emit(element);
   if (held_ == 0) {
     field_.assign(element);
     held_ = 1;
@@ -357,14 +352,14 @@ Result<void> RdbValueReader::CompactElement(std::string_view element) {
 
 Result<void> RdbValueReader::EmitField(std::string_view field, std::string_view value,
                                        TimeMs deadline) {
+  if (deadline == kNoDeadline) return Emit(field, value);
   TRY_VOID(Begin());
-  if (deadline == kNoDeadline) return parts_.Add(field, value);
   return sink_.FieldWithDeadline(field, value, deadline);
 }
 
 Result<void> RdbValueReader::EmitScore(std::string_view member, double score) {
   if (std::isnan(score)) return Malformed("expected a score that is a number");
-  return EmitField(member, Scored::ValueOf(score), kNoDeadline);
+  return Emit(member, Scored::ValueOf(score));
 }
 
 Result<void> RdbValueReader::Begin() {
@@ -374,8 +369,8 @@ Result<void> RdbValueReader::Begin() {
 }
 
 Result<void> RdbValueReader::End() {
-  TRY_VOID(parts_.Flush());
-  return sink_.End();
+  TRY_VOID(Flush());
+  return begun_ ? sink_.End() : Result<void>();
 }
 
 }  // namespace cloakroom

@@ -4,7 +4,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "store/op/stream_element.h"
 #include "store/rdb/rdb_cursor.h"
@@ -16,41 +15,17 @@
 
 namespace cloakroom {
 
-/// Batches elements for RdbSink::Part. This avoids both a call per element and holding a whole
-/// large collection in memory.
-class RdbParts {
- public:
-  explicit RdbParts(RdbSink& sink) : sink_(sink) {}
-
-  /// Adds one element: a member, or a field and its value.
-  [[nodiscard]] Result<void> Add(std::string_view text);
-  [[nodiscard]] Result<void> Add(std::string_view field, std::string_view value);
-  [[nodiscard]] Result<void> Flush();
-
- private:
-  static constexpr size_t kStringsMax = 512;
-  static constexpr size_t kBytesMax = 64 * 1024;
-
-  void Hold(std::string_view text);
-  [[nodiscard]] Result<void> FlushFull();
-
-  RdbSink& sink_;
-  std::string bytes_;
-  std::vector<size_t> ends_;  // end offset of each string in bytes_
-  std::vector<std::string_view> strings_;
-};
-
 /// Reads the value of a string or collection, one unit at a time, so that it may arrive in pieces.
 class RdbValueReader {
  public:
-  explicit RdbValueReader(RdbSink& sink) : sink_(sink), parts_(sink) {}
+  explicit RdbValueReader(RdbSink& sink) : sink_(sink) {}
 
   /// Begins a value of `type`. `key` and the bytes it refers to must stay valid until the value
   /// ends.
   void Start(const RdbType& type, const RdbKey& key);
 
-  /// Reads the next unit (a count, an element or a compact encoding), and returns true if it was
-  /// the last. If the cursor is not ok afterwards, nothing was read.
+  /// Reads the next unit (a count, some elements or a compact encoding), and returns true if it
+  /// was the last. If the cursor is not ok afterwards, nothing was read.
   ///   errors  kInvalid for a malformed compact encoding, and the sink's errors
   [[nodiscard]] Result<bool> Next(RdbCursor& cursor);
   /// Begins the definition of a hash template, to which later values may refer.
@@ -78,11 +53,15 @@ class RdbValueReader {
   [[nodiscard]] Result<void> EmitField(std::string_view field, std::string_view value,
                                        TimeMs deadline);
   [[nodiscard]] Result<void> EmitScore(std::string_view member, double score);
+  /// Adds an element to part_. The arguments are those of OpElements::Add.
+  template <typename... Strings>
+  [[nodiscard]] Result<void> Emit(const Strings&... strings);
+  [[nodiscard]] Result<void> Flush();
   [[nodiscard]] Result<void> Begin();
   [[nodiscard]] Result<void> End();
 
   RdbSink& sink_;
-  RdbParts parts_;
+  OpElements part_;  // not yet passed to the sink
   RdbTemplates templates_;
   RdbLayout layout_ = RdbLayout::kString;
   const RdbKey* key_ = nullptr;

@@ -5,6 +5,7 @@
 #include "store/base/number.h"
 #include "store/collections/collection.h"
 #include "store/collections/hash_value.h"
+#include "store/collections/item_sequence.h"
 #include "store/collections/scored.h"
 #include "store/collections/set_value.h"
 #include "store/collections/value_types.h"
@@ -20,11 +21,9 @@ constexpr size_t kListpackBytesMax = 1 << 20;
 /// Appends a listpack as an RDB string, calling `add` to encode each element of `entry`.
 void AppendListpack(std::string& out, const Entry& entry, TimeMs now,
                     FunctionRef<void(const Element&, ListpackWriter&)> add) {
-  std::string compact;
-  ListpackWriter writer(compact);
+  ListpackWriter writer;
   TypeOf(entry.type()).ForEach(entry, now, [&](const Element& each) { add(each, writer); });
-  writer.Finish();
-  AppendRdbString(out, compact);
+  AppendRdbString(out, writer.Finish());
 }
 
 /// A type that a dump stores as a count, followed by independent elements.
@@ -127,14 +126,33 @@ class RedisList final : public CountedForm {
     AppendRdbString(out, element.name);
   }
 
+  /// A huge list may have an element that exceeds Redis's limit for a listpack.
   [[nodiscard]] std::optional<uint8_t> CompactType(const Entry& list) const override {
-    return list.encoding() == Encoding::kTable ? std::nullopt : std::optional(kRdbListNodes);
+    constexpr size_t kListBytesMax = 1 << 30;
+    return ValueMemory(list) < kListBytesMax ? std::optional(kRdbListNodes) : std::nullopt;
   }
-  void AppendCompact(std::string& out, const Entry& list, TimeMs now) const override {
-    AppendRdbLength(out, 1);
-    AppendRdbLength(out, kRdbListpackNode);
-    AppendListpack(out, list, now,
-                   [](const Element& each, ListpackWriter& writer) { writer.Add(each.name); });
+  /// Nodes have Redis's default size. They compress better and faster than single elements.
+  [[gnu::flatten]] void AppendCompact(std::string& out, const Entry& list,
+                                      TimeMs /*now*/) const override {
+    constexpr size_t kNodeBytesMax = (8 << 10) - 16;
+    const size_t start = out.size();
+    ListpackWriter node;
+    uint64_t nodes = 0;
+    const auto end_node = [&] {
+      AppendRdbLength(out, kRdbListpackNode);
+      AppendRdbString(out, node.Finish());
+      node.Clear();
+      ++nodes;
+    };
+    const ItemView items(&list);
+    items.ForEach(items.all(), false, [&](std::string_view element) {
+      if (node.size_bytes() + element.size() > kNodeBytesMax && !node.empty()) end_node();
+      node.Add(element);
+    });
+    end_node();
+    std::string count;
+    AppendRdbLength(count, nodes);
+    out.insert(start, count);
   }
 };
 
@@ -259,6 +277,7 @@ uint8_t RdbTypeOf(const Entry& entry, TimeMs now, RdbDialect dialect) {
 void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
                     RdbDialect dialect) {
   if (entry.type() == ValueType::kString) return AppendRdbString(out, entry.value());
+  if (entry.type() == ValueType::kStream) return AppendRdbStream(out, entry, times.wall_offset_ms);
   const RedisForm& form = RedisFormOf(entry.type());
   const bool timed = HasFieldDeadlines(entry, times.now);
   if (!timed && form.CompactType(entry)) return form.AppendCompact(out, entry, times.now);
@@ -267,10 +286,7 @@ void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
                        times.wall_offset_ms);
   const CollectionType& type = TypeOf(entry.type());
   elements.Begin(out, entry, type.Size(entry, times.now));
-  type.ForEach(entry, times.now, [&](const Element& each) {
-    elements.Append(out, each);
-    for (const std::string& piece : elements.TakePieces()) out += piece;
-  });
+  type.ForEach(entry, times.now, [&](const Element& each) { elements.Append(out, each); });
 }
 
 }  // namespace cloakroom

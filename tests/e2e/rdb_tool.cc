@@ -34,8 +34,12 @@ class Describer final : public RdbSink {
     line_ << key.db << ' ' << TypeName(key.type) << ' ' << key.deadline << ' ' << Hex(key.key);
     return {};
   }
-  Result<void> Part(std::span<const std::string_view> words) override {
-    for (const std::string_view word : words) line_ << ' ' << Hex(word);
+  Result<void> String(std::string_view value) override {
+    line_ << ' ' << Hex(value);
+    return {};
+  }
+  Result<void> Part(OpKind /*kind*/, const OpElements& elements) override {
+    for (ElementReader words(elements.bytes()); words.more();) line_ << ' ' << Hex(words.Next());
     return {};
   }
   Result<void> FieldWithDeadline(std::string_view, std::string_view, TimeMs) override {

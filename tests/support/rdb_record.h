@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "store/collections/value_types.h"
+#include "store/op/op_reader.h"
 #include "store/rdb/rdb_reader.h"
 
 namespace cloakroom {
@@ -28,8 +29,13 @@ class RdbRecord final : public RdbSink {
     if (key.frequency >= 0) tail_ += " frequency=" + std::to_string(key.frequency);
     return {};
   }
-  Result<void> Part(std::span<const std::string_view> words) override {
-    for (const std::string_view word : words) line_.append(" ").append(word);
+  Result<void> String(std::string_view value) override {
+    line_.append(" ").append(value);
+    return {};
+  }
+  Result<void> Part(OpKind /*kind*/, const OpElements& elements) override {
+    for (ElementReader words(elements.bytes()); words.more();)
+      line_.append(" ").append(words.Next());
     return {};
   }
   Result<void> FieldWithDeadline(std::string_view field, std::string_view value,

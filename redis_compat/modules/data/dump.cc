@@ -1,3 +1,5 @@
+#include <algorithm>
+#include <bit>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -9,6 +11,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/scratch.h"
+#include "store/base/hash.h"
 #include "store/collections/element_buffer.h"
 #include "store/collections/hash_value.h"
 #include "store/collections/value_types.h"
@@ -64,78 +67,108 @@ Result<RestoreOptions> ParseRestoreOptions(Args args) {
   return options;
 }
 
-/// Collects the value that is decoded from a RESTORE payload.
+/// Whether two of `hashes` are equal. A filter that fits the CPU cache rules most of them out.
+bool HasEqual(std::vector<uint64_t> hashes) {
+  constexpr size_t kCellsPerHash = 16;
+  std::vector<bool> once(std::bit_ceil(kCellsPerHash * hashes.size()));
+  std::vector<bool> twice(once.size());
+  const size_t mask = once.size() - 1;
+  for (const uint64_t hash : hashes) (once[hash & mask] ? twice : once)[hash & mask] = true;
+  std::erase_if(hashes, [&](uint64_t hash) { return !twice[hash & mask]; });
+  std::ranges::sort(hashes);
+  return std::ranges::adjacent_find(hashes) != hashes.end();
+}
+
+/// Whether the ops of `batch` put two elements of `type` with the same name.
+bool HasRepeats(const WriteBatch& batch, const NamedType& type, uint64_t seed) {
+  Distinct seen(seed);
+  bool repeats = false;
+  OpReader reader(batch.bytes());
+  for (Op op; reader.Next(op);)
+    if (op.kind == type.PutKind({}))
+      type.ReadOp(op, nullptr, [&](const Element& each) { repeats |= !seen.Insert(each.name); });
+  return repeats;
+}
+
+/// Turns the value of a RESTORE payload into the ops that store it, replacing any entry there.
 class RestoredValue final : public RdbSink {
  public:
-  explicit RestoredValue(const CommandContext& ctx)
-      : scratch_(ctx), wall_offset_ms_(ctx.wall_offset_ms) {}
+  RestoredValue(const CommandContext& ctx, const LocatedKey& at, TimeMs deadline, WriteBatch& batch)
+      : ctx_(ctx), scratch_(ctx), at_(at), deadline_(deadline), batch_(batch) {}
 
-  [[nodiscard]] TimeMs wall_offset_ms() const override { return wall_offset_ms_; }
+  [[nodiscard]] TimeMs wall_offset_ms() const override { return ctx_.wall_offset_ms; }
   Result<void> Begin(const RdbKey& key) override {
     type_ = key.type;
+    if (type_ == ValueType::kString) return {};
+    named_ = TypeOf(type_).named();
+    if (at_.entry != nullptr) batch_.Delete(at_.db, at_.key);
     return {};
   }
-  Result<void> Part(std::span<const std::string_view> args) override {
-    for (const std::string_view arg : args) TRY_VOID(scratch_.Add(arg.size()));
-    if (type_ == ValueType::kString)
-      string_ = args[0];
-    else
-      ForEachElementIn(type_, args, [this](const Element& each) { elements_.Add(each); });
+  Result<void> String(std::string_view value) override {
+    TRY_VOID(scratch_.Add(value.size()));
+    batch_.PutString(at_.db, at_.key, value, deadline_);
+    return {};
+  }
+  Result<void> Part(OpKind kind, const OpElements& elements) override {
+    TRY_VOID(scratch_.Add(elements.bytes().size(), elements.count()));
+    batch_.PutElements(kind, at_.db, at_.key, elements, open_);
+    if (named_ == nullptr) return {};
+    const bool has_values = named_->has_values();
+    for (ElementReader reader(elements.bytes()); reader.more();) {
+      RecordName(reader.Next());
+      if (has_values) (void)reader.Next();
+    }
     return {};
   }
   Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                  TimeMs deadline) override {
     TRY_VOID(scratch_.Add(field.size() + value.size()));
-    elements_.Add({field, value, deadline});
+    timed_.Add({field, value, StorableDeadline(ctx_.FromWall(deadline))});
+    RecordName(field);
     return {};
   }
-  Result<void> End() override { return {}; }
+  Result<void> End() override {
+    if (type_ == ValueType::kString) return {};
+    if (timed_.size() > 0)
+      TypeOf(type_).Put(at_.db, at_.key, timed_.View(), deadline_, batch_);
+    else if (deadline_ != kNoDeadline)
+      batch_.SetDeadline(at_.db, at_.key, deadline_);
+    // No server writes a field or member twice.
+    if (named_ != nullptr && HasEqual(std::move(hashes_)) && HasRepeats(batch_, *named_, seed()))
+      return Fail(Code::kInvalid, "an element appears twice");
+    return {};
+  }
   Result<void> Other(const RdbKey&, std::string_view type) override {
     return Fail(Code::kUnavailable, "values of type {} are not supported", type);
   }
 
-  /// Whether a field or member occurs twice. No server writes such payloads.
-  [[nodiscard]] bool HasRepeats(uint64_t seed) const {
-    if (type_ == ValueType::kString || TypeOf(type_).named() == nullptr) return false;
-    Distinct seen(seed);
-    seen.Reserve(elements_.size());
-    for (const Element& each : elements_.View())
-      if (!seen.Insert(each.name)) return true;
-    return false;
-  }
-
-  /// Stores the restored value, replacing any entry at `found`.
-  void Store(const LocatedKey& found, TimeMs deadline, CommandContext& ctx) const {
-    WriteBatch& batch = ctx.batch;
-    if (type_ == ValueType::kString) return batch.PutString(found.db, found.key, string_, deadline);
-    if (found.entry != nullptr) batch.Delete(found.db, found.key);
-    std::vector<Element> elements = elements_.View();
-    for (Element& each : elements)
-      if (each.deadline != kNoDeadline)
-        each.deadline = StorableDeadline(ctx.FromWall(each.deadline));
-    TypeOf(type_).Put(found.db, found.key, elements, deadline, batch);
-  }
-
  private:
+  [[nodiscard]] uint64_t seed() const { return at_.key.position.hash; }
+  void RecordName(std::string_view name) { hashes_.push_back(HashBytes(name, seed())); }
+
+  const CommandContext& ctx_;
   GrowingScratch scratch_;
-  TimeMs wall_offset_ms_;
+  const LocatedKey& at_;
+  const TimeMs deadline_;
+  WriteBatch& batch_;
+  WriteBatch::OpenOp open_;
   ValueType type_ = ValueType::kString;
-  std::string string_;
-  ElementBuffer elements_;  // element expiry times are in wall-clock time
+  const NamedType* named_ = nullptr;
+  std::vector<uint64_t> hashes_;  // of the names, if they must be unique
+  ElementBuffer timed_;           // the fields with deadlines, which are stored last
 };
 
-/// Parses the RESTORE payload in args[3]. The checksum is verified first, so that a corrupt payload
+/// Passes a RESTORE payload to `value`. The checksum is verified first, so that a corrupt payload
 /// and a bad format give different errors.
-Result<RestoredValue> ReadPayload(CommandContext& ctx, Args args, const KeyRef& key) {
-  if (!DumpIsIntact(args[3]))
+Result<void> ReadPayload(CommandContext& ctx, std::string_view payload, RestoredValue value) {
+  if (!DumpIsIntact(payload))
     return Fail(Code::kInvalid, "DUMP payload version or checksum are wrong");
   ++ctx.lookups.payloads_read;
-  RestoredValue value(ctx);
   const size_t available = std::max<size_t>(ctx.executor.buffers().ScratchCapacity() / 8, 1 << 20);
-  auto read = ReadDump(args[3], value, ctx.client.origin.decides_expiry ? SIZE_MAX : available);
-  if (!read && read.error().code != Code::kInvalid) return tl::unexpected(std::move(read).error());
-  if (!read || value.HasRepeats(key.position.hash)) return Fail(Code::kInvalid, "Bad data format");
-  return value;
+  Result<void> read =
+      ReadDump(payload, value, ctx.client.origin.decides_expiry ? SIZE_MAX : available);
+  if (!read && read.error().code == Code::kInvalid) return Fail(Code::kInvalid, "Bad data format");
+  return read;
 }
 
 /// Converts IDLETIME or FREQ to an access clock value. Returns nullopt if neither applies to the
@@ -157,7 +190,6 @@ Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kVerbatim, "BUSYKEY Target key name already exists.");
   TRY(int64_t deadline, args.Integer(2));
   if (deadline < 0) return Fail(Code::kInvalid, "Invalid TTL value, must be >= 0");
-  TRY(const RestoredValue value, ReadPayload(ctx, args, key));
 
   const bool lasts = deadline == 0;
   if (options.absolute) deadline = ctx.FromWall(deadline);
@@ -165,13 +197,17 @@ Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
   const bool wraps =
       !lasts && !options.absolute && __builtin_add_overflow(deadline, ctx.now, &deadline);
   if (!lasts && (wraps || deadline <= ctx.now)) {
+    WriteBatch unused;  // The payload is checked even though it has expired.
+    TRY_VOID(ReadPayload(ctx, args[3], {ctx, found, kNoDeadline, unused}));
     if (found.entry != nullptr) {
       ctx.batch.Delete(found.db, found.key);
       ctx.Notify(EventClass::kGeneric, "del", key.bytes);
     }
     return reply.Ok();
   }
-  value.Store(found, lasts ? kNoDeadline : StorableDeadline(deadline), ctx);
+  deadline = lasts ? kNoDeadline : StorableDeadline(deadline);
+  ctx.batch.Reserve(args[3].size() + args[3].size() / 8);  // enough, unless it is compressed
+  TRY_VOID(ReadPayload(ctx, args[3], {ctx, found, deadline, ctx.batch}));
   ctx.restored_clock = ClockOf(ctx, options);
   ctx.Notify(EventClass::kNew, "new", key.bytes);
   ctx.Notify(EventClass::kGeneric, "restore", key.bytes);

@@ -34,9 +34,10 @@ class GrowingScratch {
  public:
   explicit GrowingScratch(const CommandContext& ctx) : ctx_(ctx) {}
 
-  /// Call this before copying an element of size `bytes`.
-  [[nodiscard]] Result<void> Add(size_t bytes) {
-    total_ += 5 * bytes + kScratchBytesPerElement;  // a buffer and the batch, which both double
+  /// Call this before copying `count` elements that have `bytes` together.
+  [[nodiscard]] Result<void> Add(size_t bytes, size_t count = 1) {
+    // A buffer and the batch both double.
+    total_ += 5 * bytes + count * kScratchBytesPerElement;
     if (total_ <= checked_) return {};
     checked_ = total_ + total_ / 4;
     return CheckScratch(ctx_, checked_);

@@ -81,19 +81,16 @@ TEST(ListpackTest, WhatIsWrittenReadsBack) {
   for (const size_t size : {63, 64, 125, 126, 127, 4095, 4096, 16375, 16376, 16377, 16378, 16384,
                             2097140, 2097144, 2097145, 2097146, 2097147})
     words.emplace_back(size, 'x');
-  std::string packed = "before";
-  ListpackWriter writer(packed);
+  ListpackWriter writer;
   for (const std::string& word : words) writer.Add(word);
-  writer.Finish();
-  EXPECT_EQ(Walk(ForEachInListpack, packed.substr(6)), words);
+  EXPECT_EQ(Walk(ForEachInListpack, std::string(writer.Finish())), words);
 }
 
 // The count has 16 bits; all ones say that the reader must count by itself.
 TEST(ListpackTest, ManyElementsAreNotCounted) {
-  std::string packed;
-  ListpackWriter writer(packed);
+  ListpackWriter writer;
   for (int i = 0; i < 70000; ++i) writer.Add("7");
-  writer.Finish();
+  const std::string packed(writer.Finish());
   EXPECT_EQ(LoadInt<uint16_t>(packed.data() + 4), 0xFFFF);
   EXPECT_EQ(Walk(ForEachInListpack, packed).size(), 70000U);
 }

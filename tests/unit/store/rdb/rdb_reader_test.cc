@@ -98,11 +98,9 @@ TEST(RdbReaderTest, ReadsLaterVersionsAsFarAsTheirTypesAreKnown) {
 }
 
 std::string ListpackOf(std::initializer_list<std::string_view> elements) {
-  std::string listpack;
-  ListpackWriter writer(listpack);
+  ListpackWriter writer;
   for (const std::string_view each : elements) writer.Add(each);
-  writer.Finish();
-  return listpack;
+  return std::string(writer.Finish());
 }
 
 /// Defines the hash templates 0, with the field f, and 70, with the fields 7 and name.
@@ -273,11 +271,10 @@ TEST(RdbReaderTest, ConsumerMustOwnAPendingEntryAlone) {
 TEST(RdbReaderTest, StreamNodeIsValidated) {
   // Each character of `node` is an element of the listpack.
   const auto read = [](std::string_view node, uint64_t length) {
-    std::string listpack;
-    ListpackWriter writer(listpack);
+    ListpackWriter writer;
     for (const char& each : node)
       if (each != ' ') writer.Add({&each, 1});
-    writer.Finish();
+    const std::string_view listpack = writer.Finish();
     RdbBytes items = Key(15, "s").Length(1).String(std::string(16, '\0')).String(listpack);
     return Read(items.Length(length).Length(9).Length(0).Length(0)).at(0);
   };

@@ -1,5 +1,7 @@
 #include <gtest/gtest.h>
 
+#include <bit>
+#include <cmath>
 #include <string>
 
 #include "redis_compat/modules/all_modules.h"
@@ -141,6 +143,42 @@ TEST_F(DumpTest, RefusesWhatIsNoValue) {
   EXPECT_EQ(restore(RdbBytes{}.Byte(2).Length(2).String("a").String("a")), kBadData);
   EXPECT_EQ(Run("EXISTS", "a"), ":0\r\n");
   EXPECT_EQ(h.Records(), 0U) << "a refused command must leave no trace in the log";
+}
+
+// The ops of a large value are written while it is read, and its last element is the faulty one.
+TEST_F(DumpTest, ALateFaultInALargeValueLeavesTheOldValue) {
+  constexpr int kCount = 3000;
+  constexpr int kSet = 2, kHash = 4, kSortedSet = 5;
+  const auto restore = [&](int type, int last, std::string_view ttl, double last_score = 1) {
+    RdbBytes body = RdbBytes{}.Byte(type).Length(kCount + 1);
+    for (int i = 0; i <= kCount; ++i) {
+      body.String(std::to_string(i < kCount ? i : last));
+      if (type == kHash) body.String("value");
+      if (type == kSortedSet) body.Int(std::bit_cast<uint64_t>(i < kCount ? i : last_score));
+    }
+    return Run("RESTORE", "k", ttl, Payload(body), "REPLACE", "ABSTTL");
+  };
+  for (const int type : {kSet, kHash, kSortedSet}) {
+    Run("SET", "k", "old");
+    const auto records = h.Records();
+    for (const int repeated : {0, 1234, kCount - 1})
+      EXPECT_EQ(restore(type, repeated, "0"), kBadData);
+    EXPECT_EQ(restore(type, 0, "1"), kBadData) << "even if the value has expired";
+    EXPECT_EQ(restore(kSortedSet, kCount, "0", NAN), kBadData);
+    EXPECT_EQ(Run("GET", "k"), "$3\r\nold\r\n");
+    EXPECT_EQ(restore(type, kCount, "0"), "+OK\r\n");
+    EXPECT_EQ(h.Records(), records + 1);
+  }
+}
+
+TEST_F(DumpTest, AFieldMayNotAppearBothWithAndWithoutADeadline) {
+  const auto restore = [&](std::string_view second) {
+    RdbBytes body = RdbBytes{}.Byte(24).Int<int64_t>(h.clock.WallMs() + 5000).Length(2);
+    body.Length(1).String("f").String("v").Length(0).String(second).String("v");
+    return Run("RESTORE", "k", "0", Payload(body, 12));
+  };
+  EXPECT_EQ(restore("f"), kBadData);
+  EXPECT_EQ(restore("g"), "+OK\r\n");
 }
 
 TEST_F(DumpTest, NamesUnsupportedTypes) {
