@@ -44,9 +44,11 @@ struct ElementTable::Deadlines : absl::btree_multiset<std::pair<TimeMs, BriefPos
   [[nodiscard]] const_iterator After(TimeMs now) const { return lower_bound({now + 1, {}}); }
 };
 
-ElementTable::ElementTable(uint64_t hash_seed)
+ElementTable::ElementTable(uint64_t hash_seed, size_t expected)
     : seed_(hash_seed),
-      table_({.count_slots = false, .expires = false, .locate = Locate, .context = this}) {}
+      table_({.count_slots = false, .expires = false, .locate = Locate, .context = this}) {
+  table_.Reserve(expected);
+}
 
 ElementTable::~ElementTable() = default;
 
@@ -177,7 +179,7 @@ Table::Memory ElementTable::memory() const {
 }
 
 std::unique_ptr<Collection> ElementTable::Copy() const {
-  auto copy = std::make_unique<ElementTable>(seed_);
+  auto copy = std::make_unique<ElementTable>(seed_, size());
   std::vector<Element> run;
   ForEach(kBeforeAllDeadlines, [&](const Element& each) {
     run.push_back(each);

@@ -23,7 +23,8 @@ class ElementTable final : public Collection {
   /// The approximate size of one deadline in the tree.
   static constexpr size_t kDeadlineBytes = 24;
 
-  explicit ElementTable(uint64_t hash_seed);
+  /// The index is sized for `expected` elements.
+  explicit ElementTable(uint64_t hash_seed, size_t expected = 0);
   ~ElementTable() override;
 
   /// The table of a hash or set that has Encoding::kTable.

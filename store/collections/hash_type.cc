@@ -116,8 +116,9 @@ bool CompactPut(std::string& compact, std::string_view field, std::string_view v
   return false;
 }
 
-std::unique_ptr<ElementTable> TableOfFields(std::string_view compact, uint64_t seed) {
-  auto table = std::make_unique<ElementTable>(seed);
+std::unique_ptr<ElementTable> TableOfFields(std::string_view compact, uint64_t seed,
+                                            size_t expected) {
+  auto table = std::make_unique<ElementTable>(seed, expected);
   CompactWalk walk(compact);
   for (CompactItem field, value; walk.Next(field);) {
     CHECK(walk.Next(value));
@@ -142,8 +143,8 @@ bool OverwriteField(Entry& entry, ElementReader elements) {
 
 // Applying hash ops
 
-/// Sets hash fields. `elements` alternates between field names and values.
-void PutFields(CollectionEdit& edit, ElementReader elements) {
+/// Sets `count` hash fields. `elements` alternates between field names and values.
+void PutFields(CollectionEdit& edit, ElementReader elements, size_t count) {
   Entry* const entry = edit.entry();
   if (entry != nullptr) {
     if (edit.is_large()) return PutTableFields(edit, elements);
@@ -163,7 +164,7 @@ void PutFields(CollectionEdit& edit, ElementReader elements) {
     const bool fits = !wide || compact.size() + field.size() + value.size() <= kCompactBytesMax;
     if (fits && CompactPut(compact, field, value)) ++fields;
     if (!fits || fields > limits.hash_entries_max) {
-      edit.BecomeLarge(TableOfFields(compact, edit.context().seed));
+      edit.BecomeLarge(TableOfFields(compact, edit.context().seed, count));
       return PutTableFields(edit, rest);
     }
   }
@@ -249,7 +250,7 @@ class HashType final : public NamedType {
     if (op.kind == OpKind::kHashDeadlines)
       PutFieldDeadlines(edit, elements);
     else
-      PutFields(edit, elements);
+      PutFields(edit, elements, op.count);
     return true;
   }
 

@@ -41,8 +41,8 @@ struct SmallSet {
     return true;
   }
 
-  [[nodiscard]] std::unique_ptr<ElementTable> AsTable(uint64_t seed) const {
-    auto table = std::make_unique<ElementTable>(seed);
+  [[nodiscard]] std::unique_ptr<ElementTable> AsTable(uint64_t seed, size_t expected) const {
+    auto table = std::make_unique<ElementTable>(seed, expected);
     if (form == Encoding::kIntset) {
       ForEachDigits([&table](std::string_view member) { table->Put({member}); });
     } else {
@@ -75,7 +75,7 @@ void PutTableMembers(CollectionEdit& edit, ElementReader members) {
   ForEachRun(members, /*has_values=*/false, [&table](ElementRun run) { table.PutAll(run); });
 }
 
-void PutMembers(CollectionEdit& edit, ElementReader members) {
+void PutMembers(CollectionEdit& edit, ElementReader members, size_t count) {
   if (edit.is_large()) return PutTableMembers(edit, members);
   SmallSet set{edit.context().scratch, Encoding::kIntset, 0};
   if (const Entry* const entry = edit.entry()) {
@@ -88,7 +88,7 @@ void PutMembers(CollectionEdit& edit, ElementReader members) {
   while (members.more()) {
     const ElementReader rest = members;
     if (!set.Add(members.Next(), edit.context().limits.set_intset_entries_max)) {
-      edit.BecomeLarge(set.AsTable(edit.context().seed));
+      edit.BecomeLarge(set.AsTable(edit.context().seed, count));
       return PutTableMembers(edit, rest);
     }
   }
@@ -152,7 +152,7 @@ class SetType final : public NamedType {
   [[nodiscard]] bool Apply(const Op& op, CollectionEdit& edit) const override {
     const ElementReader members(op.payload);
     if (op.kind == OpKind::kSetRemove) return DeleteMembers(edit, members);
-    PutMembers(edit, members);
+    PutMembers(edit, members, op.count);
     return true;
   }
 

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <bit>
 #include <cstdlib>
 #include <cstring>
 #include <utility>
@@ -74,6 +75,19 @@ void SegmentIndex::SetRange(const DirectoryRef& c, uint64_t prefix, uint32_t dep
   const size_t first = c.IndexOf(RangeStart(prefix, depth));
   const size_t count = size_t{1} << (c.child_depth() - depth);
   for (size_t i = first; i < first + count; ++i) c.words[i] = word.bits;
+}
+
+void SegmentIndex::Reserve(size_t count) {
+  CHECK(segments_.empty() && root_bits_ == 0);
+  // No more segments than the entries would split into.
+  const uint32_t depth = std::min(
+      static_cast<uint32_t>(std::bit_width(count / Segment::kPlacesMax)), root_bits_usual_);
+  if (depth == 0) return;
+  while (root_bits_ < depth) DoubleRoot();
+  root_full_ = uint64_t{1} << depth;
+  for (uint64_t i = 0; i < root_full_; ++i)
+    root_[i] =
+        IndexWord::Of(NewSegment(Segment::kBucketsMax, i << (64 - depth), depth), depth).bits;
 }
 
 // Adds one index bit on the path to `prefix` by doubling the directory. If the directory is at its

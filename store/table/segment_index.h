@@ -154,6 +154,8 @@ class SegmentIndex {
     return SearchChain(word, bucket, tag, wanted);
   }
 
+  /// See Table::Reserve.
+  void Reserve(size_t count);
   /// Adds `word`, which points to an entry's block and is not displaced. Splits segments as needed.
   void Insert(const Position& position, PlaceWord word);
   /// Removes `entry`, which must be present, and returns its PlaceWord.

@@ -74,6 +74,8 @@ void Table::Impl::RecordBlockSize() {
       static_cast<uint32_t>(std::min(heap.slab_used_bytes() / blocks / 64 + 2, kLinesMax));
 }
 
+void Table::Reserve(size_t count) { impl_->index.Reserve(count); }
+
 Entry* Table::Insert(const KeyRef& key, ValueType type, Encoding encoding, size_t value_bytes) {
   DCHECK(Find(key) == nullptr);
   CHECK(value_bytes <= UINT32_MAX);

@@ -50,6 +50,10 @@ class Table {
   void PrefetchBucket(const Position& position) const;
   void PrefetchEntry(const Position& position) const;
 
+  /// Sizes the index for `count` evenly spread entries, so that few segments split while they are
+  /// added. O(count). Precondition: the table has never had an entry.
+  void Reserve(size_t count);
+
   /// Adds an entry with an uninitialized value and no deadline. Precondition: `key` is absent.
   Entry* Insert(const KeyRef& key, ValueType type, Encoding encoding, size_t value_bytes);
 
