@@ -85,7 +85,7 @@ void LargeStream::Insert(size_t index, StreamId id, std::string_view value, std:
   tree().Insert(index, scratch);
 }
 
-[[gnu::flatten]] size_t LargeStream::Append(ElementRun elements) {
+size_t LargeStream::Append(ElementRun elements) {
   ByteBuffer compact;
   // An entry counts as a use of its shape only once it is in the tree. Until then the shape is
   // pinned by an extra use, or ShapeFor could give it to other names.

@@ -61,7 +61,7 @@ class RdbStreamWriter final : public ElementWriter {
     AppendEntry(out, id, StreamFields::Of(element.value));
   }
   /// Appends all elements of `stream`, which saves encoding each for Append.
-  [[gnu::flatten]] void AppendAll(std::string& out, const StreamView& stream) {
+  void AppendAll(std::string& out, const StreamView& stream) {
     stream.items().ForEach(stream.items().all(), false, [&](std::string_view item) {
       const StreamEntry entry = stream.EntryOf(item);
       AppendEntry(out, entry.id, entry.fields);
@@ -134,9 +134,8 @@ class RdbStreamWriter final : public ElementWriter {
 
 }  // namespace
 
-[[gnu::flatten]] Result<void> ReadStreamNode(
-    std::string_view master_id, std::string_view listpack,
-    FunctionRef<Result<void>(StreamId, const StreamFields&)> take) {
+Result<void> ReadStreamNode(std::string_view master_id, std::string_view listpack,
+                            FunctionRef<Result<void>(StreamId, const StreamFields&)> take) {
   if (master_id.size() != sizeof(StreamId::Name))
     return Fail(Code::kInvalid, "expected the 16-byte id of a stream node");
   const StreamId master = StreamId::Of(master_id);

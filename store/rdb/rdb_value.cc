@@ -197,7 +197,7 @@ Result<void> RdbValueReader::ScoredElement(RdbCursor& cursor) {
 }
 
 /// Reads a node of a list.
-[[gnu::flatten]] Result<void> RdbValueReader::Node(RdbCursor& cursor) {
+Result<void> RdbValueReader::Node(RdbCursor& cursor) {
   compact_at_ = cursor.offset();
   const uint64_t kind = layout_ == RdbLayout::kNodes ? cursor.Length() : kRdbListpackNode;
   const std::string_view bytes = cursor.String(decoded_[0]);

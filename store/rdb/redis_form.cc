@@ -132,8 +132,7 @@ class RedisList final : public CountedForm {
     return ValueMemory(list) < kListBytesMax ? std::optional(kRdbListNodes) : std::nullopt;
   }
   /// Nodes have Redis's default size. They compress better and faster than single elements.
-  [[gnu::flatten]] void AppendCompact(std::string& out, const Entry& list,
-                                      TimeMs /*now*/) const override {
+  void AppendCompact(std::string& out, const Entry& list, TimeMs /*now*/) const override {
     constexpr size_t kNodeBytesMax = (8 << 10) - 16;
     const size_t start = out.size();
     ListpackWriter node;
