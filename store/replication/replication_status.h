@@ -67,10 +67,10 @@ struct ReplicationStatus {
   int64_t down_s = -1;           // since the link went down; -1: it is up
   uint64_t sync_bytes = 0;       // snapshot bytes received so far
   uint64_t primary_newest = 0;
-  uint64_t redis_offset = 0;  // in Redis's replication stream; 0: the primary is not Redis
-  std::string error;          // why the last connection ended
-  bool stopped = false;       // until the next REPLICAOF
-  int64_t lag_ms = -1;        // staleness of reads; -1: not a replica
+  std::optional<uint64_t> redis_offset;  // in the replication stream of a primary that is a Redis
+  std::string error;                     // why the last connection ended
+  bool stopped = false;                  // until the next REPLICAOF
+  int64_t lag_ms = -1;                   // staleness of reads; -1: not a replica
   TimeMs apply_delay_ms = 0;
   uint64_t received = 0;   // the newest record received, applied or delayed
   bool promoting = false;  // applying delayed records before becoming a primary

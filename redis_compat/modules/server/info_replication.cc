@@ -38,7 +38,7 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
   info.Field("master_link_status", up ? "up" : "down");
   info.Field("master_last_io_seconds_ago", up ? status.since_contact_s : -1);
   info.Field("master_sync_in_progress", status.link == Link::kSync ? 1 : 0);
-  const uint64_t offset = status.redis_offset != 0 ? status.redis_offset : status.newest;
+  const uint64_t offset = status.redis_offset.value_or(status.newest);
   info.Field("slave_read_repl_offset", std::max(offset, status.received));
   info.Field("slave_repl_offset", offset);
   if (status.link == Link::kSync) {

@@ -352,7 +352,8 @@ class ReplicationTest(ReplicaCase):
 
     @slow
     def test_a_redis_is_followed_until_the_team_turns_over(self):
-        redis_server = servers.redis()
+        # Without pings, Redis's offset stays 0 until its first write after the sync.
+        redis_server = servers.redis("--repl-ping-replica-period", "3600")
         self.addCleanup(redis_server.__exit__)
         redis = redis_server.connect()
         self.addCleanup(redis.close)
