@@ -92,7 +92,7 @@ RULES = (
          r"tests/package/.*\.py", "package"),
 
     Rule("the chart", r"docker/chart/.* docker/(Dockerfile|kubernetes\.yaml|\w+\.sh) "
-         r"tests/chart/.*\.(py|sh) docs/kubernetes\.md", "chart"),
+         r"tests/chart/.*\.(py|sh)", "chart"),
     Rule("the files that operators install",
          r"docker/debian/.* docker/[\w.]+\.(conf|cfg|json|ya?ml|py) docker/Dockerfile",
          "tests:for:tests/e2e/operation long:for:tests/e2e/operation "
@@ -115,7 +115,7 @@ RULES = (
          "stores:frameworks manual next"),
     Rule("the soak test follows it", r"docs/(production|recipes|incidents)\.md",
          "long:soak service"),
-    Rule("it lists the alerts", r"docs/operations\.md", "users"),
+    Rule("it lists the alerts", r"docs/operations\.md docker/MONITORING\.md", "users"),
     Rule("the queues' tests use its account", r"docs/queues\.md", "users"),
     Rule("it has benchmark tables", r"docs/(performance|sharding|tables)\.md", "long:bench"),
     Rule("the console's tests use its account", r"docs/console\.md", "long:browser"),

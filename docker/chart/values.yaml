@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values.
+# README.md explains these values.
 
 shards: 2  # the largest tested cluster has 256 pods
 replicas: 1  # per shard, besides the primary. There are shards * (1 + replicas) pods, at least 3

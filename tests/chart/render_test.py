@@ -197,8 +197,8 @@ class Render(unittest.TestCase):
                              "podSecurityContext.runAsGroup=0,podSecurityContext.fsGroup=null"),
                          {"runAsUser: 1000680000", "runAsGroup: 0"})
 
-    def test_kubernetes_guide_documents_every_chart_value(self) -> None:
-        page = (servers.ROOT / "docs" / "kubernetes.md").read_text("utf-8")
+    def test_readme_documents_every_chart_value(self) -> None:
+        page = (CHART / "README.md").read_text("utf-8")
         for name in re.findall(r"^(\w+):", (CHART / "values.yaml").read_text("utf-8"), re.M):
             self.assertRegex(page, rf"\n\| [^|]*`{name}[`.]")
 

@@ -123,7 +123,7 @@ def dead_links(page: pathlib.Path) -> list[str]:
 
 
 def pages_of_the_code(pattern: str) -> list[pathlib.Path]:
-    return [page for folder in ("bench", "client", "redis_compat", "store")
+    return [page for folder in ("bench", "client", "docker", "redis_compat", "store")
             for page in sorted((servers.ROOT / folder).rglob(pattern))
             if "node_modules" not in page.parts]
 
