@@ -7,7 +7,6 @@ import tempfile
 import unittest
 
 import servers
-from examples import Received
 from isolation import own_spaces
 
 PAGE = (servers.ROOT / "docs" / "tutorial.md").read_text("utf-8")
@@ -33,6 +32,28 @@ npm() {
   done
 }
 """
+# What differs from run to run, with what stands for it in the comparison.
+VARIES = (
+    (r" +", " "),  # a column is as wide as its values
+    (r"\b[0-9a-f]{16}\b", "ID"),
+    (r"version \d+", "version N"),
+    (r"(?<=ID )(\w+ 0 \w+ \w+) (-|\d+ m?s|never heard) (-|\d+)$", r"\1 SILENCE RECORD"),
+    (r"^0 \d+ ", "0 EPOCH "),
+    (r":700[23]\b", ":SURVIVOR"),  # either may win the election
+    (r"unreachable for \d+ s", "unreachable for N s"),
+    (r"^[\w-]{16} curl/[\d.]+", "HANDLE curl"),
+    (r"[\d-]{10} [\d:]{8} \S+ (just now|\d+ \w+ ago)", "BEGAN USED"),
+    # A starved machine may add warnings about the other nodes.
+    (r"^warning: (?!Node 127.0.0.1:7001 ).*\n", ""),
+)
+
+
+def constant_part(output: str) -> str:
+    """The output without what varies, and with the nodes of a status in a fixed order."""
+    for pattern, replacement in VARIES:
+        output = re.sub(pattern, replacement, output, flags=re.M)
+    return re.sub(r"(?m)(^127\.0\.0\.1:.*\n)+",
+                  lambda nodes: "".join(sorted(nodes[0].splitlines(True))), output).rstrip()
 
 
 class Tutorial(unittest.TestCase):
@@ -48,9 +69,19 @@ class Tutorial(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         *outputs, left = done.stdout.split("\0")
         for (commands, shown), output in zip(STEPS, outputs, strict=True):
-            pattern, _ = Received().pattern(shown.splitlines() or ["..."])
-            self.assertRegex(output, rf"\A{pattern}\Z", commands + done.stderr)
+            if shown:
+                self.assertEqual(constant_part(output), constant_part(shown),
+                                 commands + output + done.stderr)
         self.assertEqual(left, "release\n")
+
+    def test_comparison_notices_a_wrong_role_state_warning_or_session(self) -> None:
+        shown = "".join(output for _, output in STEPS)
+        for right, wrong in (("primary  0", "replica  0"), ("yes    no ", "yes    yes"),
+                             ("warning: Node 127.0.0.1:7001", "warning: Node 127.0.0.1:7002"),
+                             ("16384", "8192"), ("in 14 days", "in 30 min"), ("ana", "bob")):
+            with self.subTest(right):
+                self.assertNotEqual(constant_part(shown.replace(right, wrong)),
+                                    constant_part(shown))
 
 
 if __name__ == "__main__":
