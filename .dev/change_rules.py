@@ -117,7 +117,8 @@ RULES = (
          "long:soak service"),
     Rule("it lists the alerts", r"docs/operations\.md docker/MONITORING\.md", "users"),
     Rule("the queues' tests use its account", r"docs/queues\.md", "users"),
-    Rule("it has benchmark tables", r"docs/(performance|sharding|tables)\.md", "long:bench"),
+    Rule("it has benchmark tables", r"docs/(performance|sharding)\.md store/rows/FRIENDSHIPS\.md",
+         "long:bench"),
     Rule("the console's tests use its account", r"docs/console\.md", "long:browser"),
 
     Rule("unit tests", "tests/(unit|contract)/.*", "tests:unit asan"),

@@ -92,11 +92,17 @@ def setup_in(text: str) -> list[str]:
     return found[1].split("; ") if found else []
 
 
+def pages_with_tables(page: pathlib.Path) -> list[pathlib.Path]:
+    """Where a row's own table may stand: in the folder of `page`, or beside the store's code."""
+    code = (page.parent.parent / "store").rglob("*.md") if page.parent.name == "docs" else ()
+    return sorted({*page.parent.glob("*.md"), *code})
+
+
 def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> None:
-    """Writes a row's own table between its markers, in `page` or another page of that folder.
+    """Writes a row's own table between its markers, in `page` or one of `pages_with_tables`.
     Without markers, appends the table to `page`."""
     begin, end = f"<!-- bench {row.name} -->\n", "<!-- end -->\n"
-    marked = [each for each in [page, *sorted(page.parent.glob("*.md"))]
+    marked = [each for each in [page, *pages_with_tables(page)]
               if each.exists() and begin in each.read_text("utf-8", "replace")]
     if marked:
         page, text = marked[0], marked[0].read_text("utf-8")

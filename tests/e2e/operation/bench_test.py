@@ -420,7 +420,7 @@ class Page(unittest.TestCase):
                          r"`./dev bench get-p1`: .*1 run; kernel: k\)\.\n<!-- end -->\nz\n$")
 
     def test_each_table_of_its_own_has_one_place_in_the_docs(self):
-        docs = "".join(each.read_text("utf-8") for each in bench.REPORT.parent.glob("*.md"))
+        docs = "".join(each.read_text("utf-8") for each in page.pages_with_tables(bench.REPORT))
         self.assertCountEqual(re.findall(r"^<!-- bench (.*) -->$", docs, re.MULTILINE),
                               [row.name for row in bench.ROWS if row.table])
 
