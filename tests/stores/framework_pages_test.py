@@ -243,14 +243,10 @@ class Node(NodeCase):
     def test_hono_example_logs_in_lists_devices_and_logs_out(self):
         self.check(section("hono.md"))
 
-    def test_readme_has_the_set_up_of_the_next_page(self):
-        readme, page = ([block.split("\n", 1)[1] for block in blocks(text, "[jt]s")] for text in (
-            section(CLIENT / "node" / "README.md", "Next.js"), section("next.md")))
-        self.assertEqual(readme, page[:2])
-
     def test_each_example_that_sets_up_a_store_names_a_lifetime(self):
         pages = [servers.ROOT / "README.md", *PAGES.parent.rglob("*.md"),
-                 *CLIENT.glob("*/README.md")]
+                 *CLIENT.glob("*/README.md"), CLIENT / "node/lib/core/README.md",
+                 CLIENT / "python/cloakroom/CORE.md"]
         self.assertEqual([(page.name, block) for page in pages
                           for block in blocks(page.read_text("utf-8"))
                           if re.search(SET_UP, block) and not re.search(LIFETIME, block)], [])
@@ -285,7 +281,8 @@ class Next(NodeCase):
 
     def test_next_browser_and_a_mock_of_next_headers_work_in_vitest(self):
         shutil.copytree(HERE / "next" / "unit", self.folder / "unit")
-        inline, = re.findall("add `(.*?)` to Vitest", section("../testing-node.md", "Next.js"))
+        inline, = re.findall("add `(.*?)` to Vitest",
+                             section(CLIENT / "node/lib/testing/README.md", "NextBrowser"))
         self.write("vitest.config.js",
                    "export default { test: { server: { deps: { inline: [%s] } } } };" % inline)
         self.assertRegex(self.vitest(""), "Test Files +2 passed")

@@ -1,11 +1,11 @@
-"""Runs the PHP recipe from docs/sockets.md verbatim."""
+"""Runs the PHP recipe from SOCKETS.md verbatim."""
 
 import json
 import re
 
 from pages import ROOT, Pages
 
-RECIPE = re.search(r"```php\n(.*?)```", (ROOT / "docs/sockets.md").read_text(), re.S)[1]
+RECIPE = re.search(r"```php\n(.*?)```", (ROOT / "client/php/SOCKETS.md").read_text(), re.S)[1]
 
 
 class SocketRecipe(Pages):

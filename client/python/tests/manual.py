@@ -1,7 +1,7 @@
-"""Follows docs/testing-python.md: a new Django application serves a login, and passes 60 tests on
-four workers.
+"""Follows docs/frameworks/django.md and docs/testing-python.md: a new Django application serves a
+login, and passes 60 tests on four workers.
 
-manual.py create PROJECT PACKAGES   collects the page, this script and all wheels; needs PyPI
+manual.py create PROJECT PACKAGES   collects the pages, this script and all wheels; needs PyPI
 manual.py run PROJECT               needs only Python with venv"""
 
 import os
@@ -15,13 +15,17 @@ import sys
 import urllib.parse
 import urllib.request
 
-PAGE = "testing-python.md"
+PAGES = ("frameworks/django.md", "testing-python.md")
 
 
 class Manual:
-    def __init__(self, page, project, environment):
-        self.text, self.project, self.environment = page.read_text("utf-8"), project, environment
-        self.install, self.start, self.serve, self.test = self.blocks("sh")
+    def __init__(self, docs, project, environment):
+        self.text = "".join((docs / page).read_text("utf-8") for page in PAGES)
+        self.project, self.environment = project, environment | {"PACKAGES": "build/package"}
+        set_up, self.serve, install_for_tests, self.test = self.blocks("sh")
+        *install, self.start = set_up.splitlines(keepends=True)
+        # hiredis is optional, and its wheel fits only the Python that has downloaded it.
+        self.install = "".join(install).replace(" hiredis", "") + install_for_tests
 
     def blocks(self, language):
         return re.findall(rf"```{language}\n(.*?)```", self.text, re.S)
@@ -35,8 +39,9 @@ class Manual:
 
     def write_project(self, store_port):
         self.shell(self.start)
-        for block in self.blocks("python"):
-            if name := re.match(r"# (\S+\.py)\n", block):
+        for block in self.blocks("(?:python|html)"):
+            if name := re.match(r"(?:#|<!--) (shop/\S+)", block):
+                (self.project / name[1]).parent.mkdir(exist_ok=True)
                 with (self.project / name[1]).open("a") as file:
                     file.write(block.replace("6379", str(store_port)))
         for number in range(11):
@@ -45,7 +50,8 @@ class Manual:
 
     def log_in(self, store_port, site_port):
         ports = {"6379": store_port, "8000": site_port}
-        script = re.sub("6379|8000", lambda found: str(ports[found[0]]), self.serve)
+        script = re.sub("6379|8000", lambda found: str(ports[found[0]]),
+                        f"cloakroom-server --port 6379 &\n{self.serve}")
         # The trap stops the server if a command fails, or it would keep the pipe open.
         with subprocess.Popen(["sh", "-ec", f"trap 'kill $!' EXIT\n{script}"], cwd=self.project,
                               env=self.environment | {"PYTHONUNBUFFERED": "1"}, text=True,
@@ -61,7 +67,7 @@ class Manual:
                 hidden = re.findall(r'"hidden" name="(\w+)" value="(.*?)"', form.read().decode())
                 fields = dict(hidden, username="ana", password="example")
                 page = browser.open(form.url, urllib.parse.urlencode(fields).encode(), 60).read()
-                assert page == b"Hello, ana", page
+                assert b"Hello, ana" in page, page
                 assert "handle" in self.shell(f"cloakroom-cli -p {store_port} SESSION.LIST shop 1")
             finally:
                 os.killpg(site.pid, signal.SIGKILL)
@@ -77,13 +83,17 @@ def create(project, packages):
     shutil.copytree(packages, project / "build/package",
                     ignore=lambda _, names: [each for each in names if not each.endswith(".whl")])
     shutil.copy(__file__, project)
-    shutil.copy(pathlib.Path(__file__).resolve().parents[3] / "docs" / PAGE, project)
-    manual = Manual(project / PAGE, project, os.environ | {"PYTHON": sys.executable})
-    manual.shell('"$PYTHON" -m pip download -d wheels ' + manual.install.split("pip install")[1])
+    (project / "docs/frameworks").mkdir(parents=True)
+    for page in PAGES:
+        shutil.copy(pathlib.Path(__file__).resolve().parents[3] / "docs" / page,
+                    project / "docs" / page)
+    manual = Manual(project / "docs", project, os.environ | {"PYTHON": sys.executable})
+    packages = " ".join(re.findall("pip install (.*)", manual.install))
+    manual.shell(f'"$PYTHON" -m pip download -d wheels {packages}')
 
 
 def run(project):
-    manual = Manual(project / PAGE, project, {
+    manual = Manual(project / "docs", project, {
         "PATH": os.environ["PATH"], "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": "wheels",
         "PIP_COMPILE": "0"})
     manual.environment["PATH"] = manual.shell(manual.install + 'echo "$PATH"').splitlines()[-1]

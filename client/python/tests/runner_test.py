@@ -8,7 +8,7 @@ import unittest
 
 import django
 import servers
-from manual import PAGE, Manual
+from manual import Manual
 
 SHARED_SETUP = """
 import urllib.request
@@ -38,7 +38,7 @@ class Live(LiveServerTestCase):
         self.client.force_login(User.objects.create_user("bob"))
         page = urllib.request.Request(self.live_server_url, headers={
             "Cookie": f"sessionid={self.client.session.session_key}"})
-        self.assertEqual(urllib.request.urlopen(page).read(), b"Hello, bob")
+        self.assertIn(b"Hello, bob", urllib.request.urlopen(page).read())
 """
 
 UNREPEATABLE_SETUP = """
@@ -61,7 +61,7 @@ class ProjectCase(unittest.TestCase):
         cls.project = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         (cls.project / "python").write_text(f'#!/bin/sh\nexec "{sys.executable}" "$@"\n')
         (cls.project / "python").chmod(0o755)
-        cls.manual = Manual(servers.ROOT / "docs" / PAGE, cls.project, {
+        cls.manual = Manual(servers.ROOT / "docs", cls.project, {
             "PATH": f"{cls.project}:{servers.BUILD}:{os.defpath}",
             "PYTHONPATH": str(servers.ROOT / "client/python"),
             "PYTHONPYCACHEPREFIX": str(cls.project / ".cache"),

@@ -1,4 +1,4 @@
-"""Rules 17, 19 and 20 of docs/stores.md: requests that leave before a new cookie arrives, forms
+"""Rules 17, 19 and 20 (see README.md): requests that leave before a new cookie arrives, forms
 that are sent twice, and second factors. Unlike the walks, these run with every store."""
 
 import contextlib

@@ -28,8 +28,8 @@ class Declarations(unittest.TestCase):
                 self.assertCountEqual(re.sub("(?<=[a-z])(?=[A-Z])", "_", names).lower().split(),
                                       STATES)
 
-    def test_manual_lists_the_states_and_rules_of_the_contract(self) -> None:
-        text = differences.section("## Overlapping requests")
+    def test_readme_lists_the_states_and_rules_of_the_contract(self) -> None:
+        text = differences.section("## The rules", apps.HERE / "contract" / "README.md")
         self.assertEqual(re.findall(r"(?m)^\| `(\w+)` \|", text), list(STATES))
         cited = {cell.split(":")[1] for cell in CELLS.values() if cell != "-"}
         self.assertLessEqual(cited, set(re.findall(r"(?m)^(\d+)\. ", text)))
@@ -41,5 +41,6 @@ class Declarations(unittest.TestCase):
             self.assertTrue((apps.HERE / store.removesuffix(" drop-in")).is_dir(), store)
 
     def test_manual_lists_every_logout_that_the_walks_excuse(self) -> None:
-        text = differences.section("### What no store with one cookie can prevent")
+        text = differences.section("## What no store with one cookie can prevent",
+                                   servers.ROOT / "client" / "LIMITS.md")
         self.assertLessEqual(set(owner.LIMITS), set(re.findall(r"(?m)^- \*\*(.*?)\.?\*\*", text)))

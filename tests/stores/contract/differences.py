@@ -1,6 +1,7 @@
 """The permitted differences. docs/stores.md names the stores that have each, and the reason."""
 
 import dataclasses
+import pathlib
 
 import servers
 
@@ -50,8 +51,8 @@ ALL = [
 ]
 
 
-def section(heading: str) -> str:
-    return PAGE.read_text("utf-8").split(f"\n{heading}\n")[1].split("\n#")[0]
+def section(heading: str, page: pathlib.Path = PAGE) -> str:
+    return page.read_text("utf-8").split(f"\n{heading}\n")[1].split("\n#")[0]
 
 
 def documented() -> dict[str, set[str]]:

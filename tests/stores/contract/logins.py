@@ -1,4 +1,4 @@
-"""Rules 14 and 15 of docs/stores.md with a wrong clock at the web server, and an older server."""
+"""Rules 14 and 15 of README.md with a wrong clock at the web server, and an older server."""
 
 import contextlib
 import itertools

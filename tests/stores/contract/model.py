@@ -1,4 +1,4 @@
-"""What the rules of docs/stores.md allow after a case. It knows no store and no server command."""
+"""What the rules of README.md allow after a case. It knows no store and no server command."""
 
 import dataclasses
 import typing

@@ -54,7 +54,7 @@ class Pairs(StoreCase):
                     for case, facts in observed.items()
                     if (found := violations(case, permitted, facts))]
         if failures:
-            self.fail("\n".join([f"{store} breaks the rules of docs/stores.md in {len(failures)} "
+            self.fail("\n".join([f"{store} breaks the rules of the contract in {len(failures)} "
                                  f"of {len(observed)} cases:", *failures]))
         for difference in permitted if set(cases) >= set(default) else ():
             others = [each for each in permitted if each is not difference]

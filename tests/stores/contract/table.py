@@ -1,4 +1,4 @@
-"""The states and events of "Overlapping requests" in docs/stores.md."""
+"""The states and events of the rules in README.md."""
 
 import dataclasses
 

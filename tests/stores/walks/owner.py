@@ -10,7 +10,7 @@ from .steps import FORMS, LOGINS, OWNERS, PAST_GRACE, REVOCATIONS
 
 LOGGED_OUT = "the owner is logged out, but not with the usual store"
 LOGIN_ENDED = "somebody has ended the login"
-# How the entries of "What no store with one cookie can prevent" in docs/stores.md begin.
+# How the entries of "What no store with one cookie can prevent" in client/LIMITS.md begin.
 LIMITS = (
     MISSED_ID := "The browser misses the newest id",
     LATE_SESSION := "A visitor's session arrives last",

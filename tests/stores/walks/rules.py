@@ -1,4 +1,4 @@
-"""The first judge: what the rules of docs/stores.md forbid. It follows each cookie back to the
+"""The first judge: what the rules of ../contract forbid. It follows each cookie back to the
 login that it came from. Where a store may decide either way, it demands nothing."""
 
 import dataclasses

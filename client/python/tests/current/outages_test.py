@@ -1,4 +1,4 @@
-"""Tests the README's client setups under a burst of requests, and with a stopped or hung server."""
+"""Tests the manual's client setups under a burst of requests, and with a stopped or hung server."""
 
 import asyncio
 import pathlib
@@ -16,7 +16,8 @@ from clients import result
 
 from cloakroom import AsyncSessions, Sessions, _wire, any_node
 
-README = (pathlib.Path(__file__).parents[2] / "README.md").read_text()
+PAGES = "".join((pathlib.Path(__file__).parents[2] / page).read_text()
+                for page in ("README.md", "cloakroom/CORE.md"))
 BURST = 150
 
 
@@ -31,7 +32,7 @@ class OutagesTest(unittest.IsolatedAsyncioTestCase):
             self.token = Sessions(client, "shop").cloakroom.login("ana")
 
     def clients(self, timeout_s=10):
-        lines = set(re.findall(r"^client = (redis\..*)", README, re.M))
+        lines = set(re.findall(r"^client = (redis\..*)", PAGES, re.M))
         self.assertEqual(len(lines), 2)
         made = [eval(line.replace("6379", str(self.server.port)).replace("=10", f"={timeout_s}"))
                 for line in lines]
