@@ -82,13 +82,16 @@ RULES = (
          "stores:go long:for:bench/rows"),
     Rule("a test compares the states of all stores", r"client/.*/[sS]tate\.(js|php|rb)",
          "stores:for:tests/stores/contract"),
+    Rule("the contract's tests read it", r"client/LIMITS\.md tests/stores/contract/README\.md",
+         "stores:for:tests/stores/contract"),
     Rule("the stores are packed and installed",
          r"client/(node|python|php|ruby)/(?!tests?/).* client/pack\.sh package\.json",
          "stores:packages"),
     Rule("the packages contain it, or their tests run it",
          r"LICENSE client/pack\.sh client/(node|python)/.*(testing|manual|pytest_).* "
          r"client/python/pyproject\.toml client/node/package\.json "
-         r"docs/testing-(node|python)\.md docker/(portable|debian)/.* bench/train\.py "
+         r"docs/(testing-(node|python)|frameworks/django)\.md "
+         r"docker/(portable|debian)/.* bench/train\.py "
          r"tests/package/.*\.py", "package"),
 
     Rule("the chart", r"docker/chart/.* docker/(Dockerfile|kubernetes\.yaml|\w+\.sh) "
