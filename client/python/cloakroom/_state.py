@@ -10,7 +10,7 @@ EITHER = "~"  # Separates the old and the new token in the cookie after a lost r
 
 
 class State(enum.Enum):
-    """The session's state as known to the request. docs/stores.md defines the states."""
+    """The session's state as known to the request. tests/stores/contract defines the states."""
 
     NEW = "new"  # The session is not stored yet.
     ANONYMOUS = "anonymous"

@@ -1,4 +1,4 @@
-// A request's view of its stored session. docs/stores.md defines the rules for each state.
+// A request's view of its stored session. tests/stores/contract defines each state.
 'use strict';
 
 // For how long after a login or renewal a request with the old id counts as one that left the

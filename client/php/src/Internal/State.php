@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
-/** @internal The states of a request's session. All packages use these names, see docs/stores.md. */
+/** @internal The states of a request's session. See tests/stores/contract. */
 enum State
 {
     /** The session is not stored yet. */

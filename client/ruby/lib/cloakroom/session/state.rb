@@ -2,7 +2,7 @@
 
 module Cloakroom
   module Session
-    # The states of a request's session. All packages use these names, which docs/stores.md defines.
+    # The states of a request's session. tests/stores/contract defines them for all packages.
     module State
       NEW = :new               # The session is not stored yet.
       ANONYMOUS = :anonymous
