@@ -28,7 +28,7 @@ struct ServerSetup;
 struct Settings;
 
 /// Serves one shard to clients. Owns the server's components, wires them together, and runs them
-/// in each event-loop iteration. Only server.cc includes their headers, which keeps builds fast.
+/// in each event-loop iteration. This header includes none of theirs, which keeps builds fast.
 class Server {
  public:
   /// Creates a server. `persistence` stores the shard on disk, `replication` replicates it, and
