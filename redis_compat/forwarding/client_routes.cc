@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "store/base/check.h"
+
 namespace cloakroom {
 
 ClientRoutes::ClientRoutes(const ServerEnv& env, Iteration& iteration, Dispatcher& dispatcher,
@@ -138,6 +140,7 @@ void ClientRoutes::AwaitPrimary(PrimaryChannel& channel) {
 
 ClientRoute& ClientRoutes::Of(Connection& connection) {
   if (connection.route == nullptr) {
+    DCHECK(!routes_.contains(connection.client.id));
     auto route = std::make_unique<ClientRoute>(context_, connection);
     connection.route = route.get();
     routes_.emplace(connection.client.id, std::move(route));
@@ -146,6 +149,7 @@ ClientRoute& ClientRoutes::Of(Connection& connection) {
 }
 
 void ClientRoutes::Leave(Connection& connection) {
+  DCHECK(routes_.contains(connection.client.id));
   for (const auto& channel : std::exchange(connection.route, nullptr)->channels())
     for (auto* const list : {&context_.flushing, &context_.held_up, &waiting_})
       std::erase(*list, channel.get());

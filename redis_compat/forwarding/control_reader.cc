@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "store/base/check.h"
 #include "store/base/coding.h"
 
 namespace cloakroom {
@@ -23,6 +24,7 @@ size_t ControlMessageBytes(std::string_view head) {
 }  // namespace
 
 std::optional<ControlReader::Message> ControlReader::Read(std::string_view& input) {
+  DCHECK(!input.empty() && KindOf(input.front()) != 0);
   std::string_view whole =
       input.substr(0, is_unfinished_ ? ControlMessageBytes(buffer_) - buffer_.size()
                                      : ControlMessageBytes(input));

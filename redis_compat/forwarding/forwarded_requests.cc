@@ -52,6 +52,9 @@ void ForwardedRequests::Add(Request request) {
     first_ = 0;
   }
   request.bytes = text_.size() - std::exchange(added_, text_.size());
+  // Only a request that will be sent has its text. UpdateSpans writes into it.
+  DCHECK(request.fate != Fate::kSend || request.spans.empty() ||
+         request.spans.back() + kSpanDigits <= request.bytes);
   requests_.push_back(std::move(request));
 }
 
@@ -59,6 +62,7 @@ void ForwardedRequests::Pop(StringPool& pool) {
   CHECK(!empty());
   begin_ += requests_[first_].bytes;
   ++first_;
+  DCHECK(empty() ? begin_ == added_ : begin_ <= added_);
   if (empty()) Clear(pool);
 }
 
@@ -74,6 +78,7 @@ void ForwardedRequests::Clear(StringPool& pool) {
 
 void ForwardedRequests::TakeAll(
     StringPool& pool, FunctionRef<void(std::string_view bytes, const Request& request)> visit) {
+  DCHECK(!any_sent());  // a request that may be running must not go to a second primary
   const std::string text = std::exchange(text_, {});
   const std::vector<Request> requests = std::exchange(requests_, {});
   size_t at = begin_;
@@ -105,6 +110,7 @@ void ForwardedRequests::UpdateSpans(int64_t now_us) {
     const int64_t passed_ms = (now_us - request.spans_us) / 1000;
     request.spans_us += passed_ms * 1000;
     for (const size_t offset : request.spans) {
+      DCHECK(offset + kSpanDigits <= request.bytes);
       char* const digits = &text_[at + offset];
       int64_t span_ms = 0;
       std::from_chars(digits, digits + kSpanDigits, span_ms);
@@ -140,6 +146,7 @@ void ForwardedRequests::Lose(bool none_executed, uint32_t primary,
       request.bytes = 0;
     at = end;
   }
+  DCHECK(at == added_);  // the requests cover the text without a gap
   text_ = std::move(rest);
   begin_ = sent_ = 0;
   added_ = text_.size();

@@ -11,6 +11,7 @@
 #include "redis_compat/dispatch/late_revocation.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/replica_read.h"
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/features.h"
@@ -205,6 +206,8 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
                                           const Command& command, Args args, SlotRouter::Route to,
                                           std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
+  // A request for one shard is forwarded only once, and a queued one only with its EXEC.
+  DCHECK(!connection.client.origin.is_forwarded && !connection.client.multi.is_open);
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   ClientRoute& route = routes_.Of(connection);
   const bool blocks = MayBlock(spec, args);
@@ -311,6 +314,7 @@ bool Forwarding::EndIteration() {
 
 /// Makes the next command fail with `error`.
 Forwarding::Verdict Forwarding::Misroute(std::string error) {
+  DCHECK(!misroutes_);  // Take has cleared the error of the previous request
   dispatcher_.gate().SetMisroute(std::move(error));
   misroutes_ = true;
   return Verdict::kHere;

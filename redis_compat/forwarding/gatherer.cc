@@ -65,6 +65,7 @@ bool IsPartOfFanOut(ClientState& client, const Command& command) {
 }
 
 void Gatherer::Ask(ClientRoute& route, const Command& command, Args args, bool muted) {
+  DCHECK(route.order().split() == nullptr);  // or Conclude would take the replies for its own
   const bool is_split = command.spec->routing.split != nullptr &&
                         router_.Find(*command.spec, args, {}).kind != KeyPlace::Kind::kAll;
   if (is_split) return AskByKeys(route, command, args, muted);

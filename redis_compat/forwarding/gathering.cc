@@ -34,6 +34,7 @@ std::string GatheredError(const ShardReplies& replies) {
 }  // namespace
 
 void Gathering::Continue(const Gathering& last) {
+  DCHECK(last.done() && attempts_ == 1);
   until_us = last.until_us;
   on_reply = last.on_reply;
   attempts_ = last.attempts_ + 1;
@@ -62,6 +63,7 @@ void Gathering::Drop(size_t part) {
 }
 
 void Gathering::Forget(size_t part) {
+  DCHECK(!done() && parts_[part].reply.size() <= received_bytes_);
   received_bytes_ -= parts_[part].reply.size();
   std::string().swap(parts_[part].reply);
   parts_[part].restarted = has_lost_reply_ = true;

@@ -10,6 +10,7 @@
 
 #include "redis_compat/command/routing.h"
 #include "redis_compat/routing/merge.h"
+#include "store/base/check.h"
 
 namespace cloakroom {
 
@@ -44,10 +45,14 @@ class Gathering {
   [[nodiscard]] size_t ExpectIgnored() { return ExpectAs(Part::kIgnored); }
 
   void Append(size_t part, std::string_view piece) {
+    DCHECK(part < parts_.size() && !parts_[part].dropped);
     if (!is_abandoned_) parts_[part].reply += piece;
     received_bytes_ += piece.size();
   }
-  void End(size_t /*part*/) { ++ended_; }
+  void End(size_t /*part*/) {
+    DCHECK(!done());  // each part ends once
+    ++ended_;
+  }
   /// Completes a part with `reply`.
   void Settle(size_t part, std::string_view reply) {
     Append(part, reply);
@@ -70,6 +75,7 @@ class Gathering {
 
   /// The reply to one part. No value: it was dropped.
   [[nodiscard]] std::optional<std::string_view> ReplyOf(size_t part) const {
+    DCHECK(done() && part < parts_.size());
     if (parts_[part].dropped) return std::nullopt;
     return parts_[part].reply;
   }

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "store/base/check.h"
+
 namespace cloakroom {
 
 class Loopback::End final : public Stream {
@@ -28,6 +30,7 @@ class Loopback::End final : public Stream {
     return unwritten_.empty() ? Put(bytes) : 0;
   }
   void Write(std::string bytes, size_t from) override {
+    DCHECK(Unwritten() == 0 && from <= bytes.size());
     unwritten_ = std::move(bytes);
     written_ = from;
     loopback_.Wake(pair_);
@@ -125,6 +128,7 @@ void Loopback::Wake(Pair& pair) {
 void Loopback::Deliver() {
   if (due_.empty()) return;
   for (Pair* const pair : std::exchange(due_, {})) {
+    DCHECK(pair->is_due);  // a pair that was listed twice could be erased before its second turn
     pair->is_due = false;
     pair->first.Step();
     pair->second.Step();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "redis_compat/command/cluster/cluster_control.h"
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
 
@@ -27,6 +28,7 @@ Primaries::History& Primaries::HistoryOf(ShardId shard) {
 }
 
 void Primaries::OnPrimaryChanged(ShardId shard, bool is_here) {
+  DCHECK(!is_here || shard == router_.local_shard());
   if (shard == router_.local_shard()) is_here_ = is_here;
   if (is_here) BeginLeading();
   History& history = HistoryOf(shard);
@@ -100,6 +102,7 @@ void Primaries::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& wri
 }
 
 void Primaries::CheckOwnWrite(LastWrite& write) const {
+  DCHECK(is_here_);  // a replica may lack a record that is not lost
   if (write.sequence == 0 || keeps_(write.epoch, write.sequence)) return;
   write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUnreported};
 }
@@ -107,6 +110,7 @@ void Primaries::CheckOwnWrite(LastWrite& write) const {
 // Checks a client's last write to a removed shard. The write is known to have migrated only if the
 // primary that executed it also handed over the shard's last slots.
 void Primaries::CheckWriteToGone(ShardId shard, LastWrite& write) const {
+  DCHECK(shards_.at(shard).is_gone);
   const bool is_kept = write.sequence == 0 || write.epoch == shards_.at(shard).emptied_epoch;
   write = {.loss = is_kept ? write.loss : WriteLoss::kUnreported};
 }

@@ -115,6 +115,8 @@ void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
 }
 
 void PrimaryChannel::Add(ForwardedRequests::Request request) {
+  // A part has no ticket, and its Gathering outlives it. EndRequest checks the same.
+  DCHECK(request.part == 0 || (request.ticket == 0 && order_.gathering() != nullptr));
   has_written_ = has_written_ || !request.repeatable;
   if (request.ticket == 0 && request.part == 0) request.ticket = order_.TakeTicket(requests_);
   requests_.Add(std::move(request));
@@ -149,6 +151,7 @@ void PrimaryChannel::RecordWatch(const CommandSpec& spec) {
 }
 
 void PrimaryChannel::BeforeHere(const Command* command) {
+  DCHECK(idle());
   differs_ = true;
   if (!watches_ || command == nullptr) return;
   const uint64_t ends_watches = connection_.client.multi.is_open ? kUnwatchesInMulti : kUnwatches;
@@ -190,6 +193,7 @@ void PrimaryChannel::TellChanges() {
 }
 
 bool PrimaryChannel::Open() {
+  DCHECK(stream_ == nullptr && tracking_ == nullptr);
   ClientState& client = connection_.client;
   // Without the lease, this node cannot tell whether its successor has answered the request.
   if (client.origin.is_forwarded && !context_.primaries.serves()) return false;
@@ -251,6 +255,7 @@ bool PrimaryChannel::Reroute() {
 }
 
 void PrimaryChannel::Flush() {
+  DCHECK(flushing_);  // the channel is in ChannelContext::flushing once
   flushing_ = false;
   if (tracking_ != nullptr) return Write();
   if (waiting_ || requests_.unsent().empty()) return;
@@ -260,6 +265,7 @@ void PrimaryChannel::Flush() {
 }
 
 bool PrimaryChannel::Reopen() {
+  DCHECK(waiting_ && stream_ == nullptr);
   if (!Reroute()) {
     waiting_ = false;
     return true;
@@ -297,6 +303,7 @@ void PrimaryChannel::Wait() {
 int64_t PrimaryChannel::WaitedUs() const { return context_.clock.MonotonicUs() - waits_since_us_; }
 
 void PrimaryChannel::GiveUp() {
+  DCHECK(waiting_ && stream_ == nullptr);  // so no reply can follow the errors
   waiting_ = false;
   waits_since_us_ = 0;
   for (AnswerLost(); !requests_.empty(); AnswerLost()) {
@@ -331,6 +338,7 @@ void PrimaryChannel::HandBackWrites() {
 }
 
 void PrimaryChannel::AddLoss(WriteLoss loss) {
+  DCHECK(idle());
   if (loss <= last_write_.loss) return;
   last_write_ = {.loss = loss};
   if (stream_ != nullptr) Lose(true);  // reconnect to report the lost write in the greeting
@@ -467,6 +475,7 @@ void PrimaryChannel::EndReply() {
 /// Removes the oldest request, whose reply is complete.
 void PrimaryChannel::EndRequest() {
   const ForwardedRequests::Request request = requests_.front();
+  DCHECK(request.part == 0 || (request.ticket == 0 && order_.gathering() != nullptr));
   requests_.Pop(context_.iteration.replies().pool());
   is_served_ = false;
   if (request.part != 0)
@@ -573,6 +582,7 @@ bool PrimaryChannel::IsBackedUp(size_t divisor) const {
 }
 
 bool PrimaryChannel::ResumeReading() {
+  DCHECK(held_up_);  // the channel is in ChannelContext::held_up once
   if (IsBackedUp(2)) return false;
   held_up_ = false;
   if (stream_ != nullptr) stream_->StartReading();

@@ -5,6 +5,7 @@
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/dispatch/reply_memory.h"
 #include "redis_compat/forwarding/loopback.h"
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
@@ -84,15 +85,21 @@ void ReplyOrder::GiveTickets(ForwardedRequests& channel) {
   tickets_.resize(channel.size());
 }
 
+/// The buffer of a ticket that was issued and has not ended.
+ReplyOrder::Ticket& ReplyOrder::OpenTicket(uint32_t ticket) {
+  DCHECK(ticket - first_ticket_ < tickets_.size() && !tickets_[ticket - first_ticket_].ended);
+  return tickets_[ticket - first_ticket_];
+}
+
 void ReplyOrder::Restart(const ForwardedRequests::Request& request) {
   if (request.part != 0) return gathering_->Forget(request.part - 1);
   if (request.ticket != 0)
-    early_bytes_ -= std::exchange(tickets_[request.ticket - first_ticket_].text, {}).size();
+    early_bytes_ -= std::exchange(OpenTicket(request.ticket).text, {}).size();
 }
 
 bool ReplyOrder::KeepEarly(uint32_t ticket, std::string_view piece) {
   if (ticket == 0) return false;
-  Ticket& its = tickets_[ticket - first_ticket_];
+  Ticket& its = OpenTicket(ticket);
   if (ticket == first_ticket_ && its.text.empty()) return false;
   its.text += piece;
   early_bytes_ += piece.size();
@@ -115,7 +122,7 @@ size_t ReplyOrder::EarlyBytesFor(const ForwardedRequests& channel) const {
 
 void ReplyOrder::EndTicket(uint32_t ticket) {
   if (ticket == 0) return;
-  tickets_[ticket - first_ticket_].ended = true;
+  OpenTicket(ticket).ended = true;
   std::string& out = connection_.output.Writer(context_.iteration.replies().pool());
   while (!tickets_.empty() && tickets_.front().ended) {
     out += tickets_.front().text;
@@ -123,6 +130,7 @@ void ReplyOrder::EndTicket(uint32_t ticket) {
     tickets_.pop_front();
     ++first_ticket_;
   }
+  DCHECK(!tickets_.empty() || early_bytes_ == 0);
 }
 
 /// Whether this read must release its memory in favor of the oldest read. Otherwise incomplete
@@ -205,6 +213,7 @@ bool ReplyOrder::AwaitCapacity() {
 }
 
 void ReplyOrder::RepeatRead(FunctionRef<void(const Command&, Args, bool)> ask) {
+  DCHECK(gathering_ != nullptr && read_.size() > 0 && gives_up_ms_ != 0);
   if (MustYield()) return Report();
   if (!gathering_->done()) return;
   if (!AwaitCapacity()) return Report();
@@ -229,6 +238,7 @@ void ReplyOrder::EndGathering() {
                                      : ReplyTooLarge());
   else
     reply = context_.conclude(connection_, *gathering);
+  DCHECK(reply.has_value() == (gathering_ == nullptr));  // either a reply or another round
   if (!reply) return;
   read_ = MultiQueue();
   repeats_ = 0;

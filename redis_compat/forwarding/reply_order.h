@@ -52,12 +52,18 @@ class ReplyOrder {
   /// Sets SlotRouter::ClosesIfUncertain for the next multi-shard request.
   void set_closes_if_uncertain(bool closes) { closes_if_uncertain_ = closes; }
   /// Saves the next gathering's read-only command, to retry it if its replies do not fit in memory.
-  void KeepRead(const Command& command, Args args) { read_.Add(command, args); }
+  void KeepRead(const Command& command, Args args) {
+    DCHECK(gathering_ == nullptr && read_.size() == 0);
+    read_.Add(command, args);
+  }
   /// For a client in ChannelContext::large_reads. Drops its replies if memory is short, calls `ask`
   /// once it is the oldest and the reply fits, or refuses the read if it has waited too long.
   void RepeatRead(FunctionRef<void(const Command& command, Args args, bool muted)> ask);
   /// Makes subsequent gatherings the rounds of `split`, until it is reset with nullptr.
-  void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }
+  void SetSplit(std::unique_ptr<SplitTransaction> split) {
+    DCHECK((split == nullptr) != (split_ == nullptr));
+    split_ = std::move(split);
+  }
   [[nodiscard]] SplitTransaction* split() const { return split_.get(); }
 
   // Called by the channels.
@@ -88,6 +94,7 @@ class ReplyOrder {
     std::string text;
     bool ended = false;
   };
+  [[nodiscard]] Ticket& OpenTicket(uint32_t ticket);
   void EndGathering();
   [[nodiscard]] bool MustYield() const;
   [[nodiscard]] bool AwaitCapacity();

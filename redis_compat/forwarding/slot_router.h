@@ -10,6 +10,7 @@
 
 #include "redis_compat/command/registry.h"
 #include "redis_compat/routing/slot_rule.h"
+#include "store/base/check.h"
 #include "store/base/position.h"
 #include "store/cluster/ring/slot_map.h"
 #include "store/cluster/topology/topology.h"
@@ -43,6 +44,7 @@ class SlotRouter {
   [[nodiscard]] ShardId keyless() const { return keyless_; }
   /// kNoShard: the slot has no owner.
   [[nodiscard]] ShardId OwnerOf(uint32_t slot) const {
+    DCHECK(slot / kSlotCount < owners_.size());
     return owners_[slot / kSlotCount].OwnerOf(static_cast<uint16_t>(slot % kSlotCount));
   }
   /// See OwnersNumber.

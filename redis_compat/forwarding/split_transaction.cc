@@ -84,6 +84,7 @@ bool SplitTransaction::HasMoved(size_t part) const {
 
 std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
     TimeMs now, FunctionRef<bool(ShardId)> seems_dead) {
+  DCHECK(round_.empty());  // or a part in flight would be executed twice
   const bool has_effect = any_executed_ || any_uncertain_;
   // Discard an unsplittable transaction if this node has just learned of a second shard.
   if (!has_effect && failure_.empty() && router_.has_many() && !router_.splits())
@@ -105,6 +106,7 @@ std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
   }
   DeferBlocked();
   keep_only([](const Sent& sent) { return !sent.publishes; });
+  DCHECK(!round_.empty());  // the caller would take the transaction for finished
   std::vector<Part> parts;
   parts.reserve(round_.size());
   for (Sent& sent : round_) parts.push_back(Encode(sent, now));
@@ -123,6 +125,7 @@ void SplitTransaction::Divide() {
     }
     const CommandSpec& spec = SpecOf(piece);
     Step& step = steps_[piece.step];
+    DCHECK(step.pieces == nullptr);
     step.pieces = std::make_unique<Gathering>(spec.routing, 0, false);
     for (CommandPart& part : spec.routing.split(spec, Args(piece.args)))
       pieces.push_back({.step = piece.step,
@@ -235,6 +238,7 @@ void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
   for (const size_t at : sent.pieces) {
     const Piece& piece = pending_[at];
     Step& step = steps_[piece.step];
+    DCHECK(piece.element < elements.size());
     if (step.pieces != nullptr)
       step.pieces->Settle(piece.number, elements[piece.element]);
     else
@@ -243,6 +247,7 @@ void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
 }
 
 std::string SplitTransaction::Reply() const {
+  DCHECK(round_.empty() && (pending_.empty() || !failure_.empty()));
   if (!failure_.empty() && !any_executed_) return failure_;
   if (!failure_.empty())
     return fmt::format("-PARTIAL Some shards have executed their part, but shard {} replied: {}",

@@ -2,6 +2,8 @@
 
 #include <set>
 
+#include "store/base/check.h"
+
 namespace cloakroom {
 
 std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args args, uint32_t databases) {
@@ -37,6 +39,7 @@ TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& ro
 }
 
 TransactionPlan::Decision TransactionPlan::Decide(ShardId watching, bool is_here) const {
+  DCHECK(!client_.origin.is_forwarded);
   const bool watches = watching != kNoShard || !client_.multi.watched.empty();
   if (!needs_primary_ && !watches) return {Way::kHere};
   if (is_mixed_) return {Way::kMixed};
@@ -62,6 +65,7 @@ TransactionPlan::Decision TransactionPlan::Decide(ShardId watching, bool is_here
 // The forwarding node has already decided whether a transaction may be split. If the primary
 // decided again with a different topology, it could reject one part after others have run.
 std::string TransactionPlan::BoundError() const {
+  DCHECK(client_.origin.is_forwarded || client_.origin.cluster_aware);
   const Obstacle obstacle = slots_.ObstacleFor({.watches = !client_.multi.watched.empty(),
                                                 .cluster_aware = !client_.origin.is_forwarded,
                                                 .splits = true});
