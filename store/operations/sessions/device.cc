@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 
 #include "store/base/base64url.h"
+#include "store/base/check.h"
 #include "store/base/hash.h"
 #include "store/operations/sessions/session_rules.h"
 
@@ -34,6 +35,7 @@ bool IsSameSecret(std::string_view a, std::string_view b) {
 }
 
 std::string DeviceId(const SessionView& session, std::string_view secret) {
+  DCHECK(!session.anonymous());  // FindByDeviceId finds a session through its user
   std::string named(session.handle().view());
   named.append(secret).append(session.user);
   return EndedInSlot(ToBase64Url(named), SlotOf(session.user));

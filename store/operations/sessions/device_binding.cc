@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "store/base/base64url.h"
+#include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/sha256.h"
 #include "store/operations/sessions/device.h"
@@ -134,6 +135,7 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
 
 bool AdmitsDevice(const SessionSpace& space, const SessionSpace::Found& found,
                   std::string_view cookie, TimeMs now) {
+  DCHECK(found.entry != nullptr);  // an empty view has no binding, and would admit every cookie
   const SessionDevice device = space.DeviceOf(found.view);
   if (!device.binding) return true;
   const std::string hash = Truncated(Sha256(cookie));

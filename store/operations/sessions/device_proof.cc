@@ -89,6 +89,7 @@ OpenSslPtr<EVP_PKEY, EVP_PKEY_free> LoadKey(char algorithm, std::string_view byt
 /// Converts an ECDSA signature from the concatenated r and s of a JWT to DER, which OpenSSL
 /// expects.
 std::string DerSignature(std::string_view numbers) {
+  DCHECK(numbers.size() == 2 * kCoordinateBytes);
   const OpenSslPtr<ECDSA_SIG, ECDSA_SIG_free> signature(ECDSA_SIG_new());
   CHECK(signature != nullptr &&
         ECDSA_SIG_set0(signature.get(), NewNumber(numbers.substr(0, kCoordinateBytes)),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/hash.h"
 #include "store/operations/sessions/token.h"
@@ -16,6 +17,7 @@ constexpr uint64_t kTombstonesLeast = 10'000;
 }  // namespace
 
 uint64_t TombstonesMax(const SessionSpace& space, const Namespace& ns) {
+  DCHECK(space.PolicyOf(&ns).quota.any());
   const SessionQuota part = space.quotas().PartOf(space.PolicyOf(&ns).quota);
   uint64_t most = part.bytes == 0 ? UINT64_MAX : part.bytes / kTombstoneBytes;
   if (part.sessions != 0) most = std::min(most, part.sessions * kTombstonesForEachSession);

@@ -5,6 +5,7 @@
 #include <limits>
 #include <span>
 
+#include "store/base/check.h"
 #include "store/base/number.h"
 #include "store/base/text/memory_size.h"
 #include "store/operations/sessions/session.h"
@@ -194,6 +195,7 @@ std::vector<PolicyItem> ListPolicy(const SessionPolicy& stored) {
     if (name == "ack") add(ShowAck(policy));
     if (name == "preset") add(kPresets[static_cast<size_t>(policy.preset)]);
   }
+  DCHECK(items.size() == kOrder.size());  // each name has exactly one value
   return items;
 }
 
@@ -206,6 +208,7 @@ Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name, std::st
       return Fail(Code::kOutOfRange, "{} {}, must be {} to {}", item.name, number, item.min,
                   item.max);
     item.set(policy, number);
+    DCHECK(item.get(policy) == number);  // the item's range fits its member
     CutLifetimes(policy);
     return {};
   }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include <type_traits>
+#include "store/base/check.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/remote_login.h"
 #include "store/sessions/value/rotated_token.h"
@@ -57,6 +58,7 @@ TimeMs TombstoneMs(const Namespace& ns, const SessionPolicy& policy, TimeMs now)
 /// shard. If there are no others, the quota is temporarily exceeded.
 void EndAnonymous(const SessionSpace& space, const QuotaChange& change, Amount need, Amount excess,
                   TimeMs now, WriteBatch& batch) {
+  DCHECK(excess.any());
   const Namespace& ns = *change.ns;
   if (excess.sessions <= 0) need.sessions = 0;
   if (excess.bytes <= 0) need.bytes = 0;
@@ -64,6 +66,7 @@ void EndAnonymous(const SessionSpace& space, const QuotaChange& change, Amount n
   space.quotas().OldestAnonymous(ns, now, [&](const SessionKey& key) {
     if (change.old != nullptr && key == change.old->key) return true;
     const SessionSpace::Found found = space.Find(key, now);
+    DCHECK(found.entry != nullptr && found.view.anonymous());  // a quota evicts no user's session
     if (IsOutgoing(space, found, now)) return true;
     ended.push_back(key);
     const uint64_t bytes = space.BytesOf(*found.entry);
@@ -107,6 +110,7 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
                  FunctionRef<uint64_t()> bytes, TimeMs now, WriteBatch& batch) {
   const Namespace* const ns = change.ns;
   const SessionQuota& whole = space.PolicyOf(ns).quota;
+  DCHECK(whole.any() && (change.old == nullptr || change.old->entry != nullptr));
   if (ns != nullptr && (change.old == nullptr || change.old->view.user != user))
     TRY_VOID(FitTombstones(space, *ns, user.empty(), now, batch));
   const uint64_t old_bytes = change.old == nullptr ? 0 : space.BytesOf(*change.old->entry);
@@ -167,6 +171,7 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change, cons
 
 Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                       const SessionMergeOp& op, TimeMs now, WriteBatch& batch) {
+  DCHECK(change.old != nullptr && change.old->key == op.key);
   // Deleting fields is always allowed, even though a deletion marker can be larger than the value.
   if (op.meta.empty() && op.fields.empty()) return {};
   return FitItems(space, change, change.old->view.user, op, now, batch);
@@ -174,6 +179,7 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
 
 Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                       const SessionRotateOp& op, TimeMs now, WriteBatch& batch) {
+  DCHECK(change.old != nullptr && change.old->key == op.key);
   if (change.old->view.rotated_count() >= RotatedToken::kMax)
     TRY_VOID(FitTombstones(space, *change.ns, op.user.empty(), now, batch));
   const auto bytes = [&] {

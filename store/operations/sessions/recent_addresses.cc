@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "store/base/check.h"
 #include "store/base/text/ip_range.h"
 #include "store/operations/sessions/device.h"
 #include "store/sessions/value/session_text.h"
@@ -44,6 +45,7 @@ bool IsAddressDue(const SessionSpace& space, const SessionView& session, std::st
 
 void RecordAddress(const SessionSpace& space, const OpenedSession& opened, std::string_view address,
                    bool may_grow, TimeMs now, WriteBatch& batch) {
+  DCHECK(opened.found.state == SessionSpace::TokenState::kLive);
   const SessionView& session = opened.found.view;
   const TimeMs age = std::max<TimeMs>(now - session.created, 0);
   const std::string binary = BinaryAddress(address);

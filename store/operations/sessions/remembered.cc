@@ -146,6 +146,7 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
       secret = DeviceId(session, bytes);
       hash = Truncated(Sha256(*secret));
       sealed = Sealed(token.text, hash, bytes);
+      DCHECK(Sealed(token.text, hash, sealed) == bytes);  // as KnownSecret reads it for a twin
       device.remembered = {0, hash, std::max<TimeMs>(now - session.created, 0), sealed};
     }
     device.remembered->until = std::max<TimeMs>(session.abs_start + abs_ms - session.created, 1);
@@ -177,6 +178,7 @@ bool IsResumed(const SessionSpace& space, const SessionView& session) {
 Result<IssuedSession> ResumeSession(const SessionSpace& space, const FoundSession& found,
                                     const ResumeRequest& request, TimeMs now, Random& random,
                                     WriteBatch& batch) {
+  DCHECK(found.is_device());
   const SessionView& session = found.view;
   SessionDevice device = space.DeviceOf(session);
   CHECK(device.remembered.has_value());
@@ -195,6 +197,7 @@ Result<IssuedSession> ResumeSession(const SessionSpace& space, const FoundSessio
   TRY_VOID(CheckUnused(space, next, now));
   SessionPutOp put = Restarted(space, found, request, now);
   const std::string sealed = Sealed(request.secret, HashInKey(next), token);
+  DCHECK(Sealed(request.secret, HashInKey(next), sealed) == token);  // as a twin reads it
   remembered.sealed_at = std::max<TimeMs>(now - session.created, 0);
   remembered.sealed = sealed;
   device.resumed_auth = AuthOffset(session) + 1;

@@ -4,6 +4,7 @@
 #include <set>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/operations/sessions/logout_quota.h"
@@ -83,6 +84,7 @@ bool IsOutgoing(const SessionSpace& space, const SessionSpace::Found& found, Tim
 
 OutgoingSession OutgoingOf(const SessionSpace& space, const SessionSpace::Found& found,
                            TimeMs now) {
+  DCHECK(IsOutgoing(space, found, now));
   const SessionKey before = *LastRotated(found.view);
   return {.before = before,
           .parked = found.key,
@@ -122,6 +124,7 @@ Result<OutgoingSession> BeginOutgoing(const SessionSpace& space, const Presented
   op.disarms = RevokesOldTokens(space, view, request, now);
   op.user = view.user;
   op.next = InSlot(next, op.key.slot());
+  DCHECK(InSlot(op.next, op.nonce.slot()) == next);  // as OutgoingOf recovers it
   op.grace_until = now;
   op.tombstone_ms = policy.tombstone_ms;
   op.seen = view.seen;

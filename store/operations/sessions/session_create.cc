@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "store/base/check.h"
 #include "store/base/hash.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
@@ -54,6 +55,7 @@ TimeMs DeadlineOfPut(const SessionPutOp& op) {
 /// session is a login, which restarts its timeouts with the values for authenticated sessions.
 Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::Found& found,
                                  const SessionRequest& request, TimeMs now) {
+  DCHECK(found.state == TokenState::kLive);
   const SessionView& old = found.view;
   const Namespace& ns = space.NamespaceOf(old);
   const SessionPolicy& policy = space.PolicyOf(&ns);
@@ -82,6 +84,7 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
     op.abs_ms = now + *request.abs_ms - old.abs_start;
   }
   CutToPreset(policy, op.idle_ms, op.abs_ms);
+  DCHECK(login || op.abs_start + op.abs_ms <= old.abs());  // only a login extends the lifetime
   op.has_meta = request.meta.has_value();
   op.has_fields = request.fields.has_value();
   op.meta = request.meta.value_or(StringSpan());
@@ -114,6 +117,7 @@ Result<IssuedSession> CreateSession(const SessionSpace& space, const SessionRequ
     TRY_VOID(FitQuota(space, {ns, nullptr, issued.evicted}, op, now, batch));
   issued.token = IssueToken(slot, random);
   op.key = KeyOfToken(issued.token);
+  DCHECK(request.user.empty() || op.key.slot() == SlotOf(request.user));
   space.PrefetchBucket(op.key);  // prefetch the bucket for the new session
   op.handle = issued.handle = DerivedHandle(op.key);
   issued.version = op.version;

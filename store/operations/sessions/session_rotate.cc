@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/hash.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
@@ -68,6 +69,7 @@ std::optional<std::string> EarlierSuccessor(const SessionSpace& space, const Pre
 Result<IssuedSession> RotateInGrace(const SessionSpace& space, const PresentedToken& token,
                                     OpenedSession opened, const SetSessionRequest& changes,
                                     TimeMs now, WriteBatch& batch) {
+  DCHECK(opened.found.old_token && !opened.found.is_repeat);
   SessionView& view = opened.found.view;
   TRY(view.version, SetSession(space, token, changes, now, batch));
   const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(view));
@@ -113,6 +115,8 @@ Result<IssuedSession> ReplaceToken(const SessionSpace& space, const PresentedTok
   const SessionPolicy& policy = space.PolicyOf(&ns);
   const std::string_view user = request.user.value_or(view.user);
   const bool login = user != view.user;
+  DCHECK(!login || view.anonymous());    // a session never passes from one user to another
+  DCHECK(!found.is_repeat || !checked);  // a token past its grace period cannot log in
   TRY_VOID(CheckPlace(space, request, user, login, now));
   TRY(std::optional<SessionMergeOp> merge, MergeOf(space, found, request.changes));
   SessionRotateOp op;
@@ -149,6 +153,8 @@ Result<IssuedSession> ReplaceToken(const SessionSpace& space, const PresentedTok
         FitQuota(space, {&ns, &found, issued.evicted, merge ? &*merge : nullptr}, op, now, batch));
   issued.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
   op.next = KeyOfToken(issued.token);
+  DCHECK(op.next.slot() == op.nonce.slot());  // or IsOutgoing would take the session for parked
+  DCHECK(!login || request.to || op.next.slot() == SlotOf(user));
   space.PrefetchBucket(op.next);  // prefetch the bucket for the new token
   issued.handle = view.handle();
   issued.version = op.version;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/operations/sessions/device.h"
 #include "store/operations/sessions/logout_quota.h"
@@ -45,6 +46,7 @@ int64_t AuthMark(const SessionView& session) {
 }
 
 SessionPutOp UnchangedPut(const SessionSpace& space, const SessionSpace::Found& found) {
+  DCHECK(found.entry != nullptr);
   const SessionView& session = found.view;
   SessionPutOp op;
   op.key = found.key;
@@ -90,6 +92,7 @@ FoundSession FindSession(const SessionSpace& space, const SessionKey& token, Tim
 }
 
 void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch) {
+  DCHECK(found.cut && !found.is_dormant);
   SessionPutOp op = UnchangedPut(space, found);
   if (found.state != SessionSpace::TokenState::kEnded) return Add(batch, op);
   // End the session now, not retroactively, because nodes free expired sessions at different times.
@@ -104,6 +107,7 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
 
 Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,
                              const SessionSpace::Found& found) {
+  DCHECK(found.old_token);
   const uint16_t slot = found.key.slot();
   if (slot == token.slot() || space.IsOpen(slot)) return {};
   if (!space.Owns(slot)) return NoSession();
@@ -112,6 +116,7 @@ Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,
 
 bool RecordReuse(const SessionSpace& space, const SessionSpace::Found& found,
                  std::string_view only_ns) {
+  DCHECK(found.entry != nullptr);
   if (!space.IsOpen(found.key.slot())) {
     space.RecordRemoteReuse(found.key, only_ns);
     return false;
@@ -123,6 +128,7 @@ bool RecordReuse(const SessionSpace& space, const SessionSpace::Found& found,
 
 bool Follows(const SessionSpace& space, const PresentedToken& token,
              const SessionSpace::Found& found, TimeMs now) {
+  DCHECK(found.state == SessionSpace::TokenState::kRotated);
   const SessionView& session = found.view;
   if (token.if_rotated != IfRotated::kFollow || session.anonymous() ||
       IsOutgoing(space, found, now))
@@ -238,6 +244,7 @@ std::optional<std::vector<SessionHandle>> Trim(const SessionSpace& space, const 
   std::erase_if(newest, [&](const UserSession& session) { return cut.count(session.key) > 0; });
   if (self != nullptr)
     std::erase_if(newest, [&](const UserSession& session) { return session.key == *self; });
+  DCHECK(max > 0 && newest.size() >= max);
   const UserSession& last = newest[max - 1];
   if (self != nullptr) {
     const SessionView session = space.Find(*self, now).view;

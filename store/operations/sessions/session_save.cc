@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
@@ -105,6 +106,7 @@ SessionKey FreeKey(const SessionSpace& space, const PresentedToken& id, TimeMs n
 Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id,
                              const FoundSession* old, const SaveRequest& request, StringSpan fields,
                              TimeMs now, Random& random, WriteBatch& batch) {
+  DCHECK(old == nullptr || old->is_device());
   const Namespace* const ns = space.FindNamespace(id.ns);
   const SessionPolicy& policy = space.PolicyOf(ns);
   const std::string_view old_user = old == nullptr ? "" : old->view.user;
@@ -116,6 +118,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
   SessionPutOp op = old == nullptr ? SessionPutOp() : UnchangedPut(space, *old);
   if (old == nullptr) {
     op.key = FreeKey(space, id, now);
+    DCHECK(op.key.slot() == id.key.slot());  // commands are routed by the id
     op.handle = IssueHandle(random);
   } else if (ends) {
     op.handle = HandleAfterEnd(op.key, op.handle);
@@ -171,6 +174,7 @@ Result<SavedSession> Merge(const SessionSpace& space, const PresentedToken& id,
                            WriteBatch& batch) {
   const SessionView& old = found.view;
   const bool logout = request.user.value_or(old.user) != old.user;
+  DCHECK(!logout || request.user->empty());  // a login is never a merge
   TRY_VOID(SetSession(space, id,
                       {.if_version = old.version,
                        .deleted = request.deleted,

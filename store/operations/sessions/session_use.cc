@@ -2,6 +2,7 @@
 #include <set>
 #include <string>
 
+#include "store/base/check.h"
 #include "store/base/number.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/policy.h"
@@ -22,6 +23,7 @@ using TokenState = SessionSpace::TokenState;
 
 /// Logs a use of the session if one is due, along with any shortening of its timeouts.
 void RecordUse(const SessionSpace& space, OpenedSession& opened, TimeMs now, WriteBatch& batch) {
+  DCHECK(opened.found.state == TokenState::kLive);  // a slide must not revive a session
   const SessionView& view = opened.found.view;
   if (opened.found.cut) [[unlikely]]
     AddCut(space, opened.found, now, batch);
@@ -141,6 +143,7 @@ void SlideWith(const SessionSpace& space, OpenedSession& opened, const SetSessio
 Result<std::optional<SessionMergeOp>> MergeOf(const SessionSpace& space,
                                               const SessionSpace::Found& found,
                                               const SetSessionRequest& request) {
+  DCHECK(found.entry != nullptr);
   const Namespace& ns = space.NamespaceOf(found.view);
   if (request.meta.empty() && request.fields.empty() &&
       !AnyPresent(found.view, *ns.names, request.deleted))
@@ -162,6 +165,7 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const PresentedToke
   }
   if (opened.found.old_token) [[unlikely]]
     TRY_VOID(CheckSlotIsOpen(space, token.key, opened.found));
+  DCHECK(opened.found.entry != nullptr && now < opened.found.view.deadline());
   opened.seen = opened.found.view.seen;
   opened.deadline = opened.found.view.deadline();
   if (opened.found.view.unread()) [[unlikely]] {
@@ -175,6 +179,7 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const PresentedToke
 
 void RecordFirstRead(const SessionSpace& space, const FoundSession& found, TimeMs now,
                      WriteBatch& batch) {
+  DCHECK(found.view.unread());  // or the op would move the last use back
   if (found.cut) AddCut(space, found, now, batch);
   Add(batch, SessionSlideOp{found.key, found.view.created, found.view.idle_ms});
 }

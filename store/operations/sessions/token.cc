@@ -145,6 +145,7 @@ SessionNonce IssueNonce(uint16_t slot, Random& random) {
   SessionNonce nonce;
   random.Fill(nonce.bytes.data(), nonce.bytes.size());
   StoreInt(nonce.bytes.data(), slot);
+  DCHECK(nonce.slot() == slot && !nonce.chosen());  // the flags share the slot's two bytes
   return nonce;
 }
 
@@ -161,6 +162,7 @@ std::optional<SessionHandle> ParseHandle(std::string_view text) {
     for (size_t k = 0; k < 3; ++k)
       handle.bytes[i / 4 * 3 + k] = static_cast<char>(group >> (16 - 8 * k));
   }
+  DCHECK(HandleText(handle) == text);
   return handle;
 }
 

@@ -1,5 +1,6 @@
 #include "store/operations/sessions/undelivered.h"
 
+#include "store/base/check.h"
 #include "store/op/session_op.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -38,6 +39,7 @@ void RecordUndeliveredRotation(const SessionSpace& space, const SessionKey& toke
 
 void ForgetUndeliveredRotation(const SessionSpace& space, const SessionSpace::Found& found,
                                TimeMs now, WriteBatch& batch) {
+  DCHECK(found.entry != nullptr);
   if (found.view.rotated_count() == 0) return;
   const Namespace& ns = space.NamespaceOf(found.view);
   const std::string name = NameInSlot(found.key);

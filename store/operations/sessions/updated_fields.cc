@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "store/base/check.h"
+
 namespace cloakroom {
 
 void RecordUpdate(const SessionMergeOp& op, SessionDevice& device) {
@@ -42,7 +44,9 @@ std::vector<std::string> UpdatedFields(const SessionSpace& space, const SessionV
 UpdateKeeper::UpdateKeeper(const SessionSpace& space, const SessionView& session, int64_t seen)
     : session_(session),
       names_(*space.NamespaceOf(session).names),
-      updated_(UpdatedFields(space, session, seen)) {}
+      updated_(UpdatedFields(space, session, seen)) {
+  DCHECK(std::ranges::is_sorted(updated_));  // IsUpdated searches by bisection
+}
 
 void UpdateKeeper::Restrict(SetSessionRequest& request) {
   if (!request.logout) Restrict(request.deleted, request.fields, false);
@@ -54,6 +58,7 @@ void UpdateKeeper::Restrict(SaveRequest& request) {
 }
 
 void UpdateKeeper::Restrict(StringSpan& deleted, StringSpan& fields, bool replaces) {
+  DCHECK(deleted_.empty() && fields_.empty());  // a keeper serves one request
   if (updated_.empty()) [[likely]]
     return;
   for (const std::string_view name : deleted)

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/number.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/session_rules.h"
@@ -49,6 +50,7 @@ class SessionScanner {
 
   /// Lists some sessions of one slot, starting at position `at`. Returns the next position.
   uint64_t Step(uint64_t at) {
+    DCHECK(at < kEnd);
     const uint64_t slot_at = at >> kSlotShift << kSlotShift;
     return at - slot_at < kUsersAt ? ByToken(at, slot_at + kUsersAt) : ByUser(at, slot_at);
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "store/base/check.h"
 #include "store/operations/sessions/device.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session_rules.h"
@@ -71,6 +72,7 @@ Result<void> UpdateSessions(const SessionSpace& space, std::span<const FoundSess
   std::vector<SessionMergeOp> merges;
   std::deque<DeviceChange> records;
   for (const FoundSession& found : sessions) {
+    DCHECK(found.is_device() && found.view.ns == sessions.front().view.ns);
     if (changes.if_version) TRY_VOID(CheckVersion(found.view, changes.if_version));
     TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, found, changes));
     if (!merge) continue;
