@@ -93,7 +93,7 @@ UserAnswer UserAnswers::AnswerTo(const UserMessage& message) const {
 
 UserAnswer UserAnswers::Check(const UserMessage& message) const {
   UserAnswer answer = AnswerTo(message);
-  answer.count = IsBlocked(shard_.keys(), message.ns, message.user, shard_.now()) ? 1 : 0;
+  answer.set_blocked(IsBlocked(shard_.keys(), message.ns, message.user, shard_.now()));
   if ((!message.auth_wall && !message.auth_age_ms) || InjectBug(Bug::kLoginOutlivesRevocation))
     return answer;
   const SessionSpace& sessions = rpc_.sessions();
@@ -103,7 +103,7 @@ UserAnswer UserAnswers::Check(const UserMessage& message) const {
                              : AuthTime::OfAge(*message.auth_age_ms, shard_.now());
   const Result<TimeMs> checked = CheckAuthAt(sessions, sessions.FindNamespace(message.ns),
                                              message.user, login, 0, shard_.now());
-  if (!checked) answer.revoked = checked.error().message;
+  if (!checked) answer.set_refusal(checked.error());
   return answer;
 }
 
@@ -190,7 +190,7 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
     if (!fits) {
       // A duplicate message must not evict again.
       if (!is_stale) last_counts_.erase(UserHashOf(message));
-      answer.revoked = fits.error().message;
+      answer.set_refusal(fits.error());
       Reply(from, answer);
       return true;
     }

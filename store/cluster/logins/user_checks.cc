@@ -283,10 +283,10 @@ void UserChecks::Lock(Job& job) {
 }
 
 CallStatus UserChecks::OnLocked(Job& job, const UserAnswer& answer) {
-  if (answer.count != 0)
+  if (answer.blocked())
     Settle(job, Blocked());
-  else if (!answer.revoked.empty())
-    Settle(job, Fail(Code::kRevoked, "{}", answer.revoked));
+  else if (const std::optional<std::string_view> refusal = answer.refusal())
+    Settle(job, Fail(Code::kRevoked, "{}", *refusal));
   else if (job.request.cap.max == 0)
     Settle(job, {});
   else if (job.waiting.empty())

@@ -60,8 +60,8 @@ struct UserAnswer {
   ShardId from = kNoShard;
   uint64_t owners = 0;    // the responder's OwnersNumber
   TimeMs wall = 0;        // the wall-clock time of the answer
-  std::string revoked{};  // why the request was refused, or empty
-  uint64_t count = 0;     // the session count, or for a check 1 if the user is blocked
+  std::string revoked{};  // see refusal()
+  uint64_t count = 0;     // kCount: the user's sessions. Other answers: see blocked()
   /// kCount: the least recently seen sessions, in this order. kEvict: those that were ended.
   std::vector<Session> sessions{};
   /// The time since the last session transit, if the request had `delay_ms`.
@@ -69,6 +69,17 @@ struct UserAnswer {
   /// With `quiet_us`: why the message's `destination` would be refused.
   enum class Obstacle : uint8_t { kNone = 0, kNoMemory = 1, kExists = 2 } obstacle{};
   std::optional<SessionKey> successor{};  // the result of kResolve
+
+  /// kCheck, kLock: whether the user is blocked. The wire format has this flag in place of `count`.
+  [[nodiscard]] bool blocked() const { return count != 0; }
+  void set_blocked(bool is_blocked) { count = is_blocked ? 1 : 0; }
+  /// Why the request was refused, if it was. kCheck, kLock: the login precedes a revocation.
+  /// kEvict: `added_bytes` would not fit the quota.
+  [[nodiscard]] std::optional<std::string_view> refusal() const {
+    if (revoked.empty()) return std::nullopt;
+    return revoked;
+  }
+  void set_refusal(const Error& error) { revoked = error.message; }
 };
 
 [[nodiscard]] std::string Encode(const UserMessage& message);
