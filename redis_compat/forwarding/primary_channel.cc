@@ -518,6 +518,7 @@ void PrimaryChannel::Ended() {
 
 void PrimaryChannel::EndClient() {
   stream_.reset();
+  late_ = false;
   tracking_.reset();
   requests_.Clear(context_.iteration.replies().pool());
   context_.iteration.replies().CloseAfterReply(connection_);
