@@ -5,9 +5,9 @@
 
 #include <algorithm>
 #include <csignal>
-#include <span>
 
 #include "client/cli/backup/staging_folder.h"
+#include "client/cli/connection/calls.h"
 #include "store/snapshot/snapshot_reader.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_disk.h"
@@ -51,19 +51,14 @@ class InterruptGuard {
   static inline volatile std::sig_atomic_t fired_ = 0;
 };
 
-std::span<redisReply*> ElementsOf(const redisReply* reply) {
-  return {reply->element, reply->elements};
-}
-std::string_view BytesOf(const redisReply* reply) { return {reply->str, reply->len}; }
-
 tl::unexpected<Error> UnexpectedReply(const redisReply* reply) {
   if (reply->type != REDIS_REPLY_ERROR)
     return Fail(Code::kInvalid, "the reply to SNAPSHOT is malformed");
-  if (BytesOf(reply).starts_with("ERR unknown command"))
+  if (TextIn(*reply).starts_with("ERR unknown command"))
     return Fail(Code::kUnavailable,
                 "the server lacks the command SNAPSHOT of version 0.3.0: upgrade it, or use BACKUP "
                 "or cluster backup");
-  return Fail(Code::kVerbatim, "{}", BytesOf(reply));
+  return Fail(Code::kVerbatim, "{}", TextIn(*reply));
 }
 
 /// Asks the server to start a backup. Returns its manifest, still without file sizes and checksums.
@@ -71,20 +66,20 @@ Result<Manifest> RequestBackup(Link& link, ShowProgress show) {
   ReplyPtr reply;
   for (int attempt = 0; attempt < kBusyAttempts; ++attempt) {
     TRY(reply, link.Call(std::vector<std::string>{"SNAPSHOT", "BEGIN"}));
-    if (!BytesOf(reply.get()).starts_with("TRYAGAIN")) break;
+    if (!TextIn(*reply).starts_with("TRYAGAIN")) break;
     show(std::nullopt, "waiting for another backup or snapshot to end");
   }
-  const auto parts = ElementsOf(reply.get());
+  const auto parts = PartsOf(*reply);
   if (parts.size() < 5 || parts[4]->elements == 0) return UnexpectedReply(reply.get());
   Manifest manifest;
-  manifest.id = BytesOf(parts[0]);
+  manifest.id = TextIn(*parts[0]);
   // Use the local time, so that all backups in a directory are ordered by the same clock.
   manifest.created_ms = UvClock().WallMs();
-  manifest.cluster = BytesOf(parts[2]);
-  for (auto pairs = ElementsOf(parts[3]); pairs.size() >= 2; pairs = pairs.subspan(2))
-    manifest.settings.emplace(BytesOf(pairs[0]), BytesOf(pairs[1]));
-  for (const redisReply* const shard : ElementsOf(parts[4])) {
-    const auto numbers = ElementsOf(shard);
+  manifest.cluster = TextIn(*parts[2]);
+  for (auto pairs = PartsOf(*parts[3]); pairs.size() >= 2; pairs = pairs.subspan(2))
+    manifest.settings.emplace(TextIn(*pairs[0]), TextIn(*pairs[1]));
+  for (const redisReply* const shard : PartsOf(*parts[4])) {
+    const auto numbers = PartsOf(*shard);
     if (numbers.size() <= kCountNames.size()) return UnexpectedReply(shard);
     Manifest::File& file = manifest.files.emplace_back();
     file.shard = static_cast<uint64_t>(numbers[0]->integer);
@@ -109,10 +104,10 @@ Result<void> FetchSnapshots(Link& link, Disk& disk, Backup& backup, TimeMs show_
       TRY_VOID(link.Send(std::vector<std::string>{"SNAPSHOT", "READ", std::to_string(sent)}));
     TRY(const ReplyPtr reply, link.Next());
     if (reply->type == REDIS_REPLY_NIL) break;
-    const auto parts = ElementsOf(reply.get());
+    const auto parts = PartsOf(*reply);
     const size_t index = parts.size() < 3 ? SIZE_MAX : static_cast<size_t>(parts[0]->integer);
     if (index >= files.size()) return UnexpectedReply(reply.get());
-    TRY_VOID(files[index]->WriteNow(manifest.files[index].bytes, BytesOf(parts[2])));
+    TRY_VOID(files[index]->WriteNow(manifest.files[index].bytes, TextIn(*parts[2])));
     manifest.files[index].bytes += parts[2]->len;
     if (clock.MonotonicUs() < shows_us) continue;
     shows_us = clock.MonotonicUs() + show_each_ms * 1000;

@@ -47,11 +47,6 @@ using Stage = std::function<Result<std::string>(const ClusterScan&)>;
 
 std::string AddressOf(const Endpoint& node) { return fmt::format("{}:{}", node.host, node.port); }
 
-Result<ClusterReport> ReportOf(const Endpoint& node) {
-  TRY(Link link, Link::Open(node));
-  return AskReport(link);
-}
-
 /// Whether a node refuses the login or the command, so that waiting is unlikely to help.
 bool IsDenial(const Error& error) {
   constexpr std::string_view kSigns[] = {"WRONGPASS", "NOAUTH",   "NOPERM",

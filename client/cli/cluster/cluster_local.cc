@@ -109,10 +109,7 @@ Endpoint LocalEndpoint(int port) {
   return {.host = kLocalHost, .port = port, .timeout = std::chrono::milliseconds(kFormsMs)};
 }
 
-Result<ClusterReport> ReportAt(int port) {
-  TRY(Link link, Link::Open(LocalEndpoint(port)));
-  return AskReport(link);
-}
+Result<ClusterReport> ReportAt(int port) { return ReportOf(LocalEndpoint(port)); }
 
 /// Waits until all expected shards have formed and received their slots.
 Result<void> AwaitShards(const LocalClusterOptions& options) {

@@ -19,9 +19,7 @@ Result<void> CheckNoOldPrimary(const Endpoint& endpoint, const ClusterReport& re
     if (node.IsStandby() || node.role == "witness") continue;
     Endpoint there = EndpointOf(node, endpoint);
     there.timeout = std::chrono::seconds(1);
-    Result<Link> link = Link::Open(there);
-    if (!link) continue;
-    const ClusterReport its = AskReport(*link).value_or(ClusterReport());
+    const ClusterReport its = ReportOf(there).value_or(ClusterReport());
     const ClusterReport::Node* const self = its.Find(its.self);
     if (its.cluster == report.cluster && self != nullptr && self->role == "primary")
       return Fail(Code::kUnavailable,

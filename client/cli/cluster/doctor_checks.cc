@@ -50,8 +50,7 @@ Result<std::vector<std::string>> AskStrings(Link& link, const std::vector<std::s
     return Fail(Code::kUnavailable, "unexpected reply");
   }
   std::vector<std::string> strings;
-  for (const redisReply* const each : std::span(reply->element, reply->elements))
-    strings.emplace_back(each->str == nullptr ? "" : each->str, each->len);
+  for (const redisReply* const each : PartsOf(*reply)) strings.emplace_back(TextIn(*each));
   return strings;
 }
 

@@ -5,10 +5,9 @@
 #include <algorithm>
 #include <functional>
 #include <map>
-#include <span>
 #include <utility>
 
-#include "client/cli/cluster/cluster_link.h"
+#include "client/cli/connection/calls.h"
 
 namespace cloakroom {
 namespace {
@@ -28,10 +27,9 @@ Result<KeyPage> ScanKeys(Link& link, const std::string& cursor) {
     TRY_VOID(TextOf(std::move(reply)));
     return Fail(Code::kUnavailable, "unexpected reply");
   }
-  KeyPage page{{reply->element[0]->str, reply->element[0]->len}, {}};
-  for (const redisReply* const key :
-       std::span(reply->element[1]->element, reply->element[1]->elements))
-    page.keys.emplace_back(key->str, key->len);
+  KeyPage page{std::string(TextIn(*reply->element[0])), {}};
+  for (const redisReply* const key : PartsOf(*reply->element[1]))
+    page.keys.emplace_back(TextIn(*key));
   return page;
 }
 

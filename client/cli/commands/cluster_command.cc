@@ -191,10 +191,7 @@ Result<std::string> Recover(const Endpoint& endpoint) {
     // With several shards, the server itself refuses the recovery and explains the alternative.
     if (report.shards.size() > 1) break;
     if (self == nullptr || node.id == report.self || node.role == "witness") continue;
-    Endpoint there = EndpointOf(node, endpoint);
-    Result<Link> other = Link::Open(there);
-    const Result<ClusterReport> its_report =
-        other ? AskReport(*other) : Result<ClusterReport>(Fail(Code::kUnavailable, ""));
+    const Result<ClusterReport> its_report = ReportOf(EndpointOf(node, endpoint));
     const ClusterReport::Node* const its_self =
         its_report ? its_report->Find(its_report->self) : nullptr;
     if (its_self == nullptr) {

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "client/cli/commands/arguments.h"
-#include "client/cli/shell/conversation.h"
+#include "client/cli/connection/conversation.h"
 #include "client/cli/shell/reply_text.h"
 
 namespace cloakroom {

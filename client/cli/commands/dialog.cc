@@ -17,8 +17,7 @@ namespace {
 
 Result<ClusterReport> ReportAt(Endpoint endpoint) {
   endpoint.timeout = std::chrono::seconds(2);
-  TRY(Link link, Link::Open(endpoint));
-  return AskReport(link);
+  return ReportOf(endpoint);
 }
 
 /// Returns a reachable node, preferably `given`. Any other node must report the same cluster,

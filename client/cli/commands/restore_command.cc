@@ -11,9 +11,9 @@
 #include "client/cli/backup/catalog.h"
 #include "client/cli/cluster/cluster_link.h"
 #include "client/cli/cluster/cluster_progress.h"
-#include "client/cli/table/requests.h"
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/command_info.h"
+#include "redis_compat/resp/command_text.h"
 #include "store/base/format.h"
 #include "store/base/text/utf8.h"
 #include "store/cluster/topology/topology.h"
@@ -91,10 +91,10 @@ class TargetConnection {
     const redisReply& lines = **reply;
     if (lines.type != REDIS_REPLY_ARRAY)
       return Fail(Code::kUnavailable, "a restore of accounts needs ACL LIST, which failed: {}",
-                  std::string_view(lines.str, lines.len));
+                  TextIn(lines));
     std::map<std::string, AccountRules> accounts;
-    for (const redisReply* const each : std::span(lines.element, lines.elements)) {
-      std::string_view line(each->str, each->len);  // each line is "user NAME RULES"
+    for (const redisReply* const each : PartsOf(lines)) {
+      std::string_view line = TextIn(*each);  // each line is "user NAME RULES"
       line.remove_prefix(line.find(' ') + 1);
       const std::string_view name = line.substr(0, line.find(' '));
       accounts.emplace(name, line.substr(name.size()));
@@ -128,7 +128,8 @@ class TargetConnection {
 
   [[nodiscard]] Result<std::string> Exchange(const RestoreLink::Commands& commands) {
     std::string bytes;
-    for (const auto& args : commands) bytes += tables::Request({args.begin(), args.end()});
+    for (const auto& args : commands)
+      AppendCommand(bytes, std::vector<std::string_view>(args.begin(), args.end()));
     TRY_VOID(link_->Write(bytes));
     for (size_t i = 1; i < commands.size(); ++i) TRY_VOID(link_->Next());
     return TextOf(link_->Next());

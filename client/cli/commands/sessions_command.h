@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cli/shell/conversation.h"
+#include "client/cli/connection/conversation.h"
 
 namespace cloakroom {
 

@@ -2,7 +2,7 @@
 
 #include <string>
 #include <vector>
-#include "client/cli/shell/conversation.h"
+#include "client/cli/connection/conversation.h"
 
 namespace cloakroom {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "client/link.h"
+#include "client/cli/connection/calls.h"
 #include "store/env/clock.h"
 #include "store/uv/uv_loop.h"
 
@@ -23,11 +23,6 @@ using Commands = std::vector<ArgList>;
 ///   errors  kVerbatim     the node rejected the account
 ///           kUnavailable  the node did not reply
 using Replies = Result<std::vector<ReplyPtr>>;
-
-/// Returns the text of a string or error reply. Empty for other replies.
-[[nodiscard]] inline std::string_view TextIn(const redisReply& reply) {
-  return {reply.str, reply.len};
-}
 
 /// A pool of blocking connections to one node, used from the event loop's thread pool.
 class NodeLinks : public std::enable_shared_from_this<NodeLinks> {

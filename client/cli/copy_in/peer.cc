@@ -56,13 +56,13 @@ Result<ReplyPtr> Peer::SelectNow(uint32_t db) {
 
 /// Connects, and remembers under which of its two names the server's certificate was accepted.
 Result<Link> Peer::Open() {
-  Result<Link> first = tables::OpenForPipelining(endpoint_);
+  Result<Link> first = OpenForPipelining(endpoint_);
   if (first || options_.other_name.empty() ||
       first.error().message.find("certificate is refused") == std::string::npos)
     return first;
   Endpoint other = endpoint_;
   other.tls->server_name = options_.other_name;
-  Result<Link> second = tables::OpenForPipelining(other);
+  Result<Link> second = OpenForPipelining(other);
   if (!second) return first;
   options_.other_name = std::exchange(endpoint_, other).tls->server_name;
   return second;

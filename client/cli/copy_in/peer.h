@@ -8,17 +8,14 @@
 #include <utility>
 #include <vector>
 
-#include "client/cli/table/requests.h"
-#include "client/link.h"
+#include "client/cli/connection/calls.h"
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 
 namespace cloakroom::copy_in {
 
-using tables::ArgList;
-using tables::PartsOf;
-using tables::TextIn;
+using ArgList = std::vector<std::string_view>;
 
 /// A pipelined connection to one server, opened on demand. Throughout this folder, kUnavailable
 /// marks a transient error, and kNoAuth a command that the server lacks or forbids. Any other

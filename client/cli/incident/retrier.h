@@ -3,7 +3,7 @@
 #include <functional>
 #include <string>
 
-#include "client/cli/shell/conversation.h"
+#include "client/cli/connection/conversation.h"
 #include "store/base/time.h"
 
 namespace cloakroom::incident {

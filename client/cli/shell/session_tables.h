@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "client/cli/connection/conversation.h"
 #include "client/cli/format/text_layout.h"
-#include "client/cli/shell/conversation.h"
 #include "client/cli/shell/user_names.h"
 
 namespace cloakroom {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cli/shell/conversation.h"
+#include "client/cli/connection/conversation.h"
 #include "client/cli/shell/reply_text.h"
 
 namespace cloakroom {

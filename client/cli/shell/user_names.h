@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "client/cli/shell/conversation.h"
+#include "client/cli/connection/conversation.h"
 
 namespace cloakroom {
 

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/cli/connection/calls.h"
 #include "client/cli/table/requests.h"
 #include "store/base/time.h"
 #include "store/uv/uv_clock.h"

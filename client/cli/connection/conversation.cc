@@ -1,4 +1,4 @@
-#include "client/cli/shell/conversation.h"
+#include "client/cli/connection/conversation.h"
 
 #include <absl/strings/ascii.h>
 #include <poll.h>
