@@ -196,7 +196,8 @@ MAY_INCLUDE = {
     "client/cli/table": ["client", "client/cli/connection",
                          "redis_compat/resp", "store/rows/folding.h", "store/rows/unique_value.h",
                          "store/rows/user_row.h", "store/uv/uv_clock.h"],
-    "client/cli/connection": ["client", "redis_compat/command/args.h", "redis_compat/resp"],
+    "client/cli/connection": ["client", "redis_compat/command/args.h", "redis_compat/resp",
+                              "store/env/clock.h"],
     "client/cli/format": [],
 }
 # These folders are parts of a layer. They have its row in the table, and whoever may include the

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "client/cli/connection/retry.h"
 #include "client/cli/copy_in/check.h"
 #include "client/cli/copy_in/target.h"
 
@@ -25,15 +26,20 @@ class CheckAlone {
     TRY_VOID(target_.Greet(/*writes=*/false));
     TRY(const std::optional<TimeMs> target_ms, target_.peer().Time());
     TRY_VOID(source_.Greet(target_ms));
-    Result<CheckReport> report = Attempt();
-    for (const TimeMs failed_ms = Now(); !report && report.error().code == Code::kUnavailable &&
-                                         Now() - failed_ms < options_.patience_ms;) {
-      options_.display.show(std::nullopt, "waiting: " + report.error().message);
+    Result<CheckReport> report;
+    const auto attempt = [&]() -> Result<void> {
+      report = Attempt();
+      TRY_VOID(report);
+      return {};
+    };
+    const auto pause = [this](const Error& error) {
+      options_.display.show(std::nullopt, "waiting: " + error.message);
       source_.Close();
       target_.Close();
-      TRY_VOID(wait_(kBetweenAttemptsMs));
-      report = Attempt();
-    }
+      return wait_(kBetweenAttemptsMs);
+    };
+    // A check that gives up reports its last error as it is.
+    static_cast<void>(Retry(clock_, options_.patience_ms, attempt, pause));
     if (!report) return tl::unexpected(report.error());
     const Result<std::string> verdict = report->Verdict();
     if (!verdict)

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/cli/connection/retry.h"
 #include "client/cli/copy_in/check.h"
 #include "client/cli/copy_in/key_copier.h"
 #include "client/cli/copy_in/streams.h"
@@ -49,12 +50,10 @@ class LiveCopy {
   [[nodiscard]] Result<void> Run() {
     TRY_VOID(Greet());
     while (stage_ != Stage::kDone) {
-      Result<void> done = Round();
-      if (done) {
-        trouble_.clear();
-        continue;
-      }
-      if (done.error().code == Code::kUnavailable) done = Endure(done.error());
+      Result<void> done = Retry(
+          clock_, options_.patience_ms, [this] { return Round(); },
+          [this](const Error& error) { return Endure(error); });
+      trouble_.clear();
       if (done) continue;
       if (stage_ == Stage::kDumps) return done;
       return Fail(done.error().code,
@@ -302,11 +301,8 @@ class LiveCopy {
     return {};
   }
 
-  /// Drops the connections and waits, unless errors have lasted too long.
+  /// Drops the connections after a transient error, and waits.
   [[nodiscard]] Result<void> Endure(const Error& error) {
-    if (trouble_.empty()) trouble_since_ms_ = Now();
-    if (Now() - trouble_since_ms_ >= options_.patience_ms)
-      return Fail(error.code, "gave up after {} s: {}", options_.patience_ms / 1000, error.message);
     if (std::exchange(trouble_, error.message) != error.message)
       options_.display.say(fmt::format("{}; trying again", error.message));
     for (const auto& [db, keys] : std::exchange(changed_, {}))
@@ -400,7 +396,6 @@ class LiveCopy {
 
   bool failed_ = false;  // the connections were dropped after an error
   std::string trouble_;  // the last error, cleared when a round succeeds
-  TimeMs trouble_since_ms_ = 0;
   TimeMs scanned_ms_ = 0;
   TimeMs arrived_ms_ = 0;  // the target has all of the source's writes before this time
   TimeMs written_ms_ = 0;  // when the last write was copied

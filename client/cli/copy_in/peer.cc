@@ -2,10 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <array>
 #include <charconv>
 
+#include "client/cli/connection/retry.h"
 #include "redis_compat/resp/command_text.h"
 #include "store/base/hash.h"
 #include "store/base/text/shown_text.h"
@@ -13,20 +12,17 @@
 namespace cloakroom::copy_in {
 namespace {
 
-constexpr std::array<std::string_view, 9> kPassingErrors = {
-    "CLUSTERDOWN", "TRYAGAIN", "UNCERTAIN", "PARTIAL",   "LOADING",
-    "MASTERDOWN",  "BUSY",     "READONLY",  "NOREPLICAS"};
-
 uint64_t LeadingNumber(std::string_view text) {
   uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);
   return number;
 }
 
+/// READONLY counts too, because Target::Greet rejects a replica. A later one means a failover.
 bool IsTransient(const redisReply& reply) {
   const std::string_view text = TextIn(reply);
   return reply.type == REDIS_REPLY_ERROR &&
-         std::ranges::count(kPassingErrors, text.substr(0, text.find(' '))) > 0;
+         (IsTransientReply(text) || text.substr(0, text.find(' ')) == "READONLY");
 }
 
 }  // namespace

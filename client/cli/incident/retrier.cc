@@ -1,10 +1,9 @@
 #include "client/cli/incident/retrier.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
-#include "client/cli/table/pipeline.h"
+#include "client/cli/connection/retry.h"
 #include "store/base/hash.h"
 #include "store/table/table.h"
 #include "store/uv/uv_clock.h"
@@ -26,26 +25,29 @@ Retrier::Retrier(Options options)
     : options_(std::move(options)), server_(WithReplyTimeout(options_.find_node())) {}
 
 Result<ReplyTree> Retrier::Ask(const Conversation::ArgList& args) {
-  std::optional<TimeMs> failing_since;
-  while (!options_.is_interrupted()) {
-    Result<ReplyTree> reply = server_.Ask(args);
-    if (reply) return reply;
-    const Error& error = reply.error();
-    if (error.message.starts_with("ERR unknown"))
-      return Fail(error.code, "this needs Cloakroom 0.4.0 or later: {}", error.message);
-    const bool is_lost = error.code == Code::kUnavailable;
-    if (!is_lost && !tables::IsTransient(error.message)) return reply;
-    const TimeMs now = UvClock().MonotonicUs() / 1000;
-    failing_since = failing_since.value_or(now);
-    if (now - *failing_since >= options_.patience_ms)
-      return Fail(Code::kUnavailable, "gave up after {} s: {}", options_.patience_ms / 1000,
-                  error.message);
+  const auto check_interrupt = [this]() -> Result<void> {
+    if (options_.is_interrupted()) return Fail(Code::kUnavailable, "interrupted");
+    return {};
+  };
+  ReplyTree reply;
+  const auto attempt = [&]() -> Result<void> {
+    TRY(reply, server_.Ask(args));
+    return {};
+  };
+  const auto pause = [&](const Error& error) {
     has_repeated_ = true;
     options_.show_wait(error.message);
     UvClock::Sleep(kRetryPauseMs);
-    if (is_lost) server_ = WithReplyTimeout(options_.find_node());
-  }
-  return Fail(Code::kUnavailable, "interrupted");
+    if (error.code == Code::kUnavailable) server_ = WithReplyTimeout(options_.find_node());
+    return check_interrupt();
+  };
+  TRY_VOID(check_interrupt());
+  UvClock clock;
+  Result<void> done = Retry(clock, options_.patience_ms, attempt, pause);
+  if (!done && done.error().message.starts_with("ERR unknown"))
+    done.error().message.insert(0, "this needs Cloakroom 0.4.0 or later: ");
+  TRY_VOID(done);
+  return reply;
 }
 
 Result<void> Retrier::ForEachPage(Conversation::ArgList args,

@@ -1,7 +1,6 @@
 #include "client/cli/table/pipeline.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "store/base/hash.h"
@@ -20,13 +19,6 @@ constexpr TimeMs kPauseMs = 100;
 size_t BytesOf(const Job& job) { return job.request.size() + job.text.size() + job.memo.size(); }
 
 }  // namespace
-
-bool IsTransient(std::string_view error) {
-  constexpr std::array<std::string_view, 8> kPrefixes = {"TRYAGAIN",   "UNCERTAIN", "CLUSTERDOWN",
-                                                         "PARTIAL",    "LOADING",   "BUSY",
-                                                         "MASTERDOWN", "NOREPLICAS"};
-  return std::ranges::find(kPrefixes, error.substr(0, error.find(' '))) != kPrefixes.end();
-}
 
 Pipeline::Pipeline(Target target, size_t connections, Handler handler)
     : target_(std::move(target)),
@@ -88,11 +80,11 @@ Result<void> Pipeline::ReceiveBatch(Lane& lane) {
   for (size_t i = 0; i < jobs.size(); ++i) {
     const Result<ReplyPtr> reply = lane.link->Next();
     if (!reply) return Lose(lane, i, reply.error());
-    if ((*reply)->type == REDIS_REPLY_ERROR && IsTransient(TextIn(**reply))) {
+    if ((*reply)->type == REDIS_REPLY_ERROR && IsTransientReply(TextIn(**reply))) {
       jobs[i].is_retry = true;
       TRY_VOID(RecordFailure(lane, jobs[i], TextIn(**reply)));
     } else {
-      jobs[i].failing_since = 0;
+      jobs[i].failures = {};
       TRY(const Then then, handler_(jobs[i], **reply));
       if (then == Then::kDone) continue;
     }
@@ -118,10 +110,8 @@ Result<void> Pipeline::Lose(Lane& lane, size_t done, const Error& error) {
 
 Result<void> Pipeline::RecordFailure(Lane& lane, Job& job, std::string_view reason) {
   const TimeMs now = Now();
-  if (job.failing_since == 0) job.failing_since = now;
   lane.not_before = now + kPauseMs;
-  if (now - job.failing_since < target_.patience_ms) return {};
-  return Fail(Code::kUnavailable, "gave up after {} s: {}", target_.patience_ms / 1000, reason);
+  return job.failures.Add(now, target_.patience_ms, reason);
 }
 
 tl::unexpected<Error> ServerRefuses(const redisReply& reply) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/cli/connection/calls.h"
+#include "client/cli/connection/retry.h"
 #include "client/cli/table/requests.h"
 #include "store/base/time.h"
 #include "store/uv/uv_clock.h"
@@ -30,8 +31,8 @@ struct Job {
   uint64_t line = 0;
   std::string text{};
   std::string memo{};
-  TimeMs failing_since = 0;  // 0: the last attempt did not fail
-  bool is_retry = false;     // an earlier attempt failed, but may have been executed
+  FailureStreak failures{};
+  bool is_retry = false;  // an earlier attempt failed, but may have been executed
 };
 
 /// Pipelines commands over several connections, so that the writes in flight share one sync.
@@ -73,7 +74,7 @@ class Pipeline {
   [[nodiscard]] Result<void> Lose(Lane& lane, size_t done, const Error& error);
   [[nodiscard]] Result<void> RecordFailure(Lane& lane, Job& job, std::string_view reason);
   static void Queue(Lane& lane, Job job);
-  [[nodiscard]] TimeMs Now() { return clock_.MonotonicUs() / 1000 + 1; }
+  [[nodiscard]] TimeMs Now() { return clock_.MonotonicUs() / 1000; }
 
   const Target target_;
   const Handler handler_;
@@ -84,9 +85,6 @@ class Pipeline {
   std::string requests_;
   UvClock clock_;
 };
-
-/// Whether the cause of an error reply passes by itself, so that the command should be repeated.
-[[nodiscard]] bool IsTransient(std::string_view error);
 
 /// Converts an unexpected error reply to an Error.
 [[nodiscard]] tl::unexpected<Error> ServerRefuses(const redisReply& reply);
