@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <memory>
@@ -12,7 +13,6 @@
 #include <set>
 
 #include "client/cli/backup/staging_folder.h"
-#include "client/cli/table/file/text_file.h"
 #include "store/base/check.h"
 #include "store/base/format.h"
 #include "store/base/sha256.h"
@@ -45,7 +45,8 @@ Result<uint64_t> SizeOfFile(const fs::path& path) {
 }
 
 Result<void> ReadInPieces(const std::string& path, FunctionRef<void(std::string_view)> take) {
-  const tables::FilePtr file(std::fopen(path.c_str(), "rb"));
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"),
+                                                             std::fclose);
   std::string buffer(size_t{256} << 10, '\0');
   while (file != nullptr && std::ferror(file.get()) == 0) {
     if (std::feof(file.get()) != 0) return {};

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 
-#include "client/cli/table/file/json_lines.h"
+#include "client/cli/format/json_text.h"
 #include "store/base/format.h"
 #include "store/base/sha256.h"
 
@@ -96,8 +96,7 @@ std::string EncodeManifest(const Manifest& manifest) { return ToJson(manifest).d
 // Parses a manifest leniently, then validates it by checking that it encodes back to the same
 // document.
 Result<Manifest> DecodeManifest(std::string_view text) {
-  if (tables::IsJsonTooDeep(text))
-    return Fail(Code::kDamaged, "{} is nested too deeply", kManifestName);
+  if (IsJsonTooDeep(text)) return Fail(Code::kDamaged, "{} is nested too deeply", kManifestName);
   const auto precedes_value = [](char c) { return c == ',' || c == '[' || c == '{'; };
   if (std::ranges::count_if(text, precedes_value) > kManifestValuesMax)
     return Fail(Code::kDamaged, "{} has more than {} values", kManifestName, kManifestValuesMax);

@@ -6,8 +6,8 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "client/cli/format/json_text.h"
 #include "client/cli/format/text_layout.h"
-#include "client/cli/table/file/json_lines.h"
 #include "store/base/format.h"
 #include "store/base/hash.h"
 
@@ -22,7 +22,7 @@ constexpr size_t kShownIdDigits = 16;
 
 /// Values are copied recursively, so a reply that is nested too deeply counts as null.
 Json ParseReply(std::string_view text) {
-  return tables::IsJsonTooDeep(text) ? Json() : Json::parse(text, nullptr, false);
+  return IsJsonTooDeep(text) ? Json() : Json::parse(text, nullptr, false);
 }
 
 /// The member `name` of an object, or null if there is none.

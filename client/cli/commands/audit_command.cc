@@ -5,10 +5,10 @@
 
 #include "client/cli/commands/arguments.h"
 #include "client/cli/commands/dialog.h"
+#include "client/cli/format/json_text.h"
 #include "client/cli/incident/audit_merge.h"
 #include "client/cli/incident/typed_time.h"
 #include "client/cli/shell/user_names.h"
-#include "client/cli/table/file/json_lines.h"
 #include "redis_compat/events/audit_event.h"
 #include "store/uv/uv_clock.h"
 
@@ -74,7 +74,7 @@ int RunAuditCommand(const std::vector<std::string>& args, bool json) {
   const auto print = [&](const incident::AuditRecord& record) {
     has_user = has_user || (query.user && record["user"] == *query.user);
     std::string line = !json         ? record.Text()
-                       : is_terminal ? tables::WithPrintableJson(record.json())
+                       : is_terminal ? WithPrintableJson(record.json())
                                      : record.json();
     return dialog.Print(line += '\n');
   };

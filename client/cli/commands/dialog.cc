@@ -8,9 +8,9 @@
 #include <iostream>
 
 #include "client/cli/cluster/cluster_link.h"
+#include "client/cli/format/folded_text.h"
 #include "client/cli/format/text_layout.h"
 #include "client/cli/shell/shell.h"
-#include "client/cli/table/file/columns.h"
 
 namespace cloakroom {
 namespace {
@@ -51,7 +51,7 @@ bool Dialog::Confirms(const std::string& question) {
   std::getline(std::cin, answer);
   std::cin.clear();
   std::clearerr(stdin);
-  return tables::Folded(answer) == "y" || tables::Folded(answer) == "yes";
+  return Folded(answer) == "y" || Folded(answer) == "yes";
 }
 
 int Dialog::Finish(const Result<std::string>& text) {

@@ -94,7 +94,7 @@ Result<std::string> RunSearch(Conversation& server, UserNames& names,
   const auto show = [&](std::optional<double> done, const std::string& text) {
     if (!is_quiet) dialog.progress().Show(done, text);
   };
-  tables::Meter meter({Progress::kLookEachMs, show, {}, {}}, "session");
+  Meter meter({Progress::kLookEachMs, show, {}, {}}, "session");
   incident::SessionSearch search(retrier, meter, request.ns, a.user, filter);
   if (a.revokes) return RevokeMatches(search, retrier, a, request, dialog);
   TRY_VOID(search.List(request.json, [&](const std::string& text) { return dialog.Print(text); }));

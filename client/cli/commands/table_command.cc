@@ -14,6 +14,7 @@
 #include "client/cli/cluster/cluster_link.h"
 #include "client/cli/cluster/cluster_progress.h"
 #include "client/cli/commands/arguments.h"
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/commands.h"
 #include "client/cli/table/file/columns.h"
 #include "client/cli/table/file/friend_columns.h"
@@ -112,7 +113,7 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
 Result<void> ReadMappings(const std::vector<std::string>& args, tables::FileOptions& file) {
   for (const std::string& text : args) {
     const size_t at = text.rfind('=');
-    if (at == text.npos || at == 0 || tables::Folded(text.substr(at + 1)).empty())
+    if (at == text.npos || at == 0 || Folded(text.substr(at + 1)).empty())
       return Fail(Code::kInvalid, "--map {} must be SOURCE=FIELD, or SOURCE=- to leave it out",
                   text);
     const tables::Mapping mapping{text.substr(0, at), text.substr(at + 1)};
@@ -155,11 +156,11 @@ Result<void> ReadFileOptions(TableArguments& a, tables::Kind kind) {
   if (!a.separator.empty()) file.separator = a.separator.front();
   if (!a.quotes.empty()) file.quotes = a.quotes == "yes";
   if (!a.escapes.empty()) file.escapes = a.escapes == "yes";
-  if (a.dates == "day-first") file.times.order = tables::DateOrder::kDayFirst;
-  if (a.dates == "month-first") file.times.order = tables::DateOrder::kMonthFirst;
-  if (a.time_unit == "s") file.times.unit = tables::TimeUnit::kSeconds;
-  if (a.time_unit == "ms") file.times.unit = tables::TimeUnit::kMilliseconds;
-  if (a.time_unit == "days") file.times.unit = tables::TimeUnit::kDays;
+  if (a.dates == "day-first") file.times.order = DateOrder::kDayFirst;
+  if (a.dates == "month-first") file.times.order = DateOrder::kMonthFirst;
+  if (a.time_unit == "s") file.times.unit = TimeUnit::kSeconds;
+  if (a.time_unit == "ms") file.times.unit = TimeUnit::kMilliseconds;
+  if (a.time_unit == "days") file.times.unit = TimeUnit::kDays;
   if (a.zone.empty() || a.zone == "UTC") return {};
   // Check that the time zone exists, because the C library silently treats an unknown zone as UTC.
   const char* const folder = std::getenv("TZDIR");
@@ -189,7 +190,7 @@ bool UserConfirmsDrop(const TableArguments& a) {
   std::string answer;
   std::getline(std::cin, answer);
   if (isatty(STDIN_FILENO) == 0) std::fputs("\n", stderr);
-  return tables::Folded(answer) == "y" || tables::Folded(answer) == "yes";
+  return Folded(answer) == "y" || Folded(answer) == "yes";
 }
 
 Result<tables::Outcome> RunOnTable(const std::string& command, tables::Kind kind,
@@ -204,12 +205,12 @@ Result<tables::Outcome> RunOnTable(const std::string& command, tables::Kind kind
   Progress progress("");
   // Hide the progress bar, which would be mixed in with the exported rows.
   const bool is_quiet = command == "export" && a.out.path == "-" && isatty(STDOUT_FILENO) != 0;
-  tables::Meter meter({Progress::kLookEachMs,
-                       [&](std::optional<double> done, const std::string& text) {
-                         if (!is_quiet) progress.Show(done, text);
-                       },
-                       [&](const std::string& line) { progress.Say(line); },
-                       [&](const std::string& line) { progress.Say(line, stdout); }});
+  Meter meter({Progress::kLookEachMs,
+               [&](std::optional<double> done, const std::string& text) {
+                 if (!is_quiet) progress.Show(done, text);
+               },
+               [&](const std::string& line) { progress.Say(line); },
+               [&](const std::string& line) { progress.Say(line, stdout); }});
   Result<tables::Outcome> outcome = command == "import"   ? Import(a.target, a.in, meter)
                                     : command == "export" ? Export(a.target, kind, a.out, meter)
                                     : command == "check"  ? Repair(a.target, kind, meter)

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "client/cli/copy_in/target_view.h"
-#include "client/cli/table/meter.h"
+#include "client/cli/format/meter.h"
 #include "client/link.h"
 #include "store/base/time.h"
 
@@ -21,7 +21,7 @@ struct Options {
   bool checks = true;              // compare both sides before finishing
   uint32_t sample_percent = 1;     // of the values that the check compares in a large database
   TimeMs patience_ms = 60'000;     // how long to keep retrying a failing server
-  tables::Display display;
+  Display display;
   /// A callback that is polled frequently. Returning true has the same effect as SIGUSR1.
   std::function<bool()> asks_to_finish;
 };

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "client/cli/format/dates.h"
 #include "client/cli/format/text_layout.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
-#include "client/cli/table/file/dates.h"
 #include "redis_compat/command/args.h"
 #include "redis_compat/events/audit_event.h"
 
@@ -36,7 +36,7 @@ bool RunsCommand(const AuditRecord& record, std::string_view name) {
 bool AuditRecord::Parse(std::string_view json) {
   json_ = json;
   if (!SplitPlainObject() && !ParseAnyObject()) return false;
-  const Result<tables::ReadTime> time = tables::ParseTime((*this)["time"], {});
+  const Result<ParsedTime> time = ParseTime((*this)["time"], {});
   time_ = time ? time->unix_ms : 0;
   return time && !(*this)["event"].empty();
 }

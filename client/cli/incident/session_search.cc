@@ -32,7 +32,7 @@ TextRow MatchCells(const ReplyTree& session, TimeMs now) {
 
 }  // namespace
 
-SessionSearch::SessionSearch(Retrier& server, tables::Meter& meter, std::string ns,
+SessionSearch::SessionSearch(Retrier& server, Meter& meter, std::string ns,
                              std::optional<std::string> user, const SessionFilter& filter)
     : server_(server), meter_(meter), ns_(std::move(ns)), user_(std::move(user)) {
   const TimeMs now = ServerTime().value_or(UvClock().WallMs());

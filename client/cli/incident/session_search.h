@@ -4,9 +4,9 @@
 #include <optional>
 #include <string>
 
+#include "client/cli/format/meter.h"
 #include "client/cli/incident/retrier.h"
 #include "client/cli/incident/session_filter.h"
-#include "client/cli/table/meter.h"
 
 namespace cloakroom::incident {
 
@@ -21,8 +21,8 @@ class SessionSearch {
 
   /// Without a `user`, it covers all users and the anonymous sessions. An age in `filter` counts
   /// from the server's present time.
-  SessionSearch(Retrier& server, tables::Meter& meter, std::string ns,
-                std::optional<std::string> user, const SessionFilter& filter);
+  SessionSearch(Retrier& server, Meter& meter, std::string ns, std::optional<std::string> user,
+                const SessionFilter& filter);
 
   /// Names `count` matches: "2 sessions of ana in shop with address 192.0.2.1".
   [[nodiscard]] std::string Describe(uint64_t count) const;
@@ -45,7 +45,7 @@ class SessionSearch {
   [[nodiscard]] Result<void> EndAndVerify(Revocation& revocation);
 
   Retrier& server_;
-  tables::Meter& meter_;
+  Meter& meter_;
   const std::string ns_;
   const std::optional<std::string> user_;
   Conversation::ArgList conditions_;

@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
+#include "client/cli/format/dates.h"
+#include "client/cli/format/folded_text.h"
 #include "client/cli/format/time_text.h"
-#include "client/cli/table/file/columns.h"
-#include "client/cli/table/file/dates.h"
 #include "store/base/text/memory_size.h"
 
 namespace cloakroom::incident {
@@ -14,15 +14,13 @@ namespace {
 
 /// Parses a local date, which may end with the local time zone's abbreviation. Other abbreviations
 /// are ambiguous.
-Result<tables::ReadTime> ParseLocalDate(const std::string& folded) {
-  const tables::TimeOptions local{.is_local = true};
-  Result<tables::ReadTime> whole = tables::ParseTime(folded, local);
+Result<ParsedTime> ParseLocalDate(const std::string& folded) {
+  const TimeOptions local{.is_local = true};
+  Result<ParsedTime> whole = ParseTime(folded, local);
   const size_t space = folded.rfind(' ');
   if (whole || space == folded.npos) return whole;
-  const Result<tables::ReadTime> head = tables::ParseTime(folded.substr(0, space), local);
-  return head && tables::Folded(DescribeDate(head->unix_ms)).ends_with(folded.substr(space))
-             ? head
-             : whole;
+  const Result<ParsedTime> head = ParseTime(folded.substr(0, space), local);
+  return head && Folded(DescribeDate(head->unix_ms)).ends_with(folded.substr(space)) ? head : whole;
 }
 
 }  // namespace
@@ -32,9 +30,9 @@ Result<TimeMs> ParseTypedSpan(std::string_view text) {
   constexpr std::pair<std::string_view, std::string_view> kLongUnits[] = {
       {"sec", "s"},  {"second", "s"}, {"min", "min"}, {"minute", "min"},
       {"hour", "h"}, {"day", "d"},    {"week", "w"}};
-  const std::string folded = tables::Folded(text);
+  const std::string folded = Folded(text);
   const size_t digits = std::min(folded.find_first_not_of("0123456789"), folded.size());
-  std::string unit = tables::Folded(folded.substr(digits));
+  std::string unit = Folded(folded.substr(digits));
   for (const auto& [name, brief] : kLongUnits)
     if (unit == name || unit == std::string(name) + 's') unit = brief;
   TimeMs span_ms = 0;
@@ -45,13 +43,13 @@ Result<TimeMs> ParseTypedSpan(std::string_view text) {
 
 Result<TypedTime> ParseTypedTime(std::string_view text) {
   constexpr std::string_view kAgo = " ago";
-  const std::string folded = tables::Folded(text);
+  const std::string folded = Folded(text);
   if (folded == "now") return TypedTime{0, true};
   const size_t age_size = folded.size() - (folded.ends_with(kAgo) ? kAgo.size() : 0);
   if (const Result<TimeMs> age = ParseTypedSpan(folded.substr(0, age_size)))
     return TypedTime{*age, true};
-  const Result<tables::ReadTime> date = ParseLocalDate(folded);
-  if (date && date->shown == tables::OrderShown::kNothing) return TypedTime{date->unix_ms};
+  const Result<ParsedTime> date = ParseLocalDate(folded);
+  if (date && date->shown == OrderShown::kNothing) return TypedTime{date->unix_ms};
   if (date) return Fail(Code::kInvalid, "is ambiguous: begin with the year, as in 2026-12-31");
   if (date.error().code == Code::kNotFound) return Fail(Code::kInvalid, date.error().message);
   return Fail(Code::kInvalid,

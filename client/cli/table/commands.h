@@ -2,8 +2,8 @@
 
 #include <string>
 
+#include "client/cli/format/meter.h"
 #include "client/cli/table/file/options.h"
-#include "client/cli/table/meter.h"
 #include "client/cli/table/pipeline.h"
 
 namespace cloakroom::tables {

@@ -6,9 +6,10 @@
 #include <set>
 #include <vector>
 
+#include "client/cli/format/dates.h"
+#include "client/cli/format/json_text.h"
 #include "client/cli/table/commands.h"
 #include "client/cli/table/file/columns.h"
-#include "client/cli/table/file/dates.h"
 #include "client/cli/table/file/sheet_cells.h"
 #include "client/cli/table/output_file.h"
 #include "client/cli/table/scans.h"

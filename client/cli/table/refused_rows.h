@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include "client/cli/format/meter.h"
 #include "client/cli/table/file/header.h"
-#include "client/cli/table/meter.h"
 #include "client/cli/table/output_file.h"
 
 namespace cloakroom::tables {

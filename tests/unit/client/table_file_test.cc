@@ -239,7 +239,7 @@ TEST(TableFileTest, ImportParsesCommonTimestampFormats) {
         "20241231T130500Z", "31.12.2024 13:05", "12/31/2024 1:05 PM", "12/31/24 13:05",
         "31-Dec-24 13:05", "December 31st, 2024 at 1:05pm", "Tue Dec 31 13:05:00 UTC 2024",
         "Tue, 31 Dec 2024 13:05:00 GMT", "31. Dezember 2024, 13:05"})
-    EXPECT_EQ(ParseTime(text, {}).value_or(ReadTime()).unix_ms, 1'735'650'300'000) << text;
+    EXPECT_EQ(ParseTime(text, {}).value_or(ParsedTime()).unix_ms, 1'735'650'300'000) << text;
   EXPECT_EQ(IsoTime(ParseTime("45657.5", {.unit = TimeUnit::kDays})->unix_ms),
             "2024-12-31T12:00:00.000Z");
   for (const TimeMs time : {TimeMs{0}, TimeMs{5}, kDeadlineMax})

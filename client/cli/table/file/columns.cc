@@ -1,13 +1,12 @@
 #include "client/cli/table/file/columns.h"
 
 #include <absl/strings/ascii.h>
-#include <utf8proc.h>
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <utility>
 
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/file/friend_columns.h"
 #include "client/cli/table/file/sheet_cells.h"
 #include "client/cli/table/file/splitter.h"
@@ -24,7 +23,7 @@ std::string NameOfColumn(std::string_view written, bool keeps_case) {
   constexpr std::string_view kUnique = "unique:";
   std::string folded = Folded(written);
   if (!keeps_case || IsAmong(folded, " id email username ")) return folded;
-  std::string name(Trimmed(written));
+  std::string name(Stripped(written));
   if (folded.starts_with(kUnique)) name.replace(0, kUnique.size(), kUnique);
   return name;
 }
@@ -101,25 +100,6 @@ std::string Columns::FieldOf(size_t column) const {
   return std::ranges::binary_search(fields, column) ? names[column] : "-";
 }
 
-std::string Folded(std::string_view text) {
-  std::string folded;
-  for (text = Trimmed(text); !text.empty();) {
-    const size_t size = absl::ascii_isascii(text.front()) ? 1 : CharacterBytes(text);
-    if (size <= 1) {
-      folded += absl::ascii_tolower(text.front());
-    } else {
-      utf8proc_int32_t code = 0;
-      utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
-                       static_cast<utf8proc_ssize_t>(size), &code);
-      std::array<utf8proc_uint8_t, 4> bytes{};
-      const auto count = utf8proc_encode_char(utf8proc_tolower(code), bytes.data());
-      folded.append(bytes.begin(), bytes.begin() + count);
-    }
-    text.remove_prefix(std::max<size_t>(size, 1));
-  }
-  return folded;
-}
-
 std::string Quoted(std::string_view text) {
   constexpr size_t kShownBytes = 64;
   std::string quoted = "'";
@@ -149,7 +129,7 @@ std::string MapOption(std::string_view source, std::string_view field) {
 }
 
 std::string ColumnOfField(std::string_view field) {
-  const bool is_reserved = Trimmed(field).empty() || field == "id" || field == "-" ||
+  const bool is_reserved = Stripped(field).empty() || field == "id" || field == "-" ||
                            field == kReasonColumn || field == kExportColumn ||
                            field.starts_with(kFieldPrefix);
   return std::string(is_reserved ? kFieldPrefix : "").append(field);
@@ -162,7 +142,7 @@ Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& o
   const bool is_exact = of_users && writer == Writer::kExport;
   const bool keeps_case =
       of_users && (options.keeps_case || IndexOfName(names, kReasonColumn) == 0);
-  while (!names.empty() && Trimmed(names.back()).empty()) names.pop_back();
+  while (!names.empty() && Stripped(names.back()).empty()) names.pop_back();
   for (const std::string& name : names)
     columns.names.push_back(is_exact ? name : NameOfColumn(name, keeps_case));
   columns.sources = std::move(names);

@@ -36,8 +36,6 @@ struct Columns {
   [[nodiscard]] std::string FieldOf(size_t column) const;
 };
 
-/// Returns `text` trimmed and in lower case.
-[[nodiscard]] std::string Folded(std::string_view text);
 /// Returns the start of `text` in quotes, safe to use in a message.
 [[nodiscard]] std::string Quoted(std::string_view text);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/file/header.h"
 #include "client/cli/table/file/json_lines.h"
 #include "client/cli/table/file/records.h"

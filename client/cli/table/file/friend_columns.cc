@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "client/cli/format/folded_text.h"
+
 namespace cloakroom::tables {
 namespace {
 

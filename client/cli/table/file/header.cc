@@ -8,7 +8,8 @@
 #include <tuple>
 #include <utility>
 
-#include "client/cli/table/file/dates.h"
+#include "client/cli/format/dates.h"
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/file/friend_columns.h"
 #include "client/cli/table/file/json_lines.h"
 #include "client/cli/table/file/records.h"
@@ -51,7 +52,7 @@ std::vector<std::string> NamesIn(const Record& record) {
   names.reserve(record.cells.size());
   for (const Cell& cell : record.cells) {
     // Strip quotes that the CSV parser has missed because a space precedes them.
-    const std::string_view name = Trimmed(cell.text);
+    const std::string_view name = Stripped(cell.text);
     const bool is_quoted = name.size() > 1 && name.starts_with('"') && name.ends_with('"');
     names.emplace_back(is_quoted ? name.substr(1, name.size() - 2) : name);
   }
@@ -203,9 +204,9 @@ void ReadHead(std::string_view head, bool is_all, Layout& layout, std::string& s
   layout.has_only_cr = head.substr(end, 1) == "\r" && !layout.has_crlf &&
                        head.substr(end, 3) != "\r\\\n" &&
                        (head.find('\n') == head.npos || head.find('"') != head.npos);
-  const std::string_view text = Trimmed(head);
+  const std::string_view text = Stripped(head);
   layout.is_json = text.starts_with('{') ||
-                   (text.starts_with('[') && Trimmed(text.substr(1)).find_first_of("{]") == 0) ||
+                   (text.starts_with('[') && Stripped(text.substr(1)).find_first_of("{]") == 0) ||
                    text.starts_with(fmt::format("{} line ", kReasonColumn));
   if (text.empty() && is_all) {  // exporting an empty table produces an empty file
     layout.is_json = true;
@@ -354,7 +355,7 @@ Result<Layout> FindHeader(TextFile& file, const FileOptions& options) {
   if (layout.is_json) {
     layout.dialect = {.quotes = false, .cr_ends_line = layout.has_only_cr, .whole_lines = true};
     FindJsonRows(head, layout.dialect);
-    if (!Trimmed(head).empty()) WarnOfCsvOptions(options, layout);
+    if (!Stripped(head).empty()) WarnOfCsvOptions(options, layout);
     return layout;
   }
   if (options.separator) separators = *options.separator;

@@ -7,6 +7,8 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "client/cli/format/folded_text.h"
+#include "client/cli/format/json_text.h"
 #include "store/base/number.h"
 #include "store/base/text/utf8.h"
 
@@ -256,19 +258,6 @@ void AppendJsonFields(std::string& out, std::span<const Field> fields, bool as_p
 
 }  // namespace
 
-bool IsJsonTooDeep(std::string_view json) {
-  constexpr int64_t kDepthMax = 100;
-  int64_t depth = 0;
-  bool is_in_string = false;
-  for (size_t at = 0; at < json.size() && depth <= kDepthMax; ++at) {
-    const char c = json[at];
-    if (c == '\\') ++at;
-    if (c == '"') is_in_string = !is_in_string;
-    if (!is_in_string) depth += (c == '[' || c == '{' ? 1 : 0) - (c == ']' || c == '}' ? 1 : 0);
-  }
-  return depth > kDepthMax;
-}
-
 bool IsJson(std::string_view text) {
   JsonChildren children;
   return Json::sax_parse(text, &children);
@@ -279,23 +268,23 @@ bool NamesRows(std::string_view member) {
 }
 
 void FindJsonRows(std::string_view head, Dialect& dialect) {
-  head = Trimmed(head);
+  head = Stripped(head);
   if (head.starts_with('[')) dialect.json_depth = 1;
   if (!head.starts_with('{')) return;
   dialect.json_member = MemberWithRows(head);
   const size_t end = std::min(head.find_first_of("\r\n"), head.size());
-  const std::string_view line = Trimmed(head.substr(0, end));
+  const std::string_view line = Stripped(head.substr(0, end));
   if (!dialect.json_member.empty())
     dialect.json_depth = 2;
   else if (line.ends_with('[') ||
-           (!line.ends_with('}') && Trimmed(head.substr(end)).starts_with('"')))
+           (!line.ends_with('}') && Stripped(head.substr(end)).starts_with('"')))
     dialect.json_depth = 0;  // the file has pretty-printed objects, such as jq's output
 }
 
 Result<JsonRow> ParseJsonLine(std::string_view line, std::span<const Mapping> map,
                               bool is_in_array) {
   // Strip the brackets and comma from a line that was copied out of a JSON array.
-  line = Trimmed(line);
+  line = Stripped(line);
   if (line.starts_with("[{")) line.remove_prefix(1);
   if (line.ends_with("},") || line.ends_with("}]")) line.remove_suffix(1);
   if (IsJsonTooDeep(line)) return Fail(Code::kInvalid, "its JSON is nested too deeply");
@@ -330,23 +319,6 @@ Result<JsonRow> ParseJsonLine(std::string_view line, std::span<const Mapping> ma
       add(source, nested);
   }
   return row;
-}
-
-std::string WithPrintableJson(std::string_view line) {
-  std::string out;
-  while (!line.empty()) {
-    const std::string_view character = line.substr(0, std::max<size_t>(CharacterBytes(line), 1));
-    line.remove_prefix(character.size());
-    std::string printable;
-    AppendPrintable(printable, character);
-    if (printable == character || character == "\n") {
-      out += character;
-    } else {
-      const std::string quoted = Json(character).dump(-1, ' ', /*ensure_ascii=*/true);
-      out.append(quoted, 1, quoted.size() - 2);
-    }
-  }
-  return out;
 }
 
 void AppendJsonUser(std::string& out, std::string_view id, std::span<const Field> fields) {

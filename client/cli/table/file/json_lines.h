@@ -29,8 +29,6 @@ struct JsonRow {
   std::string model;  // the Django model, if any
 };
 
-/// Whether `json` is nested so deeply that a recursive traversal could overflow the stack.
-[[nodiscard]] bool IsJsonTooDeep(std::string_view json);
 [[nodiscard]] bool IsJson(std::string_view text);
 /// Whether a member with this name may hold the rows, as in {"users": [...]}.
 [[nodiscard]] bool NamesRows(std::string_view member);
@@ -44,8 +42,6 @@ void FindJsonRows(std::string_view head, Dialect& dialect);
                                             std::span<const Mapping> map = {},
                                             bool is_in_array = false);
 
-/// Rewrites JSON with \u escapes for all characters that could control a terminal.
-[[nodiscard]] std::string WithPrintableJson(std::string_view line);
 /// Appends a user as a line that ParseJsonLine reads back byte for byte.
 void AppendJsonUser(std::string& out, std::string_view id, std::span<const Field> fields);
 /// Appends `fields` as a flat JSON line. The names must be UTF-8.

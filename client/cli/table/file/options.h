@@ -5,23 +5,14 @@
 #include <string>
 #include <vector>
 
+#include "client/cli/format/dates.h"
+
 namespace cloakroom::tables {
 
 enum class Kind : uint8_t { kUsers, kFriends };
 
 /// A friendship's state, as seen by its first user.
 enum class State : uint8_t { kFriends, kSent, kReceived };
-
-/// How to read a date such as 01/02/2024.
-enum class DateOrder : uint8_t { kUnknown, kDayFirst, kMonthFirst };
-/// The unit of a numeric time. kDays counts from 1899-12-30, as spreadsheets do.
-enum class TimeUnit : uint8_t { kBySize, kSeconds, kMilliseconds, kDays };
-
-struct TimeOptions {
-  DateOrder order = DateOrder::kUnknown;
-  TimeUnit unit = TimeUnit::kBySize;
-  bool is_local = false;  // times without an offset are local rather than UTC
-};
 
 /// A --map SOURCE=FIELD option. The field "-" skips the column.
 struct Mapping {

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/file/json_lines.h"
 
 namespace cloakroom::tables {
@@ -38,7 +39,7 @@ std::optional<bool> BeginsWithFragment(std::string_view rest, bool is_all, const
   const size_t end = dialect.cr_ends_line ? rest.find_first_of("\r\n") : rest.find('\n');
   if (end == rest.npos && !is_all) return std::nullopt;
   const std::string_view line = rest.substr(0, end);
-  if (Trimmed(line).empty() || Trimmed(line) == "\\.") return false;
+  if (Stripped(line).empty() || Stripped(line) == "\\.") return false;
   const auto cells = static_cast<size_t>(std::ranges::count(line, dialect.separator)) + 1;
   const auto is_number = [&dialect](std::string_view text) {
     return std::ranges::all_of(text.substr(0, text.find(dialect.separator)), absl::ascii_isdigit);

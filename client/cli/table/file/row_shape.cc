@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/file/json_lines.h"
 #include "client/cli/table/file/values.h"
 
@@ -29,7 +30,7 @@ constexpr size_t kFirebaseOldCells = 29;
 constexpr size_t kFirebaseCellsMax = 53;
 
 std::string_view TextOfCell(const Record& row, size_t column) {
-  return column < row.cells.size() ? Trimmed(row.cells[column].text) : "";
+  return column < row.cells.size() ? Stripped(row.cells[column].text) : "";
 }
 
 bool IsBoolean(std::string_view text) { return IsAmong(Folded(text), " true false "); }

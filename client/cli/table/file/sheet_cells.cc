@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/file/columns.h"
 #include "client/cli/table/file/values.h"
 #include "store/base/number.h"
@@ -40,7 +41,7 @@ std::string EscapeCell(std::string_view text, bool is_id) {
   std::string cell;
   if (text.empty() || text.starts_with('\r') || NeedsApostrophe(text) ||
       (is_id &&
-       (Trimmed(text) != text || Folded(text) == "id" || !WhyIdLooksDamaged(text, true).empty())))
+       (Stripped(text) != text || Folded(text) == "id" || !WhyIdLooksDamaged(text, true).empty())))
     cell = "'";
   for (size_t i = 0; i < text.size(); ++i) {
     cell += text[i];
@@ -52,7 +53,7 @@ std::string EscapeCell(std::string_view text, bool is_id) {
 
 bool IsEscapedFormula(std::string_view text) {
   return text.starts_with('\'') &&
-         (Trimmed(text.substr(1)).find_first_of("=+-@") == 0 || text.find_first_of("\t\r") == 1);
+         (Stripped(text.substr(1)).find_first_of("=+-@") == 0 || text.find_first_of("\t\r") == 1);
 }
 
 void UnescapeCells(Apostrophes apostrophes, Record& record) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/cli/format/folded_text.h"
+
 namespace cloakroom::tables {
 namespace {
 
@@ -22,18 +24,8 @@ void TakeQuotedCell(void* bytes, size_t size, void* taker) {
 
 }  // namespace
 
-std::string_view Trimmed(std::string_view text) {
-  constexpr std::string_view kNoBreakSpace = "\xC2\xA0";
-  const auto is_blank = [](char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; };
-  while (!text.empty() && (is_blank(text.front()) || text.starts_with(kNoBreakSpace)))
-    text.remove_prefix(is_blank(text.front()) ? 1 : kNoBreakSpace.size());
-  while (!text.empty() && (is_blank(text.back()) || text.ends_with(kNoBreakSpace)))
-    text.remove_suffix(is_blank(text.back()) ? 1 : kNoBreakSpace.size());
-  return text;
-}
-
 void AppendCsvCell(std::string& out, std::string_view text) {
-  if (text.find_first_of(",;\t\"\r\n\\") == text.npos && Trimmed(text).size() == text.size()) {
+  if (text.find_first_of(",;\t\"\r\n\\") == text.npos && Stripped(text).size() == text.size()) {
     out += text;
     return;
   }
@@ -71,7 +63,7 @@ std::optional<size_t> Splitter::Split(std::string_view text, bool is_all, Record
   const std::string_view rest = text.substr(at);
   if (!is_all && (rest.empty() || rest == "\r")) return std::nullopt;
   record.cells.resize(count);
-  while (count > 0 && Trimmed(record.cells[count - 1].text).empty()) --count;
+  while (count > 0 && Stripped(record.cells[count - 1].text).empty()) --count;
   record.width = count;
   record.text = text.substr(0, at);
   return at + (rest.starts_with("\r\n") ? 2 : std::min<size_t>(rest.size(), 1));

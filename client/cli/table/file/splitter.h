@@ -49,8 +49,6 @@ struct Record {
   bool follows_fragment = false;
 };
 
-/// Strips leading and trailing spaces, tabs, line endings and no-break spaces.
-[[nodiscard]] std::string_view Trimmed(std::string_view text);
 /// Appends a cell of comma-separated CSV, quoted if a reader might need it.
 void AppendCsvCell(std::string& out, std::string_view text);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/file/friend_columns.h"
 #include "client/cli/table/file/records.h"
 #include "client/cli/table/file/row_shape.h"
@@ -16,7 +17,7 @@ namespace {
 /// which are never valid values.
 std::string_view KnownValue(const Record& record, size_t column) {
   if (column == Columns::kNone) return "";
-  const std::string_view text = Trimmed(record.cells[column].text);
+  const std::string_view text = Stripped(record.cells[column].text);
   return text == "NULL" || text == "null" || text.starts_with("0000-00-00") ? "" : text;
 }
 
@@ -85,8 +86,8 @@ void TableFile::RecordValues(const Row& row) {
   has_rows_ = true;
   has_since_ |= row.since.has_value();
   for (const auto& [name, value] : row.fields) {
-    has_email_ = has_email_ || (name == "email" && !Trimmed(value).empty());
-    has_username_ = has_username_ || (name == "username" && !Trimmed(value).empty());
+    has_email_ = has_email_ || (name == "email" && !Stripped(value).empty());
+    has_username_ = has_username_ || (name == "username" && !Stripped(value).empty());
     if (IsEscapedFormula(value) && first_apostrophe_.empty())
       first_apostrophe_ = fmt::format(
           "line {}: the apostrophe that begins {} is kept; for an export of version 0.2.0, use "
@@ -193,7 +194,7 @@ bool TableFile::RepeatsHeader(const Record& record) const {
   const std::vector<std::string>& names = layout_.columns.sources;
   if (layout_.header_line == 0 || record.cells.size() < names.size()) return false;
   for (size_t i = 0; i < names.size(); ++i)
-    if (Trimmed(record.cells[i].text).size() != names[i].size() ||
+    if (Stripped(record.cells[i].text).size() != names[i].size() ||
         Folded(record.cells[i].text) != Folded(names[i]))
       return false;
   return true;
@@ -272,7 +273,7 @@ Result<void> TableFile::ReadRow(const Record& record, Row& row) {
 Result<std::string_view> TableFile::ReadId(const Record& record, size_t column) {
   const Cell& cell = record.cells[column];
   const bool is_exact = cell.form == Cell::Form::kExact;
-  const std::string_view id = is_exact ? cell.text : Trimmed(cell.text);
+  const std::string_view id = is_exact ? cell.text : Stripped(cell.text);
   if (id.empty()) return Fault(column, "there is no id");
   if (layout_.is_json && !is_exact && (id.starts_with('{') || id.starts_with('[')) &&
       !options_.any_ids)
@@ -319,7 +320,7 @@ Result<void> TableFile::ReadPair(const Record& record, Row& row) {
   row.since.reset();
   const std::string_view written = KnownValue(record, columns.since);
   if (written.empty()) return {};
-  const Result<ReadTime> time = ParseTime(written, options_.times);
+  const Result<ParsedTime> time = ParseTime(written, options_.times);
   if (!time)
     return Fault(columns.since, fmt::format("{} {}", Quoted(written), time.error().message));
   row.since = time->unix_ms;

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "client/cli/table/file/dates.h"
+#include "client/cli/format/dates.h"
 #include "client/cli/table/file/header.h"
 #include "client/cli/table/file/json_lines.h"
 #include "client/cli/table/file/values.h"

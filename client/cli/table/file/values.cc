@@ -6,6 +6,7 @@
 #include <initializer_list>
 #include <string>
 
+#include "client/cli/format/folded_text.h"
 #include "client/cli/table/file/columns.h"
 #include "client/cli/table/file/splitter.h"
 #include "store/base/number.h"
@@ -70,7 +71,7 @@ std::optional<State> ParseState(std::string_view text) {
 }
 
 bool LooksLikeId(std::string_view text) {
-  text = Trimmed(text);
+  text = Stripped(text);
   const auto is_of_uuid = [](char c) { return absl::ascii_isxdigit(c) || c == '-'; };
   return IsDigits(text) || (text.size() >= 24 && std::ranges::all_of(text, is_of_uuid));
 }

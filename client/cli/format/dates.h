@@ -4,11 +4,21 @@
 #include <string>
 #include <string_view>
 
-#include "client/cli/table/file/options.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 
-namespace cloakroom::tables {
+namespace cloakroom {
+
+/// How to read a date such as 01/02/2024.
+enum class DateOrder : uint8_t { kUnknown, kDayFirst, kMonthFirst };
+/// The unit of a numeric time. kDays counts from 1899-12-30, as spreadsheets do.
+enum class TimeUnit : uint8_t { kBySize, kSeconds, kMilliseconds, kDays };
+
+struct TimeOptions {
+  DateOrder order = DateOrder::kUnknown;
+  TimeUnit unit = TimeUnit::kBySize;
+  bool is_local = false;  // times without an offset are local rather than UTC
+};
 
 /// What a date reveals about the order of day and month in its column.
 enum class OrderShown : uint8_t {
@@ -19,7 +29,7 @@ enum class OrderShown : uint8_t {
   kAmbiguous,   // 01/02/2024
 };
 
-struct ReadTime {
+struct ParsedTime {
   TimeMs unix_ms = 0;  // assumes day first, unless the text or the options say otherwise
   OrderShown shown = OrderShown::kNothing;
 };
@@ -27,9 +37,9 @@ struct ReadTime {
 /// Parses a time in the formats that databases and spreadsheets use.
 ///   errors  kInvalid  the message completes a sentence whose subject is `text`
 /// Fails with kNotFound for a well-formed date that does not exist, and otherwise with kInvalid.
-[[nodiscard]] Result<ReadTime> ParseTime(std::string_view text, const TimeOptions& options);
+[[nodiscard]] Result<ParsedTime> ParseTime(std::string_view text, const TimeOptions& options);
 
 /// Formats a time as "2024-12-31T13:05:00.000Z".
 [[nodiscard]] std::string IsoTime(TimeMs unix_ms);
 
-}  // namespace cloakroom::tables
+}  // namespace cloakroom

@@ -9,7 +9,7 @@
 #include "store/base/time.h"
 #include "store/uv/uv_clock.h"
 
-namespace cloakroom::tables {
+namespace cloakroom {
 
 /// Callbacks for a command's progress and output.
 struct Display {
@@ -53,4 +53,4 @@ class Meter {
   TimeMs shown_ms_ = 0;
 };
 
-}  // namespace cloakroom::tables
+}  // namespace cloakroom

@@ -1,12 +1,13 @@
-#include "client/cli/table/meter.h"
-#include "store/base/format.h"
+#include "client/cli/format/meter.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-namespace cloakroom::tables {
+#include "store/base/format.h"
+
+namespace cloakroom {
 
 void Meter::Begin(std::string stage, uint64_t total) {
   stage_ = std::move(stage);
@@ -46,4 +47,4 @@ void Meter::ShowIfDue() {
   display_.show(done, text);
 }
 
-}  // namespace cloakroom::tables
+}  // namespace cloakroom

@@ -1,4 +1,4 @@
-#include "client/cli/table/file/dates.h"
+#include "client/cli/format/dates.h"
 
 #include <absl/strings/ascii.h>
 
@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "client/cli/table/file/columns.h"
+#include "client/cli/format/folded_text.h"
 #include "store/base/number.h"
 
-namespace cloakroom::tables {
+namespace cloakroom {
 namespace {
 
 constexpr TimeMs kMsOfMinute = 60'000;
@@ -187,7 +187,7 @@ TimeMs InZone(TimeMs shown_ms, const TimeOptions& options) {
   return std::mktime(&parts) * 1000 + shown_ms % 1000;
 }
 
-Result<ReadTime> ReadWritten(std::string_view text, const TimeOptions& options) {
+Result<ParsedTime> ReadWritten(std::string_view text, const TimeOptions& options) {
   // Drop the time zone name that JavaScript appends in parentheses.
   if (text.ends_with(')')) text = text.substr(0, text.rfind('('));
   size_t start = std::min(text.find(':'), text.size());
@@ -208,15 +208,16 @@ Result<ReadTime> ReadWritten(std::string_view text, const TimeOptions& options) 
     return Fail(Code::kNotFound, "is not a date: there is no day {} in month {} of {}", date.day,
                 date.month, date.year);
   const TimeMs shown = std::chrono::sys_days(day).time_since_epoch().count() * kMsOfDay + time->ms;
-  return ReadTime{time->has_offset ? shown - time->offset_ms : InZone(shown, options), date.shown};
+  return ParsedTime{time->has_offset ? shown - time->offset_ms : InZone(shown, options),
+                    date.shown};
 }
 
-Result<ReadTime> ReadCounted(long double count, const TimeOptions& options) {
+Result<ParsedTime> ReadCounted(long double count, const TimeOptions& options) {
   constexpr long double kSpreadsheetDayOf1970 = 25569;
   if (count > 1e19L) return NotATime();
   if (options.unit == TimeUnit::kDays) {
     const long double ms = std::min(count - kSpreadsheetDayOf1970, 1e7L) * kMsOfDay;
-    return ReadTime{InZone(std::llround(ms / 1000) * 1000, options)};
+    return ParsedTime{InZone(std::llround(ms / 1000) * 1000, options)};
   }
   if (options.unit == TimeUnit::kBySize && count >= kSpreadsheetDayOf1970 && count < 80'000)
     return Fail(Code::kInvalid,
@@ -229,10 +230,10 @@ Result<ReadTime> ReadCounted(long double count, const TimeOptions& options) {
   long double ms = options.unit == TimeUnit::kMilliseconds ? count : count * 1000;
   // Read a Unix time as seconds unless it would be after the year 5138; then try smaller units.
   while (options.unit == TimeUnit::kBySize && ms >= 1e14L) ms /= 1000;
-  return ReadTime{static_cast<TimeMs>(std::min(ms + 1e-4L, 1e18L))};
+  return ParsedTime{static_cast<TimeMs>(std::min(ms + 1e-4L, 1e18L))};
 }
 
-Result<ReadTime> ReadAnyTime(std::string text, const TimeOptions& options) {
+Result<ParsedTime> ReadAnyTime(std::string text, const TimeOptions& options) {
   Scanner in{text};
   const size_t digits = in.Digits().size();
   const bool is_whole = in.rest.empty();
@@ -243,7 +244,7 @@ Result<ReadTime> ReadAnyTime(std::string text, const TimeOptions& options) {
     return ReadWritten(text, options);
   if (is_whole && (digits == 8 || digits == 14) && options.unit == TimeUnit::kBySize &&
       (text.starts_with("19") || text.starts_with("20")))
-    if (Result<ReadTime> written = ReadWritten(text, options)) return written;
+    if (Result<ParsedTime> written = ReadWritten(text, options)) return written;
   std::ranges::replace(text, ',', '.');
   long double count = 0;
   if (!ParseLongDouble(text, count)) return NotATime();
@@ -252,8 +253,8 @@ Result<ReadTime> ReadAnyTime(std::string text, const TimeOptions& options) {
 
 }  // namespace
 
-Result<ReadTime> ParseTime(std::string_view text, const TimeOptions& options) {
-  TRY(const ReadTime time, ReadAnyTime(Folded(text), options));
+Result<ParsedTime> ParseTime(std::string_view text, const TimeOptions& options) {
+  TRY(const ParsedTime time, ReadAnyTime(Folded(text), options));
   if (time.unix_ms < 0 || time.unix_ms > kDeadlineMax)
     return Fail(Code::kInvalid, "is out of range, must be from 1970 to 10889");
   return time;
@@ -267,4 +268,4 @@ std::string IsoTime(TimeMs unix_ms) {
                      t.tm_mday, t.tm_hour, t.tm_min, t.tm_sec, unix_ms % 1000);
 }
 
-}  // namespace cloakroom::tables
+}  // namespace cloakroom
