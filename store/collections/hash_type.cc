@@ -116,14 +116,18 @@ bool CompactPut(std::string& compact, std::string_view field, std::string_view v
   return false;
 }
 
-std::unique_ptr<ElementTable> TableOfFields(std::string_view compact, uint64_t seed,
-                                            size_t expected) {
-  auto table = std::make_unique<ElementTable>(seed, expected);
+/// A table with the fields of `compact`, and then the `rest` of an op that has `count` fields.
+std::unique_ptr<Collection> TableOfFields(std::string_view compact, ElementReader rest,
+                                          size_t count, uint64_t seed) {
+  auto table = std::make_unique<ElementTable>(seed, count);
   CompactWalk walk(compact);
   for (CompactItem field, value; walk.Next(field);) {
     CHECK(walk.Next(value));
     table->Put({field.bytes, value.bytes});
   }
+  ForEachRun(rest, /*has_values=*/true, [&table](ElementRun fields) { table->PutAll(fields); });
+  // If the op repeats many fields, the index is too large.
+  if (table->size() < count / 2) return table->Copy();
   return table;
 }
 
@@ -163,10 +167,8 @@ void PutFields(CollectionEdit& edit, ElementReader elements, size_t count) {
     wide |= std::max(field.size(), value.size()) > limits.hash_value_bytes_max;
     const bool fits = !wide || compact.size() + field.size() + value.size() <= kCompactBytesMax;
     if (fits && CompactPut(compact, field, value)) ++fields;
-    if (!fits || fields > limits.hash_entries_max) {
-      edit.BecomeLarge(TableOfFields(compact, edit.context().seed, count));
-      return PutTableFields(edit, rest);
-    }
+    if (!fits || fields > limits.hash_entries_max)
+      return edit.BecomeLarge(TableOfFields(compact, rest, count, edit.context().seed));
   }
   edit.WriteBack(wide ? Encoding::kWide : Encoding::kPlain);
 }
