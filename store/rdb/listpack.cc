@@ -15,8 +15,9 @@ constexpr uint16_t kListpackMany = 0xFFFF;
 constexpr size_t kSizeBytesMax = 5;
 constexpr size_t kEncodingBytesMax = 9;
 
-/// Returns the length of the size field that follows a listpack entry. The thresholds are off by
-/// one to match Redis.
+/// Returns the length of the size field that follows a listpack entry, as in Redis 7.0. Redis 8.8
+/// and Valkey 9.1 use one byte less for an entry of exactly 16383, 2097151 or 268435455 bytes.
+/// Both forms are read. No form suits all servers, and the one of Redis 7.0 is written.
 size_t SizeBytes(size_t entry_bytes) {
   if (entry_bytes <= 127) return 1;
   if (entry_bytes < 16383) return 2;
@@ -67,20 +68,25 @@ bool ListpackReader::Refuse(Error error) {
     bytes = encoding_bytes + (first == 0xF0 ? LoadInt<uint32_t>(at_ + 1)
                                             : (first & 0x0FU) << 8 | static_cast<uint8_t>(left[1]));
   }
+  char written[kSizeBytesMax];
+  std::string_view size(written, PutEntrySize(written, bytes));
+  if (size[0] == 0 && bytes < left.size() && left[bytes] != 0) {  // the form without a leading zero
+    written[1] &= 127;
+    size.remove_prefix(1);
+  }
   // Require one extra byte, because at least the end marker must follow the entry and its size.
-  if (bytes + SizeBytes(bytes) >= left.size())
+  if (bytes + size.size() >= left.size())
     return Refuse(Fail(Code::kInvalid, "byte {} of the listpack: expected {} bytes, {} are left",
                        at, bytes, left.size())
                       .value());
-  char size[kSizeBytesMax];
-  if (!left.substr(bytes).starts_with(std::string_view(size, PutEntrySize(size, bytes))))
+  if (!left.substr(bytes).starts_with(size))
     return Refuse(Fail(Code::kInvalid,
                        "byte {} of the listpack: expected the size {} after the entry", at + bytes,
                        bytes)
                       .value());
   is_integer_ = false;
   data_ = left.substr(encoding_bytes, bytes - encoding_bytes);
-  at_ += bytes + SizeBytes(bytes);
+  at_ += bytes + size.size();
   ++count_;
   return true;
 }

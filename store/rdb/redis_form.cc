@@ -146,9 +146,13 @@ class RedisList final : public CountedForm {
     const ItemView items(&list);
     items.ForEach(items.all(), false, [&](std::string_view element) {
       if (node.size_bytes() + element.size() > kNodeBytesMax && !node.empty()) end_node();
-      node.Add(element);
+      if (element.size() <= kNodeBytesMax) return node.Add(element);
+      // Servers disagree on the encoding of some longer listpack entries: see listpack.cc.
+      AppendRdbLength(out, kRdbPlainNode);
+      AppendRdbString(out, element);
+      ++nodes;
     });
-    end_node();
+    if (!node.empty()) end_node();
     std::string count;
     AppendRdbLength(count, nodes);
     out.insert(start, count);

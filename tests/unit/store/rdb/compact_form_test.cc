@@ -86,6 +86,13 @@ TEST(ListpackTest, WhatIsWrittenReadsBack) {
   EXPECT_EQ(Walk(ForEachInListpack, std::string(writer.Finish())), words);
 }
 
+TEST(ListpackTest, ReadsTheShorterSizeFieldOfNewerServers) {
+  const std::string text(16378, 'x');
+  EXPECT_EQ(Walk(ForEachInListpack,
+                 FromHex("0a400000 0200 f0 fa3f0000") + text + FromHex("7fff 0701 ff")),
+            (Texts{text, "7"}));
+}
+
 // The count has 16 bits; all ones say that the reader must count by itself.
 TEST(ListpackTest, ManyElementsAreNotCounted) {
   ListpackWriter writer;

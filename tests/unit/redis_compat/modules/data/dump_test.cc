@@ -3,9 +3,11 @@
 #include <bit>
 #include <cmath>
 #include <string>
+#include <vector>
 
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/resp/reply_reader.h"
+#include "store/collections/collection.h"
 #include "store/rdb/crc64.h"
 #include "tests/support/harness.h"
 #include "tests/support/rdb_bytes.h"
@@ -143,6 +145,26 @@ TEST_F(DumpTest, RefusesWhatIsNoValue) {
   EXPECT_EQ(restore(RdbBytes{}.Byte(2).Length(2).String("a").String("a")), kBadData);
   EXPECT_EQ(Run("EXISTS", "a"), ":0\r\n");
   EXPECT_EQ(h.Records(), 0U) << "a refused command must leave no trace in the log";
+}
+
+// Redis 7.0 and 8.8 disagree on the listpack entry of this size, and the wrong form crashes 8.8.
+TEST_F(DumpTest, LongListElementsStayOutsideListpacks) {
+  const std::string text(16378, 'x');
+  constexpr int kList = 1, kListNodes = 18, kPlainNode = 1;
+  const RdbBytes list = RdbBytes{}.Byte(kList).Length(3).String(text).String("a").String(text);
+  ASSERT_EQ(Run("RESTORE", "k", "0", Payload(list)), "+OK\r\n");
+  const std::string dumped = Dumped("k");
+  EXPECT_TRUE(dumped.starts_with(RdbBytes{}.Byte(kListNodes).Length(3).Length(kPlainNode).bytes));
+  ASSERT_EQ(Run("RESTORE", "copy", "0", dumped), "+OK\r\n");
+  EXPECT_EQ(Dumped("copy"), dumped);
+}
+
+TEST_F(DumpTest, RepeatedFieldsDoNotEnlargeTheIndexOfANewHash) {
+  std::vector<std::string> words = {"HSET", "k"};
+  for (int i = 0; i < 30'000; ++i) words.insert(words.end(), {std::to_string(i % 600), "v"});
+  ASSERT_EQ(h.Run(words), ":600\r\n");
+  const Keyspace& keys = h.shard.keys();
+  EXPECT_LT(ValueMemory(*keys.Find(0, keys.Ref("k"), h.shard.now())), 100'000U);
 }
 
 // The ops of a large value are written while it is read, and its last element is the faulty one.
