@@ -10,7 +10,6 @@ import subprocess
 import tempfile
 import unittest
 
-import servers
 from kube import CHART, need
 
 EVERYTHING = ("--set=tls.enabled=true,tls.existingSecret=own,tls.authClients=true,"
