@@ -1,9 +1,8 @@
 #include "store/op/write_batch.h"
 
-#include <cstring>
-
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/base/put.h"
 #include "store/op/group_element.h"
 #include "store/op/op_elements.h"
 
@@ -27,8 +26,7 @@ void WriteBatch::Prefix(OpKind kind, uint32_t db, const KeyRef& key,
   at = PutVarint(at, db);
   at = PutVarint(at, key.bytes.size());
   if (key.bytes.size() <= kShortKey) [[likely]] {
-    std::memcpy(at, key.bytes.data(), key.bytes.size());
-    at += key.bytes.size();
+    at = PutBytes(at, key.bytes);
   } else {
     bytes_.append(buffer, at);
     bytes_.append(key.bytes);
