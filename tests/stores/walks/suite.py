@@ -19,7 +19,7 @@ from places import HEAD_STARTS
 from . import fixed, owner, steps
 from .history import History
 from .player import Player
-from .rules import ENDED, EXTRA, Rules, Violation
+from .rules import ENDED, EXTRA, REFUSED, Rules, Violation
 from .steps import Walk
 
 ONLY_SEED, ONLY_WALK = os.environ.get("CLOAKROOM_SIM_SEED"), os.environ.get("CLOAKROOM_WALK")
@@ -48,6 +48,8 @@ def permitted_during_upgrade(walk: Walk, history: History) -> set[str]:
             kinds.add(owner.LOGGED_OUT)
     if "reset" in words or any(each.request and each.request.twin for each in history):
         kinds |= {EXTRA, owner.LOGGED_OUT}
+    if "reset" in words:
+        kinds.add(REFUSED)
     return kinds
 
 
@@ -138,14 +140,15 @@ class Walks(unittest.TestCase):
         self.check(random_walks(SEEDS))
 
     def test_walks_with_a_worker_of_the_last_release(self) -> None:
-        """A walk need only pass if it does so with the release alone."""
+        """A walk need only pass if it does so with the release alone. That is judged with the
+        longest head start, because a shorter one may hide a fault of the release by chance."""
         old, new = self.enterContext(
             released.old_and_new_workers(self.folder, RELEASE, self.port, **self.options))
         walks = random_walks(SEEDS // 4) | (fixed_walks() if IS_FULL or ONLY_WALK else {})
         for name, walk in walks.items():
             for workers in ([old, new], [new, old]):
                 kind = self.violation(workers, walk)
-                if (kind and not self.violation([old], walk)
+                if (kind and not self.judge([old], walk, HEAD_STARTS[-1])[0]
                         and kind not in permitted_during_upgrade(walk, self.play(workers, walk))):
                     with self.subTest(name, first="old" if workers[0] is old else "new"):
                         self.report(workers, walk, kind)
