@@ -208,7 +208,9 @@ Result<std::string> Recover(const Endpoint& endpoint) {
   if (!unreachable.empty())
     text += fmt::format("what only {} had is not in it, and may include confirmed writes\n",
                         unreachable);
-  return text + "start the other nodes with empty directories, and add them with cluster add\n";
+  return text +
+         "start the other nodes with empty directories; those without cluster-join need cluster "
+         "add\n";
 }
 
 std::string Secret() {

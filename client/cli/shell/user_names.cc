@@ -28,8 +28,15 @@ Result<NamedUser> UserNames::Find(const std::string& name) {
 Result<NamedUser> UserNames::FindAndTell(const std::string& name) {
   if (HasSessions(name)) return NamedUser{name, name, "id"};
   TRY(NamedUser user, Find(name));
-  if (user.field != "id") Tell(user);
+  const bool is_blocked = IsBlocked(user.id);
+  if (user.is_found() ? user.field != "id" : !is_blocked || !user.refusal.empty()) Tell(user);
+  if (is_blocked) warn_(fmt::format("user {} is blocked in {}", user.id, ns_));
   return user;
+}
+
+bool UserNames::IsBlocked(const std::string& id) {
+  const Result<ReplyTree> block = server_.Ask({"SESSION.BLOCKED", ns_, "USER", id});
+  return block && block->is_aggregate();
 }
 
 bool UserNames::HasSessions(const std::string& id) {

@@ -33,7 +33,8 @@ class UserNames {
   /// Looks among the user records.
   ///   errors  see Conversation::Ask, but a missing permission or command is a `refusal`
   [[nodiscard]] Result<NamedUser> Find(const std::string& name);
-  /// As Find, but a name that has sessions is an id. Tells the operator of any other outcome.
+  /// As Find, but a name that has sessions is an id. Tells the operator of any other outcome, and
+  /// of a block.
   [[nodiscard]] Result<NamedUser> FindAndTell(const std::string& name);
 
   /// False also if the account may not list sessions.
@@ -47,6 +48,7 @@ class UserNames {
   void Tell(const NamedUser& user) const { warn_(Explain(user)); }
 
  private:
+  [[nodiscard]] bool IsBlocked(const std::string& id);
   [[nodiscard]] Result<std::string> IdWith(const std::string& field, const std::string& value);
 
   Conversation& server_;

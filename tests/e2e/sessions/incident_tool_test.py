@@ -201,6 +201,13 @@ class NamesTest(ToolCase):
         self.call("SESSION.CREATE", "blog", "bob@x.org")
         self.assertIn("nobody matched", self.cli("sessions", "revoke", "blog", "an@x.org"))
 
+    def test_sessions_list_says_that_a_user_is_blocked(self) -> None:
+        for name, user in (("ana@x.org", "1"), ("10", "10")):  # only the first has a record
+            self.call("SESSION.BLOCK", "web", user)
+            shown = self.cli("sessions", "list", "web", name)
+            self.assertIn(f"user {user} is blocked in web", shown)
+            self.assertNotIn("nobody matched", shown)
+
     def test_cli_needs_lookup_permission_for_emails_but_not_for_user_ids(self) -> None:
         self.call("ACL", "SETUSER", "default", "-user.id")
         self.assertIn("of user 1", self.cli("sessions", "list", "web", "ana@x.org"))
