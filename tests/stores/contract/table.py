@@ -80,7 +80,8 @@ class Case:
     @property
     def runs_by_default(self) -> bool:
         """From the other states, a case has three overlapping events."""
-        return self.state in ("new", "anonymous", "logged_in") or "read" in (self.slow, self.fast)
+        return (self.state in ("new", "anonymous", "logged_in") or "read" in (self.slow, self.fast)
+                or self.slow == self.fast == "login")
 
 
 CASES = [Case(state, slow, fast) for state in STATES

@@ -27,7 +27,7 @@ class Session {
   meta = () => ({});
   /** Describes the request, if it can have twins. @type {() => import('./twins').Form | void} */
   form = () => {};
-  /** The id with which the request arrived, whether or not it has a session. */
+  /** The id with which the request arrived, even without a session. Of two, the one last valid. */
   cookieId = '';
   /** The `readAt` of the session that the request has left, if any. @type {number | undefined} */
   abandonedReadAt;

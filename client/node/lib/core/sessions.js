@@ -110,11 +110,11 @@ class Sessions extends Commands {
       } catch (error) {
         if (hasCode(error, 'WRONGDEVICE')) return Object.assign(this.blank(), { refusedId: id });
         const replacement = replacementIn(id, error);
-        replaced ??= replacement;
+        if (!replaced || replacement.agoMs < replaced.agoMs) replaced = replacement;
       }
     }
     const session = new Session(this, stored);
-    session.cookieId = ids.at(-1) ?? '';
+    session.cookieId = stored?.id ?? replaced?.id ?? ids.at(-1) ?? '';
     if (stored) return session;
     session.stored.replaced = replaced;
     if (purpose === 'page') await session.reportReuse();
