@@ -28,9 +28,8 @@ Result<NamedUser> UserNames::Find(const std::string& name) {
 Result<NamedUser> UserNames::FindAndTell(const std::string& name) {
   if (HasSessions(name)) return NamedUser{name, name, "id"};
   TRY(NamedUser user, Find(name));
-  const bool is_blocked = IsBlocked(user.id);
-  if (user.is_found() ? user.field != "id" : !is_blocked || !user.refusal.empty()) Tell(user);
-  if (is_blocked) warn_(fmt::format("user {} is blocked in {}", user.id, ns_));
+  if (user.field != "id") Tell(user);
+  if (IsBlocked(user.id)) warn_(fmt::format("the id {} is blocked in {}", user.id, ns_));
   return user;
 }
 

@@ -205,8 +205,9 @@ class NamesTest(ToolCase):
         for name, user in (("ana@x.org", "1"), ("10", "10")):  # only the first has a record
             self.call("SESSION.BLOCK", "web", user)
             shown = self.cli("sessions", "list", "web", name)
-            self.assertIn(f"user {user} is blocked in web", shown)
-            self.assertNotIn("nobody matched", shown)
+            self.assertIn(f"the id {user} is blocked in web", shown)
+            # The operator may have blocked a mistyped name, so that warning must stay.
+            self.assertEqual("nobody matched" in shown, user == "10")
 
     def test_cli_needs_lookup_permission_for_emails_but_not_for_user_ids(self) -> None:
         self.call("ACL", "SETUSER", "default", "-user.id")
