@@ -67,6 +67,7 @@ class Request:
         self.key = KEYS[name][event.action == "renewal"]
         self.wanted = "other" if event.action == "switch" else "user"
         self.is_revoked = False
+        self.began_late = False  # its id had been replaced when it read
         self.status: int | None = 200  # None allows any
         self.rule = 0
 
@@ -158,6 +159,7 @@ class Model:
         request = Request(name, event, cookie, self.opens(cookie))
         if CELLS[event.action, request.state] == "-":
             raise Impossible
+        request.began_late = self.is_replaced(cookie)
         self.requests.append(request)
         return request
 
@@ -217,7 +219,9 @@ class Model:
             self.issue(request, Session(None, optional(request.rule, request.read), request.rule))
 
     def create(self, request: Request) -> None:
-        self.issue(request, Session(None, {request.key: Allowed({"1"}, 8)}, request.rule))
+        """A store may apply rule 19 when the request reads, although the session then ends."""
+        saved = Allowed({"1", None}, 19) if request.began_late else Allowed({"1"}, 8)
+        self.issue(request, Session(None, {request.key: saved}, request.rule))
 
     def merge(self, request: Request) -> None:
         request.id.session.data[request.key] = Allowed({"1"}, request.rule)
