@@ -32,7 +32,8 @@ class Site:
         pin = [] if peers.LOAD_CORE is None else ["taskset", "-c", str(peers.LOAD_CORE)]
         command = [*pin, "env", f"NODE_PATH={MODULES}", "node",
                    str(pathlib.Path(__file__).with_name("express_site.js")), str(port),
-                   str(store.port), "cloakroom" if store.peer.is_cloakroom else "connect-redis"]
+                   str(store.port), "cloakroom" if store.peer.is_cloakroom else "connect-redis",
+                   str(store.peer.checkout() / "client" / "node")]
         folder = tempfile.mkdtemp(prefix="cloakroom-bench-")
         stack.enter_context(servers.Server(command, port, folder, True))
         self.connections = [http.client.HTTPConnection("127.0.0.1", port, timeout=60)

@@ -1,4 +1,4 @@
-// usage: node express_site.js PORT STORE_PORT cloakroom|connect-redis
+// usage: node express_site.js PORT STORE_PORT cloakroom|connect-redis PACKAGE_FOLDER
 // The site of express_rows.py. /login?user=... stores a session of five keys, and /page reads it.
 // /spent answers the microseconds that requests have spent in the session middleware so far.
 'use strict';
@@ -6,9 +6,9 @@ const { RedisStore } = require('connect-redis');
 const express = require('express');
 const session = require('express-session');
 const { createClient } = require('redis-5');
-const { CloakroomStore } = require('../../client/node');
 
-const [port, storePort, kind] = process.argv.slice(2);
+const [port, storePort, kind, packageFolder] = process.argv.slice(2);
+const { CloakroomStore } = require(packageFolder);
 const client = createClient({ socket: { host: '127.0.0.1', port: Number(storePort) } });
 const sessions = session({
   store: kind === 'cloakroom' ? new CloakroomStore({ client, namespace: 'shop' })

@@ -52,6 +52,12 @@ class Peer:
         on its core."""
         return Running(self, durability or NOTHING_KEPT, folder, core, background)
 
+    def checkout(self) -> pathlib.Path:
+        """The source tree with the client packages that go with this server. A baseline that
+        was built in another tree uses that one, so that rows compare the packages too."""
+        above = pathlib.Path(self.binary).resolve().parents if self.name == BASELINE else ()
+        return next((each for each in above if (each / "client" / "pack.sh").exists()), ROOT)
+
     def version(self):
         """What the binary says of itself, without the numbers of its build."""
         words = subprocess.run([self.binary, "--version"], capture_output=True, text=True,

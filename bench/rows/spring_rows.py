@@ -14,7 +14,7 @@ from row import Row
 from sites import process_cpu_s
 from turns import in_turns
 
-APP = peers.ROOT / "tests" / "stores" / "spring"
+APP = "tests/stores/spring/serve.sh"
 PATHS = {"read": "/me", "write": "/set?key=cart&value=3"}
 PAGES = 200  # pages per round
 TURNS = 7
@@ -28,8 +28,8 @@ class Site:
         self.store, port = store, servers.free_port()
         pin = [] if peers.LOAD_CORE is None else ["taskset", "-c", str(peers.LOAD_CORE)]
         self.process = stack.enter_context(subprocess.Popen(
-            [*pin, "env", "CLOAKROOM_BOOT=4", str(APP / "serve.sh")], stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE, text=True))
+            [*pin, "env", "CLOAKROOM_BOOT=4", str(store.peer.checkout() / APP)],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         assert self.process.stdin and self.process.stdout
         print(json.dumps({"start": {
             "PORT": port, "STORE_PORT": store.port, "STORE_NAMESPACE": "shop",

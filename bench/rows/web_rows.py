@@ -17,7 +17,6 @@ from sites import cpu_s
 from turns import in_turns
 
 WEB = pathlib.Path(__file__).with_name("web")
-CLIENT = peers.ROOT / "client"
 # An interpreter with Django and Flask.
 PYTHON = os.environ.get("CLOAKROOM_PYTHON", "/usr/bin/python3")
 PAGES = 200  # pages per round
@@ -30,10 +29,11 @@ def launcher(store: Running) -> list[str]:
     """Starts an application on the load generator's core, with the same settings names as the
     applications of tests/stores."""
     pin = [] if peers.LOAD_CORE is None else ["taskset", "-c", str(peers.LOAD_CORE)]
+    client = store.peer.checkout() / "client"
     return [*pin, "env", f"STORE_PORT={store.port}", "STORE_NAMESPACE=shop",
             f"STORE_MODE={'cloakroom' if store.peer.is_cloakroom else 'usual'}",
-            "STORE_CLIENT=phpredis", f"AUTOLOAD={CLIENT}/php/autoload.php",
-            f"PYTHONPATH={CLIENT}/python", f"RUBYLIB={CLIENT}/ruby/lib"]
+            "STORE_CLIENT=phpredis", f"AUTOLOAD={client}/php/autoload.php",
+            f"PYTHONPATH={client}/python", f"RUBYLIB={client}/ruby/lib"]
 
 
 class PhpSite:

@@ -493,6 +493,15 @@ class Orchestrator(unittest.TestCase):
             for published in (report, report.parent / "login-flow.svg"):
                 self.assertNotIn("baseline", published.read_text("utf-8"))
 
+    def test_only_a_baseline_brings_the_packages_of_its_own_checkout(self):
+        tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        server = tree / "build" / "tuned" / "cloakroom-server"
+        self.assertEqual(peers.Peer(peers.BASELINE, server).checkout(), peers.ROOT)
+        (tree / "client").mkdir()
+        (tree / "client" / "pack.sh").touch()
+        self.assertEqual(peers.Peer(peers.BASELINE, server).checkout(), tree)
+        self.assertEqual(peers.Peer(peers.OURS, server).checkout(), peers.ROOT)
+
     def test_bench_refuses_to_run_beside_another_run(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.addCleanup(os.close, bench.lock_results(folder))
