@@ -139,6 +139,11 @@ cloakroom_store_test(stores_spring_install java stores/spring/install_test.py)
 cloakroom_store_test(stores_go_install go stores/go/install_test.py)
 cloakroom_store_test(stores_go_sharing go stores/go/three_languages_test.py)
 cloakroom_label(stores_go_sharing node python)
+# The first build of the Go program can take longer than a test waits for an application to start.
+add_test(NAME go_build COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/stores/go/serve.sh versions)
+set_tests_properties(go_build PROPERTIES FIXTURES_SETUP go LABELS "frameworks;go")
+set_tests_properties(stores_go stores_scs stores_gorilla stores_gin stores_echo walks_go
+                     stores_go_sharing PROPERTIES FIXTURES_REQUIRED go)
 cloakroom_store_test(recipe_page python stores/recipe/page_test.py)
 cloakroom_label(recipe_page nginx)
 cloakroom_store_test(stores_sharing node stores/sharing_test.py)
