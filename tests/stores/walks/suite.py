@@ -39,7 +39,8 @@ def fixed_walks() -> dict[str, Walk]:
 
 def permitted_during_upgrade(walk: Walk, history: History) -> set[str]:
     """What docs/upgrades.md permits while an old worker runs. That worker neither ties nor checks
-    a remember cookie, and knows no begin_login and no form that is sent twice."""
+    a remember cookie, and knows no begin_login and no form that is sent twice. It names its own
+    device by an id that a new worker's reauth may have ended."""
     words = {word for step in walk for word in step}
     kinds = set()
     if "remember" in words:
@@ -50,6 +51,8 @@ def permitted_during_upgrade(walk: Walk, history: History) -> set[str]:
         kinds |= {EXTRA, owner.LOGGED_OUT}
     if "reset" in words:
         kinds.add(REFUSED)
+    if {"end-others", "factor"} <= words:
+        kinds.add(owner.LOGGED_OUT)
     return kinds
 
 
