@@ -39,6 +39,13 @@ class Request:
         return self.shown.get("user") is not None
 
     @property
+    def is_forced_logout(self) -> bool:
+        """Whether the framework has ended the login by itself, as Laravel does when a session has
+        an outdated password hash. Like any logout, that ends the device's remember cookie."""
+        return self.status == 401 and any(
+            each.kind == "remember" and not each.value for each in self.sets.values())
+
+    @property
     def session(self) -> Cookie | None:
         return next((each for each in self.cookies.values() if each.kind == "session"), None)
 

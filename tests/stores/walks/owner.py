@@ -2,7 +2,7 @@
 unless somebody has ended her login, or no store with one cookie could have kept it."""
 
 import dataclasses
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from .history import History, Request
 from .rules import Violation
@@ -32,9 +32,11 @@ class Owner:
 
 
 class Excuses:
-    """Finds the requests of the owner that were not logged in, although nothing excuses it."""
+    """Finds the requests of the owner that were not logged in, although nothing excuses it.
+    `forced_logouts` are the steps in which the framework logs out with the usual store too."""
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: History, forced_logouts: Collection[int] = ()) -> None:
+        self.forced_logouts = forced_logouts
         self.owners = {name: Owner() for name in OWNERS}
         self.is_blocked = self.has_limit = False
         self.unexcused: list[Request] = []
@@ -88,6 +90,8 @@ class Excuses:
             owner.newest_id = (request.twin or request).finished
         if page in ("logout", "end-all") or (page == "reset" and not request.is_logged_in):
             self.excuse([owner], LOGIN_ENDED)
+        if request.is_forced_logout and request.step in self.forced_logouts:
+            self.excuse([owner], LOGIN_ENDED)
         if page in ("password", "reset", "end-others", "end-all") or (
                 self.has_limit and request.sets_session):
             self.excuse(others, LOGIN_ENDED)
@@ -121,9 +125,10 @@ class Excuses:
 
 def compare(history: History, play_usual: Callable[[], History]) -> None:
     """Raises the first violation. The usual store only has to run if ours has lost a login."""
-    if lost := Excuses(history).unexcused:
-        kept = {each.request.step for each in play_usual()
-                if each.name == "finish" and each.request.is_logged_in}
-        for request in lost:
+    if Excuses(history).unexcused:
+        usual = [each.request for each in play_usual() if each.name == "finish"]
+        kept = {each.step for each in usual if each.is_logged_in}
+        forced_logouts = {each.step for each in usual if each.is_forced_logout}
+        for request in Excuses(history, forced_logouts).unexcused:
             if request.step in kept:
                 raise Violation(LOGGED_OUT, request.finished)
