@@ -45,7 +45,7 @@ LOAD = {
     f"SESSION.GET {TOKEN}": 6,
     f"SESSION.GET {TOKEN} BRIEF": 3,
     f"SESSION.GET {TOKEN} BRIEF NS web": 3,
-    f"SESSION.GET {TOKEN} JOINED NS web": 1,
+    f"SESSION.GET {TOKEN} JOINED NOREUSE NS web": 6,
     f"SESSION.SET {TOKEN} FIELDS 1 visits {NUMBER}": 2,
     f"SESSION.LIST web {NUMBER}": 1,
     f"SESSION.DESTROY {TOKEN}": 1,
@@ -72,8 +72,8 @@ def train(port: int, load: dict[str, int], fields: str = FIELDS, share: float = 
     """Stores sessions with `fields`, and runs `load`. `share` scales the keys and the requests."""
     keys = int(KEYS * share)
     sessions = "".join(
-        f"SESSION.PUT web {TOKEN} {NUMBER} {fields}\n".replace(NUMBER, f"{number:012}")
-        for number in range(keys))
+        f"SESSION.PUT web {TOKEN} {NUMBER} {'META 1 ip 192.0.2.1' * (number % 2)} {fields}\n"
+        .replace(NUMBER, f"{number:012}") for number in range(keys))
     subprocess.run(["redis-cli", "-p", str(port), "--pipe"], input=sessions, text=True, check=True,
                    stdout=subprocess.DEVNULL)
     for command, weight in load.items():
@@ -95,7 +95,8 @@ def train_groups(client: Connection) -> None:
 def train_extensions(client: Connection, port: int) -> None:
     """Trains reads that extend their session, as a user's first page in each minute does."""
     client.call("SESSION.POLICY", "web", "SET", "quantum-ms", 0)
-    train(port, {f"SESSION.GET {TOKEN}": 4, f"SESSION.GET {TOKEN} BRIEF": 8}, share=2)
+    train(port, {f"SESSION.GET {TOKEN}": 4, f"SESSION.GET {TOKEN} BRIEF": 8,
+                 f"SESSION.GET {TOKEN} JOINED NOREUSE NS web": 2}, share=2)
     client.call("SESSION.POLICY", "web", "SET", "quantum-ms", 60_000)
 
 

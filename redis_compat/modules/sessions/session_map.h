@@ -1,7 +1,9 @@
 #pragma once
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <string>
+#include <string_view>
 #include <utility>
 
 #include "redis_compat/command/context.h"
@@ -57,26 +59,27 @@ inline void WriteJoined(StringSpan head, const SessionView& session, const Field
     if (meta) ForEachClientMeta(session, names, pair);
     if (fields) ForEachField(session, names, pair);
   };
-  std::string joined;
-  joined.reserve(kUsualJoinedBytes);
+  fmt::basic_memory_buffer<char, kUsualJoinedBytes> buffer;
   size_t count = 0;
   const auto join = [&](char separator) {
-    joined.clear();
+    buffer.clear();
     count = 0;
     for_each([&](std::string_view text) {
-      joined.push_back(separator);
-      joined.append(text);
+      const size_t at = buffer.size();
+      buffer.resize(at + 1 + text.size());
+      buffer[at] = separator;
+      std::ranges::copy(text, buffer.data() + at + 1);
       ++count;
     });
+    return std::string_view(buffer.data(), buffer.size());
   };
   // Text has no zero byte, so only binary values need a search and a second pass.
-  join('\0');
+  const std::string_view joined = join('\0');
   if (std::cmp_equal(std::ranges::count(joined, '\0'), count))
     return static_cast<void>(reply.Bulk(joined));
   for (int byte = 1; byte < 255; ++byte) {
-    if (joined.find(static_cast<char>(byte)) != std::string::npos) continue;
-    join(static_cast<char>(byte));
-    return static_cast<void>(reply.Bulk(joined));
+    if (joined.find(static_cast<char>(byte)) == std::string_view::npos)
+      return static_cast<void>(reply.Bulk(join(static_cast<char>(byte))));
   }
   reply.Array(count);
   for_each([&reply](std::string_view text) { reply.Bulk(text); });

@@ -49,10 +49,14 @@ void WriteBriefSession(const SessionView& session, const FieldNames& names,
 void WriteJoinedSession(const SessionView& session, const FieldNames& names,
                         const opt::SessionGet& options, Reply& reply) {
   const bool data = WantsData(options, session);
-  const std::string version = std::to_string(session.version);
-  const std::string handle = HandleText(session.handle());
-  const std::string meta_count = std::to_string(data ? CountClientMeta(session, names) : 0);
-  const std::string_view head[] = {session.user, version, handle, meta_count};
+  const fmt::format_int version(session.version);
+  const fmt::format_int meta_count(data ? CountClientMeta(session, names) : 0);
+  char handle[kHandleChars];
+  PutHandleText(handle, session.handle());
+  const std::string_view head[] = {session.user,
+                                   {version.data(), version.size()},
+                                   {handle, kHandleChars},
+                                   {meta_count.data(), meta_count.size()}};
   WriteJoined(head, session, names, data, data, reply);
 }
 
