@@ -59,6 +59,11 @@ class Request:
         return self.page in RENEWALS and self.reached_gate and any(
             each.kind != "other" and each.value for each in self.sets.values())
 
+    def overlaps(self, other: "Request") -> bool:
+        """Whether the workers ran both requests at once for the same browser."""
+        return (self.browser == other.browser
+                and self.started < other.finished and other.started < self.finished)
+
     def __str__(self) -> str:
         sets = [each.kind if each.value else f"no {each.kind}"
                 for each in self.sets.values() if each.kind != "other"]

@@ -51,7 +51,9 @@ def permitted_during_upgrade(walk: Walk, history: History) -> set[str]:
         kinds |= {EXTRA, owner.LOGGED_OUT}
     if "reset" in words:
         kinds.add(REFUSED)
-    if {"end-others", "factor"} <= words:
+    requests = [each.request for each in history if each.name == "finish"]
+    if any((one.page, other.page) == ("end-others", "factor") and one.overlaps(other)
+           for one in requests for other in requests):
         kinds.add(owner.LOGGED_OUT)
     return kinds
 
