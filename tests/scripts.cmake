@@ -113,7 +113,11 @@ set_tests_properties(soak_events PROPERTIES TIMEOUT 3600)
 function(cloakroom_store_test name language)
   cloakroom_script(${name} "frameworks;${language}" ${ARGN})
   cloakroom_label(${name} FOR client/${language} NEEDS ${programs})
+  set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED ${language})
 endfunction()
+# The first build of the Go program can take longer than a test waits for an application to start.
+add_test(NAME go_build COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/stores/go/serve.sh versions)
+set_tests_properties(go_build PROPERTIES FIXTURES_SETUP go LABELS "frameworks;go")
 foreach(app express:node fastify:node hono:node django:python flask:python fastapi:python
         recipe:python php:php laravel:php symfony:php rack:ruby rails:ruby spring:java
         go:go scs:go gorilla:go gin:go echo:go)
@@ -139,11 +143,6 @@ cloakroom_store_test(stores_spring_install java stores/spring/install_test.py)
 cloakroom_store_test(stores_go_install go stores/go/install_test.py)
 cloakroom_store_test(stores_go_sharing go stores/go/three_languages_test.py)
 cloakroom_label(stores_go_sharing node python)
-# The first build of the Go program can take longer than a test waits for an application to start.
-add_test(NAME go_build COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/stores/go/serve.sh versions)
-set_tests_properties(go_build PROPERTIES FIXTURES_SETUP go LABELS "frameworks;go")
-set_tests_properties(stores_go stores_scs stores_gorilla stores_gin stores_echo walks_go
-                     stores_go_sharing PROPERTIES FIXTURES_REQUIRED go)
 cloakroom_store_test(recipe_page python stores/recipe/page_test.py)
 cloakroom_label(recipe_page nginx)
 cloakroom_store_test(stores_sharing node stores/sharing_test.py)
