@@ -10,8 +10,9 @@ from apps import NAMESPACE, Browser
 from places import HEAD_STARTS
 
 from .case import StoreCase, not_for
-from .differences import LATE_COOKIE, NO_GRACE, NO_TWINS
-from .driver import PAST_GRACE_MS
+from .differences import LATE_COOKIE, NO_GRACE, NO_TWINS, ONE_ID
+from .driver import PAST_GRACE_MS, Driver
+from .table import STATES
 
 FACTOR = {"key": "factor", "value": "1"}
 
@@ -97,6 +98,20 @@ class Browsers(StoreCase):
                 if not self.has(NO_TWINS):
                     self.assertEqual([each.sees("cart") for each in replies], [("ana", "3")] * 2)
                     self.assertEqual(len(self.devices()), 1)
+
+    @not_for(NO_TWINS, "php", "laravel", "symfony", "go")  # see client/LIMITS.md
+    def test_requests_that_begin_after_a_login_as_another_user_keep_that_login(self) -> None:
+        """Such a login ends the cookie's session, so neither of its ids counts as replaced."""
+        for state in ["logged_in"] + ["unknown"] * (not self.has(ONE_ID)):
+            with self.subTest(state):
+                self.setUp()
+                tab, driver = Browser(self.app), Driver(self.app, self.server)
+                for event in STATES[state][0]:
+                    driver.run("earlier", event, tab)
+                tab.copy().get("/login", user="ana")
+                self.assertFalse(self.starts_session(tab), "rule 19")
+                tab.get("/login", user="ana")
+                self.assertEqual((tab.user, len(self.devices())), ("ana", 1), "rule 20")
 
     @not_for("drop-in")
     def test_second_factor_that_is_sent_twice_makes_one_device_with_either_reply(self) -> None:

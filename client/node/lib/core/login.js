@@ -108,6 +108,7 @@ async function mayRestart(session, { call }) {
 /** @param {Session} session @param {Attempt} attempt */
 async function logIn(session, attempt) {
   const { call, user } = attempt;
+  if (session.cookieIds.length > 1) await session.noteStandIn();
   const twinId = attempt.id ? undefined : twinIdOf(session, user, call);
   const isOwn = session.id !== '' && [user, ''].includes(session.user);
   const hasRotated = isOwn && await rotate(session, attempt, twinId);

@@ -27,8 +27,12 @@ class Session {
   meta = () => ({});
   /** Describes the request, if it can have twins. @type {() => import('./twins').Form | void} */
   form = () => {};
-  /** The id with which the request arrived, even without a session. Of two, the one last valid. */
-  cookieId = '';
+  /**
+   * The ids with which the request arrived, even without a session. Of two, only the one that was
+   * last valid remains, once that is known.
+   * @type {string[]}
+   */
+  cookieIds = [];
   /** The `readAt` of the session that the request has left, if any. @type {number | undefined} */
   abandonedReadAt;
   /** Whether the request itself has ended a session. */
@@ -74,6 +78,11 @@ class Session {
   get cookie() {
     const { id, unconfirmedId } = this.stored;
     return id && unconfirmedId ? eitherId(unconfirmedId, id) : id;
+  }
+
+  /** The id from which twins derive their new id and their stand-in. */
+  get cookieId() {
+    return this.cookieIds.at(-1) ?? '';
   }
 
   get user() {
@@ -143,11 +152,15 @@ class Session {
     if (!this.isHeld) await this.reportReuse();
   }
 
-  /** Finds out whether a login has just replaced the stand-in of the cookie's id. */
+  /** Finds out whether a login has just replaced the stand-in of one of the cookie's ids. */
   async noteStandIn() {
-    if (!this.cookieId || this.isJustReplaced) return;
-    const replaced = await this.sessions.replacementOf(standInId(this.cookieId));
-    if (isRecent(replaced)) this.stored.replaced = replaced;
+    for (const id of this.cookieIds) {
+      if (this.isJustReplaced) return;
+      const replaced = await this.sessions.replacementOf(standInId(id));
+      if (!isRecent(replaced)) continue;
+      this.stored.replaced = replaced;
+      this.cookieIds = [id];
+    }
   }
 
   /** Reads the session again. Fails with NOSESSION if the id no longer opens it. */

@@ -114,7 +114,8 @@ class Sessions extends Commands {
       }
     }
     const session = new Session(this, stored);
-    session.cookieId = stored?.id ?? replaced?.id ?? ids.at(-1) ?? '';
+    const lastValid = stored ?? replaced;
+    session.cookieIds = lastValid ? [lastValid.id] : ids;
     if (stored) return session;
     session.stored.replaced = replaced;
     if (purpose === 'page') await session.reportReuse();

@@ -51,8 +51,8 @@ class Visit {
 
   /** Switches the request to a newly loaded session. @param {Session} core @param {Data} data */
   load(core, data) {
-    const { cookieId, graceUntil, isHeld, outdatedId, refusedId } = this.core;
-    Object.assign(core, { cookieId, graceUntil, isHeld, outdatedId });
+    const { cookieIds, graceUntil, isHeld, outdatedId, refusedId } = this.core;
+    Object.assign(core, { cookieIds, graceUntil, isHeld, outdatedId });
     core.join(this.scope);
     if (core.id === this.core.id) core.refusedId = refusedId;
     else this.ids.forget();
