@@ -46,6 +46,7 @@ ALL = [
     ONE_ID := Difference("An unknown outcome can lose the session"),
     COPY := Difference("Each new id is a new session"),
     LATE_COOKIE := Difference("A late response can replace the cookie"),
+    EARLY_CHECK := Difference("Rule 19 is decided when the request begins"),
     NO_TWINS := Difference("A form that is sent twice makes two devices"),
     REFUSAL := Difference("A refused login can lose the anonymous session"),
 ]

@@ -219,8 +219,8 @@ class Model:
             self.issue(request, Session(None, optional(request.rule, request.read), request.rule))
 
     def create(self, request: Request) -> None:
-        """A store may apply rule 19 when the request reads, although the session then ends."""
-        saved = Allowed({"1", None}, 19) if request.began_late else Allowed({"1"}, 8)
+        is_dropped = request.began_late and permitted.EARLY_CHECK in self.differences
+        saved = Allowed({"1", None}, 19) if is_dropped else Allowed({"1"}, 8)
         self.issue(request, Session(None, {request.key: saved}, request.rule))
 
     def merge(self, request: Request) -> None:

@@ -81,7 +81,7 @@ class Case:
     def runs_by_default(self) -> bool:
         """From the other states, a case has three overlapping events."""
         return (self.state in ("new", "anonymous", "logged_in") or "read" in (self.slow, self.fast)
-                or self.slow == self.fast == "login")
+                or (self.slow, self.fast) in (("login", "login"), ("save", "revocation")))
 
 
 CASES = [Case(state, slow, fast) for state in STATES
