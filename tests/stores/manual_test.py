@@ -104,7 +104,12 @@ class Case(unittest.TestCase):
 
 
 class PHPUnit(Case):
-    COMMAND = ["php", "/usr/bin/phpunit", "--do-not-cache-result", "--bootstrap"]
+    COMMAND = ["php", "/usr/bin/phpunit", "--bootstrap"]
+
+    def setUp(self):
+        super().setUp()
+        # Without a configuration file, PHPUnit would write its cache beside its own program.
+        (self.folder / "phpunit.xml").write_text("<phpunit/>")
 
     def test_phpunit_example_passes_with_plain_php(self):
         self.write_recipe("php")
