@@ -25,6 +25,7 @@ class Request:
     sent: int
     started: int = NEVER
     finished: int = NEVER
+    worker: int = 0  # the port of the worker that has run it
     is_alone: bool = False  # no other request or reply was under way at any time
     reached_gate: bool = False
     status: int = 0

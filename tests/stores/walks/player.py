@@ -158,6 +158,7 @@ class Player:
             request.started = len(self.history)
             self.history.append(Event("start", request))
             self.held[request] = Exchange(next(self.workers), request, self.username)
+            request.worker = self.held[request].worker.port
             request.reached_gate = self.held[request].gate is not None
             if not request.reached_gate:
                 self.finish(request)

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import itertools
 import os
 import pathlib
 import tempfile
@@ -37,7 +38,7 @@ def fixed_walks() -> dict[str, Walk]:
     return {text: steps.parse(text) for text in texts}
 
 
-def permitted_during_upgrade(walk: Walk, history: History) -> set[str]:
+def permitted_during_upgrade(walk: Walk, history: History, old: App) -> set[str]:
     """What docs/upgrades.md permits while an old worker runs. That worker neither ties nor checks
     a remember cookie, and knows no begin_login and no form that is sent twice. It names its own
     device by an id that a new worker's reauth may have ended."""
@@ -49,12 +50,15 @@ def permitted_during_upgrade(walk: Walk, history: History) -> set[str]:
             kinds.add(owner.LOGGED_OUT)
     if "reset" in words or any(each.request and each.request.twin for each in history):
         kinds |= {EXTRA, owner.LOGGED_OUT}
-    if "reset" in words:
-        kinds.add(REFUSED)
     requests = [each.request for each in history if each.name == "finish"]
-    if any((one.page, other.page) == ("end-others", "factor") and one.overlaps(other)
-           for one in requests for other in requests):
-        kinds.add(owner.LOGGED_OUT)
+    for one, other in itertools.product(requests, repeat=2):
+        if one.worker != old.port:
+            continue
+        if one.status == 409 and other.page == "reset" and other.finished <= one.finished:
+            kinds.add(REFUSED)
+        if ((one.page, other.page) == ("end-others", "factor") and other.worker != old.port
+                and one.overlaps(other)):
+            kinds.add(owner.LOGGED_OUT)
     return kinds
 
 
@@ -154,6 +158,7 @@ class Walks(unittest.TestCase):
             for workers in ([old, new], [new, old]):
                 kind = self.violation(workers, walk)
                 if (kind and not self.judge([old], walk, HEAD_STARTS[-1])[0]
-                        and kind not in permitted_during_upgrade(walk, self.play(workers, walk))):
+                        and kind not in permitted_during_upgrade(
+                            walk, self.play(workers, walk), old)):
                     with self.subTest(name, first="old" if workers[0] is old else "new"):
                         self.report(workers, walk, kind)
