@@ -13,6 +13,7 @@ from browser import Browser
 from clusters import ShardsCase, nodes_of
 from console_test import FIREFOX, Console, packed, populate, single_server
 from device_keys import DeviceKey
+from holdings import named
 from on_disk import wait_for
 
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -512,7 +513,7 @@ class Pages(ShardsCase):
         page.until(lambda: not page.find_element("css selector", ".more").click(), "shop's policy")
         page.fill(**{"history-max": "33\n"})
         page.sees("Saved.")
-        self.assertEqual(nodes[2].call("SESSION.POLICY", "shop")[-1], 33)
+        self.assertEqual(named(nodes[2].call("SESSION.POLICY", "shop"))[b"history-max"], 33)
         page.click("Sessions")
         self.filter("of 50 results", ip="2001:db8::/32")
         self.end_matches(50, "Ended 50 sessions. No match is left")
