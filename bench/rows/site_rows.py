@@ -121,7 +121,7 @@ class Shop:
     def serve_page(self, page: Page, number: int) -> None:
         token = self.tokens[page.user]
         if self.peer.is_cloakroom:
-            self.ask(("SESSION.GET", token, "BRIEF"))
+            self.ask(("SESSION.GET", token, "JOINED", "NOREUSE", "NS", "shop"))
             write: tuple = ("SESSION.SET", token, "FIELDS", 1, "cart", number)
         else:
             value, = self.ask(("GETEX", token, "EX", IDLE_TIMEOUT_S))
