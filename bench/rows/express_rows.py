@@ -19,7 +19,7 @@ MODULES = peers.ROOT / "client" / "node" / "node_modules"
 USERS = 1000
 AT_ONCE = 10
 PAGES = 250  # pages per round, at each level of concurrency
-TURNS = 5
+TURNS = 21
 WARMING_TURNS = 12  # enough rounds for V8 to compile the request path
 
 
