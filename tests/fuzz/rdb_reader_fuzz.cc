@@ -50,7 +50,8 @@ void Rewrite(std::string_view file) {
   KeyspaceLog again(kDatabases, 2);
   again.now = log.now;
   CHECK(Import(text.bytes, again));
-  CHECK(DumpKeyspace(again.keys, log.now) == DumpKeyspace(log.keys, log.now));
+  CHECK(DumpKeyspace(again.keys, log.now, DumpDetail::kOfRdb) ==
+        DumpKeyspace(log.keys, log.now, DumpDetail::kOfRdb));
 }
 
 void ReadFile(std::string_view file, size_t piece_bytes) {

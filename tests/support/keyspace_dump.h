@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -8,16 +9,21 @@
 #include "store/collections/scored.h"
 #include "store/collections/value_types.h"
 #include "store/keyspace/keyspace.h"
+#include "store/op/group_element.h"
 
 namespace cloakroom {
 
 inline std::string ScoreText(double score) { return std::string(DoubleText(score).view()); }
 
+/// kOfRdb leaves out the active time of a stream's consumers, which our RDB files do not store.
+enum class DumpDetail : uint8_t { kAll, kOfRdb };
+
 /// An entry as text that does not depend on its encoding: "string <value>", "hash <f>=<v> ..." or
 /// "set <m> ...". Fields and members are sorted. Lists and sorted sets keep their order.
 /// "@<deadline>" follows if there is one, also behind the value of a field. Fields that are dead at
 /// `now` are left out.
-inline std::string DumpEntry(const Entry& entry, TimeMs now = kBeforeAllDeadlines) {
+inline std::string DumpEntry(const Entry& entry, TimeMs now = kBeforeAllDeadlines,
+                             DumpDetail detail = DumpDetail::kAll) {
   std::string text(TypeName(entry.type()));
   if (entry.type() == ValueType::kString) {
     text += " " + std::string(entry.value());
@@ -29,6 +35,12 @@ inline std::string DumpEntry(const Entry& entry, TimeMs now = kBeforeAllDeadline
       if (each.deadline != kNoDeadline) rest += "@" + std::to_string(each.deadline);
       if (entry.type() == ValueType::kSortedSet)
         rest = "=" + ScoreText(Scored::ScoreOfValue(each.value));
+      if (detail == DumpDetail::kOfRdb && entry.type() == ValueType::kStream &&
+          GroupElement::IsName(each.name)) {
+        const GroupElement element = GroupElement::Of(each.name, each.value);
+        if (element.kind == GroupElement::Kind::kConsumer)
+          rest = "=" + std::to_string(element.time);
+      }
       if (IsSequence(entry.type()))
         text.append(" ").append(each.name).append(rest);
       else
@@ -44,13 +56,14 @@ inline std::string DumpEntry(const Entry& entry, TimeMs now = kBeforeAllDeadline
 /// have applied the same log have equal dumps, whatever their seeds, limits and sweeps.
 using KeyspaceDump = std::vector<std::map<std::string, std::string>>;
 
-inline KeyspaceDump DumpKeyspace(const Keyspace& keys, TimeMs now) {
+inline KeyspaceDump DumpKeyspace(const Keyspace& keys, TimeMs now,
+                                 DumpDetail detail = DumpDetail::kAll) {
   KeyspaceDump dump(keys.databases());
   for (uint32_t db = 0; db < keys.databases(); ++db) {
     uint64_t cursor = 0;
     do {
       cursor = keys.Scan(db, cursor, now, [&](const Entry& entry) {
-        dump[db].emplace(entry.key(), DumpEntry(keys.Plain(entry), now));
+        dump[db].emplace(entry.key(), DumpEntry(keys.Plain(entry), now, detail));
       });
     } while (cursor != 0);
   }
