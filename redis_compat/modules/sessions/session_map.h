@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <string_view>
-#include <utility>
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
@@ -48,7 +47,8 @@ inline void WriteFields(const SessionView& session, const FieldNames& names, siz
 /// that occurs in no item. If there is no such byte, writes an array instead.
 inline void WriteJoined(StringSpan head, const SessionView& session, const FieldNames& names,
                         bool meta, bool fields, Reply& reply) {
-  constexpr size_t kUsualJoinedBytes = 1024;
+  constexpr size_t kUsualJoinedBytes = 2048;
+  constexpr size_t kUsualItems = 64;
   const auto for_each = [&](auto visit) {
     for (const std::string_view text : head) visit(text);
     const auto pair = [&visit](const SessionItem& item) {
@@ -60,28 +60,19 @@ inline void WriteJoined(StringSpan head, const SessionView& session, const Field
     if (fields) ForEachField(session, names, pair);
   };
   fmt::basic_memory_buffer<char, kUsualJoinedBytes> buffer;
-  size_t count = 0;
-  const auto join = [&](char separator) {
-    buffer.clear();
-    count = 0;
-    for_each([&](std::string_view text) {
-      const size_t at = buffer.size();
-      buffer.resize(at + 1 + text.size());
-      buffer[at] = separator;
-      std::ranges::copy(text, buffer.data() + at + 1);
-      ++count;
-    });
-    return std::string_view(buffer.data(), buffer.size());
-  };
-  // Text has no zero byte, so only binary values need a search and a second pass.
-  const std::string_view joined = join('\0');
-  if (std::cmp_equal(std::ranges::count(joined, '\0'), count))
+  fmt::basic_memory_buffer<size_t, kUsualItems> separators;
+  for_each([&](std::string_view text) {
+    separators.push_back(buffer.size());
+    buffer.push_back('\xff');  // a placeholder, which is never the separator
+    buffer.append(text);
+  });
+  const std::string_view joined(buffer.data(), buffer.size());
+  for (int byte = 0; byte < 0xff; ++byte) {
+    if (joined.find(static_cast<char>(byte)) != std::string_view::npos) continue;
+    for (const size_t at : separators) buffer[at] = static_cast<char>(byte);
     return static_cast<void>(reply.Bulk(joined));
-  for (int byte = 1; byte < 255; ++byte) {
-    if (joined.find(static_cast<char>(byte)) == std::string_view::npos)
-      return static_cast<void>(reply.Bulk(join(static_cast<char>(byte))));
   }
-  reply.Array(count);
+  reply.Array(separators.size());
   for_each([&reply](std::string_view text) { reply.Bulk(text); });
 }
 

@@ -200,6 +200,18 @@ TEST_F(SessionByIdTest, JoinedReplyUsesASeparatorThatOccursInNoElement) {
   EXPECT_THAT(h.Run("SESSION.GET", kId, "JOINED", "MARK"), testing::StartsWith("-ERR JOINED"));
 }
 
+TEST_F(SessionByIdTest, AJoinedReplyHoldsManyLargeFields) {
+  const std::string value = std::string(500, 'x') + '\xff';
+  Texts expected = {"ana", "101", Save("IDLE", "100", "USER", "ana"), "0"};
+  for (int field = 100; field < 200; ++field) {
+    Save("FIELDS", "1", std::to_string(field), value);
+    expected.insert(expected.end(), {std::to_string(field), value});
+  }
+  std::string joined;
+  for (const std::string& text : expected) joined += '\0' + text;
+  EXPECT_EQ(h.Run("SESSION.GET", kId, "JOINED"), Bulk(joined));
+}
+
 TEST_F(SessionByIdTest, SessionSaveAndLoadExplainInvalidOptions) {
   EXPECT_EQ(Save("IFHANDLE", "x"), "-ERR IFHANDLE needs a handle, which has 16 characters\r\n");
   EXPECT_EQ(Save("USER", "ana", "LOGOUT"), "-ERR USER and LOGOUT cannot be used together\r\n");
