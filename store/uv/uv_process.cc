@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <fstream>
 #include <string_view>
+#include <utility>
 
 #include "store/base/chunk_arena.h"
 #include "store/uv/cgroup.h"
@@ -67,6 +68,7 @@ Process::Allocator UvProcess::AllocatorFigures() const {
     return {info.uordblks + info.hblkhd + used, held + used, held + used + free};
   }
   RefreshFigures();
+  is_refreshed_ = true;
   return {JemallocFigure("stats.allocated") + used, JemallocFigure("stats.active") + used,
           JemallocFigure("stats.resident") + used + free};
 }
@@ -136,7 +138,8 @@ bool UvProcess::ReturnMemory() {
   if (mallctl == nullptr) return false;
   // main.cc configures jemalloc with a single arena.
   mallctl("arena.0.decay", nullptr, nullptr, nullptr, 0);
-  RefreshFigures();
+  // A refresh is slow, and housekeeping has usually just made one to measure the memory.
+  if (!std::exchange(is_refreshed_, false)) RefreshFigures();
   return JemallocFigure("stats.arenas.0.pdirty") * JemallocFigure("arenas.page") >
          kDirtyBytesIgnored;
 }

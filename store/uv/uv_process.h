@@ -26,6 +26,7 @@ class UvProcess final : public Process {
   size_t cgroup_limit_ = 0;
   size_t address_limit_ = 0;
   size_t data_limit_ = 0;
+  mutable bool is_refreshed_ = false;  // jemalloc's statistics are newer than the last ReturnMemory
 };
 
 }  // namespace cloakroom
