@@ -240,12 +240,13 @@ FIGURES = {"cpu_ms": "CPU, ms per second", "disk_kb": "Disk writes, kB per secon
            "rss_mib": "RSS before compression, MiB",
            "idle_cpu_ms": "CPU while empty and idle, ms per second"}
 TRAFFIC = f"{PAGES_A_SECOND:,} pages per second, and one in {PAGES_A_WRITE} writes"
+UNPINNED = {"pinning": "none"}
 
 ROWS = [
     row_with_table("site", f"{SESSIONS:,} sessions of 1 kB, of which {ACTIVE:,} are active; "
-                   f"{TRAFFIC}", run_site, FIGURES),
+                   f"{TRAFFIC}", run_site, FIGURES, lambda: UNPINNED),
     row_with_table("site-production", f"{SESSIONS:,} sessions of 1 kB, of which {VISITORS:,} are "
                    f"active; {TRAFFIC}; one in {PAGES_A_LOGIN} logs in, and one logs out",
                    run_production, FIGURES | {"proxy_cpu_ms": "CPU of HAProxy, ms per second"},
-                   tls_library.version),
+                   lambda: tls_library.version() | UNPINNED),
 ]
