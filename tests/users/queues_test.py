@@ -75,6 +75,13 @@ class JobTests:
     def add_jobs(self):
         return [self.call("add", number, 0) for number in range(10)]
 
+    def start_job(self, number):
+        """Returns a running job's id, and a socket whose closing lets the job finish."""
+        with socket.create_server(("127.0.0.1", 0)) as gate:
+            gate.settimeout(60)
+            job = self.call("add", number, gate.getsockname()[1])
+            return job, self.enterContext(gate.accept()[0])
+
     def assert_done(self, jobs):
         try:
             results = [self.call("result", job) for job in jobs]
@@ -96,10 +103,7 @@ class JobTests:
         self.start_cluster(self.SHARDS, "jobs", self.SETTINGS)
         self.start_queue(self.replica.port)
         self.assert_done(self.add_jobs())
-        with socket.create_server(("127.0.0.1", 0)) as gate:
-            gate.settimeout(60)
-            self.call("add", 0, gate.getsockname()[1])
-            running = self.enterContext(gate.accept()[0])
+        _, running = self.start_job(0)
         waiting = self.add_jobs()
         with self.hung_primary("jobs"):
             running.close()
@@ -134,6 +138,19 @@ class Taskiq(JobTests, QueueCase):
     PROGRAM = (*PYTHON, f"{HERE}/queues/taskiq_app.py")
     MORE_RIGHTS = ("~autoclaim:*:{jobs}*",)
     SHARDS, SETTINGS = 2, ["--uncertain close"]
+
+    def test_result_is_saved_if_all_connections_close_during_its_write(self):
+        server = self.enterContext(server_under_test())
+        self.start_queue(server.port)
+        job, running = self.start_job(3)
+        client = self.connect(server)
+        wait_for(lambda: b"blocked_clients:1" in client.call("INFO", "clients"))
+        client.call("CLIENT", "PAUSE", 60_000, "WRITE")
+        running.close()
+        wait_for(lambda: b"blocked_clients:2" in client.call("INFO", "clients"))
+        client.call("CLIENT", "KILL", "TYPE", "normal")
+        client.call("CLIENT", "UNPAUSE")
+        self.assertEqual(self.call("result", job), 9)
 
 
 class Watermill(JobTests, QueueCase):
