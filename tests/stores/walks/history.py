@@ -26,6 +26,7 @@ class Request:
     started: int = NEVER
     finished: int = NEVER
     worker: int = 0  # the port of the worker that has run it
+    keys: tuple[str, ...] = ()  # that worker's secret keys, the current one first
     is_alone: bool = False  # no other request or reply was under way at any time
     reached_gate: bool = False
     status: int = 0

@@ -64,12 +64,12 @@ class Excuses:
     def owner_of(self, request: Request) -> Owner:
         return self.owners.get(request.browser, self.owners["laptop"])
 
-    def note(self, name: str, argument: str = "") -> None:
+    def note(self, name: str, *arguments: str) -> None:
         self.is_blocked |= name == "block"
         self.has_limit |= name == "limit"
         if name in REVOCATIONS:
             self.excuse(list(self.owners.values()), LOGIN_ENDED)
-        if name == "restart" or (name == "wait" and int(argument) > PAST_GRACE):
+        if name == "restart" or (name == "wait" and int(arguments[0]) > PAST_GRACE):
             for each in self.owners.values():
                 self.excuse([each], each.excuse_after_pause)
 

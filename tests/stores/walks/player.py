@@ -16,7 +16,7 @@ from clocks import SharedClock
 from resp import Connection
 
 from .history import NEVER, Cookie, Event, History, Request, find_replaced_ids, find_twins
-from .steps import BROWSERS, WAITS, Step, Walk
+from .steps import BROWSERS, KEYS, WAITS, Step, Walk
 
 COMMANDS = {
     "revoke": "SESSION.REVOKE {namespace} {user} ALL",
@@ -76,12 +76,15 @@ class Exchange(contextlib.ExitStack):
 
 class Player:
     """One run of a walk, with a new user. The workers take turns. With the usual store, nobody can
-    end or update sessions from outside, so those steps do nothing."""
+    end or update sessions from outside, so those steps do nothing. `stages` has a worker for each
+    stage of a key rotation. If it is empty, the step `keys` does nothing."""
     numbers = itertools.count()
 
-    def __init__(self, workers: list[App], server: Connection, clock: SharedClock,
-                 head_start: float) -> None:
+    def __init__(self, workers: list[App], stages: dict[str, App], server: Connection,
+                 clock: SharedClock, head_start: float) -> None:
         self.workers, self.server, self.clock = itertools.cycle(workers), server, clock
+        self.stages = stages
+        self.keys_of = {worker: KEYS[stage] for stage, worker in stages.items()}
         self.head_start = head_start
         self.is_usual = workers[0].mode == "usual"
         self.session_cookie = workers[0].about["cookie"]
@@ -132,6 +135,10 @@ class Player:
                 self.jars["thief"] = {name: each for name, each in self.cookies("laptop").items()
                                       if kind in ("all", each.kind)}
                 self.history.append(Event("steal", None, step, tuple(self.jars["thief"].values())))
+            case "keys", *stages:
+                if self.stages:
+                    self.workers = itertools.cycle([self.stages[each] for each in stages])
+                    self.history.append(Event("keys", step=step))
             case [name] if name == "update" or name in COMMANDS:
                 self.operate(name)
                 self.history.append(Event(name, step=step))
@@ -157,8 +164,10 @@ class Player:
         if request.started == NEVER:
             request.started = len(self.history)
             self.history.append(Event("start", request))
-            self.held[request] = Exchange(next(self.workers), request, self.username)
-            request.worker = self.held[request].worker.port
+            worker = next(self.workers)
+            request.worker = worker.port
+            request.keys = self.keys_of.get(worker, KEYS["old"])
+            self.held[request] = Exchange(worker, request, self.username)
             request.reached_gate = self.held[request].gate is not None
             if not request.reached_gate:
                 self.finish(request)
@@ -198,6 +207,8 @@ class Player:
 
     def operate(self, name: str, is_during_request: bool = False) -> None:
         if self.is_usual:
+            if name == "update":
+                next(self.workers)  # so both stores serve each request with the same keys
             return
         if name == "update":
             self.administer("update")

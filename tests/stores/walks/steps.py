@@ -18,6 +18,9 @@ FORMS = (*LOGINS, "password", "factor")  # the pages that check a credential
 RENEWALS = (*FORMS, "renew")  # the pages that may replace the id
 ENDINGS = ("logout", "end-others", "end-all")
 REVOCATIONS = ("revoke", "revokeall", "block")
+OLD_KEY, NEW_KEY = "o" * 32, "n" * 32
+# The application's secret keys in each stage of a rotation. The current key comes first.
+KEYS = {"old": (OLD_KEY,), "both": (NEW_KEY, OLD_KEY), "new": (NEW_KEY,)}
 
 # How often each is drawn.
 PAGES = {

@@ -6,11 +6,12 @@ import itertools
 import os
 import pathlib
 import tempfile
+import typing
 import unittest
 
 import released
 import servers
-from apps import App
+from apps import App, description
 from clocks import SharedClock
 from contract import differences
 from contract.differences import NO_TWINS
@@ -81,17 +82,33 @@ class Walks(unittest.TestCase):
             servers.cloakroom("--test-mode", "yes", under=cls.clock.server_under))
         cls.port = server.port
         cls.server = cls.enterClassContext(contextlib.closing(server.connect()))
-        cls.options = {"walks": True, "more": {"USERS": scratch},
-                       "under": cls.clock.applications.under}
-        starting = [cls.enterClassContext(contextlib.closing(
-            App(cls.folder, cls.port, mode, **cls.options))) for mode in ("cloakroom", "usual")]
-        cls.ours, cls.usual = map(cls.enterClassContext, starting)
+        cls.users = scratch
+        cls.has_keys = description(cls.folder)["walks"].get("keys", False)
+        stages = list(steps.KEYS) if cls.has_keys else ["old"]
+        cls.workers = {mode: {stage: cls.start(mode, stage) for stage in stages}
+                       for mode in ("cloakroom", "usual")}
+        for of_mode in cls.workers.values():
+            for worker in of_mode.values():
+                cls.enterClassContext(worker)
+        cls.ours = cls.workers["cloakroom"]["old"]
+        cls.usual = cls.workers["usual"]["old"]
         is_managed = cls.ours.about.get("managed", True)
         cls.has_twins = NO_TWINS not in differences.of(
             cls.folder.name + ("" if is_managed else " drop-in"))
 
+    @classmethod
+    def options(cls, stage: str) -> dict[str, typing.Any]:
+        variables = {"USERS": cls.users, "SECRET_KEYS": ",".join(steps.KEYS[stage])}
+        return {"walks": True, "more": variables, "under": cls.clock.applications.under}
+
+    @classmethod
+    def start(cls, mode: str, stage: str) -> App:
+        worker = App(cls.folder, cls.port, mode, **cls.options(stage))
+        return cls.enterClassContext(contextlib.closing(worker))
+
     def play(self, workers: list[App], walk: Walk, head_start: float = 0) -> History:
-        return Player(workers, self.server, self.clock, head_start).play(walk)
+        stages = self.workers[workers[0].mode] if self.has_keys else {}
+        return Player(workers, stages, self.server, self.clock, head_start).play(walk)
 
     def judge(self, workers: list[App], walk: Walk, head_start: float) -> tuple[str, History]:
         """The kind of the first violation, if any, and the history up to it."""
@@ -152,7 +169,7 @@ class Walks(unittest.TestCase):
         """A walk need only pass if it does so with the release alone. That is judged with the
         longest head start, because a shorter one may hide a fault of the release by chance."""
         old, new = self.enterContext(
-            released.old_and_new_workers(self.folder, RELEASE, self.port, **self.options))
+            released.old_and_new_workers(self.folder, RELEASE, self.port, **self.options("old")))
         walks = random_walks(SEEDS // 4) | (fixed_walks() if IS_FULL or ONLY_WALK else {})
         for name, walk in walks.items():
             for workers in ([old, new], [new, old]):
