@@ -21,7 +21,8 @@ MANAGED = (*FIRST, "fastapi", "fastify", "hono", "symfony")
 APPLICATIONS = {"c870e252": FIRST,  # 0.2.0
                 "8550a00d": MANAGED,  # 0.3.0
                 "1eed5be8": MANAGED,  # 0.4.0
-                "377ed23d": MANAGED}  # 0.5.0
+                "377ed23d": MANAGED,  # 0.5.0
+                "dd0d486f": (*MANAGED, "go")}  # 0.6.0
 
 
 @contextlib.contextmanager

@@ -86,7 +86,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     if "walks" in about:
         # The release's jar is slow to build.
         left_out = [suite.Walks.test_walks_with_a_worker_of_the_last_release.__name__] * (
-            "hosted" in about and not matrix.IS_FULL or folder.name == "go")  # Go has no release
+            "hosted" in about and not matrix.IS_FULL)
         found["Walks"] = suite.Walks, ours | dict.fromkeys(left_out)
     if folder.name == "recipe":
         found["Declarations"] = declarations.Declarations, {}
