@@ -21,11 +21,11 @@ CPP = r"/.*\.(cc|h)"
 SERVER = f"(store|redis_compat){CPP}"
 TOOL = f"client/(cli|cpp){CPP}"
 SIMULATIONS = "tests:sim planted asan:sim long:sim"
-ALL_STORES = "stores trixie sid django boot3 next newest manual stores-upgrade"
+ALL_STORES = "stores trixie sid experimental django boot3 next newest manual stores-upgrade"
 # Each language's store, on all its platforms.
 NODE = "stores:node next newest stores-upgrade"
 PYTHON = "stores:python django stores-upgrade"
-PHP = "stores:php trixie:php sid:php manual:php stores-upgrade"
+PHP = "stores:php trixie:php sid:php experimental manual:php stores-upgrade"
 RUBY = "stores:ruby trixie:ruby sid:ruby manual:ruby stores-upgrade"
 JAVA = "stores:java boot3 manual:java stores-upgrade"
 

@@ -14,6 +14,7 @@ steps=(
   'stores          the session stores with the frameworks of this machine'
   'trixie          the PHP and Ruby stores on Debian 13'
   'sid             the PHP and Ruby stores on Debian sid, which has the newest frameworks'
+  'experimental    the PHP store with Symfony from Debian experimental'
   'django          the Python stores with Django 5 and 6'
   'boot3           the Java store with Spring Boot 3'
   'next            the Node store with Next.js'
@@ -52,7 +53,9 @@ run_step() {
       [[ $# -gt 0 && ! " $* " =~ \ (node|python|php|ruby|java|go)\  ]] || export CLOAKROOM_MATRIX='*'
       run_platform debian "${only[@]}"
       ;;
-    trixie | sid | boot3 | next | newest) CLOAKROOM_MATRIX='*' run_platform "$name" "${only[@]}" ;;
+    trixie | sid | experimental | boot3 | next | newest)
+      CLOAKROOM_MATRIX='*' run_platform "$name" "${only[@]}"
+      ;;
     django) CLOAKROOM_MATRIX='*' run_stores django5 django6 ;;
     manual) on_platform=$(frameworks_platform) check "$tested" -R '^manual_' "${only[@]}" ;;
     users) run_users ;;

@@ -189,6 +189,9 @@ run_platform() {
       fi
       ;;
     trixie | sid) on_platform=$platform check "${stores[@]}" -L '^(php|ruby)$' ;;
+    experimental)
+      on_platform=$platform check "${stores[@]}" -R '^(stores_symfony|walks_symfony|package_php|pages_php)$'
+      ;;
     django5 | django6)
       if command -v micromamba >/dev/null; then
         on_platform=$platform check "${stores[@]}" -L '^python$'

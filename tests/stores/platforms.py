@@ -3,6 +3,7 @@
 than this machine has. The platform is installed in build/platforms at its first use.
 
 trixie, sid       `php` and `ruby` are those of that Debian, whose files are in $CLOAKROOM_SYSTEM
+experimental      `php` is that of sid, with Symfony from Debian experimental
 django5, django6  $CLOAKROOM_PYTHON is a Python from conda-forge with Django, Flask and redis-py
 newest            `node` is conda-forge's newest, and the Node tests' libraries are npm's newest"""
 
@@ -23,7 +24,8 @@ SKIPPED = 77
 
 PHP = ["php-cli", "php-redis", "php-predis", "php-laravel-framework", "php-igbinary", "php-msgpack",
        "php-sqlite3", "php-symfony-framework-bundle", "php-symfony-security-bundle",
-       "php-symfony-yaml", "dokuwiki", "phpunit"]
+       "php-symfony-yaml"]
+PHP_PROGRAMS = ["dokuwiki", "phpunit"]
 RUBY = ["ruby", "ruby-redis", "ruby-redis-store", "ruby-connection-pool", "ruby-rack",
         "ruby-rackup", "ruby-rack-session", "ruby-rack-test", "ruby-webrick", "ruby-railties",
         "ruby-actionpack", "ruby-actioncable", "ruby-activerecord", "ruby-sqlite3", "ruby-bcrypt",
@@ -34,23 +36,35 @@ BOOKWORM_GEMS = ["ruby-warden", "ruby-devise", "ruby-responders", "ruby-redis-ra
 PYTHON = ["redis-py", "hiredis", "django-redis", "django-allauth", "djangorestframework",
           "channels", "flask=3", "flask-login", "flask-session", "flask-socketio", "pip",
           "setuptools", "fastapi-core", "uvicorn", "wsproto"]
-DEBIAN = {"trixie": PHP + RUBY, "sid": [*PHP, *RUBY, "simplesamlphp"]}
+DEBIAN = {"trixie": [*PHP, *PHP_PROGRAMS, *RUBY],
+          "sid": [*PHP, *PHP_PROGRAMS, *RUBY, "simplesamlphp"],
+          "experimental": PHP}
 CONDA = {"django5": ["django=5.2", *PYTHON], "django6": ["django=6", *PYTHON], "newest": ["nodejs"]}
 FROM_PYPI = ["Django", "Flask", "Flask-SocketIO", "channels", "fastapi", "starlette", "redis",
              "django-redis", "django-allauth", "djangorestframework"]
 NODE_PROJECTS = [ROOT / "tests/stores/express", ROOT / "client/node"]
 
 
-def install_debian(suite: str, home: pathlib.Path) -> None:
-    gems = (f"sed -i '2,$d; s/ {suite} / bookworm /' /etc/apt/sources.list && apt-get -qq update &&"
+def debian_hook(name: str) -> str:
+    """Returns the option of mmdebstrap that adds packages from a second suite."""
+    if name == "experimental":
+        # Apt takes a package from experimental only if it is pinned.
+        pin = r"Package: php-symfony*\nPin: release a=experimental\nPin-Priority: 990\n"
+        return ("""--setup-hook=cd "$1/etc/apt" && sed -i '1{p; s/ sid / experimental /}'"""
+                f" sources.list && printf '{pin}' >preferences")
+    gems = (f"sed -i '2,$d; s/ {name} / bookworm /' /etc/apt/sources.list && apt-get -qq update &&"
             f" cd /tmp && apt-get -qq download {' '.join(BOOKWORM_GEMS)} &&"
             " for each in *.deb; do dpkg-deb -x $each /usr/local/bookworm; done")
+    return f'--customize-hook=chroot "$1" sh -ec {shlex.quote(gems)}'
+
+
+def install_debian(name: str, home: pathlib.Path) -> None:
+    suite = "sid" if name == "experimental" else name
     archive = home.with_suffix(".tar")
     # Sid's index expires after a week, and a mirror may be older. Signatures are still checked.
     dated = ['--aptopt=Acquire::Check-Valid-Until "false"'] if suite == "sid" else []
-    subprocess.run(["mmdebstrap", "--variant=apt", f"--include={','.join(DEBIAN[suite])}", *dated,
-                    f'--customize-hook=chroot "$1" sh -ec {shlex.quote(gems)}', suite, archive],
-                   check=True, stdin=subprocess.DEVNULL)
+    subprocess.run(["mmdebstrap", "--variant=apt", f"--include={','.join(DEBIAN[name])}", *dated,
+                    debian_hook(name), suite, archive], check=True, stdin=subprocess.DEVNULL)
     (home / "bin").mkdir(parents=True)
     subprocess.run(["tar", "-xf", archive, "-C", home, "./usr", "./etc", "./var"], check=True)
     archive.unlink()

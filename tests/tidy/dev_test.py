@@ -153,7 +153,8 @@ class DevTest(unittest.TestCase):
         self.assertEqual(self.all.status, 0, self.all.output)
         for expected in (r"-L .planted", r"-L .upgrade.*/released/[0-9a-f]{8}/build", "-L .seeded",
                          "-L .slow", "-L .frameworks", "on trixie", "on django5", "on django6",
-                         "on sid", "on newest", "-L .fuzz. 20", "build/asan", "build/tsan"):
+                         "on sid", "on experimental", "on newest", "-L .fuzz. 20", "build/asan",
+                         "build/tsan"):
             self.assertRegex(self.all.output, f"(?m)^ctest .*{expected}")
 
     def test_all_runs_the_quick_end_to_end_tests_on_the_archive(self):
