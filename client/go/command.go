@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -77,46 +78,101 @@ func flatten(args, words []any, omitted []any) []any {
 	return args
 }
 
+// failure tells whether a failed command can be sent again.
+type failure int
+
+const (
+	permanent failure = iota // the server would give the same reply
+	temporary                // the command has not run, and may succeed in a moment
+	uncertain                // the command may have run
+)
+
+// temporaryReplies begin the errors of a server that is starting, failing over or overloaded.
+var temporaryReplies = []string{"LOADING ", "TRYAGAIN ", "CLUSTERDOWN ", "MASTERDOWN ", "READONLY ", "STALE ", "BUSY ",
+	"MOVED ", "ASK ", "NOREPLICAS Not enough good replicas", "ERR max number of clients"}
+
+// hasNoPrimary recognizes a failover client's error. It wraps the sentinels' replies, which can be nil.
+func hasNoPrimary(err error) bool { return strings.Contains(err.Error(), "redis: all sentinels") }
+
+func classify(err error) failure {
+	if hasNoPrimary(err) {
+		return temporary
+	}
+	if reply, ok := errors.AsType[redis.Error](err); ok {
+		begins := func(prefix string) bool { return strings.HasPrefix(reply.Error(), prefix) }
+		if begins("UNCERTAIN") || begins("PARTIAL") {
+			return uncertain
+		}
+		if slices.ContainsFunc(temporaryReplies, begins) {
+			return temporary
+		}
+		return permanent
+	}
+	if network, ok := errors.AsType[*net.OpError](err); ok && network.Op == "dial" {
+		return temporary
+	}
+	if errors.Is(err, redis.ErrPoolTimeout) || errors.Is(err, redis.ErrClusterTopologyUnhealthy) {
+		return temporary
+	}
+	return uncertain
+}
+
 // call runs a command, and for 3 seconds repeats it where that is safe. A nil reply is no error.
 func (s *Store) call(ctx context.Context, words ...any) (any, error) {
-	name, omitted, giveUp, isResent := words[0].(string), []any{}, time.Time{}, false
+	name := words[0].(string)
+	isIdempotent := name != "SESSION.INCR" && name != "SESSION.REVOKE"
+	var omitted []any
+	var giveUp time.Time
+	var mayHaveRun bool
 	for {
 		args := flatten(make([]any, 0, 16), words, omitted)
 		cmd := redis.NewCmd(ctx, args...)
 		err := s.client.Process(ctx, sentOnce{cmd})
-		if err == nil && isResent && name == "SESSION.DESTROY" {
+		if err == nil && mayHaveRun && name == "SESSION.DESTROY" {
 			return int64(1), nil // The lost reply had the count.
-		} else if err == nil || errors.Is(err, redis.Nil) {
+		}
+		if err == nil || errors.Is(err, redis.Nil) && !hasNoPrimary(err) {
 			return cmd.Val(), nil
 		}
 		if found := unknownOption.FindStringSubmatch(err.Error()); found != nil &&
 			len(flatten(nil, words, append(omitted, found[1]))) < len(args) {
-			omitted, words = append(omitted, found[1]), append(words, s.inPlaceOf(ctx, found[1], args))
+			omitted = append(omitted, found[1])
+			words = append(words, s.inPlaceOf(ctx, found[1], args))
 			continue
 		}
-		_, isReply := errors.AsType[redis.Error](err)
-		code, detail, _ := strings.Cut(err.Error(), " ")
-		isLost := !isReply || code == "UNCERTAIN"
-		if cluster, ok := s.client.(*redis.ClusterClient); ok && !isReply {
+		kind := classify(err)
+		if cluster, ok := s.client.(*redis.ClusterClient); ok && kind != permanent {
 			cluster.ReloadState(ctx) // go-redis looks for a new primary only if it may resend the command.
 		}
 		giveUp = cmp.Or(giveUp, time.Now().Add(3*time.Second))
-		if (code == "TRYAGAIN" || isLost && name != "SESSION.INCR" && name != "SESSION.REVOKE") &&
-			time.Now().Before(giveUp) && ctx.Err() == nil {
-			if isResent = isResent || isLost; isLost && name == "SESSION.ROTATE" {
+		mayRepeat := kind == temporary || kind == uncertain && isIdempotent
+		if !mayRepeat || time.Now().After(giveUp) || ctx.Err() != nil {
+			return nil, describe(name, err)
+		}
+		if kind == uncertain {
+			mayHaveRun = true
+			if name == "SESSION.ROTATE" {
 				omitted = append(omitted, "NOREUSE") // With it, the server would refuse the repetition.
 			}
-			time.Sleep(20 * time.Millisecond)
-			continue
-		} else if !isReply {
-			return nil, fmt.Errorf("cloakroom: %s: %w", name, err)
-		} else if strings.HasPrefix(detail, "unknown command") {
-			detail = name + " is unknown: this is not a Cloakroom server, or one older than 0.5.0"
-		} else if code == "NOPERM" {
-			detail += ". The account needs +" + strings.ToLower(name)
 		}
-		return nil, serverError{code, detail}
+		time.Sleep(20 * time.Millisecond)
 	}
+}
+
+// describe converts the client's error for the command of that name.
+func describe(name string, err error) error {
+	reply, isReply := errors.AsType[redis.Error](err)
+	if !isReply || hasNoPrimary(err) {
+		return fmt.Errorf("cloakroom: %s: %w", name, err)
+	}
+	code, detail, _ := strings.Cut(reply.Error(), " ")
+	if strings.HasPrefix(detail, "unknown command") {
+		detail = name + " is unknown: this is not a Cloakroom server, or one older than 0.5.0"
+	}
+	if code == "NOPERM" {
+		detail += ". The account needs +" + strings.ToLower(name)
+	}
+	return serverError{code, detail}
 }
 
 // inPlaceOf replaces AUTHAGE with a time: the server's, or the local one if TIME fails.
