@@ -97,14 +97,33 @@ func (m *Manager) Handler(next http.Handler) http.Handler {
 			m.options.ErrorFunc(w, r, err)
 			return
 		}
-		r = r.WithContext(context.WithValue(context.WithValue(r.Context(), m.Store, s), sessionKey{}, s))
-		out := &response{ResponseWriter: w, request: r, session: s}
+		inner := r.WithContext(context.WithValue(context.WithValue(r.Context(), m.Store, s), sessionKey{}, s))
+		defer copyResults(r, inner)
+		out := &response{ResponseWriter: w, request: inner, session: s}
 		defer s.addHeaders(w) // After a panic, the error page must carry a new id too.
-		next.ServeHTTP(out, r)
+		next.ServeHTTP(out, inner)
 		if out.begin() && out.commit() != nil {
 			slog.ErrorContext(r.Context(), "cloakroom: changes after the response's headers are lost", "error", out.err)
 		}
 	})
+}
+
+// copyResults passes on what net/http has stored in the handler's copy of a request. The server deletes
+// the temporary files of an upload only if it finds them in the original, and metrics need the route.
+func copyResults(original, inner *http.Request) {
+	if inner.Form != nil || inner.MultipartForm != nil {
+		original.Form = inner.Form
+		original.PostForm = inner.PostForm
+		original.MultipartForm = inner.MultipartForm
+	}
+	if inner.Pattern != original.Pattern {
+		original.Pattern = inner.Pattern
+		for _, afterBrace := range strings.Split(inner.Pattern, "{")[1:] {
+			wildcard, _, _ := strings.Cut(afterBrace, "}")
+			name := strings.TrimSuffix(wildcard, "...")
+			original.SetPathValue(name, inner.PathValue(name))
+		}
+	}
 }
 
 var (
@@ -115,24 +134,39 @@ var (
 	allowsSharing = regexp.MustCompile(`(?i)\b(public|s-maxage)\b[^,]*,? *`)
 )
 
-// presented returns the cookie's value, or else what a bearer request has in its place.
+// presented returns the id of a bearer request, or else the cookie's value.
 func (m *Manager) presented(r *http.Request) (value string, isBearer bool) {
-	name := m.options.Cookie.Name
-	if cookie, err := r.Cookie(name); err == nil {
+	if m.options.Bearer && !m.isFromBrowser(r) {
+		if found := bearerHeader.FindStringSubmatch(r.Header.Get("Authorization")); found != nil {
+			return found[1], true
+		}
+	}
+	if cookie, err := r.Cookie(m.options.Cookie.Name); err == nil {
 		return cookie.Value, false
 	}
-	// Scripts cannot remove these headers, so no page gets an id that HttpOnly would hide from it.
-	isBrowser := r.Header["Sec-Fetch-Site"] != nil ||
-		r.Header["Origin"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "websocket")
+	return "", false
+}
+
+// isFromBrowser recognizes the requests of a page, which must not get an id that HttpOnly would hide from it.
+func (m *Manager) isFromBrowser(r *http.Request) bool {
+	isWebSocket := strings.EqualFold(r.Header.Get("Upgrade"), "websocket")
+	if r.Header["Sec-Fetch-Site"] != nil || r.Header["Origin"] != nil && !isWebSocket {
+		return true
+	}
+	// Over plain HTTP, a same-origin GET has neither header. A cookie alone proves nothing, because
+	// native clients keep cookies too.
+	if !strings.HasPrefix(r.UserAgent(), "Mozilla/") {
+		return false
+	}
+	session := m.options.Cookie.Name
 	for cookie := range strings.SplitSeq(strings.Join(r.Header["Cookie"], ";"), ";") {
-		other, _, _ := strings.Cut(cookie, "=") // Request.Cookie skips a cookie whose value is invalid.
-		isBrowser = isBrowser || strings.TrimSuffix(strings.TrimSpace(other), ".guest") == name
+		name, _, _ := strings.Cut(cookie, "=") // Request.Cookie skips a cookie whose value is invalid.
+		name = strings.TrimSpace(name)
+		if name == session || name == session+".guest" {
+			return true
+		}
 	}
-	found := bearerHeader.FindStringSubmatch(r.Header.Get("Authorization"))
-	if !m.options.Bearer || isBrowser || found == nil {
-		return "", false
-	}
-	return found[1], true
+	return false
 }
 
 // response saves the session when the handler begins to respond.

@@ -30,7 +30,7 @@ type Session struct {
 // User returns who is logged in, or "" for a visitor.
 func (s *Session) User() string { defer s.lock()(); return s.user }
 
-// IsBearer reports whether the request has no cookie but [Options.Bearer], and so needs no CSRF check.
+// IsBearer reports whether the request uses [Options.Bearer] in place of the cookie, and so needs no CSRF check.
 func (s *Session) IsBearer() bool { return s.isBearer }
 
 // Keys returns the keys that have a value, in sorted order.

@@ -8,12 +8,14 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	cloakroom "cloakroom.example/cloakroom.git/client/go"
+	"cloakroom.example/cloakroom.git/client/go/cloakroomtest"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -172,14 +174,88 @@ func TestCanceledContextStopsACallButNotTheSave(t *testing.T) {
 
 func TestBearerIDIsOnlyForClientsThatAreNoBrowsers(t *testing.T) {
 	site := start(t, cloakroom.Options{Bearer: true})
-	for _, sign := range []string{"X-Phone", "Cookie", "Origin", "Sec-Fetch-Site"} {
+	const browser, app = "Mozilla/5.0", "okhttp/4.12"
+	for _, each := range []struct {
+		agent, header, value string
+		isBearer             bool
+	}{
+		{app, "X-Phone", "1", true},
+		{app, "Cookie", "session=x", true},
+		{app, "Cookie", "session.guest=x", true},
+		{app, "Origin", "null", false},
+		{app, "Sec-Fetch-Site", "none", false},
+		{browser, "Cookie", "theme=dark", true},
+		{browser, "Cookie", "session=x", false},
+		{browser, "Cookie", "session=", false},
+		{browser, "Cookie", `theme=dark; session="`, false},
+		{browser, "Cookie", "session.guest=x", false},
+	} {
 		r := httptest.NewRequest("POST", "/", nil)
-		r.Header = http.Header{"Authorization": {"Bearer none"}, sign: {`session="`}}
+		r.Header = http.Header{"Authorization": {"Bearer none"}, "User-Agent": {each.agent}, each.header: {each.value}}
 		response := site.serve(r, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
-			equal(t, []any{s.IsBearer(), s.Login(ctx, "ana")}, []any{sign == "X-Phone", nil})
+			equal(t, []any{each, s.IsBearer(), s.Login(ctx, "ana")}, []any{each, each.isBearer, nil})
 		})
 		equal(t, []bool{response.Header.Get("Session-Token") != "", len(response.Cookies()) == 0},
-			[]bool{sign == "X-Phone", sign == "X-Phone"})
+			[]bool{each.isBearer, each.isBearer})
+	}
+}
+
+func TestBearerRequestLeavesTheCookieInItsJarAlone(t *testing.T) {
+	site := start(t, cloakroom.Options{Bearer: true})
+	cookie := site.login(map[string]any{"cart": 1})
+	bobs := cloakroomtest.Login(t, site.Manager, "bob", nil).Value
+	for token, user := range map[string]string{"none": "", strings.Repeat("x", 35): "", bobs: "bob"} {
+		r := httptest.NewRequest("POST", "/", nil)
+		r.Header.Set("Authorization", "Bearer "+token)
+		r.AddCookie(cookie)
+		response := site.serve(r, func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+			equal(t, []any{s.User(), len(s.Keys())}, []any{user, 0})
+			equal(t, errors.Join(s.Logout(ctx), s.Set("language", "fr")), nil)
+		})
+		equal(t, len(response.Cookies()), 0)
+	}
+	equal(t, site.sees(cookie), []string{"ana", "cart"})
+}
+
+// net/http deletes the files of the original request's MultipartForm.
+func TestOuterMiddlewareSeesTheRouteAndTheUploadEvenAfterAPanic(t *testing.T) {
+	site := start(t, cloakroom.Options{})
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /albums/{album}/{path...}", func(_ http.ResponseWriter, r *http.Request) {
+		equal(t, r.ParseMultipartForm(0), nil)
+		panic("late")
+	})
+	form := "--edge\r\nContent-Disposition: form-data; name=photo; filename=a.jpg\r\n\r\ndata\r\n--edge--\r\n"
+	r := httptest.NewRequest("POST", "/albums/7/a/b?size=2", strings.NewReader(form))
+	r.Header.Set("Content-Type", "multipart/form-data; boundary=edge")
+	defer func() {
+		equal(t, recover(), "late")
+		equal(t, []string{r.Pattern, r.PathValue("album"), r.PathValue("path"), r.Form.Get("size")},
+			[]string{"POST /albums/{album}/{path...}", "7", "a/b", "2"})
+		if r.MultipartForm == nil {
+			t.Fatal("the upload stays on disk")
+		}
+		equal(t, r.MultipartForm.RemoveAll(), nil)
+	}()
+	site.Handler(mux).ServeHTTP(httptest.NewRecorder(), r)
+}
+
+func TestChangingTheSecretLogsNobodyOut(t *testing.T) {
+	site := start(t, cloakroom.Options{Secret: []byte("old")})
+	logIn := func(ctx context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+		equal(t, s.Login(ctx, "ana"), nil)
+	}
+	visitor := site.visit(nil, func(_ context.Context, s *cloakroom.Session, _ http.ResponseWriter) {
+		s.Set("cart", 1)
+	}).Cookies()[0]
+	cookie := site.visit(visitor, logIn).Cookies()[0]
+	for _, secret := range []string{"new", ""} {
+		site.Manager = cloakroom.New(site.server.Client, cloakroom.Options{Namespace: "shop", Secret: []byte(secret)})
+		repeated := site.visit(visitor, logIn).Cookies()[0] // The same form reaches a worker with this secret.
+		equal(t, site.sees(repeated)[0], "ana")
+		equal(t, site.sees(cookie), []string{"ana", "cart"})
+		cookie = site.visit(cookie, logIn).Cookies()[0]
+		equal(t, site.sees(cookie), []string{"ana", "cart"})
 	}
 }
 
