@@ -26,15 +26,20 @@ type Server struct {
 	ahead  atomic.Int64
 }
 
-// Start runs the program in CLOAKROOM_SERVER, or else cloakroom-server, until the test ends.
+// Start returns an empty server for the rest of the test. If CLOAKROOM_TEST_URLS lists servers in test mode, it
+// waits up to 15 seconds for a free one. Otherwise it runs the program in CLOAKROOM_SERVER, or cloakroom-server.
 func Start(t testing.TB) *Server {
 	t.Helper()
+	urls := strings.Fields(strings.ReplaceAll(os.Getenv("CLOAKROOM_TEST_URLS"), ",", " "))
+	if len(urls) > 0 {
+		return &Server{Client: claimAny(t, urls), t: t}
+	}
 	server := exec.Command(cmp.Or(os.Getenv("CLOAKROOM_SERVER"), "cloakroom-server"),
 		"--test-mode", "yes", "--port", "0", "--parent-pid", strconv.Itoa(os.Getpid()))
 	output, err := server.StdoutPipe()
 	server.Stderr = server.Stdout
 	if err = cmp.Or(err, server.Start()); err != nil {
-		t.Fatalf("install cloakroom-server, or set CLOAKROOM_SERVER: %v", err)
+		t.Fatalf("install cloakroom-server, or set CLOAKROOM_SERVER or CLOAKROOM_TEST_URLS: %v", err)
 	}
 	t.Cleanup(func() { server.Process.Kill(); server.Wait() })
 	for lines := bufio.NewScanner(output); lines.Scan(); t.Log(lines.Text()) {
