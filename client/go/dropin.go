@@ -10,9 +10,11 @@ import (
 	"maps"
 	"net/http"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -43,8 +45,9 @@ type Library[K comparable] struct {
 // DropIn is the core of scsstore and gorillastore. It stores sessions whose ids belong to another library.
 type DropIn[K comparable] struct {
 	*Store
-	options DropInOptions
-	host    Library[K] // the library that owns the ids and the cookie
+	options      DropInOptions
+	host         Library[K] // the library that owns the ids and the cookie
+	beginWarning sync.Once
 }
 
 // NewDropIn returns a DropIn, and sends no command. It panics if an option is invalid.
@@ -66,6 +69,32 @@ func NewDropIn[K comparable](client redis.UniversalClient, o DropInOptions, libr
 // serialized is the field for a key and its value in the library's own encoding.
 type serialized struct {
 	Data []byte `json:"go"`
+	// LongID is the user, if that is an integer that a JSON codec may round when it decodes Data.
+	LongID string `json:"id,omitempty"`
+}
+
+var longInteger = regexp.MustCompile(`^-?\d{16,}$`)
+
+// longID returns the LongID for a key and its value.
+func (d *DropIn[K]) longID(key string, value any) string {
+	if d.host.IsGob || key != d.options.UserKey {
+		return ""
+	}
+	_, isRounded := value.(float64)
+	user, _ := userID(value)
+	if isRounded || !longInteger.MatchString(user) {
+		return ""
+	}
+	return user
+}
+
+// longIDOf returns the LongID in a field, if it has one.
+func longIDOf(field string) string {
+	var own serialized
+	if !strings.Contains(field, `"id":`) || json.Unmarshal([]byte(field), &own) != nil {
+		return ""
+	}
+	return own.LongID
 }
 
 // Split converts each of a session's values to a field.
@@ -81,9 +110,10 @@ func (d *DropIn[K]) Split(values map[K]any) (Fields, error) {
 			kind == reflect.TypeFor[string]() && utf8.ValidString(text(value))
 		if !isPlain || !isString || !d.host.IsGob {
 			data, err := d.host.Marshal(map[K]any{key: value})
-			if value = (serialized{data}); err != nil {
+			if err != nil {
 				return nil, err
 			}
+			value = serialized{data, d.longID(name, value)}
 		}
 		encoded, _ := json.Marshal(value)
 		fields[name] = string(encoded)
@@ -113,16 +143,36 @@ func (d *DropIn[K]) Join(fields Fields) (values map[K]any, err error) {
 	return values, err
 }
 
-func (d *DropIn[K]) userOf(fields Fields) (string, error) {
+// UserOf returns who is logged in according to a session's fields, or "".
+func (d *DropIn[K]) UserOf(fields Fields) (string, error) {
 	key := d.options.UserKey
 	values, err := d.Join(Fields{key: fields[key]})
 	value := values[any(key).(K)]
 	if value == nil || key == "" {
 		return "", err
-	} else if d.options.UserID == nil {
-		return userID(value)
 	}
-	return d.options.UserID(value), nil
+	if d.options.UserID != nil {
+		return d.options.UserID(value), nil
+	}
+	if _, isRounded := value.(float64); isRounded && longIDOf(fields[key]) != "" {
+		return longIDOf(fields[key]), nil
+	}
+	return userID(value)
+}
+
+// withLongID restores the user of a session that the request has read, if the codec has rounded it.
+func (d *DropIn[K]) withLongID(v *dropInVisit, fields Fields) Fields {
+	key := d.options.UserKey
+	if d.host.IsGob || longIDOf(fields[key]) != "" {
+		return fields
+	}
+	for _, r := range v.records {
+		read := Fields{key: r.fields[key]}
+		if longIDOf(read[key]) != "" && len(d.changes(read, Fields{key: fields[key]})) == 0 {
+			return maps.Clone(fields).with(read)
+		}
+	}
+	return fields
 }
 
 // changes returns what turns old into next. gob's bytes vary for equal values, so it decodes them.
@@ -170,8 +220,16 @@ func (v *dropInVisit) end(ctx context.Context, ends func(*stored) bool, run func
 	if err == nil {
 		err = run()
 	}
-	r.isRevoked = r.isRevoked || err == nil && !r.isLost
-	return err
+	if err != nil || r.isLost {
+		return err
+	}
+	r.isRevoked = true
+	for _, each := range v.records { // The request may have read the session more than once.
+		if each.id == r.id && each.id != "" {
+			each.isRevoked = true
+		}
+	}
+	return nil
 }
 
 // Begin returns a context that remembers what a request has read, unless ctx does. Outside of HTTP, r is nil.
@@ -183,21 +241,16 @@ func (d *DropIn[K]) Begin(ctx context.Context, r *http.Request) context.Context 
 		request: request{from: r, began: time.Now(), revoked: map[string]time.Time{}}})
 }
 
-var errNoVisit = errors.New("cloakroom: the context is not from the store's middleware, or from its Begin")
-
 // Load returns a session's fields, which the caller must not change, or nil if there is none.
 func (d *DropIn[K]) Load(ctx context.Context, id string) (Fields, error) {
-	v, ok := ctx.Value(d.Store).(*dropInVisit)
-	if !ok {
-		return nil, errNoVisit
-	}
+	v := d.Begin(ctx, nil).Value(d.Store).(*dropInVisit)
 	defer v.lock()()
 	found, err := d.load(ctx, id)
 	if v.sent = cmp.Or(v.sent, id); err == nil && found.handle == "" && d.takeOver != nil {
 		if err = d.migrate(ctx, id, func(old []byte, ttl int64) ([]any, error) {
 			values, unreadable := d.host.Unmarshal(old)
 			fields, invalid := d.Split(values)
-			user, err := d.userOf(fields)
+			user, err := d.UserOf(fields)
 			words := []any{"SESSION.SAVE", d.namespace, id, "IDLE", ttl, d.label(v, user), fields.options()}
 			return words, cmp.Or(unreadable, invalid, err)
 		}); err == nil {
@@ -254,26 +307,43 @@ func (d *DropIn[K]) Destroy(ctx context.Context, id string) error {
 	v := d.Begin(ctx, nil).Value(d.Store).(*dropInVisit)
 	defer v.lock()()
 	r := v.find(func(r *record) bool { return r.id == id })
-	return v.end(ctx, func(each *stored) bool { return each.id == id }, func() error {
+	err := v.end(ctx, func(each *stored) bool { return each.id == id }, func() error {
 		count, err := d.retire(ctx, "SESSION.DESTROY", id)
-		if r.isLost = r.isLost || count == int64(0) && !r.isRevoked; err == nil {
-			r.id = "" // A save under the same id begins a new session.
+		if count == int64(0) && !r.isRevoked {
+			r.isLost = true
 		}
 		return err
 	})
+	if err == nil {
+		r.id = "" // A save under the same id begins a new session.
+	}
+	return err
 }
 
 // Save stores the fields that differ from those that the request has loaded, and lets the session end
 // after ttl. It drops a save that would undo a logout, and returns no error for that.
+// If ctx is not from Begin, it replaces the session as a Redis store does.
 func (d *DropIn[K]) Save(ctx context.Context, id string, fields Fields, ttl time.Duration) error {
-	v, ok := ctx.Value(d.Store).(*dropInVisit)
-	user, err := d.userOf(fields)
-	if !ok || err != nil {
-		return cmp.Or(err, errNoVisit)
-	} else if ttl <= 0 {
+	if ttl <= 0 {
 		return d.Destroy(ctx, id)
 	}
+	if ctx.Value(d.Store) == nil {
+		d.beginWarning.Do(func() {
+			slog.Warn("cloakroom: a session was saved outside of the store's middleware and of its Begin. " +
+				"Such a save can overwrite concurrent changes, and undo a logout")
+		})
+		ctx = d.Begin(ctx, nil)
+		if _, err := d.Load(ctx, id); err != nil {
+			return err
+		}
+	}
+	v := ctx.Value(d.Store).(*dropInVisit)
 	defer v.lock()()
+	fields = d.withLongID(v, fields)
+	user, err := d.UserOf(fields)
+	if err != nil {
+		return err
+	}
 	base, sent := v.find(func(r *record) bool { return r.id == id }), fields
 	words := []any{"SESSION.SAVE", d.namespace, id, "IDLE", seconds(ttl)}
 	if base.handle != "" {
@@ -282,7 +352,11 @@ func (d *DropIn[K]) Save(ctx context.Context, id string, fields Fields, ttl time
 		return err
 	}
 	changes := d.changes(base.fields, sent)
-	if _, isChanged := changes[d.options.UserKey]; !isChanged || user == base.user {
+	_, isChanged := changes[d.options.UserKey]
+	if base.user != "" && longIDOf(sent[d.options.UserKey]) != "" {
+		isChanged = true // Two long ids can decode to the same float64.
+	}
+	if !isChanged || user == base.user {
 		user, words = base.user, append(words, newer{"SEEN", max(base.version, 1)})
 	} else if words = append(words, d.label(v, user), v.loginAge(user)); base.user != "" {
 		changes, words = sent, append(words, "REPLACE") // The values of two users never merge.

@@ -6,9 +6,11 @@ import (
 	"context"
 	"encoding/gob"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"reflect"
@@ -253,13 +255,18 @@ func FromSCS(userKey string) func([]byte) (string, map[string]any, error) {
 	}
 }
 
+// userID returns "" for a zero value. A JSON codec turns an integer into a float64 or a json.Number.
 func userID(value any) (string, error) {
-	if v := reflect.ValueOf(value); value == nil || v.IsZero() {
+	v := reflect.ValueOf(value)
+	switch {
+	case value == nil || v.IsZero() || value == json.Number("0"):
 		return "", nil
-	} else if v.Kind() == reflect.String {
+	case v.Kind() == reflect.String:
 		return v.String(), nil
-	} else if v.CanInt() || v.CanUint() {
+	case v.CanInt() || v.CanUint():
 		return fmt.Sprintf("%d", value), nil
+	case v.CanFloat() && math.Mod(v.Float(), 1) == 0:
+		return fmt.Sprintf("%.0f", v.Float()), nil
 	}
 	return "", fmt.Errorf("cloakroom: the user must be a string or an integer, not a %T", value)
 }

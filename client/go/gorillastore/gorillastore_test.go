@@ -1,9 +1,13 @@
 package gorillastore_test
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"testing"
+	"time"
+	"weak"
 
 	"cloakroom.example/cloakroom.git/client/go/cloakroomtest"
 	"cloakroom.example/cloakroom.git/client/go/gorillastore"
@@ -26,6 +30,8 @@ func open(store *gorillastore.Store, cookie string) visit {
 	session, _ := store.Get(r, "session")
 	return visit{session, r}
 }
+
+func (v visit) with(r *http.Request) visit { return visit{v.Session, r} }
 
 // save returns the new cookie, or "" after an error.
 func (v visit) save(key, value any) string {
@@ -56,11 +62,150 @@ func TestLoginUnderTheSameIDIsADeviceWhoseEndIsFinal(t *testing.T) {
 	}
 }
 
-func TestSaveWithAnotherRequestIsRefused(t *testing.T) {
+func TestSaveWithAnotherRequestOrNoneMergesAndUndoesNoLogout(t *testing.T) {
+	for _, r := range []*http.Request{nil, httptest.NewRequest("GET", "/", nil)} {
+		store, _ := start(t)
+		cookie := open(store, "").with(r).save("user", "ana")
+		slow := open(store, cookie).with(r)
+		runtime.GC()
+		open(store, cookie).save("language", "fr")
+		slow.save("cart", 3)
+		if values := open(store, cookie).Values; len(values) != 3 {
+			t.Errorf("the session has %v", values)
+		}
+		store.EndAllDevices(t.Context(), "ana")
+		if !open(store, slow.save("cart", 4)).IsNew {
+			t.Error("the save has undone a logout")
+		}
+	}
+}
+
+func TestStoreKeepsNoSessionAlive(t *testing.T) {
+	store, _ := start(t)
+	session := weak.Make(open(store, "").Session)
+	runtime.GC()
+	if session.Value() != nil {
+		t.Error("the session is still in memory")
+	}
+	runtime.KeepAlive(store)
+}
+
+func TestSessionThatTheApplicationHasMadeIsSaved(t *testing.T) {
+	store, _ := start(t)
+	v := visit{sessions.NewSession(store, "session"), httptest.NewRequest("GET", "/", nil)}
+	v.Options.MaxAge = 60
+	if open(store, v.save("user", "ana")).Values["user"] != "ana" {
+		t.Error("the login is lost")
+	}
+}
+
+func TestSessionThatWasLoadedTwiceCanBeRenewed(t *testing.T) {
 	store, _ := start(t)
 	v := open(store, open(store, "").save("user", "ana"))
-	if v.r = httptest.NewRequest("GET", "/", nil); v.save("cart", 3) != "" {
-		t.Error("the store cannot know what that request has read")
+	store.New(v.r, "session")
+	store.Renew(v.r, v.Session)
+	if open(store, v.save("cart", 3)).Values["user"] != "ana" {
+		t.Error("the renewal has logged the user out")
+	}
+}
+
+func TestCanceledRequestCanDeleteItsSession(t *testing.T) {
+	store, _ := start(t)
+	cookie := open(store, "").save("user", "ana")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r := httptest.NewRequestWithContext(ctx, "GET", "/", nil)
+	r.Header.Set("Cookie", cookie)
+	session, _ := store.Get(r, "session")
+	w := httptest.NewRecorder()
+	if err := store.Delete(r, w, session); err != nil {
+		t.Fatal(err)
+	}
+	if len(session.Values) > 0 || w.Result().Cookies()[0].MaxAge >= 0 || !open(store, cookie).IsNew {
+		t.Error("the values, the cookie or the session remain")
+	}
+}
+
+// net/http deletes the uploads of the original request, and outer middleware reads its route and its sessions.
+func TestHandlerPassesTheOriginalRequestOn(t *testing.T) {
+	store, _ := start(t)
+	original := httptest.NewRequest("GET", "/", nil)
+	store.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r != original {
+			t.Error("the handler has a copy")
+		}
+	})).ServeHTTP(httptest.NewRecorder(), original)
+}
+
+func TestMaxAgeZeroEndsTheSessionAndReportsALostLogin(t *testing.T) {
+	type values = map[any]any
+	lost := gorillastore.ErrMaxAgeZero
+	server := cloakroomtest.Start(t)
+	for name, each := range map[string]struct {
+		stored, saved values
+		want          error
+	}{
+		"logout that leaves the user":   {values{"user": "ana"}, values{"user": "ana"}, nil},
+		"logout that clears the values": {values{"user": "ana"}, values{}, nil},
+		"logout that resets values":     {values{"user": "ana"}, values{"user": "", "admin": false}, nil},
+		"logout with a flash":           {values{"user": "ana"}, values{"user": "ana", "_flash": []any{"Bye"}}, nil},
+		"logout of a visitor":           {nil, values{}, nil},
+		"first login":                   {nil, values{"user": "ana"}, lost},
+		"login of a visitor":            {values{"cart": 3}, values{"cart": 3, "user": "ana"}, lost},
+		"login after a reset":           {values{"user": ""}, values{"user": "ana"}, lost},
+		"first cart":                    {nil, values{"cart": 3}, lost},
+	} {
+		for _, userKey := range []string{"user", ""} {
+			store := gorillastore.New(server.Client, gorillastore.Options{Namespace: "shop", UserKey: userKey}, []byte("key"))
+			cookie := ""
+			for key, value := range each.stored {
+				cookie = open(store, cookie).save(key, value)
+			}
+			v := open(store, cookie)
+			v.Options.MaxAge = 0
+			v.Values = each.saved
+			for range 2 { // A middleware may save again after the handler.
+				w := httptest.NewRecorder()
+				err := v.Save(v.r, w)
+				if err != each.want || w.Result().Cookies()[0].Value != "" || !open(store, cookie).IsNew {
+					t.Errorf("%s, UserKey %q: error %v, cookie %v", name, userKey, err, w.Result().Cookies())
+				}
+			}
+		}
+	}
+}
+
+func TestMaxAgeZeroReportsALoginOverAnother(t *testing.T) {
+	store, _ := start(t)
+	other := open(store, open(store, "").save("user", "ana"))
+	renewed := open(store, open(store, "").save("user", "bob"))
+	store.Renew(renewed.r, renewed.Session)
+	for _, v := range []visit{other, renewed} {
+		v.Options.MaxAge = 0
+		if v.save("user", "bob") != "" {
+			t.Error("the login is dropped without an error")
+		}
+	}
+}
+
+func TestBrowserMaxAgeKeepsASessionWithMaxAgeZero(t *testing.T) {
+	store, server := start(t)
+	store.SetMaxAge(0)
+	store.BrowserMaxAge = 1200
+	v := open(store, "")
+	v.Values["user"] = "ana"
+	w := httptest.NewRecorder()
+	if err := v.Save(v.r, w); err != nil || w.Result().Cookies()[0].MaxAge != 0 {
+		t.Fatal(err, w.Header())
+	}
+	cookie := "session=" + w.Result().Cookies()[0].Value
+	for _, minutes := range []time.Duration{19, 19, 21} {
+		server.Advance(minutes * time.Minute)
+		v = open(store, cookie)
+		if v.IsNew != (minutes > 20) {
+			t.Errorf("after %d minutes, the session has %v", minutes, v.Values)
+		}
+		v.save("cart", 3)
 	}
 }
 

@@ -37,6 +37,9 @@ func New(manager *scs.SessionManager, client redis.UniversalClient, options Opti
 		Marshal: func(values map[string]any) ([]byte, error) { return codec.Encode(time.Time{}, values) },
 		Unmarshal: func(data []byte) (map[string]any, error) {
 			deadline, values, err := codec.Decode(data)
+			if deadline.Unix() <= 0 { // A codec may not preserve the zero time that Marshal gives it.
+				return values, err
+			}
 			return withDeadline(values, deadline), err
 		},
 	})
@@ -53,6 +56,7 @@ func (s *Store) LoadAndSave(next http.Handler) http.Handler {
 }
 
 // Begin returns the context for code that calls the manager's Load itself. Outside of HTTP, r is nil.
+// Without it, a commit replaces the whole session as a Redis store does, and can undo a logout.
 func (s *Store) Begin(ctx context.Context, r *http.Request) context.Context {
 	return s.core.Begin(ctx, r)
 }
@@ -68,15 +72,25 @@ func withDeadline(values map[string]any, deadline time.Time) map[string]any {
 // adapter is the manager's store and its codec.
 type adapter struct{ core *cloakroom.DropIn[string] }
 
-var errUnsupported = errors.New("scsstore: each call needs a context, and Iterate is impossible " +
-	"because the server stores no tokens. Use Devices, EndAllDevices or UpdateAllDevices")
+// scs never calls Find, Commit and Delete, but applications do, for example to end a session by its token.
 
-func (adapter) Find(string) ([]byte, bool, error)      { return nil, false, errUnsupported }
-func (adapter) Commit(string, []byte, time.Time) error { return errUnsupported }
-func (adapter) Delete(string) error                    { return errUnsupported }
-func (adapter) All() (map[string][]byte, error)        { return nil, errUnsupported }
+func (a adapter) Find(token string) ([]byte, bool, error) {
+	return a.FindCtx(context.Background(), token)
+}
+func (a adapter) Delete(token string) error { return a.DeleteCtx(context.Background(), token) }
 
-func (a adapter) DeleteCtx(ctx context.Context, id string) error { return a.core.Destroy(ctx, id) }
+func (a adapter) Commit(token string, b []byte, expiry time.Time) error {
+	return a.CommitCtx(context.Background(), token, b, expiry)
+}
+
+func (adapter) All() (map[string][]byte, error) {
+	return nil, errors.New("scsstore: Iterate is impossible because the server stores no tokens. " +
+		"Use Devices, EndAllDevices or UpdateAllDevices")
+}
+
+func (a adapter) DeleteCtx(ctx context.Context, token string) error {
+	return a.core.Destroy(context.WithoutCancel(ctx), token)
+}
 
 func (a adapter) FindCtx(ctx context.Context, token string) ([]byte, bool, error) {
 	fields, err := a.core.Load(ctx, token)

@@ -1,8 +1,10 @@
 package scsstore_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/gob"
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -94,16 +96,119 @@ func TestIdleTimeoutApplies(t *testing.T) {
 
 func TestMistakesAreErrors(t *testing.T) {
 	s := start(t, scsstore.Options{UserKey: "user"})
-	_, withoutBegin := s.Load(t.Context(), "token")
 	_, userUpdate := s.store.UpdateAllDevices(t.Context(), "ana", map[string]any{"user": nil})
 	ctx := s.load("")
 	s.Put(ctx, "user", 1.5)
 	_, _, floatUser := s.Commit(ctx)
 	s.Codec = scs.GobCodec{}
 	_, _, lateCodec := s.Commit(s.load(""))
-	for i, err := range []error{withoutBegin, userUpdate, floatUser, lateCodec, s.Iterate(ctx, nil)} {
+	for i, err := range []error{userUpdate, floatUser, lateCodec, s.Iterate(ctx, nil)} {
 		if err == nil {
 			t.Errorf("mistake %d has no error", i)
+		}
+	}
+}
+
+// Applications look up and end sessions by their tokens, and their tests plant sessions.
+func TestApplicationCanCallTheStoreItself(t *testing.T) {
+	s := start(t, scsstore.Options{UserKey: "user"})
+	s.HashTokenInStore = false
+	expiry := time.Now().Add(time.Hour)
+	for _, values := range []map[string]any{{"user": "ana", "cart": 3}, {"user": "ana"}} {
+		encoded, _ := s.Codec.Encode(expiry, values)
+		if err := s.Store.Commit("token", encoded, expiry); err != nil {
+			t.Fatal(err)
+		}
+		found, _, err := s.Store.Find("token")
+		_, decoded, _ := s.Codec.Decode(found)
+		if err != nil || fmt.Sprint(decoded) != fmt.Sprint(values) {
+			t.Errorf("found %v and %v, want %v", decoded, err, values)
+		}
+	}
+	slow := s.load("token")
+	if err := s.Store.Delete("token"); err != nil {
+		t.Fatal(err)
+	}
+	s.save(slow, "cart", 4)
+	if _, isFound, err := s.Store.Find("token"); isFound || err != nil {
+		t.Error("the session has not ended", err)
+	}
+}
+
+// The middlewares for Echo and gin, and scs's own, call Load and Commit with the request's context.
+func TestLoadAndCommitWorkWithoutBegin(t *testing.T) {
+	s := start(t, scsstore.Options{UserKey: "user"})
+	load := func(token string) context.Context {
+		ctx, err := s.Load(t.Context(), token)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ctx
+	}
+	ctx := load(s.save(load(""), "flash", "Please log in"))
+	s.RenewToken(ctx)
+	ctx = load(s.save(ctx, "user", "ana"))
+	s.Remove(ctx, "flash")
+	ctx = load(s.save(ctx, "cart", 3))
+	devices, _ := s.store.Devices(ctx, "ana")
+	if got := fmt.Sprint(s.Keys(ctx), len(devices)); got != "[cart user] 1" {
+		t.Error(got)
+	}
+}
+
+type jsonCodec struct{ usesNumber bool }
+
+type jsonSession struct {
+	Deadline int64
+	Values   map[string]any
+}
+
+func (jsonCodec) Encode(deadline time.Time, values map[string]any) ([]byte, error) {
+	return json.Marshal(jsonSession{deadline.UnixNano(), values})
+}
+
+func (c jsonCodec) Decode(b []byte) (time.Time, map[string]any, error) {
+	decoder := json.NewDecoder(bytes.NewReader(b))
+	if c.usesNumber {
+		decoder.UseNumber()
+	}
+	var session jsonSession
+	err := decoder.Decode(&session)
+	return time.Unix(0, session.Deadline), session.Values, err
+}
+
+type accountID uint64
+
+func (accountID) String() string { return "an account" }
+
+func TestIntegerUserSurvivesAJSONCodec(t *testing.T) {
+	server := cloakroomtest.Start(t)
+	for _, codec := range []jsonCodec{{false}, {true}} {
+		manager := scs.New()
+		manager.Codec = codec
+		store := scsstore.New(manager, server.Client, scsstore.Options{Namespace: "shop", UserKey: "user"})
+		s := site{manager, store, server, t}
+		for user, value := range map[string]any{"42": 42, "-7": int8(-7), "12000000": 12e6, "43": json.Number("43"),
+			"9007199254740993": int64(1<<53 + 1), "18446744073709551615": accountID(1<<64 - 1)} {
+			ctx := s.load(s.save(s.load(""), "user", value))
+			ctx = s.load(s.save(ctx, "cart", 3))
+			s.RenewToken(ctx)
+			token := s.save(ctx, "cart", 4)
+			if deadline := s.Deadline(s.load(token)); deadline.Before(time.Now()) {
+				t.Errorf("%+v: the deadline is %v", codec, deadline)
+			}
+			if count, err := store.EndAllDevices(t.Context(), user); count != 1 || s.Exists(s.load(token), "user") {
+				t.Errorf("%+v: user %s had %d devices (%v)", codec, user, count, err)
+			}
+		}
+		// Each first login is replaced: by nobody, or by an id with the same float64.
+		for first, next := range map[int64]int64{7: 0, 1<<53 + 1: 1 << 53} {
+			s.save(s.load(s.save(s.load(""), "user", first)), "user", next)
+			ended, _ := store.EndAllDevices(t.Context(), fmt.Sprint(first))
+			begun, _ := store.EndAllDevices(t.Context(), fmt.Sprint(next))
+			if ended != 0 || (begun == 1) != (next != 0) {
+				t.Errorf("%+v: user %d has %d devices, and user %d has %d", codec, first, ended, next, begun)
+			}
 		}
 	}
 }
