@@ -163,8 +163,9 @@ func (s *Store) New(r *http.Request, name string) (*sessions.Session, error) {
 }
 
 // ErrMaxAgeZero is the error of a save that has ended its session although it had a login, or other new values.
-var ErrMaxAgeZero = errors.New("gorillastore: MaxAge 0 has ended the session, and its new values are lost. " +
-	"Set Store.BrowserMaxAge for sessions that end with the browser, and log out with MaxAge -1")
+var ErrMaxAgeZero = errors.New("gorillastore: MaxAge 0 has ended the session, and its new values are lost. " + maxAgeAdvice)
+
+const maxAgeAdvice = "Set Store.BrowserMaxAge for sessions that end with the browser, and log out with MaxAge -1"
 
 // Save stores the values that the request has changed, and sets the cookie. r may be nil.
 func (s *Store) Save(r *http.Request, w http.ResponseWriter, session *sessions.Session) error {
@@ -181,8 +182,11 @@ func (s *Store) Save(r *http.Request, w http.ResponseWriter, session *sessions.S
 		return err
 	}
 	http.SetCookie(w, sessions.NewCookie(session.Name(), "", session.Options))
+	if maxAge == 0 && len(session.Values) > 0 {
+		// Many handlers ignore the error, and a user's second login looks just like a logout.
+		s.maxAgeWarning.Do(func() { slog.Warn("gorillastore: MaxAge 0 has ended a session. " + maxAgeAdvice) })
+	}
 	if losesValues {
-		s.maxAgeWarning.Do(func() { slog.Warn(ErrMaxAgeZero.Error()) }) // Many handlers ignore the error.
 		return ErrMaxAgeZero
 	}
 	return nil

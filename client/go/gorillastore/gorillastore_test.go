@@ -2,9 +2,11 @@ package gorillastore_test
 
 import (
 	"context"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 	"weak"
@@ -185,6 +187,21 @@ func TestMaxAgeZeroReportsALoginOverAnother(t *testing.T) {
 		if v.save("user", "bob") != "" {
 			t.Error("the login is dropped without an error")
 		}
+	}
+}
+
+func TestMaxAgeZeroWarnsOnceWhereALoginLooksLikeALogout(t *testing.T) {
+	store, _ := start(t)
+	var warnings strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&warnings)
+	for range 2 {
+		v := open(store, open(store, "").save("user", "ana"))
+		v.Options.MaxAge = 0
+		v.save("user", "ana")
+	}
+	if strings.Count(warnings.String(), "BrowserMaxAge") != 1 {
+		t.Errorf("the log has %q", warnings.String())
 	}
 }
 
