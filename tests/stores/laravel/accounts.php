@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 use Illuminate\Auth\AuthenticationException;
 use Illuminate\Auth\Events\Validated;
+use Illuminate\Auth\SessionGuard;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Http\Request;
 use Illuminate\Http\Response;
@@ -14,6 +15,7 @@ use Illuminate\Support\Facades\{Auth, DB, Event, Hash, Route};
 use Shop\User;
 
 require __DIR__ . '/User.php';
+require __DIR__ . '/keys.php';
 
 touch($database = getenv('USERS') . '/site.db');
 config([
@@ -21,8 +23,10 @@ config([
     'database.default' => 'sqlite',
     'database.connections.sqlite' => ['driver' => 'sqlite', 'database' => $database],
     'hashing' => ['driver' => 'bcrypt', 'bcrypt' => ['rounds' => 4]],
+    'session.encrypt' => true,
     'session.lifetime' => 30,
 ]);
+Shop\useKeys(explode(',', getenv('SECRET_KEYS') ?: config('app.key')));
 $app->register(Illuminate\Database\DatabaseServiceProvider::class);
 $app->register(Illuminate\Hashing\HashServiceProvider::class);
 $app->instance(ExceptionHandler::class, new class ($app) extends Illuminate\Foundation\Exceptions\Handler {
@@ -31,6 +35,14 @@ $app->instance(ExceptionHandler::class, new class ($app) extends Illuminate\Foun
         return new Response('', $e instanceof AuthenticationException ? 401 : 409);
     }
 });
+
+// Laravel 13 signs password hashes with the current key alone, so a rotation would log everybody out with any driver.
+if (property_exists(SessionGuard::class, 'hashKey')) {
+    (fn () => $this->hashKey = 'the same for all keys')->call(Auth::guard());
+}
+
+// As behind a load balancer, all workers serve the same URLs.
+$request->headers->set('Host', '127.0.0.1');
 
 $isOurs = $mode !== 'usual';
 $now = (int) $request->header('X-Time');

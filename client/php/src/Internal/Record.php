@@ -22,6 +22,8 @@ final class Record
 
     /** Whether a field was left out because this process cannot decode it. */
     public bool $isPartial = false;
+    /** @var array<string> All fields as the server has sent them, if this record comes from a read. */
+    public array $raw = [];
 
     /**
      * @param array<string> $fields
@@ -46,14 +48,17 @@ final class Record
                 return null;
             }
         }
-        $all = $codec->decrypted(Connection::map($fields));
+        $raw = Connection::map($fields);
+        $all = $codec->decrypted($raw);
         $grace = str_contains(implode(' ', array_keys($all)), self::GRACE) ? new Grace($all) : null;
-        return new self(
+        $record = new self(
             array_diff_key($all, [self::LIFETIME => 0, self::DIGEST => 0] + self::FORMAT_GUARD, $grace->fields ?? []),
             (int) ($all[self::LIFETIME] ?? 0) ?: null,
             $all[self::DIGEST] ?? '',
             $grace,
         );
+        $record->raw = $raw;
+        return $record;
     }
 
     /** Whether the record belongs to the id, or null if version 0.2.0 wrote it without a digest. */

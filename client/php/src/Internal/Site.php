@@ -17,6 +17,8 @@ final class Site
 
     /** The application's secret, from which twins derive their id. Without one, there are no twins. */
     public string $secret = '';
+    /** @var list<string> Its previous secrets, which other workers may still use. */
+    public array $previousSecrets = [];
     /** @var (\Closure(): string)|null Returns the request's method and path, if `$_SERVER` may not have them. */
     public ?\Closure $route = null;
 

@@ -12,8 +12,13 @@ namespace Cloakroom\Internal;
  */
 final class Twin
 {
-    private function __construct(private readonly Session $session, public readonly string $id)
+    /** The id to which this request moves the session if it is the first twin. */
+    public readonly string $id;
+
+    /** @param non-empty-list<string> $ids the id for the site's secret, and then those for its previous secrets */
+    private function __construct(private readonly Session $session, private readonly array $ids)
     {
+        $this->id = $ids[0];
     }
 
     /** Returns null unless the site has a secret, and the request's id had a session that `$user` can continue. */
@@ -27,11 +32,13 @@ final class Twin
             ? ($site->route)()
             : ($_SERVER['REQUEST_METHOD'] ?? '') . ' ' . explode('?', $_SERVER['REQUEST_URI'] ?? '')[0];
         // A password must not join a second factor, even if one path serves both forms.
-        $id = Ids::derive($site->secret, $user, [$site->namespace, $origin, $route, $isReauth ? 'reauth' : 'login']);
+        $parts = [$site->namespace, $origin, $route, $isReauth ? 'reauth' : 'login'];
+        $derive = static fn (#[\SensitiveParameter] string $secret): string => Ids::derive($secret, $user, $parts);
+        $twin = new self($session, array_map($derive, [$site->secret, ...$site->previousSecrets]));
         $isPossible = $session->isStored()
             ? $session->id === $origin && in_array($session->user, ['', $user], true)
-            : $session->keepsCookie && $site->current($id, $user) !== null;
-        return $isPossible ? new self($session, $id) : null;
+            : $session->keepsCookie && $twin->first($user) !== null;
+        return $isPossible ? $twin : null;
     }
 
     /**
@@ -43,16 +50,28 @@ final class Twin
     {
         [$session, $site] = [$this->session, $this->session->site];
         $replacedAgo = $site->justReplaced($session->origin);
-        $first = $replacedAgo === null ? null : $site->current($this->id, $user);
+        $first = $replacedAgo === null ? null : $this->first($user);
         if ($first === null) {
             return false;
         }
         // A visitor's request that began before the first login may have checked a password that was reset in between.
         // Without FIELDS, this command keeps the data, and makes the server check for such a revocation.
         if ($session->user === '' && $session->start->age($user) > $replacedAgo) {
-            $site->callAsLogin(['SESSION.PUT', $site->namespace, $this->id, $user, 'XX'], $user, $session->start);
+            $site->callAsLogin(['SESSION.PUT', $site->namespace, $first->id, $user, 'XX'], $user, $session->start);
         }
         $session->join($first, $data, $session->record);
         return true;
+    }
+
+    /** Returns the session of the first twin, if it has one. */
+    private function first(string $user): ?Session
+    {
+        foreach ($this->ids as $id) {
+            $first = $this->session->site->current($id, $user);
+            if ($first !== null) {
+                return $first;
+            }
+        }
+        return null;
     }
 }

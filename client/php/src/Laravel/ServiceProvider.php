@@ -39,6 +39,10 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         $events = $this->app['events'];
         $events->listen(RouteMatched::class, static fn () => $store()?->visit());
         $events->listen(
+            RouteMatched::class,
+            static fn (RouteMatched $event) => PreviousKeys::checkCookie($event->request),
+        );
+        $events->listen(
             RequestHandled::class,
             static fn (RequestHandled $event) => $store()?->afterResponse($event->request, $event->response),
         );

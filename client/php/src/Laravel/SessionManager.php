@@ -59,6 +59,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
             ($options['record_addresses'] ?? false) ? $address : null,
         );
         $site->secret = (string) $this->config['app.key'];
+        $site->previousSecrets = array_values(array_filter((array) $this->config['app.previous_keys']));
         $site->route = static fn (): string => request()->method() . ' ' . request()->url();
         return new Store($config['cookie'], $site, new Handler($site, $json), $rememberMe);
     }

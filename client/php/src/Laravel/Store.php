@@ -214,7 +214,10 @@ final class Store extends \Illuminate\Session\Store
         }
         foreach (is_string($key) ? [$key => $value] : (is_array($key) ? $key : []) as $name => $user) {
             if ($visit && $user !== null && preg_match('/^login_.+_[0-9a-f]{40}$/D', "$name")) {
-                $this->saveLogout($visit);
+                // A worker that lacks the session's key finds no user in it. Its "remember me" cookie must still work.
+                if ($this->site->userOf($visit->session->data()) !== '') {
+                    $this->saveLogout($visit);
+                }
                 $visit->logins += [$name => $this->attributes[$name] ?? null];
             }
         }
@@ -251,6 +254,7 @@ final class Store extends \Illuminate\Session\Store
         if ($recallers || $visit->ties) {
             $visit->ties()->tie($recallers, $this->attributes);
         }
+        $visit->reencrypt();
         $this->started = false;
     }
 

@@ -77,7 +77,9 @@ final class Ties
     {
         $cookie = count($logins) === 1 ? $this->offered[key($logins)] ?? null : null;
         $this->offered = array_diff_key($this->offered, $logins);
-        $isUsed = $cookie && self::isLoggedIn($cookie, $attributes) && self::guard($cookie->guard)?->viaRemember();
+        $guard = $cookie ? self::guard($cookie->guard) : null;
+        // In Laravel 13, viaRemember() stays true after the guard has rejected the cookie's password hash.
+        $isUsed = $guard?->viaRemember() && $guard->hasUser() && self::isLoggedIn($cookie, $attributes);
         return $this->used = $isUsed ? $cookie : null;
     }
 

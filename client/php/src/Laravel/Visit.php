@@ -39,6 +39,7 @@ final class Visit
     private int $cookieSent = 0;
     private bool $cookieDue = false;
     private bool $retimed = false;
+    private bool $hasOutdatedFields;
 
     /** @param string|null $received the id in the request's cookie */
     public function __construct(
@@ -46,6 +47,7 @@ final class Visit
         private readonly ?string $received,
         private readonly RememberMe $rememberMe,
     ) {
+        $this->hasOutdatedFields = PreviousKeys::outdatedFields($session) !== [];
     }
 
     public function ties(): Ties
@@ -82,7 +84,7 @@ final class Visit
 
     /**
      * Saves the session. The cookie's expiry is refreshed only occasionally, and only after a write has confirmed that
-     * no concurrent request replaced the session id.
+     * no concurrent request replaced the session id. A cookie that needs a previous key is replaced at once.
      *
      * @param array<mixed> $attributes
      */
@@ -92,11 +94,26 @@ final class Visit
         // Resend the cookie if the lifetime has grown, or it would expire before the session.
         $this->cookieSent = $session->followLifetime() ? 0 : $this->cookieSent;
         $old = time() - $this->cookieSent > min($session->lifetime() / 20, self::MAX_COOKIE_LAG_SECONDS);
+        $isOutdated = !$this->cookieDue && request()->attributes->has(PreviousKeys::OUTDATED_COOKIE);
         $due = !$this->answered && $session->state !== State::Superseded
-            && (($old && !$this->public) || !$session->isStored());
-        $session->commit($this->data($attributes, $due));
+            && (($old && !$this->public) || $isOutdated || !$session->isStored());
+        $data = $this->data($attributes, $due);
+        if ($due && $isOutdated && "$this->cookieSent" === ($session->fields()[self::COOKIE_SENT] ?? null)) {
+            // The cookie was last sent in this very second. Without a change, no write would confirm the id.
+            $data[self::COOKIE_SENT]--;
+        }
+        $session->commit($data);
         $isConfirmed = $due && (!$session->concurrentWrites || $session->site->current($session->id, $session->user));
         $this->cookieDue = $this->cookieDue || $this->retimed || $isConfirmed;
+    }
+
+    /** Moves the session to the current key, as the driver `redis` does with each save. */
+    public function reencrypt(): void
+    {
+        if ($this->hasOutdatedFields && $this->session->isCurrent()) {
+            $this->hasOutdatedFields = false;
+            PreviousKeys::reencrypt($this->session);
+        }
     }
 
     /**
