@@ -180,6 +180,27 @@ class Signature(SymfonyCase):
         browser.get("/login", user="ana")
         self.assertEqual((old.user, browser.user), (None, "ana"))
 
+    def test_cookie_outlasts_a_new_kernel_secret_if_the_listener_has_the_previous(self) -> None:
+        """As with the usual handler, because `remember_me` does not use that secret here."""
+        both = self.enterContext(
+            self.start(more={"KERNEL_SECRET": "new", "PREVIOUS_SECRET": "only for tests"}))
+        new = self.enterContext(self.start(more={"KERNEL_SECRET": "new"}))
+        browser, handles = self.remembered(), self.handles()
+        self.assertEqual(browser.copy(new).user, "ana", "a session needs no secret")
+        self.assertIsNone(restarted(browser, new).user)
+        for app in (both, new):
+            browser = restarted(browser, app)
+            self.assertEqual((browser.user, self.handles()), ("ana", handles))
+
+    def test_form_that_is_sent_twice_joins_a_worker_with_the_previous_secret(self) -> None:
+        both = self.enterContext(
+            self.start(more={"KERNEL_SECRET": "new", "PREVIOUS_SECRET": "only for tests"}))
+        first = self.remembered()
+        second = first.copy(both)
+        with second.slow("/reauth", key="factor", value="1"):
+            first.get("/reauth", key="factor", value="1")
+        self.assertEqual((second.cookie, second.sees("factor")), (first.cookie, ("ana", "1")))
+
     def test_cookie_logs_a_warning_without_the_listener(self) -> None:
         with self.start(more={"UPGRADE_STEP": "0"}) as app:
             self.assertEqual(restarted(self.remembered(self.usual), app).user, "ana")

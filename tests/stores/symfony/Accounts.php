@@ -32,6 +32,8 @@ final class Accounts extends \Symfony\Component\HttpKernel\Kernel
 
     protected function configureContainer(ContainerConfigurator $container): void
     {
+        $previousSecrets = explode(',', getenv('SECRET_KEYS') ?: 'only for tests');
+        $secret = array_shift($previousSecrets);
         $services = $container->services()->defaults()->autowire()->autoconfigure();
         $services->set(\Redis::class, \Redis::class)->call('connect', ['127.0.0.1', (int) getenv('STORE_PORT')]);
         $services->set(Users::class);
@@ -42,10 +44,13 @@ final class Accounts extends \Symfony\Component\HttpKernel\Kernel
             $services->set($handler = RedisSessionHandler::class)->args([$redis, ['ttl' => 1800]]);
         } else {
             $services->set($handler = SessionHandler::class)->args([$redis, getenv('STORE_NAMESPACE')]);
-            $services->set(SecurityListener::class)->arg('$secret', '%kernel.secret%');
+            $listener = $services->set(SecurityListener::class)->arg('$secret', '%kernel.secret%');
+            if ($previousSecrets) {
+                $listener->arg('$previousSecrets', $previousSecrets);
+            }
         }
         $container->extension('framework', [
-            'secret' => 'only for tests',
+            'secret' => $secret,
             'error_controller' => AccountPages::class . '::error',
             'session' => [
                 'handler_id' => $handler, 'storage_factory_id' => 'session.storage.factory.native',
@@ -61,7 +66,7 @@ final class Accounts extends \Symfony\Component\HttpKernel\Kernel
                     'check_path' => '/login', 'username_parameter' => 'username', 'password_parameter' => 'password',
                 ],
                 'logout' => ['path' => '/logout'],
-                'remember_me' => ['secret' => 'only for tests', 'remember_me_parameter' => 'remember'],
+                'remember_me' => ['secret' => '%kernel.secret%', 'remember_me_parameter' => 'remember'],
             ]],
         ] + (self::MAJOR_VERSION < 6 ? ['enable_authenticator_manager' => true] : []));
     }

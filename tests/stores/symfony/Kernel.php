@@ -60,9 +60,12 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
                 '1' => $services->get($handler)->arg('$chooseIds', false)->arg('$splitBags', false),
                 false => $services->set(SecurityListener::class)->arg('$secret', '%kernel.secret%'),
             };
+            if (getenv('PREVIOUS_SECRET')) {
+                $services->get(SecurityListener::class)->arg('$previousSecrets', [null, getenv('PREVIOUS_SECRET')]);
+            }
         }
         $container->extension('framework', [
-            'secret' => 'only for tests',
+            'secret' => getenv('KERNEL_SECRET') ?: 'only for tests',
             'error_controller' => Pages::class . '::error',
             'session' => [
                 'handler_id' => $handler, 'storage_factory_id' => 'session.storage.factory.native',

@@ -10,30 +10,44 @@ final class Cipher
     private const PREFIX = 'cloakroom.';
     private const CIPHER = 'aes-256-gcm';
 
-    private readonly string $key;
+    /** @var non-empty-list<string> */
+    private readonly array $keys;
 
-    public function __construct(#[\SensitiveParameter] string $secret)
+    /** @param non-empty-list<string> $secrets the first one encrypts, and each decrypts */
+    public function __construct(#[\SensitiveParameter] array $secrets)
     {
-        $this->key = hash_hkdf('sha256', $secret, info: 'cloakroom remember me');
+        $derive = static fn (string $secret): string => hash_hkdf('sha256', $secret, info: 'cloakroom remember me');
+        $this->keys = array_map($derive, $secrets);
     }
 
     public function encrypt(string ...$parts): string
     {
         $nonce = random_bytes(12);
-        $text = openssl_encrypt(serialize($parts), self::CIPHER, $this->key, OPENSSL_RAW_DATA, $nonce, $tag);
+        $text = openssl_encrypt(serialize($parts), self::CIPHER, $this->keys[0], OPENSSL_RAW_DATA, $nonce, $tag);
         return self::PREFIX . base64_encode($nonce . $tag . $text);
     }
 
+    /** Whether encrypt() may have produced the value, with any secret. */
+    public static function hasFormat(string $value): bool
+    {
+        return (bool) preg_match('~^' . preg_quote(self::PREFIX) . '[A-Za-z0-9+/]{40,}={0,2}$~D', $value);
+    }
+
     /**
-     * Decrypts a cookie value. Returns an empty list unless encrypt() produced it.
+     * Decrypts a value that has the format. Returns an empty list unless one of the secrets has encrypted it.
      *
      * @return list<string>
      */
     public function decrypt(string $value): array
     {
-        $bytes = str_starts_with($value, self::PREFIX) ? base64_decode(substr($value, strlen(self::PREFIX))) : '';
+        $bytes = base64_decode(substr($value, strlen(self::PREFIX)));
         [$nonce, $tag, $text] = [substr($bytes, 0, 12), substr($bytes, 12, 16), substr($bytes, 28)];
-        $plain = $text ? openssl_decrypt($text, self::CIPHER, $this->key, OPENSSL_RAW_DATA, $nonce, $tag) : false;
-        return $plain ? unserialize($plain, ['allowed_classes' => false]) : [];
+        foreach ($this->keys as $key) {
+            $plain = openssl_decrypt($text, self::CIPHER, $key, OPENSSL_RAW_DATA, $nonce, $tag);
+            if ($plain !== false) {
+                return unserialize($plain, ['allowed_classes' => false]);
+            }
+        }
+        return [];
     }
 }

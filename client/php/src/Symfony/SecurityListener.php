@@ -34,16 +34,23 @@ final class SecurityListener implements EventSubscriberInterface
 
     private readonly Cipher $cipher;
 
-    /** @param string $secret encrypts the cookie, so that nobody can remove its tie to the device */
+    /**
+     * @param string $secret encrypts the cookie, so that nobody can remove its tie to the device
+     * @param list<?string> $previousSecrets earlier values of `$secret`, whose cookies stay valid
+     */
     public function __construct(
         private readonly SessionHandler $store,
         private readonly RequestStack $requests,
         private readonly TokenStorageInterface $tokens,
         #[\SensitiveParameter] string $secret,
+        #[\SensitiveParameter] array $previousSecrets = [],
     ) {
-        $this->cipher = new Cipher($secret);
+        // An unset environment variable gives an empty entry.
+        $previousSecrets = array_values(array_filter($previousSecrets));
+        $this->cipher = new Cipher([$secret, ...$previousSecrets]);
         $store->beforeDeviceCall = $this->storeLogin(...);
         $store->site->secret = $store->site->secret ?: $secret;
+        $store->site->previousSecrets = $previousSecrets;
         $store->site->route = static function () use ($requests): string {
             $request = $requests->getMainRequest();
             return "{$request?->getMethod()} {$request?->getBaseUrl()}{$request?->getPathInfo()}";
@@ -77,10 +84,16 @@ final class SecurityListener implements EventSubscriberInterface
     {
         $request = $event->getRequest();
         foreach ($request->cookies as $name => $value) {
-            $parts = is_string($value) ? $this->cipher->decrypt($value) : [];
+            if (!is_string($value) || !Cipher::hasFormat($value)) {
+                continue;
+            }
+            $parts = $this->cipher->decrypt($value);
             if ($parts) {
                 $request->cookies->set("$name", $parts[0]);
                 $this->rememberMe($request)->received[$name] = new Tie("$name", ...$parts);
+            } else {
+                // The cookie has another secret. In Symfony 5.4, a token provider's handler would fail the request.
+                $request->cookies->remove("$name");
             }
         }
     }
