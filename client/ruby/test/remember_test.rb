@@ -86,6 +86,24 @@ class RememberTest < Minitest::Test
     assert_equal 1, Cloakroom::Session::Client.pairs(reply)["reauth"]
   end
 
+  def with_a_new_key(&block)
+    rotations = ActiveSupport::Messages::RotationConfiguration.new
+    rotations.rotate(:signed, Site.key_generator.generate_key("signed cookie"))
+    keys = { "action_dispatch.key_generator" => ActiveSupport::KeyGenerator.new("the new key", iterations: 1),
+             "action_dispatch.cookies_rotations" => rotations }
+    Rails.application.stub(:env_config, Rails.application.env_config.merge(keys), &block)
+  end
+
+  # Rails rewrites a cookie that it reads with a previous key, and drops its lifetime and HttpOnly.
+  def test_page_leaves_a_cookie_with_a_previous_key_alone
+    before = handles
+    with_a_new_key do
+      assert(@laptop.run { session[:cart] = user_signed_in? })
+      refute_includes @laptop.response.headers["Set-Cookie"].to_s, COOKIE
+      assert_equal [true, before], [@laptop.restart.in?, handles]
+    end
+  end
+
   def test_resuming_keeps_the_data_of_a_visitor
     @laptop.restart.run { session[:cart] = 1 }
     visitor = @laptop.copy("sid")

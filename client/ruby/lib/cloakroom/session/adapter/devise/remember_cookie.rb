@@ -22,14 +22,20 @@ module Cloakroom
 
       # Returns nil if there is no cookie, or if the application has given it a format of its own.
       def self.read(jar, mapping)
-        name = name_for(mapping)
-        value = jar.signed[name] if jar.key?(name)
+        value = verified(jar, name_for(mapping))
         case value
         in [_, _, _] | [_, _, _, nil] then new(jar, mapping, value, nil)
         in [_, _, _, [String, String], *] then new(jar, mapping, value, Tie.new(*value[3], value[4]))
         else nil
         end
       end
+
+      # Reads from a copy of the jar. Rails rewrites a cookie that is signed with a previous key when it is read, and
+      # the new cookie has neither a lifetime nor HttpOnly.
+      def self.verified(jar, name)
+        ActionDispatch::Cookies::CookieJar.build(jar.request, name.to_s => jar[name]).signed[name] if jar.key?(name)
+      end
+      private_class_method :verified
 
       attr_reader :mapping, :tie
 
