@@ -218,6 +218,16 @@ class RememberMe(FlaskCase):
                 self.assertFalse(self.visit(login_fresh))
             self.visit(lambda: (session.update(_permanent=False), confirm_login()))
 
+    def test_remembered_login_stays_fresh_while_the_secret_key_rotates(self):
+        old_key = self.app.secret_key
+        self.visit(remember)
+        self.app.config.update(SECRET_KEY="the new key", SECRET_KEY_FALLBACKS=["older", old_key])
+        self.assertTrue(self.visit(login_fresh))
+        self.app.config.update(SECRET_KEY_FALLBACKS=None)
+        self.assertTrue(self.visit(login_fresh))
+        self.app.config.update(SECRET_KEY="another key")
+        self.assertEqual(self.visit(lambda: (who(), login_fresh())), ("ana", False))
+
     def test_remember_me_does_not_carry_over_to_the_next_user(self):
         for between in (logout_user, who):
             self.visit(lambda: (remember(), between(), login_user(User("bob"))))

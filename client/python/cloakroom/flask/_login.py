@@ -55,7 +55,7 @@ class RememberMe:
             session._request.cookies = type(cookies)(pairs)
         self._reopened = bool(
             _needs_proof(session) and session.get("_fresh") and not session.is_bearer
-            and not hmac.compare_digest(want_bytes(self._shown_proof), self._proof().encode()))
+            and not self._shows_valid_proof())
         # The migration time, set while an older "remember me" cookie may still be used to log in.
         self._claim_at: datetime | None = None
         if self._old_cookie and "_user_id" in session:
@@ -83,7 +83,8 @@ class RememberMe:
     def new_proof(self) -> str | None:
         if not _needs_proof(self._session) or not self._session.get("_fresh"):
             return None
-        return None if self._proof() == self._shown_proof else self._proof()
+        proof = self._proof(self._config["SECRET_KEY"])
+        return None if proof == self._shown_proof else proof
 
     def before_response(self, response: Any) -> Any:
         """Runs before Flask-Login sets or deletes its "remember me" cookie."""
@@ -210,8 +211,14 @@ class RememberMe:
     def _duration(self) -> int:
         return seconds(self._config.get("REMEMBER_COOKIE_DURATION", timedelta(days=365)))
 
-    def _proof(self) -> str:
-        return hmac.new(want_bytes(self._config["SECRET_KEY"] or ""),
+    def _shows_valid_proof(self) -> bool:
+        """A proof from a previous key counts too. The response then replaces it."""
+        keys = self._config["SECRET_KEY"], *(self._config.get("SECRET_KEY_FALLBACKS") or ())
+        shown = want_bytes(self._shown_proof)
+        return any(hmac.compare_digest(shown, self._proof(key).encode()) for key in keys)
+
+    def _proof(self, key: str | bytes | None) -> str:
+        return hmac.new(want_bytes(key or ""),
                         f"fresh login {self._session._core.token}".encode(), "sha256").hexdigest()
 
 
