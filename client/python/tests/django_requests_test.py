@@ -123,6 +123,16 @@ class Failures(DjangoCase):
             self.assert_sees(ANA, 3)
             self.assertEqual([each.current for each in cloakroom().devices(1, self.key)], [True])
 
+    def test_renewed_key_of_an_ended_login_is_not_sent(self):
+        """It could overwrite the cookie of a newer login."""
+        def view(request):
+            request.session.cycle_key()
+            cloakroom().end_all_devices(ANA.pk)
+
+        self.log_in()
+        self.visit(view, 400)
+        self.assertNotIn("sessionid", self.response.cookies)
+
     def test_cycle_key_raises_in_an_outer_middleware(self):
         self.log_in()
         self.assertRaises(CookieNotSendable, self.response.wsgi_request.session.cycle_key)

@@ -17,7 +17,7 @@ from .._bearer import with_token
 from .._binding import GUEST
 from .._errors import Error, RefreshPending
 from .._redis_py import CLIENT_ERRORS
-from .._state import SUPERSEDED
+from .._state import LOGGED_IN, SUPERSEDED
 from ._passwords import keep_later_hash
 from ._requests import add_headers, header_finder, response_with
 from ._session import SessionStore
@@ -117,6 +117,10 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
             keep_later_hash(session)
         response = _django_process_response(self, request, response)
     except Exception as error:
+        if isinstance(error, SessionInterrupted) and session._core.state is LOGGED_IN:
+            # The login has ended. If this request has renewed its key, as Django does after a
+            # change of SECRET_KEY, that key must not overwrite the cookie of a newer login.
+            raise
         if session._core.new_cookie or isinstance(error, RefreshPending):
             response = response_for_exception(request, error)
         elif not (isinstance(error, SessionInterrupted) and session._core.state is SUPERSEDED):
