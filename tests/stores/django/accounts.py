@@ -16,8 +16,10 @@ from django.urls import path
 from cloakroom import Error
 
 IS_OURS = os.environ["STORE_MODE"] != "usual"
+KEY, *PREVIOUS_KEYS = os.environ["SECRET_KEYS"].split(",")
 settings.configure(
-    SECRET_KEY="of the tests", ALLOWED_HOSTS=["127.0.0.1"], ROOT_URLCONF=__name__, USE_TZ=True,
+    SECRET_KEY=KEY, SECRET_KEY_FALLBACKS=PREVIOUS_KEYS,
+    ALLOWED_HOSTS=["127.0.0.1"], ROOT_URLCONF=__name__, USE_TZ=True,
     INSTALLED_APPS=[f"django.contrib.{name}" for name in ("contenttypes", "auth", "sessions")],
     MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware",
                 "django.contrib.auth.middleware.AuthenticationMiddleware",

@@ -10,7 +10,7 @@ const passport = require('passport');
 const { call } = require('./calls');
 const { connect } = require('./clients');
 
-const { PORT, STORE_NAMESPACE, STORE_MODE } = process.env;
+const { PORT, SECRET_KEYS, STORE_NAMESPACE, STORE_MODE } = process.env;
 const isOurs = STORE_MODE !== 'usual';
 const timeOf = (req) => Number(req.get('X-Time'));
 
@@ -26,7 +26,7 @@ const OPEN_PAGES = {
     await call(req.session, 'save');
   },
   reset(req) {
-    req.sessionStore.beginLogin?.(req); // Neither connect-redis nor version 0.5.0 has it.
+    req.sessionStore.beginLogin?.(req); // connect-redis does not have it.
     return OPEN_PAGES.login(req);
   },
   logout: (req) => call(req, 'logout'),
@@ -60,7 +60,7 @@ connect().then((client) => {
     : new RedisStore({ client });
   app.use(express.urlencoded(), session({
     store,
-    secret: 'only for tests',
+    secret: SECRET_KEYS.split(','),
     resave: false,
     saveUninitialized: false,
     cookie: { maxAge: 1800 * 1000 },

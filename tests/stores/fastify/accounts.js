@@ -1,19 +1,22 @@
-// The site of ../walks/README.md. The usual store is that of @fastify/session, in memory.
+// The site of ../walks/README.md. The usual store is that of @fastify/session.
 'use strict';
 const { once } = require('node:events');
+const fs = require('node:fs');
 const net = require('node:net');
+const fastifySession = require('@fastify/session');
 const cloakroom = require('cloakroom-session/fastify');
 const fastify = require('fastify');
 const { connect } = require('../express/clients');
 
-const { PORT, STORE_NAMESPACE, STORE_MODE } = process.env;
+const { PORT, SECRET_KEYS, STORE_NAMESPACE, STORE_MODE, USERS } = process.env;
+const KEYS = SECRET_KEYS.split(',');
 const LIFETIME = 1800;
 const REMEMBERED = 14 * 86400;
 const timeOf = (request) => Number(request.headers['x-time']);
 
 const OURS = {
   register: (app, client) => app.register(cloakroom, {
-    client, namespace: STORE_NAMESPACE, maxAge: LIFETIME, secret: 'only for tests',
+    client, namespace: STORE_NAMESPACE, maxAge: LIFETIME, secret: KEYS[0],
   }),
   data: ({ session }) => session.data,
   login: ({ session }, user, maxAge) => session.login(user, { maxAge }),
@@ -24,10 +27,19 @@ const OURS = {
   endAll: ({ session }) => session.endAllDevices(),
 };
 
+// Takes the place of the usual store's Map, so that all workers share their sessions.
+const fileOf = (id) => `${USERS}/session-${id}`;
+const FILES = {
+  get: (id) => fs.existsSync(fileOf(id)) && JSON.parse(fs.readFileSync(fileOf(id))),
+  set: (id, session) => fs.writeFileSync(fileOf(id), JSON.stringify(session)),
+  delete: (id) => fs.rmSync(fileOf(id), { force: true }),
+};
+
 const USUAL = {
   register: (app) => app.register(require('@fastify/cookie'))
-    .register(require('@fastify/session'), {
-      secret: 'only for tests, and long enough for them',
+    .register(fastifySession, {
+      secret: KEYS,
+      store: new fastifySession.MemoryStore(FILES),
       cookieName: 'sid',
       saveUninitialized: false,
       cookie: { maxAge: LIFETIME * 1000, secure: false },
@@ -55,7 +67,7 @@ const OPEN_PAGES = {
   login: (request) => (
     store.login(request, request.body.username, request.body.remember && REMEMBERED)),
   reset(request) {
-    request.session.beginLogin?.(); // Neither @fastify/session nor version 0.5.0 has it.
+    request.session.beginLogin?.(); // @fastify/session does not have it.
     return OPEN_PAGES.login(request);
   },
   logout: store.logout,

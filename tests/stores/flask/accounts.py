@@ -13,9 +13,11 @@ from cloakroom import Error
 from cloakroom.flask import CloakroomInterface
 
 IS_OURS = os.environ["STORE_MODE"] != "usual"
+KEY, *PREVIOUS_KEYS = os.environ["SECRET_KEYS"].split(",")
 client = redis.from_url(f"redis://127.0.0.1:{os.environ['STORE_PORT']}")
 app = Flask(__name__)
-app.config.update(SECRET_KEY="of the tests", PERMANENT_SESSION_LIFETIME=1800)
+app.config.update(SECRET_KEY=KEY, SECRET_KEY_FALLBACKS=PREVIOUS_KEYS,
+                  PERMANENT_SESSION_LIFETIME=1800)
 if IS_OURS:
     app.session_interface = CloakroomInterface(client, os.environ["STORE_NAMESPACE"])
 else:

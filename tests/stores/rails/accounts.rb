@@ -12,6 +12,7 @@ require "socket"
 require Rack.release >= "3" ? "rackup" : "rack/handler"
 
 ENV["DATABASE_URL"] = "sqlite3:#{ENV.fetch("USERS")}/site.db?pool=8"
+KEY, *PREVIOUS_KEYS = ENV.fetch("SECRET_KEYS").split(",")
 
 # The site of ../walks/README.md, with the controllers of Devise.
 class Site < Rails::Application
@@ -19,12 +20,12 @@ class Site < Rails::Application
   config.root = Dir.pwd
   config.eager_load = false
   config.cache_classes = true
-  config.secret_key_base = Devise.secret_key = "only for tests"
+  config.secret_key_base = Devise.secret_key = KEY
   config.logger = Logger.new($stderr)
   config.log_level = :warn
   config.action_controller.allow_forgery_protection = false
   config.paths["config/routes.rb"] = "#{__dir__}/../sites/devise/routes.rb"
-  config.cache_store = :memory_store
+  config.cache_store = :file_store, "#{ENV.fetch("USERS")}/cache"
   cookie = { key: "sid", expire_after: 30.minutes }
   if ENV.fetch("STORE_MODE") == "usual"
     config.session_store :cache_store, **cookie
@@ -47,6 +48,10 @@ end
 
 Devise.stretches = 1
 Site.initialize!
+PREVIOUS_KEYS.each do |key|
+  generator = ActiveSupport::KeyGenerator.new(key, iterations: 1000)
+  Site.config.action_dispatch.cookies_rotations.rotate :signed, generator.generate_key("signed cookie")
+end
 Site.env_config["devise.skip_timeoutable"] = true
 
 # Answers each page with the user and the session.
@@ -110,7 +115,7 @@ class PagesController < ApplicationController
   end
 
   def reset
-    cloakroom.try(:begin_login)
+    cloakroom&.begin_login
     sign_in(User.find_by!(email: email), force: true)
   end
 

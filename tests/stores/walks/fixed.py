@@ -1,6 +1,7 @@
 """The walks that always run."""
 
 _DOUBLE_CLICK = "send a laptop {0}; send b laptop {0}; hold a; hold b; {1} a; {2} b"
+_ACROSS_KEYS = "send a laptop {0}; send b laptop {0}; hold a; keys both; hold b; {1} a; {2} b"
 _TABS = ("laptop remember; restart laptop; wait 2700; send a laptop view; send b laptop view; "
          "send c laptop view; hold a; hold b; hold c; run a; run b; deliver c; deliver b")
 
@@ -38,6 +39,16 @@ WALKS = [
     "laptop save; steal all; laptop login; laptop factor; thief login",
     # A login that began before a revocation cannot join a later one.
     "laptop save; steal all; send a thief login; hold a; revoke; laptop login; run a",
+    # A rotation of the secret key keeps active and idle users, and their remember cookies.
+    "laptop login; phone login; keys both; laptop save; phone view; keys new",
+    "laptop remember; keys both; laptop save; restart laptop; wait 2700; laptop view; keys new",
+    "laptop remember; phone login; keys new",
+    "laptop login; keys both; " + _DOUBLE_CLICK.format("view", "deliver", "deliver"),
+    # It neither revives an ended device, nor breaks a form that is sent twice.
+    "laptop remember; steal all; keys both; laptop logout",
+    "laptop login; keys both; " + _DOUBLE_CLICK.format("password", "discard", "deliver"),
+    "laptop save; " + _ACROSS_KEYS.format("login", "deliver", "discard"),
+    "laptop login; " + _ACROSS_KEYS.format("factor", "deliver", "deliver"),
     # An update stays.
     "laptop login; laptop save; send a laptop save; hold a; update",
     "laptop login; laptop save; send a laptop factor; hold a; update",

@@ -25,9 +25,9 @@ class Request:
     sent: int
     started: int = NEVER
     finished: int = NEVER
-    worker: int = 0  # the port of the worker that has run it
-    keys: tuple[str, ...] = ()  # that worker's secret keys, the current one first
+    keys: tuple[str, ...] = ()  # the secret keys of its worker, the current one first
     is_alone: bool = False  # no other request or reply was under way at any time
+    renews_for_key: bool = False  # the framework may replace its id because the key has changed
     reached_gate: bool = False
     status: int = 0
     shown: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
@@ -52,13 +52,20 @@ class Request:
         return next((each for each in self.cookies.values() if each.kind == "session"), None)
 
     @property
+    def has_unknown_key(self) -> bool:
+        """Whether one of its cookies comes from a worker whose key this one does not accept."""
+        return any(each.origin.keys[0] not in self.keys
+                   for each in self.cookies.values() if each.kind != "other")
+
+    @property
     def sets_session(self) -> bool:
         return any(each.kind == "session" and each.value for each in self.sets.values())
 
     @property
     def renews(self) -> bool:
         """Whether its reply may carry a new id of the user, or a new remember cookie."""
-        return self.page in RENEWALS and self.reached_gate and any(
+        may_renew = self.renews_for_key or (self.page in RENEWALS and self.reached_gate)
+        return may_renew and any(
             each.kind != "other" and each.value for each in self.sets.values())
 
     def overlaps(self, other: "Request") -> bool:
@@ -87,6 +94,12 @@ class Event:
 History = list[Event]
 
 
+def _derive_one_id(first: Request, second: Request) -> bool:
+    """A login derives its new id from the current key, and from the id that it replaces."""
+    return (first.keys[0] == second.keys[0] and not second.has_unknown_key
+            and not first.renews_for_key)
+
+
 def find_twins(history: History) -> None:
     """Sets `has_valid_id` and `twin`. Both err on the side of demanding less."""
     last: Request | None = None  # the latest request that may have replaced or ended an id
@@ -101,11 +114,11 @@ def find_twins(history: History) -> None:
             if (last and last.has_valid_id and last.is_logged_in and cookie and request.reached_gate
                     and request.page in set(FORMS) - {"reset"}
                     and (request.browser, request.page) == (last.browser, last.page)
-                    and cookie.value == last.session.value):
+                    and cookie.value == last.session.value and _derive_one_id(last, request)):
                 request.twin = last.twin or last
             request.has_valid_id = bool(request.twin or (
                 cookie and cookie.origin.finished >= changed and cookie.origin.status == 200
-                and cookie.origin.page != "logout"))
+                and cookie.origin.page != "logout" and not request.has_unknown_key))
             if ((request.reached_gate and request.page in (*RENEWALS, *ENDINGS))
                     or (request.sets_session and request.is_logged_in)):
                 last, changed = request, now
@@ -119,7 +132,8 @@ def find_replaced_ids(history: History) -> None:
             replaced.clear()
         elif event.name == "finish":
             request, cookie = event.request, event.request.session
-            request.has_replaced_id = bool(cookie and cookie.value in replaced)
+            request.has_replaced_id = bool(
+                cookie and cookie.value in replaced and not request.has_unknown_key)
             # By rule 11, a login with a replaced id may end that id's session.
             restarts = request.page in FORMS and request.has_replaced_id and not request.twin
             if restarts or request.page in (*ENDINGS, "reset") or (

@@ -165,8 +165,9 @@ class Player:
             request.started = len(self.history)
             self.history.append(Event("start", request))
             worker = next(self.workers)
-            request.worker = worker.port
             request.keys = self.keys_of.get(worker, KEYS["old"])
+            if worker.about.get("renews_for_key") and request.session:
+                request.renews_for_key = request.session.origin.keys[0] != request.keys[0]
             self.held[request] = Exchange(worker, request, self.username)
             request.reached_gate = self.held[request].gate is not None
             if not request.reached_gate:

@@ -91,6 +91,8 @@ class Rules:
 
     def own_device(self, request: Request) -> Device | None:
         """The device that the store must recognize, because the request has its latest ids."""
+        if request.has_unknown_key:
+            return None
         match list(self.read_by(request) & self.alive()):
             case [device] if device.entries == 1 and self.ids_in(request) >= device.renewed:
                 return device

@@ -31,6 +31,7 @@ PAGES = {
 }
 REPEATED = {"login": 1, "remember": 1, "password": 2, "factor": 2}
 OPERATOR = {"revoke": 3, "revokeall": 2, "block": 1, "limit": 2, "update": 5}
+ROTATIONS = (("both",), ("both", "new"), ("old both", "both"), ("both", "both new"), ("new",))
 
 
 def parse(text: str) -> Walk:
@@ -91,6 +92,15 @@ class Dice(random.Random):
                 return [self.theft(), (self.weighted(OPERATOR),)]
         return [("laptop", self.choice(("login", "remember")))]
 
+    def with_rotation(self, walk: Walk) -> Walk:
+        """Inserts the steps of a rotation anywhere but at the start."""
+        rotation = self.choice(ROTATIONS)
+        positions = sorted(self.randint(1, len(walk)) for _ in rotation)
+        rotated = list(walk)
+        for position, stages in reversed(list(zip(positions, rotation))):
+            rotated.insert(position, ("keys", *stages.split()))
+        return rotated
+
 
 def draw(seed: int) -> Walk:
     """Walks are short, because little can be demanded once a login has ended."""
@@ -101,7 +111,7 @@ def draw(seed: int) -> Walk:
     walk += [login] if dice.random() < 0.8 else dice.overlap([login, dice.request("laptop")])
     for _ in range(dice.randint(1, 3)):
         walk += dice.episode()
-    return walk
+    return dice.with_rotation(walk) if dice.random() < 0.4 else walk
 
 
 def _simpler(walk: Walk) -> Iterator[Walk]:

@@ -2,7 +2,6 @@
 
 import contextlib
 import functools
-import itertools
 import os
 import pathlib
 import tempfile
@@ -21,7 +20,7 @@ from places import HEAD_STARTS
 from . import fixed, owner, steps
 from .history import History
 from .player import Player
-from .rules import ENDED, EXTRA, REFUSED, Rules, Violation
+from .rules import Rules, Violation
 from .steps import Walk
 
 ONLY_SEED, ONLY_WALK = os.environ.get("CLOAKROOM_SIM_SEED"), os.environ.get("CLOAKROOM_WALK")
@@ -37,30 +36,6 @@ def random_walks(count: int) -> dict[str, Walk]:
 def fixed_walks() -> dict[str, Walk]:
     texts = [ONLY_WALK] if ONLY_WALK else [] if ONLY_SEED else fixed.WALKS
     return {text: steps.parse(text) for text in texts}
-
-
-def permitted_during_upgrade(walk: Walk, history: History, old: App) -> set[str]:
-    """What docs/upgrades.md permits while an old worker runs. That worker neither ties nor checks
-    a remember cookie, and knows no begin_login and no form that is sent twice. It names its own
-    device by an id that a new worker's reauth may have ended."""
-    words = {word for step in walk for word in step}
-    kinds = set()
-    if "remember" in words:
-        kinds |= {ENDED, EXTRA}
-        if words & {*steps.REVOCATIONS, "end-all", "end-others", "password"}:
-            kinds.add(owner.LOGGED_OUT)
-    if "reset" in words or any(each.request and each.request.twin for each in history):
-        kinds |= {EXTRA, owner.LOGGED_OUT}
-    requests = [each.request for each in history if each.name == "finish"]
-    for one, other in itertools.product(requests, repeat=2):
-        if one.worker != old.port:
-            continue
-        if one.status == 409 and other.page == "reset" and other.finished <= one.finished:
-            kinds.add(REFUSED)
-        if ((one.page, other.page) == ("end-others", "factor") and other.worker != old.port
-                and one.overlaps(other)):
-            kinds.add(owner.LOGGED_OUT)
-    return kinds
 
 
 def trace(history: History) -> str:
@@ -171,11 +146,10 @@ class Walks(unittest.TestCase):
         old, new = self.enterContext(
             released.old_and_new_workers(self.folder, RELEASE, self.port, **self.options("old")))
         walks = random_walks(SEEDS // 4) | (fixed_walks() if IS_FULL or ONLY_WALK else {})
-        for name, walk in walks.items():
+        for name, drawn in walks.items():
+            walk = [step for step in drawn if step[0] != "keys"]
             for workers in ([old, new], [new, old]):
                 kind = self.violation(workers, walk)
-                if (kind and not self.judge([old], walk, HEAD_STARTS[-1])[0]
-                        and kind not in permitted_during_upgrade(
-                            walk, self.play(workers, walk), old)):
+                if kind and not self.judge([old], walk, HEAD_STARTS[-1])[0]:
                     with self.subTest(name, first="old" if workers[0] is old else "new"):
                         self.report(workers, walk, kind)

@@ -53,7 +53,9 @@ class Accounts {
   }
 
   @Bean
-  SecurityFilterChain security(HttpSecurity http) throws Exception {
+  SecurityFilterChain security(HttpSecurity http, @Value("${SECRET_KEYS}") String keys)
+      throws Exception {
+    String key = keys.split(",")[0];
     return http.csrf(csrf -> csrf.disable())
         .authorizeHttpRequests(pages -> pages
             .requestMatchers("/view", "/save", "/reset", "/signup", "/update", "/error").permitAll()
@@ -63,7 +65,7 @@ class Accounts {
                 response.getWriter().write("{\"user\": \"" + user.getName() + "\"}"))
             .failureHandler((request, response, error) -> response.setStatus(409)))
         .logout(logout -> logout.addLogoutHandler((request, response, user) -> waitAtGate(request)))
-        .rememberMe(cookie -> cookie.key("only for tests").rememberMeParameter("remember"))
+        .rememberMe(cookie -> cookie.key(key).rememberMeParameter("remember"))
         .build();
   }
 }
