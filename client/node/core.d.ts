@@ -136,8 +136,8 @@ export interface OpenOptions {
    */
   form?: { method: string; url: string; action?: string };
   /**
-   * Finds a request header by its lowercase name, for the option `bearer`. It is used only if the
-   * cookie's value is null or undefined.
+   * Finds a request header by its lowercase name, for the option `bearer`. A bearer request
+   * ignores the cookie's value, which must be null or undefined if there is no cookie.
    */
   header?: (name: string) => string | null | undefined;
   /** Whether a cookie can still be set. If not, calls that need one fail with `NOCOOKIE`. */

@@ -20,7 +20,8 @@ test('bearer', async (t) => {
     assert.equal(await phone.commit(), undefined);
     assert.deepEqual(phone.bearerHeaders,
       { 'session-token': phone.id, 'cache-control': 'no-store' });
-    assert.equal((await sessions.open('', { header })).isBearer, false);
+    const withCookie = await sessions.open(phone.id, { header });
+    assert.deepEqual([withCookie.isBearer, withCookie.user], [true, null]);
   });
 
   await t.test('Fetch sends a new id with public pages and error pages, uncached', async () => {
@@ -55,6 +56,18 @@ test('bearer', async (t) => {
     const { body, headers } = await visit('/', login.get('session-token'));
     assert.deepEqual([body, headers['set-cookie'], headers['session-token']],
       [['ana', true, null], ['lang=pt; Path=/'], undefined]);
+  });
+
+  await t.test('Express ignores a cookie that another middleware has parsed', async () => {
+    const store = new CloakroomStore({ ...options, user: (data) => data.user });
+    const { id } = await new Sessions(options).open().then((s) => s.login('bob').then(() => s));
+    const app = express().use((req, res, next) => {
+      req.signedCookies = { 'connect.sid': id }; // As cookie-parser leaves it.
+      next();
+    }, store.middleware({ secret: 'x', resave: false, saveUninitialized: false }));
+    app.get('/', (req, res) => res.json(req.sessionID === id));
+    assert.equal((await request(app).get('/')).body, true);
+    assert.equal((await request(app).get('/').auth('none', { type: 'bearer' })).body, false);
   });
 
   await t.test('a store that sees no request refuses the option', () => {

@@ -19,14 +19,27 @@ def checked(bearer: object, name: str = "bearer") -> bool:
     return bearer
 
 
-def bearer_id(header: FindHeader) -> str | None:
-    """Returns the id in a request that has no session cookie, "" if the client asks for its first
-    id, or None if this is no bearer request."""
-    found = _AUTHORIZATION.fullmatch(header("authorization") or "")
-    # A page's scripts cannot remove these headers. Libraries send Origin for WebSockets too, to
+def _is_from_browser(header: FindHeader, has_cookie: bool) -> bool:
+    """Whether a browser has sent the request. Its scripts must not get an id that HttpOnly hides.
+
+    has_cookie  whether the request has a session cookie or a guest cookie
+    """
+    # A page's scripts cannot remove these two headers. Libraries send Origin for WebSockets too, to
     # which a script cannot add Authorization.
-    if not found or header("sec-fetch-site") or (
-            header("origin") and (header("upgrade") or "").lower() != "websocket"):
+    if header("sec-fetch-site"):
+        return True
+    if header("origin") and (header("upgrade") or "").lower() != "websocket":
+        return True
+    # Over plain HTTP, a same-origin GET has neither. A cookie alone proves nothing, because the
+    # HTTP clients of phones keep cookies too.
+    return has_cookie and (header("user-agent") or "").startswith("Mozilla/")
+
+
+def bearer_id(header: FindHeader, has_cookie: bool) -> str | None:
+    """Returns the id in a bearer request, "" if the client asks for its first id, or None if this
+    is no bearer request."""
+    found = _AUTHORIZATION.fullmatch(header("authorization") or "")
+    if not found or _is_from_browser(header, has_cookie):
         return None
     return found[1] or ""
 

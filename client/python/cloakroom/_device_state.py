@@ -30,10 +30,15 @@ class DeviceState:
 
         cookies  the session cookie and the guest cookie, each None if the request lacks it
         """
-        if all(each is None for each in cookies):
-            self.bearer = bearer_id(header)
+        self.bearer = bearer_id(header, has_cookie=any(each is not None for each in cookies))
         if self.bearer is not None:
             self.read_options = NO_DEVICE
+
+    def presented_id(self, cookie: str | None) -> str | None:
+        """Returns the id that the client presents. A bearer request's cookies do not count."""
+        if self.bearer is not None:
+            return self.bearer or None
+        return cookie or self.guest_cookie
 
     def _end_guest(self) -> None:
         self.is_guest, self.refused, self.guest_cookie = False, None, None

@@ -232,7 +232,7 @@ class _Session(DeviceCalls):
     def _id_in(self, cookie: str | None, header: _bearer.FindHeader | None) -> str | None:
         if header and self._sessions._accepts_bearer:
             self._core.take_bearer(header, cookie)
-        return self._core.bearer or cookie
+        return self._core.presented_id(cookie) if self.is_bearer else cookie
 
     def _open(self, cookie: str | None, meta: Mapping[str, str] | None,
               can_set_cookie: bool, form: tuple[str, ...] = ()) -> Plan[None]:

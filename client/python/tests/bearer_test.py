@@ -36,6 +36,17 @@ class Sites(BindingCase):
         self.assertEqual(self.visit(token, "look").json, [USER, 1, False])
         self.assertEqual(self.visit(token, "everywhere").headers["Session-Token"], "none")
 
+    def test_cookie_in_the_phone_is_ignored(self) -> None:
+        self.start_site(self.Site, bearer=True)
+        phone = Browser(self.site)
+        phone.do("login", "write")
+        token = self.visit("none", "login").headers["Session-Token"]
+        for presented, seen in (("none", [None, None]), (token, [USER, None])):
+            phone.headers = bearer(presented)
+            self.assertEqual(phone.do("look").json[:2], seen)
+        phone.headers = {}
+        self.assertEqual(phone.do("look").json[:2], [USER, 1])
+
     def test_socket_takes_a_token_despite_its_origin(self) -> None:
         self.start_site(self.Site, bearer=True)
         phone = Browser(self.site)
@@ -70,7 +81,9 @@ class Django(DjangoCase):
 
     def test_only_a_bearer_request_needs_no_csrf_token(self) -> None:
         view = csrf_protect(lambda request: HttpResponse())
-        for more, status in (({}, 200), ({"HTTP_COOKIE": "sessionid=x"}, 403),
+        cookie = {"HTTP_COOKIE": "sessionid=x"}
+        for more, status in (({}, 200), (cookie, 200),
+                             (cookie | {"HTTP_USER_AGENT": "Mozilla/5.0"}, 403),
                              ({"HTTP_SEC_FETCH_SITE": "cross-site"}, 403)):
             response = Client(enforce_csrf_checks=True).post(
                 "/", view=view, HTTP_AUTHORIZATION="Bearer none", **more)
@@ -98,7 +111,8 @@ class Core(StoreCase, unittest.TestCase):
         self.assertIsNone(session.commit())
         self.assertEqual(session.bearer_headers,
                          {"session-token": session.id, "cache-control": "no-store"})
-        self.assertFalse(sessions.open("", header=header).is_bearer)
+        with_cookie = sessions.open(session.id, header=header)
+        self.assertEqual((with_cookie.is_bearer, with_cookie.user), (True, None))
         self.assertFalse(Sessions(self.client, "shop").open(None, header=header).is_bearer)
 
     def test_option_must_be_a_boolean(self) -> None:

@@ -77,20 +77,42 @@ class Bearer(WithBearer):
         self.assertNotEqual(phone.cookie, planted)
         self.assertEqual(phone.sees("cart"), (None, "3"))
 
-    def test_request_with_a_session_cookie_ignores_the_header(self) -> None:
+    def test_phone_that_keeps_cookies_follows_its_token(self) -> None:
+        visitor, user = self.browser(), self.browser()
+        visitor.get("/set", key="cart", value="4")
+        user.get("/set", key="cart", value="4")
+        user.get("/login", user="bob")
+        name = user.cookie.partition("=")[0]
+        for cookie in (visitor.cookie, user.cookie, f"{name}=unknown", f"{name}=",
+                       f"{name}.guest=unknown"):
+            with self.subTest(cookie):
+                phone = Browser(self.app, "okhttp/4.12.0")
+                phone.other_cookies["session"] = cookie
+                self.assertEqual(phone.sees("cart"), (None, None))
+                phone.get("/login", user="ana")
+                self.assertEqual(phone.sees("cart"), ("ana", None))
+                ended = phone.copy()
+                phone.get("/logout")
+                for each in (phone, ended):
+                    self.assertEqual(each.sees("cart"), (None, None))
+                    each.get("/logout")
+        self.assertEqual([visitor.sees("cart"), user.sees("cart")], [(None, "4"), ("bob", "4")])
+
+    def test_browser_with_a_session_cookie_ignores_the_header(self) -> None:
+        """Over plain HTTP, a browser's request has neither Sec-Fetch-Site nor Origin."""
         phone, owner = self.logged_in("bob"), self.browser()
         owner.get("/set", key="cart", value="4")
         name = owner.cookie.partition("=")[0]
         for cookie, token in itertools.product(
                 (owner.cookie, f"{name}=unknown", f"{name}=", f"{name}.guest=unknown"),
                 ("none", phone.cookie)):
-            browser = self.browser(Authorization=f"Bearer {token}")
+            browser = self.browser(Authorization=f"Bearer {token}", User_Agent="Mozilla/5.0 (X11)")
             browser.cookie = cookie
             self.assertIsNone(browser.user, cookie)
             browser.get("/login", user="ana")
             self.assertEqual((browser.header("Session-Token"), browser.got_cookie), (None, True),
                              cookie)
-        phone.other_cookies["balancer"] = "balancer=1"
+        phone.agent, phone.other_cookies["balancer"] = "Mozilla/5.0 (X11)", "balancer=1"
         self.assertEqual(phone.user, "bob")
 
     def test_script_in_a_page_gets_only_a_cookie(self) -> None:

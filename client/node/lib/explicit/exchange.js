@@ -63,7 +63,7 @@ function exchangesFor(options) {
     if (raw) addAtWriteHead(raw, added);
     http.onAdded?.(added);
 
-    // A guest cookie also rules out a bearer request.
+    // An empty value stands for a guest cookie, which can also tell a browser from a bearer client.
     const cookies = header('cookie');
     const value = format.parse(cookies) ?? (guestFormat.parse(cookies) === undefined ? null : '');
     const session = opened = await sessions.open(isSkipped ? '' : value, {

@@ -60,8 +60,8 @@ class Sessions {
   /** @param {string | null} [value] @param {import('./session').Options} [options] */
   async open(value, options = {}) {
     const { form, header, isSkipped, onCookie, socket, scope = callerScope() } = options;
-    const mayBeBearer = this.#acceptsBearer && header && typeof value !== 'string';
-    const bearer = mayBeBearer ? bearerIdOf(header) : undefined;
+    const mayBeBearer = this.#acceptsBearer && header && !isSkipped;
+    const bearer = mayBeBearer ? bearerIdOf(header, typeof value === 'string') : undefined;
     const isBearer = bearer !== undefined;
     const [cookie, device] = isBearer ? [bearer] : [validCookie(value), options.device];
     const isCookieless = options.canSetCookie?.() === false;

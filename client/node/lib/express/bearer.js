@@ -2,23 +2,28 @@
 // signed cookie, and turns the cookie that it sets into a header.
 'use strict';
 const { createHmac } = require('node:crypto');
-const { bearerIdOf, tokenHeaders } = require('../bearer');
+const { NO_ID, bearerIdOf, tokenHeaders } = require('../bearer');
 const { guestNameOf } = require('../device');
 const { addAtWriteHead } = require('../headers');
 const { visitOf } = require('./request');
 
 /**
- * Returns the result of `bearerIdOf`, or undefined if the request has a session cookie.
+ * Returns the result of `bearerIdOf` for an Express request.
  * @param {any} req @param {string} name the session cookie's name
  */
 function presentedId({ headers }, name) {
   const names = String(headers.cookie ?? '').split(';').map((pair) => pair.split('=')[0].trim());
   const hasCookie = names.includes(name) || names.includes(guestNameOf(name));
-  return hasCookie ? undefined : bearerIdOf((header) => headers[header]);
+  return bearerIdOf((header) => headers[header], hasCookie);
 }
 
-/** @param {string} id @param {any} secrets the option `secret` of express-session */
-function signedCookie(id, secrets) {
+/**
+ * Returns the cookie to show. A client without an id gets one too, which names no session.
+ * Otherwise express-session would open the session of a cookie that the client has sent.
+ * @param {string} presented @param {any} secrets the option `secret` of express-session
+ */
+function signedCookie(presented, secrets) {
+  const id = presented || NO_ID;
   const signature = createHmac('sha256', [secrets].flat()[0]).update(id).digest('base64');
   return encodeURIComponent(`s:${id}.${signature.replace(/=+$/, '')}`);
 }

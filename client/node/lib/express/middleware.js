@@ -19,7 +19,7 @@ const { isPoll } = require('./sockets');
  * @property {import('../device').Device} [device]
  * @property {string} [guestId]
  * @property {boolean} [isBearer]
- * @property {boolean} [isOnlyGuest] whether the request has a guest cookie but no session cookie
+ * @property {boolean} [hasNoId] whether the id that express-session was shown is only a placeholder
  */
 
 /**
@@ -108,10 +108,11 @@ function showingRequests(site, options, sessionOptions, middleware) {
     // Without a session cookie, express-session would not call the store.
     const isOnlyGuest = Boolean(guestId) && !signedId(req, name, secret);
     const shown = isOnlyGuest ? device?.guestCookie
-      : bearer && signedCookie(bearer, secret ?? req.secret);
+      : isBearer && signedCookie(bearer, secret ?? req.secret);
     if (shown) req.headers.cookie = `${name}=${shown}; ${cookie ?? ''}`;
     site.opening = {
-      req, device, guestId, isBearer, isOnlyGuest,
+      req, device, guestId, isBearer,
+      hasNoId: isOnlyGuest || bearer === '',
       check: () => check(device?.cookie, () => site.meta(req), isBearer),
     };
     const restore = () => {

@@ -13,7 +13,7 @@ const { CloakroomError, record, text, unless } = require('../link');
 const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { stopOnClose } = require('../sockets/watcher');
-const { checkVersion } = require('../versions');
+const { warnIfOld } = require('../versions');
 const {
   RESERVED_KEYS, defaultMeta, isExpired, secondsOf, snapshot, withExpiry,
 } = require('./data');
@@ -67,8 +67,8 @@ class CloakroomStore extends expressSession.Store {
   /** @param {api.StoreOptions} options */
   constructor(options) {
     super();
-    checkVersion('express');
-    checkVersion('express-session');
+    warnIfOld('express', options.warn);
+    warnIfOld('express-session', options.warn);
     deviceCheck(options); // Validates the device options.
     this.#options = options;
     this.#sessions = new Sessions({
@@ -198,7 +198,7 @@ class CloakroomStore extends expressSession.Store {
   /** @param {string} id @param {Purpose} [purpose] @param {Opening} [opening] */
   async #open(id, purpose = this.#held.get(id) ? 'unknown' : 'page', opening = {}) {
     const { check, device, guestId, isBearer } = opening;
-    const ownId = opening.isOnlyGuest ? '' : id;
+    const ownId = opening.hasNoId ? '' : id;
     let core = await this.#sessions.open(ownId, purpose, check);
     if (isBearer && core.isRefused) return this.#sessions.blank();
     // An id from `genid` may be easy to guess, so it needs its signature to migrate.

@@ -154,7 +154,7 @@ class Visit {
 
   /**
    * Returns the cookies and the bearer id that the client will have, as request headers. A cookie
-   * that it has sent stays in the list even if it is empty, because it rules out a bearer request.
+   * that it has sent stays in the list even if it is empty, as it can rule out a bearer request.
    * @param {Jar} jar @param {string} sent the request's Cookie header
    */
   #credentials(jar, sent = '') {

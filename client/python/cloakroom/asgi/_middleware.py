@@ -135,7 +135,7 @@ class SessionMiddleware:
         return session
 
     async def _open(self, scope: Scope, session: Session) -> None:
-        cookie = self._cookie.take(scope) or session._core.guest_cookie or session._core.bearer
+        cookie = session._core.presented_id(self._cookie.take(scope))
         if self._skip and self._skip(scope):
             cookie, session._core.is_skipped = None, True
         elif _is_automatic(scope):

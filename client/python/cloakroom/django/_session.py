@@ -262,8 +262,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             name = settings.SESSION_COOKIE_NAME
             self._core.take_bearer(header_finder(request),
                                    *map(request.COOKIES.get, (name, name + GUEST)))
-            if self._core.bearer:
-                self._session_key = self._cookie = self._core.bearer
+            if self.is_bearer:
+                self._session_key = self._cookie = self._core.bearer or None
         if options := device_settings():
             if options.records_addresses:
                 self._describe(request)

@@ -107,7 +107,7 @@ class CloakroomInterface(SessionInterface):
             core.take_bearer(request.headers.get, *map(request.cookies.get, (name, name + GUEST)))
         options = self._device_options
         device = self._check_device(app, request, core, options) if options else None
-        cookie = request.cookies.get(name) or core.guest_cookie or core.bearer
+        cookie = core.presented_id(request.cookies.get(name))
         if ANSWER in request.environ or (self._skip and self._skip(request)):
             cookie, core.is_skipped, core.can_send_cookie = None, True, False
         elif is_socket(request):
