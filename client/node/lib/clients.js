@@ -2,7 +2,7 @@
 'use strict';
 const { withRealImmediate } = require('./clock');
 const { close, withSpare } = require('./spare');
-const { checkVersion } = require('./versions');
+const { tooOld, warnIfOld } = require('./versions');
 
 /**
  * @typedef {object} Driver
@@ -184,13 +184,19 @@ function nodeRedisDriver(client) {
   return driver;
 }
 
-/** @param {any} client */
-function driverOf(client) {
+/** @param {any} client @param {(message: string) => void} [warn] */
+function driverOf(client, warn) {
   if (typeof client?.sendCommand !== 'function') {
     throw new TypeError('client must be a client of node-redis or ioredis');
   }
-  checkVersion(isIoredis(client) ? 'ioredis' : 'redis');
-  return isIoredis(client) ? ioredisDriver(client) : nodeRedisDriver(client);
+  if (isIoredis(client)) {
+    warnIfOld('ioredis', warn);
+    return ioredisDriver(client);
+  }
+  // Only node-redis 3 and older have this method, and they return no promises.
+  if (client.internal_send_command) throw tooOld('redis');
+  warnIfOld('redis', warn);
+  return nodeRedisDriver(client);
 }
 
 /** The lazily created clients, by namespace. @type {Map<string, unknown>} */

@@ -68,10 +68,10 @@ async function explainUnknown(connection, name) {
 const connections = /** @type {any} */ (globalThis)[Symbol.for('cloakroom-session connections')]
   ??= new WeakMap();
 
-/** @param {any} client @returns {Send} */
-function sender(client) {
-  if (typeof client === 'function') return (...args) => sender(client())(...args);
-  const connection = connections.get(client) ?? new Connection(driverOf(client));
+/** @param {any} client @param {(message: string) => void} [warn] @returns {Send} */
+function sender(client, warn) {
+  if (typeof client === 'function') return (...args) => sender(client(), warn)(...args);
+  const connection = connections.get(client) ?? new Connection(driverOf(client, warn));
   connections.set(client, connection);
   return (key, words, recognize) => {
     const command = words.map(text);

@@ -8,6 +8,7 @@ import weakref
 from typing import Any
 
 from ._redis_py import library_of
+from ._versions import REUSES_INTERRUPTED_CONNECTIONS
 
 # Maps each asyncio client to the event loop that first used it, and to its copies for other loops.
 _loops: "weakref.WeakKeyDictionary[Any, tuple[object, dict[object, tuple[Any, object]]]]" = (
@@ -31,10 +32,10 @@ def copy_client(client: Any, **options: Any) -> Any:
 def client_for_loop(client: Any) -> Any:
     """Returns a client for the running event loop. Async connections only work in the loop that
     opened them, and Starlette's TestClient uses a new loop per request. A copied client is closed
-    with its loop."""
+    with its loop. It also keeps the application's cancelled calls away from our connections."""
     loop = asyncio.get_running_loop()
     first, copies = _loops.get(client) or _loops.setdefault(client, (loop, {}))
-    if loop is first:
+    if loop is first and not REUSES_INTERRUPTED_CONNECTIONS:
         return client
 
     async def close_with_loop(copy: Any) -> None:

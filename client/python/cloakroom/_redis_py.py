@@ -8,7 +8,6 @@ from types import SimpleNamespace
 from typing import Any
 
 import redis
-import redis.asyncio
 
 # A plain folder named "valkey" is found as a namespace package, which has no origin.
 _LIBRARIES = {name: importlib.import_module(name) for name in ("redis", "valkey")
@@ -85,7 +84,7 @@ def fix_asyncio_hiredis() -> None:
     that are read without this flag are not affected by the fix."""
     if redis.VERSION >= (5, 1) or not redis.utils.HIREDIS_AVAILABLE:
         return
-    parser_class = redis.asyncio.connection.DefaultParser
+    parser_class = importlib.import_module("redis.asyncio.connection").DefaultParser
     original = parser_class.read_response
 
     async def read_response(parser: Any, disable_decoding: bool = False) -> Any:

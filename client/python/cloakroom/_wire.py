@@ -23,6 +23,7 @@ from ._errors import BY_CODE, reword
 from ._own_clients import client_for_loop
 from ._redis_py import (ERROR_REPLIES, Resent, fix_asyncio_hiredis, is_pool_full, library_of,
                         without_retries)
+from ._versions import REUSES_INTERRUPTED_CONNECTIONS
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -184,8 +185,11 @@ class Awaiting(Sender, Awaits):
             await client.initialize()  # RedisCluster knows no nodes until it is initialized.
         waited_s = 0.0
         while True:
+            sending = without_blocking(client, lambda: _prepare(client, *command)())
             try:
-                return await without_blocking(client, lambda: _prepare(client, *command)())
+                if REUSES_INTERRUPTED_CONNECTIONS:
+                    return await asyncio.shield(sending)  # A cancelled call still reads its reply.
+                return await sending
             except Exception as error:
                 waited_s += (pause := self._pause_or_raise(error, command, waited_s))
             await asyncio.sleep(pause)

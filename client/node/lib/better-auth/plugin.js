@@ -7,7 +7,7 @@ const { lazyClient } = require('../clients');
 const { beginLogin, currentScope, newScope, runIn, runningScope } = require('../core/scope');
 const { Sessions } = require('../core/sessions');
 const { refuseDeviceOptions } = require('../device');
-const { checkVersion } = require('../versions');
+const { warnIfOld } = require('../versions');
 const { SessionModel } = require('./adapter');
 const { Rows, SCOPE, UNLIMITED, parseReference } = require('./rows');
 
@@ -142,7 +142,7 @@ function cloakroom({ client, namespace, ...others }) {
     id: 'cloakroom',
     beginLogin: () => beginLogin(currentScope()),
     init(/** @type {any} */ { adapter, options, tables, version }) {
-      checkVersion('better-auth', version);
+      warnIfOld('better-auth', console.warn, version);
       if (!options.database || options.secondaryStorage) {
         throw new TypeError('cloakroom-session needs Better Auth with a database and without '
           + 'secondaryStorage. Otherwise it keeps sessions where a logout does not end them');

@@ -27,7 +27,7 @@ class Commands {
 
   /** @param {Pick<import('./sessions').Options, 'client' | 'namespace' | 'warn'>} options */
   constructor({ client, namespace, warn = console.warn }) {
-    this.#send = sender(client);
+    this.#send = sender(client, warn);
     if (typeof namespace !== 'string' || !namespace) throw new TypeError('namespace is required');
     this.namespace = namespace;
     this.warn = warn;

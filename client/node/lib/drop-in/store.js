@@ -11,7 +11,7 @@ const { refuseDeviceOptions } = require('../device');
 const { RESERVED_KEYS, defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
 const { addOlderNames } = require('../older-names');
-const { checkVersion } = require('../versions');
+const { warnIfOld } = require('../versions');
 const { keepAlive } = require('./keep-alive');
 const { Origins, reqOf } = require('./origins');
 const { METADATA, Records, generationOf, keyOf, nothing } = require('./records');
@@ -63,9 +63,6 @@ class DropInStore extends Store {
   /** @param {api.DropInOptions} options */
   constructor(options) {
     super();
-    checkVersion('express');
-    checkVersion('express-session');
-    checkVersion('@fastify/session');
     for (const name of /** @type {const} */ (['user', 'meta', 'warn'])) {
       if (options[name] !== undefined && typeof options[name] !== 'function') {
         throw new TypeError(`the option \`${name}\` must be a function`);
@@ -74,6 +71,9 @@ class DropInStore extends Store {
     if ('takeover' in options) throw new TypeError('the option `takeover` is spelled `takeOver`');
     refuseDeviceOptions('DropInStore', options);
     warnOfIgnored(options);
+    warnIfOld('express', options.warn);
+    warnIfOld('express-session', options.warn);
+    warnIfOld('@fastify/session', options.warn);
     this.#options = options;
     this.#records = new Records(options);
     this.#origins = new Origins(this.#records);

@@ -3,7 +3,7 @@
 const { Stream } = require('node:stream');
 const { passportId } = require('../core/users');
 const { isPageHeader } = require('../headers');
-const { checkVersion } = require('../versions');
+const { warnIfOld } = require('../versions');
 const { exchangesFor } = require('./exchange');
 const { sessionOf } = require('./facade');
 const { Session } = require('./session');
@@ -54,7 +54,7 @@ function announceLogins(request) {
 
 /** @param {FastifyInstance} app @param {Options} options */
 async function cloakroom(app, options) {
-  checkVersion('fastify', app.version);
+  warnIfOld('fastify', options.warn, app.version);
   const { user = (data) => passportId(data.passport) } = options;
   const { sessions, binding, open } = exchangesFor({ ...options, user });
   /** @type {WeakMap<object, Awaited<ReturnType<typeof open>>>} */

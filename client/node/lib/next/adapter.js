@@ -7,13 +7,13 @@ const { lazyClient } = require('../clients');
 const { exchangesFor } = require('../explicit/exchange');
 const { responseFor } = require('../explicit/fetch');
 const { unless } = require('../link');
-const { checkVersion } = require('../versions');
+const { requireNext } = require('../versions');
 const { trackResponses } = require('./responses');
 const { Visit } = require('./visit');
 
 /** @import * as api from '../../next' */
 
-const checkNext = () => checkVersion('next', require('next/package.json').version);
+const checkNext = () => requireNext(require('next/package.json').version);
 // An old version fails `next build`. `next dev` has no such step, and fails each call instead.
 const IS_DEVELOPMENT = process.env.NODE_ENV === 'development';
 if (!IS_DEVELOPMENT) checkNext();

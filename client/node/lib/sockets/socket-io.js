@@ -2,7 +2,7 @@
 // recovery.
 'use strict';
 const { nextTick } = require('../clock');
-const { checkVersion } = require('../versions');
+const { tooOld, warnIfOld } = require('../versions');
 const { stopOnClose } = require('./watcher');
 
 /** @import { CloseReason, Watch } from '../../sockets' */
@@ -34,6 +34,7 @@ function holdEvents(client) {
 
 class SocketIo {
   #watcher;
+  #warn;
   #forSockets;
   /** The servers, adapters and middlewares that are already guarded. @type {WeakSet<object>} */
   #guarded = new WeakSet();
@@ -43,10 +44,11 @@ class SocketIo {
    */
   #connections = new WeakMap();
 
-  /** @param {Watcher} watcher
+  /** @param {Watcher} watcher @param {((message: string) => void) | undefined} warn
    * @param {(middleware: any) => any} [forSockets] wraps a middleware that may read the session */
-  constructor(watcher, forSockets) {
+  constructor(watcher, warn, forSockets) {
     this.#watcher = watcher;
+    this.#warn = warn;
     this.#forSockets = forSockets;
   }
 
@@ -56,7 +58,8 @@ class SocketIo {
    */
   guard(io) {
     if (typeof io?.of !== 'function') throw new TypeError('guard needs a server of Socket.IO');
-    checkVersion('socket.io');
+    if (!io._nsps) throw tooOld('socket.io'); // Version 2 keeps its namespaces elsewhere.
+    warnIfOld('socket.io', this.#warn);
     const middlewares = (this.#forSockets && io.engine?.middlewares) ?? [];
     middlewares.forEach((/** @type {any} */ middleware, /** @type {number} */ at) => {
       if (this.#guarded.has(middleware)) return;

@@ -3,7 +3,7 @@
 // internals.
 'use strict';
 const { AsyncLocalStorage } = require('node:async_hooks');
-const { checkVersion } = require('../versions');
+const { requireNext } = require('../versions');
 
 /**
  * @typedef {object} Scope
@@ -35,7 +35,7 @@ function working(storage) {
 
 /** @template T @param {Scope} scope @param {() => T} work */
 function runInNext({ kind, url, headers, onCookies, onAfter }, work) {
-  checkVersion('next');
+  requireNext();
   const { workAsyncStorage } = internal('app-render/work-async-storage.external');
   const { workUnitAsyncStorage } = internal('app-render/work-unit-async-storage.external');
   const { actionAsyncStorage } = internal('app-render/action-async-storage.external');

@@ -1,13 +1,14 @@
 """Passes on request details that Channels hides from session engines: whether a cookie reaches the
-browser, and which device sent the request. Importing this module needs Channels."""
+browser, and which device sent the request. Importing this module needs Channels 3."""
 
 import contextlib
 import functools
 import io
 from typing import Any
 
-from channels import consumer, routing, sessions
+from channels import consumer, routing
 from channels.db import database_sync_to_async
+from channels.sessions import InstanceSessionWrapper, SessionMiddleware
 from django.conf import settings
 from django.core.handlers.asgi import ASGIRequest
 
@@ -118,10 +119,10 @@ async def _resolve_session(self: Any) -> None:
         await watch_session(self.scope)
 
 
-_channels_call = sessions.SessionMiddleware.__call__
-sessions.SessionMiddleware.__call__ = _call
-_channels_resolve_session = sessions.InstanceSessionWrapper.resolve_session
-sessions.InstanceSessionWrapper.resolve_session = _resolve_session
-for _each in (routing.ProtocolTypeRouter, routing.URLRouter, sessions.SessionMiddleware,
+_channels_call = SessionMiddleware.__call__
+SessionMiddleware.__call__ = _call
+_channels_resolve_session = InstanceSessionWrapper.resolve_session
+InstanceSessionWrapper.resolve_session = _resolve_session
+for _each in (routing.ProtocolTypeRouter, routing.URLRouter, SessionMiddleware,
               consumer.AsyncConsumer):
     _follow_requests(_each)
