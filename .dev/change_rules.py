@@ -113,7 +113,7 @@ RULES = (
          r"tests/(e2e|sim|unit)/.*_test\.(py|cc)", "tests:for:docs"),
     Rule("a unit test reads its example", r"store/.*FORMAT\.md", "tests:unit"),
     Rule("the tests of the stores read it",
-         r"docs/(clients|stores|sockets|production|testing[\w-]*)\.md", "stores:frameworks"),
+         r"docs/(clients|stores|sockets|phones|production|testing[\w-]*)\.md", "stores:frameworks"),
     Rule("its examples are run", r"docs/frameworks/.*\.md docs/testing(-node)?\.md",
          "stores:frameworks manual next"),
     Rule("the soak test follows it", r"docs/(production|recipes|incidents)\.md",

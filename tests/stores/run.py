@@ -21,7 +21,7 @@ import places  # noqa: E402
 import released  # noqa: E402
 import servers  # noqa: E402
 import sockets  # noqa: E402
-from contract import bearer, browsers, declarations, logins, pairs, updates  # noqa: E402
+from contract import bearer, browsers, declarations, logins, pairs, phones, updates  # noqa: E402
 from walks import suite  # noqa: E402
 
 PAGE = servers.ROOT / "docs" / "clients.md"
@@ -78,7 +78,7 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     if "drop-in" in about:
         stores["DropIn"] = {"kind": "drop-in", "client": about["drop-in"]["faults"][0]}
     for prefix, store in stores.items():
-        for base in (pairs.Pairs, logins.Logins, browsers.Browsers, updates.Updates):
+        for base in (pairs.Pairs, logins.Logins, browsers.Browsers, updates.Updates, phones.Phones):
             found[prefix + base.__name__] = base, ours | store
     if about.get("bearer"):
         for base in (bearer.Bearer, *[bearer.BearerBrowsers, bearer.BearerPairs] * matrix.IS_FULL):

@@ -17,6 +17,7 @@ from on_disk import InFolder, wait_for
 from resp import ReplyError
 
 PAGE = (servers.ROOT / "docs/phones.md").read_text(encoding="utf-8")
+USER, DAY_MS = "ana@example.org", 86400_000
 KEY = "a key that has 32 bytes or more.."
 POLICY = ("SESSION.POLICY", "api", "SET", "repeat-rotation", "yes", "on-reuse", "revoke")
 
@@ -35,11 +36,15 @@ class Page(InFolder):
                              CLOAKROOM_URL=f"redis://127.0.0.1:{self.server.port}"):
             exec(block("python"), self.page)
         self.addCleanup(self.page["db"].close)
-        self.first = self.page["log_in"]("ana@example.org", "Phone")
+        self.first = self.log_in()
+
+    def log_in(self, device: str = "Phone", began: float | None = None) -> dict[str, str]:
+        tokens: dict[str, str] = self.page["log_in"](USER, device, began or time.monotonic())
+        return tokens
 
     def refresh(self, tokens: dict[str, str]) -> dict[str, str]:
         renewed: dict[str, str] = self.page["refresh"](tokens["refresh_token"])
-        self.assertEqual(self.page["user_of"](renewed["access_token"]), "ana@example.org")
+        self.assertEqual(self.page["user_of"](renewed["access_token"]), USER)
         return renewed
 
     def pass_an_hour(self) -> None:
@@ -66,7 +71,7 @@ class Page(InFolder):
 
     def test_thief_cannot_follow_the_phone(self) -> None:
         for refreshes in (1, 20):
-            thief = self.page["log_in"]("ana@example.org", "Phone")
+            thief = self.log_in()
             phone = self.refresh(thief)
             self.pass_an_hour()
             for _ in range(refreshes):
@@ -75,14 +80,47 @@ class Page(InFolder):
             self.assert_logged_out(thief)
 
     def test_logouts_end_access_tokens_at_once(self) -> None:
-        tablet = self.page["log_in"]("ana@example.org", "Tablet")
+        tablet = self.log_in("Tablet")
         lost = self.refresh(self.first)
         self.pass_an_hour()
         self.page["log_out"](self.first["refresh_token"])
         self.assert_logged_out(lost)
         self.refresh(tablet)
-        self.client.call("SESSION.REVOKE", "api", "ana@example.org", "ALL")
+        self.client.call("SESSION.REVOKE", "shop", USER, "ALL")
         self.assert_logged_out(tablet)
+
+    def test_refused_login_names_its_reason(self) -> None:
+        def assert_refused_for(reason: str, began: float | None = None) -> None:
+            with self.assertRaisesRegex(self.page["LoggedOut"], f"^{reason}$"):
+                self.log_in(began=began)
+
+        self.client.call("SESSION.POLICY", "shop", "SET", "max", 1, "on-limit", "reject")
+        assert_refused_for("SESSLIMIT")
+        self.client.call("SESSION.REVOKE", "shop", USER, "ALL")
+        assert_refused_for("REVOKED", began=time.monotonic() - 3600)
+        self.pass_an_hour()
+        phone = self.log_in()
+        self.client.call("SESSION.BLOCK", "shop", USER)
+        self.assert_logged_out(phone)
+        assert_refused_for("BLOCKED")
+
+    def test_full_server_logs_no_phone_out(self) -> None:
+        self.client.call("CONFIG", "SET", "maxmemory", 1)
+        with self.assertRaisesRegex(self.page["redis"].ResponseError, "memory"):
+            self.refresh(self.first)
+        self.client.call("CONFIG", "SET", "maxmemory", 0)
+        self.refresh(self.first)
+
+    def test_phone_has_its_own_lifetimes(self) -> None:
+        browser = self.client.call("SESSION.CREATE", "shop", USER)[1]
+        self.pass_an_hour()
+        self.assertIsNone(self.client.call("SESSION.GET", browser))
+        tokens = self.first
+        for _ in range(12):
+            self.client.call("TEST.ADVANCE", 29 * DAY_MS)
+            tokens = self.refresh(tokens)
+        self.client.call("TEST.ADVANCE", 18 * DAY_MS)
+        self.assert_logged_out(tokens)
 
     def test_altered_and_expired_tokens_are_refused(self) -> None:
         for function, kind, other in (("refresh", "refresh", "access"),
