@@ -91,8 +91,6 @@ class Rules:
 
     def own_device(self, request: Request) -> Device | None:
         """The device that the store must recognize, because the request has its latest ids."""
-        if request.has_unknown_key:
-            return None
         match list(self.read_by(request) & self.alive()):
             case [device] if device.entries == 1 and self.ids_in(request) >= device.renewed:
                 return device
@@ -115,6 +113,10 @@ class Rules:
             self.demand(not request.shown.get("factor"), FACTOR)
 
     def apply(self, request: Request) -> None:
+        if request.has_unknown_key:
+            # The browser may have lost its device, which lives on beside its next login.
+            for each in self.read_by(request):
+                each.entries += 1
         own, succeeded = self.own_device(request), request.is_logged_in
         self.devices_of[request], self.ids_of[request] = self.read_by(request), self.ids_in(request)
         if request.page == "factor" and request.reached_gate:
