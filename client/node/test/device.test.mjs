@@ -439,3 +439,26 @@ test('device options are rejected wherever they would have no effect', async (t)
   }
   assert.throws(() => new Sessions({ ...base, bindToDevice: true }), /the core/);
 });
+
+test('Express: guests and owners outlast a rotation of the secrets of cookie-parser', async (t) => {
+  const client = await connect(t, undefined, { args: ['--test-mode', 'yes'] });
+  const old = await start(t, 'Express 5', { client });
+  const rotated = await start(t, 'Express 5', { client, middleware: { secret: undefined } });
+  // Like cookie-parser, this shows only the current secret, and verifies the cookies itself.
+  rotated.server.prependListener('request', (req) => {
+    const signed = [...req.headers.cookie.matchAll(/([\w.]+)=s%3A([^.]+)/g)];
+    req.secret = 'new';
+    req.signedCookies = Object.fromEntries(signed.map(([, name, id]) => [name, id]));
+  });
+  const browser = (jar) => Object.assign(rotated.browser(), { jar });
+  const ana = await old.owner();
+  const oldGuest = ana.copy();
+  await oldGuest.open(old.pages.put({ cart: 'csrf' }));
+  const onlyGuest = { 'sid.guest': oldGuest.jar['sid.guest'] };
+  assert.deepEqual(await browser(oldGuest.jar).run(rotated.pages.show), [null, 'csrf', true]);
+  assert.deepEqual(await browser(onlyGuest).run(rotated.pages.show), [null, 'csrf', false]);
+  const newGuest = browser({ sid: ana.jar.sid });
+  await newGuest.open(rotated.pages.put({ cart: 'csrf' }));
+  const owner = browser({ ...newGuest.jar, ...ana.jar });
+  assert.deepEqual(await owner.run(rotated.pages.show), ADMITTED);
+});

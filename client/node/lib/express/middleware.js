@@ -54,8 +54,10 @@ function bindingFinder(options, name, cookie = {}) {
 function signedId(req, name, secret) {
   let id;
   const store = { on() {}, get(/** @type {string} */ sid) { id = sid; } };
+  // Only cookie-parser knows its previous secrets, so express-session also reads `signedCookies`.
+  const { headers, signedCookies } = req;
   expressSession({ name, secret, store, resave: false, saveUninitialized: false })(
-    { url: '/', headers: req.headers, secret: req.secret }, {}, () => {});
+    { url: '/', headers, signedCookies, secret: req.secret }, {}, () => {});
   return id;
 }
 
@@ -107,8 +109,8 @@ function showingRequests(site, options, sessionOptions, middleware) {
     const { cookie } = req.headers;
     // Without a session cookie, express-session would not call the store.
     const isOnlyGuest = Boolean(guestId) && !signedId(req, name, secret);
-    const shown = isOnlyGuest ? device?.guestCookie
-      : isBearer && signedCookie(bearer, secret ?? req.secret);
+    const shownId = isOnlyGuest ? guestId : bearer;
+    const shown = shownId !== undefined && signedCookie(shownId, secret ?? req.secret);
     if (shown) req.headers.cookie = `${name}=${shown}; ${cookie ?? ''}`;
     site.opening = {
       req, device, guestId, isBearer,
