@@ -24,9 +24,8 @@ class FromRelease(ReleaseCase):
         self.install(chart=os.environ["CLOAKROOM_OLD_CHART"], image={"tag": "released"},
                      backup={"enabled": True})
         self.start_visitors(4)
-        # Servers of 0.5.0 can hand over to a pod whose name the others cannot resolve yet.
-        with self.visitors.outage(), self.rollout():
-            self.upgrade("--wait")
+        self.upgrade("--wait")  # The new chart alone restarts the pods only if it has changed them.
+        self.await_rollout()
         self.assert_cluster(2, 4)
         with self.rollout():
             self.upgrade("--wait", image={"tag": "latest"})

@@ -68,8 +68,7 @@ class RollingUpgrade(ShardsCase):
         nodes[0].start(*OPTIONS)
         self.create_cluster(nodes[0])
         nodes[0].insist("ACL", "SETUSER", "shop", "on", ">secret", *RULES.split())
-        if nodes[0].call("COMMAND", "INFO", "SESSION.READ")[0]:  # since 0.5.0
-            nodes[0].insist("ACL", "SETUSER", "shop", "+session.read", "+session.update")
+        nodes[0].insist("ACL", "SETUSER", "shop", "+session.read", "+session.update")
         nodes[0].insist("SESSION.POLICY", NAMESPACE, "SET", "history", "90d", "history-max", 100)
         self.add(nodes[0], nodes[1:], *OPTIONS)
         wait_for(lambda: all(is_level(node, 2) for node in nodes), 120)
@@ -112,12 +111,11 @@ class RollingUpgrade(ShardsCase):
             for node, entry in zip(nodes, (3, 0, 3, 0)):
                 self.port = nodes[entry].port
                 await_round()
-                old_version = node.info("cloakroom_version")
                 self.assertEqual(node.server.stop(), 0)
                 node.binary = None
                 node.start(*OPTIONS)
                 wait_for(lambda: all(is_level(each, 2) for each in nodes), 120)
-                self.assertNotEqual(node.info("cloakroom_version"), old_version)
+                self.assertNotIn(OLD_BUILD, node.info("executable"))
             await_round()
         for site in sites:
             for browser in site.stolen:

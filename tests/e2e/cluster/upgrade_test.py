@@ -132,6 +132,10 @@ class SessionLimits(SeveralShards):
                 self.assertEqual(len(call("SESSION.LIST", "web", node.port)[1]), min(number + 1, 3))
 
 
+class From060(SessionLimits):
+    """Every feature of this build also works while a node runs 0.6.0."""
+
+
 class From050(SessionLimits):
     def test_consumer_groups_are_refused_until_the_last_old_node_is_upgraded(self) -> None:
         last, others = self.upgrade_all_but_one()

@@ -40,7 +40,9 @@ def plain(value: Any) -> Any:
 def questions(client: Connection, tokens: list[str]) -> list[list[str]]:
     """All that can be asked: of keys by their type, of sessions by their owners and tokens."""
     asked = [["SESSION.POLICY", "web"], ["SESSION.POLICY", "default"]]
-    asked += [["SESSION.POLICY", "forum"], ["ACL", "USERS"]]
+    asked += [["SESSION.POLICY", "forum"], ["SESSION.POLICY", "app"], ["ACL", "USERS"]]
+    asked += [["SESSION.RESUME", "app", secret.decode(), "PEEK"]
+              for secret in client.call("LRANGE", "secrets", 0, -1)]
     asked += [["SESSION.GET", token, "NOTOUCH"] for token in tokens]
     asked += [["SESSION.LIST", "web", user, "COUNT", "100"] for user in USERS]
     asked += [["SESSION.ENDED", "web", user] for user in USERS]
@@ -62,13 +64,15 @@ def questions(client: Connection, tokens: list[str]) -> list[list[str]]:
             if name == "timed":
                 asked += [["HPEXPIRETIME", name, "FIELDS", "2", "code", "stays"]]
             if read == "XRANGE":  # the last id and the counters outlive deleted entries
-                asked += [["XINFO", "STREAM", name]]
+                asked += [["XINFO", "STREAM", name], ["XINFO", "GROUPS", name]]
+            if name == "events":
+                asked += [["XPENDING", name, "workers"]]
     return asked
 
 
 def answer(client: Connection, words: list[str]) -> Any:
     reply = plain(client.call(*(word.encode("latin-1") for word in words)))
-    if words[0] == "XINFO":  # the radix figures describe the layout in memory, not the data
+    if words[:2] == ["XINFO", "STREAM"]:  # the radix figures describe the memory, not the data
         return {name: value for name, value in reply.items() if not name.startswith("radix")}
     return sorted(reply) if words[0] == "SMEMBERS" else reply
 
