@@ -21,13 +21,14 @@ CPP = r"/.*\.(cc|h)"
 SERVER = f"(store|redis_compat){CPP}"
 TOOL = f"client/(cli|cpp){CPP}"
 SIMULATIONS = "tests:sim planted asan:sim long:sim"
-ALL_STORES = "stores trixie sid experimental django boot3 next newest manual stores-upgrade"
+ALL_STORES = ("stores trixie sid experimental django boot3 next newest manual stores-upgrade "
+              "old-programs")
 # Each language's store, on all its platforms.
-NODE = "stores:node next newest stores-upgrade"
-PYTHON = "stores:python django stores-upgrade"
-PHP = "stores:php trixie:php sid:php experimental manual:php stores-upgrade"
-RUBY = "stores:ruby trixie:ruby sid:ruby manual:ruby stores-upgrade"
-JAVA = "stores:java boot3 manual:java stores-upgrade"
+NODE = "stores:node next newest stores-upgrade old-programs:node"
+PYTHON = "stores:python django stores-upgrade old-programs:python"
+PHP = "stores:php trixie:php sid:php experimental manual:php stores-upgrade old-programs:php"
+RUBY = "stores:ruby trixie:ruby sid:ruby manual:ruby stores-upgrade old-programs:ruby"
+JAVA = "stores:java boot3 manual:java stores-upgrade old-programs:java"
 
 RULES = (
     Rule("it defines how everything is built and tested",
@@ -79,7 +80,7 @@ RULES = (
     Rule("the Java store", "client/java/.*", JAVA),
     Rule("the Go stores, and their applications",
          r"client/go/.* client/FORMAT\.md tests/stores/(go|scs|gorilla|gin|echo)/.*",
-         "stores:go long:for:bench/rows"),
+         "stores:go old-programs:go long:for:bench/rows"),
     Rule("a test compares the states of all stores", r"client/.*/[sS]tate\.(js|php|rb)",
          "stores:for:tests/stores/contract"),
     Rule("the contract's tests read it", r"client/LIMITS\.md tests/stores/contract/README\.md",
@@ -149,6 +150,8 @@ RULES = (
     Rule("the test of the systemd units", r"tests/service/.*\.py", "service"),
     Rule("the tests of all stores", r"tests/stores/((contract|sites|walks)/)?\w+\.(py|php)",
          ALL_STORES),
+    Rule("the tests of programs that ran with a release", r"tests/stores/upgrades/.*\.(py|js)",
+         "old-programs"),
     Rule("an application in Node",
          r"tests/stores/(express|fastify|hono|next)/.* tests/stores/package\.json", NODE),
     Rule("an application in Python", "tests/stores/(django|flask|fastapi|recipe|sites/allauth)/.*",

@@ -26,13 +26,14 @@ steps=(
   'upgrade         the upgrade of a cluster of the last release'
   'old-upgrades    the upgrades from earlier releases'
   'stores-upgrade  that upgrade, with old and new workers of each store'
+  'old-programs    the tests of the last release with the new packages; sites with old libraries'
   'release         the tests of ./dev test, on the build that ./dev run uses'
   'package         the files of ./dev package'
   'seeds           the randomized tests with three times their seeds'
   'fuzz            the fuzz targets'
 )
 step_names=("${steps[@]%% *}")
-divisible='tests|lint|slow|planted|asan|long|stores|trixie|sid|newest|manual|seeds'  # by labels
+divisible='tests|lint|slow|planted|asan|long|stores|trixie|sid|newest|manual|old-programs|seeds'  # by labels
 
 # Runs a step, or only its tests that have one of the labels: run_step NAME [LABEL ...]. The labels
 # of `lint` are changed files.
@@ -64,6 +65,7 @@ run_step() {
     upgrade) run_upgrade "${releases[0]}" -L '^upgrade$' ;;
     old-upgrades) for release in "${releases[@]:1}"; do run_upgrade "$release" -L '^upgrade$'; done ;;
     stores-upgrade) on_platform=$(frameworks_platform) run_upgrade "${releases[0]}" -R '^stores_upgrade$' ;;
+    old-programs) on_platform=$(frameworks_platform) check "$tested" -L '^old-programs$' "${only[@]}" ;;
     release) tested=release run_quick ;;
     package)
       package

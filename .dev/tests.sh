@@ -44,6 +44,7 @@ prepare_tests() {
         need_modules client/node
         need_modules tests/stores/express
         ;;
+      venv) need python3-venv ;;
       next) need_node ;;
       java) need_java ;;
       go) need_go ;;

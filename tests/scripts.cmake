@@ -160,6 +160,18 @@ cloakroom_script(manual_php_ruby "further;php;ruby" stores/manual_test.py SetUps
 cloakroom_label("manual_spring_page;manual_java;manual_php_ruby" NEEDS ${programs})
 cloakroom_script(stores_upgrade "further;node;python;php;ruby;java" stores/rolling_upgrade_test.py)
 cloakroom_label(stores_upgrade NEEDS ${programs})
+# Whether programs that ran with a released package still run.
+foreach(language node python php ruby go java)
+  cloakroom_script(released_suite_${language} "further;old-programs;${language}"
+                   stores/upgrades/released_suites_test.py -k test_${language})
+  cloakroom_label(released_suite_${language} NEEDS ${programs})
+endforeach()
+foreach(site Node:node Python:python)
+  string(REGEX MATCH "(.*):(.*)" _ ${site})
+  cloakroom_script(old_libraries_${CMAKE_MATCH_2} "further;old-programs;venv;${CMAKE_MATCH_2}"
+                   stores/upgrades/old_libraries_test.py ${CMAKE_MATCH_1})
+  cloakroom_label(old_libraries_${CMAKE_MATCH_2} NEEDS ${programs})
+endforeach()
 # Next.js is slow to install and to build, so its tests share one build.
 cloakroom_script(next_build "further;next" stores/next/build.py)
 cloakroom_script(next_site "further;next;browser" stores/next/site_test.py)
