@@ -8,10 +8,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
+	"math"
 	"net/http"
 	"reflect"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -88,8 +90,21 @@ func (s *Store) SetMaxAge(seconds int) {
 // its password before it gets its session. Wrap the whole application in it.
 func (s *Store) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Tests and retries serve one request repeatedly. Each time must load its sessions again.
+		if last, ok := r.Context().Value(s).(*handling); ok && last.isOver.Load() {
+			*r = *r.WithContext(last.parent)
+		}
+		own := &handling{parent: r.Context()}
+		defer own.isOver.Store(true)
+		*r = *r.WithContext(context.WithValue(own.parent, s, own))
 		next.ServeHTTP(w, s.begin(r))
 	})
+}
+
+// handling is one call of a [Store.Handler]. parent is the request's context from before the call.
+type handling struct {
+	parent context.Context
+	isOver atomic.Bool
 }
 
 // begin changes the request's context in place, as sessions.GetRegistry does. A copy of the request would
@@ -156,8 +171,8 @@ func (s *Store) New(r *http.Request, name string) (*sessions.Session, error) {
 	}
 	if own.fields != nil {
 		session.ID = id
-		session.IsNew = false
 		session.Values, err = s.core.Join(own.fields)
+		session.IsNew = err != nil // As in redistore, a handler must not rely on values that do not decode.
 	}
 	return session, err
 }
@@ -175,7 +190,8 @@ func (s *Store) Save(r *http.Request, w http.ResponseWriter, session *sessions.S
 	own := s.stateOf(r, session)
 	maxAge := cmp.Or(session.Options.MaxAge, s.BrowserMaxAge)
 	if maxAge > 0 {
-		return s.write(own, w, session, time.Duration(maxAge)*time.Second)
+		// Programs do pass a Duration as MaxAge, which would overflow here.
+		return s.write(own, w, session, time.Duration(min(maxAge, math.MaxInt32))*time.Second)
 	}
 	losesValues := maxAge == 0 && s.hasNewValues(own, session)
 	if err := s.destroy(own, session); err != nil {
@@ -277,9 +293,14 @@ func (g Gin[O]) Options(options O) { g.Store.Options = options.ToGorillaOptions(
 
 // RenewSession is [Store.Renew] for the result of gin's sessions.Default or sessions.DefaultMany.
 func (g Gin[O]) RenewSession(session interface{ ID() string }) error {
-	wrapper, ok := session.(interface{ Session() *sessions.Session })
+	wrapper, ok := session.(interface {
+		Session() *sessions.Session
+		Delete(key any)
+	})
 	if !ok {
 		return errors.New("gorillastore: RenewSession needs a session of gin's middleware")
 	}
+	type absentKey struct{}
+	wrapper.Delete(absentKey{}) // gin saves only a session that has been written to.
 	return g.Renew(nil, wrapper.Session())
 }

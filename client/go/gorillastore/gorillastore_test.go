@@ -139,6 +139,66 @@ func TestHandlerPassesTheOriginalRequestOn(t *testing.T) {
 	})).ServeHTTP(httptest.NewRecorder(), original)
 }
 
+func TestRequestThatIsServedAgainLoadsItsSessionAgain(t *testing.T) {
+	store, _ := start(t)
+	r := httptest.NewRequest("GET", "/", nil)
+	r.Header.Set("Cookie", open(store, "").save("user", "ana"))
+	var user any
+	handler := store.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		session, _ := store.Get(r, "session")
+		user = session.Values["user"]
+	}))
+	for _, want := range []any{"ana", nil} {
+		if handler.ServeHTTP(httptest.NewRecorder(), r); user != want {
+			t.Errorf("the user is %v, not %v", user, want)
+		}
+		if _, err := store.EndAllDevices(t.Context(), "ana"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestAnyLongMaxAgeKeepsTheSession(t *testing.T) {
+	store, _ := start(t)
+	for _, maxAge := range []int{9999999999, int(30 * time.Minute), int(24 * time.Hour)} {
+		store.Options.MaxAge = maxAge
+		if open(store, open(store, "").save("user", "ana")).Values["user"] != "ana" {
+			t.Errorf("MaxAge %d has lost the login", maxAge)
+		}
+	}
+}
+
+func TestSessionThatDoesNotDecodeIsNew(t *testing.T) {
+	store, server := start(t)
+	v := open(store, "")
+	cookie := v.save("user", "ana")
+	if err := server.Client.Do(t.Context(), "SESSION.SAVE", "shop", v.ID, "IDLE", 60, "FIELDS", 1, "cart", `{"go":"AAAA"}`).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if !open(store, cookie).IsNew {
+		t.Error("the session is not new")
+	}
+}
+
+// ginSession has the methods of gin's session that RenewSession uses.
+type ginSession struct {
+	session   *sessions.Session
+	isWritten bool
+}
+
+func (g *ginSession) ID() string                 { return g.session.ID }
+func (g *ginSession) Session() *sessions.Session { return g.session }
+func (g *ginSession) Delete(any)                 { g.isWritten = true }
+
+func TestRenewSessionMakesGinSave(t *testing.T) {
+	store, _ := start(t)
+	session := &ginSession{session: open(store, open(store, "").save("user", "ana")).Session}
+	gin := gorillastore.Gin[interface{ ToGorillaOptions() *sessions.Options }]{Store: store}
+	if err := gin.RenewSession(session); err != nil || !session.isWritten {
+		t.Errorf("gin would not save the renewed session: %v", err)
+	}
+}
+
 func TestMaxAgeZeroEndsTheSessionAndReportsALostLogin(t *testing.T) {
 	type values = map[any]any
 	lost := gorillastore.ErrMaxAgeZero
