@@ -181,6 +181,24 @@ test("Better Auth: a listed token cannot log in, and only its owner can revoke i
   assert.equal(await ana.session(), undefined);
 });
 
+test("Better Auth: a phone's session is listed and revoked, but cannot log in", async (t) => {
+  const client = await connect(t);
+  const { browser } = await application(client);
+  const [ana, stranger] = ['a', 'b'].map(browser);
+  await ana.login('ana');
+  for (const path of ['/revoke-session', '/revoke-other-sessions']) {
+    const [, token] = await client.sendCommand(
+      ['SESSION.CREATE', 'shop', 'ana', 'IDLE', '600', 'META', '1', 'agent', 'phone']);
+    const headers = { authorization: `Bearer ${token}` };
+    assert.equal((await stranger('/get-session', undefined, headers)).body, null);
+    const phone = (await ana.list()).find(({ userAgent }) => userAgent === 'phone');
+    assert.equal(new Date(phone.expiresAt) - new Date(phone.createdAt), 600000);
+    await ana(path, { token: phone.token });
+    assert.equal(await client.sendCommand(['SESSION.GET', token]), null);
+  }
+  assert.equal((await ana.session()).userId, 'ana');
+});
+
 test('session limit: a login evicts a device or fails with an error code', async (t) => {
   const client = await connect(t);
   const [first, second] = ['a', 'b'].map((await application(client)).browser);

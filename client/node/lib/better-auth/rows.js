@@ -272,12 +272,15 @@ class Rows {
   }
 
   /**
-   * Decodes a session into a row. Returns undefined if another store created it.
+   * Decodes a session into a row. A session that Better Auth has not created, such as a phone's,
+   * is listed and can be revoked, but its token does not log in here.
    * @param {any} found @param {string} [token] @returns {Promise<Row | undefined>}
    */
-  async #decode({ user, handle, meta, fields }, token) {
+  async #decode({ user, handle, meta, fields, created, seen, deadline }, token) {
     const stored = { ...record(meta), ...record(fields) };
-    if (!user || !stored['auth.expiresAt']) return undefined;
+    if (!user || (token && !stored['auth.expiresAt'])) return undefined;
+    const times = { createdAt: created, updatedAt: seen, expiresAt: deadline };
+    for (const [name, ms] of Object.entries(times)) stored[`auth.${name}`] ??= ms;
     const id = referenceTo(user, handle);
     /** @type {Row} */
     const row = { id, token: token ?? id, userId: user };
