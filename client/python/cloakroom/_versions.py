@@ -21,7 +21,7 @@ def _text(version: tuple[int, ...]) -> str:
     return ".".join(map(str, version))
 
 
-def require(name: str, oldest: tuple[int, int], works_from: tuple[int, int] | None = None,
+def require(name: str, oldest: tuple[int, ...], works_from: tuple[int, int] | None = None,
             risk: str = "Some features may fail") -> None:
     """Warns if the library is older than `oldest`, the oldest supported version. Raises ImportError
     instead if it is also older than `works_from`, which by default is the same version."""

@@ -10,6 +10,7 @@ from unittest.mock import AsyncMock
 
 from asgiref.sync import sync_to_async
 from clients import later
+from django.conf import settings
 from django.contrib import auth
 from django.contrib.sessions.backends import cached_db, db
 from django.core.cache import cache
@@ -137,6 +138,17 @@ class Failures(DjangoCase):
         self.log_in()
         self.assertRaises(CookieNotSendable, self.response.wsgi_request.session.cycle_key)
         self.assert_sees(ANA, None)
+
+    @unittest.skipUnless(hasattr(ANA, "get_session_auth_fallback_hash"), "needs Django 4.2")
+    def test_streamed_body_finds_the_user_of_a_previous_secret_key(self):
+        def body(request):
+            yield str(auth.get_user(request).pk)
+
+        self.log_in()
+        with override_settings(SECRET_KEY="new", SECRET_KEY_FALLBACKS=[settings.SECRET_KEY]):
+            response = self.visit(lambda request: StreamingHttpResponse(body(request)))
+            self.assertEqual(b"".join(response), str(ANA.pk).encode())
+            self.assert_sees(ANA, None)
 
     @unittest.skipUnless(importlib.util.find_spec("channels"), "Channels is not installed")
     async def test_cycle_key_works_in_an_http_consumer_until_headers_are_sent(self):

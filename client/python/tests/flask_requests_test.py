@@ -308,6 +308,15 @@ class RememberMe(FlaskCase):
             self.assertEqual((list(self.cookies), self.visit(lambda: session["cart"])),
                              (["session"], 3))
 
+    def test_remember_cookie_yields_no_bearer_token(self):
+        self.configure(remember_cookie=True, bearer=True)
+        self.visit(remember)
+        headers = {"Cookie": f"remember_token={self.cookies['remember_token']}",
+                   "Authorization": "Bearer none"}
+        for agent, expected in (("Mozilla/5.0", ("ana", False)), ("okhttp/5", (None, True))):
+            with self.app.test_request_context(headers=headers | {"User-Agent": agent}):
+                self.assertEqual((who(), session.is_bearer), expected)
+
     def test_remember_cookie_does_not_log_in_on_a_websocket(self):
         self.configure(remember_cookie=True)
         self.visit(remember)

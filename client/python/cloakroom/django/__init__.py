@@ -4,7 +4,7 @@ from .._versions import require
 from ..asgi import CloakroomSocketMiddleware
 
 require("Django", (3, 2))
-require("Channels", (3, 0), works_from=(0, 0),
+require("Channels", (3, 0, 1), works_from=(0, 0),
         risk="Its consumers get no device binding, and stay open after a logout")
 
 from ._hooks import SessionMiddleware  # noqa: E402

@@ -1,5 +1,5 @@
 """Passes on request details that Channels hides from session engines: whether a cookie reaches the
-browser, and which device sent the request. Importing this module needs Channels 3."""
+browser, and which device sent the request. Importing this module needs Channels 3.0.1."""
 
 import contextlib
 import functools

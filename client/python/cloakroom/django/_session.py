@@ -186,7 +186,13 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
                 return self._reauth(may_revive=True)
             except (Blocked, Revoked, SessionLimit) as error:
                 raise SessionInterrupted(_ENDED) from error
-        self._replace_key(self._core.renew)
+        try:
+            self._replace_key(self._core.renew)
+        except CookieNotSendable:
+            # Django also calls this at the first read of `request.user` after a change of
+            # SECRET_KEY, which may be in a streamed body. That is no login, so the key can stay.
+            if not (self._core.user and getattr(settings, "SECRET_KEY_FALLBACKS", None)):
+                raise
 
     def reauth(self) -> None:
         """Logs the same user in again, as after a second factor. The old key ends at once. Raises

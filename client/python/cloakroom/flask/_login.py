@@ -23,6 +23,10 @@ from ._session import REMEMBER, CloakroomSession, seconds
 SOCKET_SESSION = "_cloakroom_session"
 
 
+def remember_cookie_name(app: flask.Flask) -> str:
+    return str(app.config.get("REMEMBER_COOKIE_NAME", "remember_token"))
+
+
 def _needs_proof(data: Mapping[str, Any]) -> bool:
     """Whether the session survives a browser restart only because of "remember me"."""
     return REMEMBER in data and not data.get("_permanent")
@@ -43,9 +47,9 @@ class RememberMe:
         self._switched_at = switched_at
         cookies = session._request.cookies
         self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
-        cookie_name = self._config.get("REMEMBER_COOKIE_NAME", "remember_token")
-        # Hide the remember cookie, or Flask-Login would log in, which writes to the session.
-        if session._core.is_skipped:
+        cookie_name = remember_cookie_name(session._app)
+        # Hide the remember cookie where cookies do not count, or Flask-Login would log in.
+        if session._core.is_skipped or session.is_bearer:
             pairs = [pair for pair in cookies.items(multi=True) if pair[0] != cookie_name]
             cookies = session._request.cookies = type(cookies)(pairs)
         self._old_cookie = None if own_cookie else cookies.get(cookie_name)
