@@ -183,7 +183,8 @@ test("Better Auth: a listed token cannot log in, and only its owner can revoke i
 
 test("Better Auth: a phone's session is listed and revoked, but cannot log in", async (t) => {
   const client = await connect(t);
-  const { browser } = await application(client);
+  const { auth, browser } = await application(client);
+  const { internalAdapter } = await auth.$context;
   const [ana, stranger] = ['a', 'b'].map(browser);
   await ana.login('ana');
   for (const path of ['/revoke-session', '/revoke-other-sessions']) {
@@ -193,6 +194,8 @@ test("Better Auth: a phone's session is listed and revoked, but cannot log in", 
     assert.equal((await stranger('/get-session', undefined, headers)).body, null);
     const phone = (await ana.list()).find(({ userAgent }) => userAgent === 'phone');
     assert.equal(new Date(phone.expiresAt) - new Date(phone.createdAt), 600000);
+    const sooner = { expiresAt: new Date(Date.now() + 300000) };
+    await assert.rejects(internalAdapter.updateSession(phone.token, sooner), /revoke it instead/);
     await ana(path, { token: phone.token });
     assert.equal(await client.sendCommand(['SESSION.GET', token]), null);
   }

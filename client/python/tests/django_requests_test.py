@@ -142,6 +142,7 @@ class Failures(DjangoCase):
     @unittest.skipUnless(hasattr(ANA, "get_session_auth_fallback_hash"), "needs Django 4.2")
     def test_streamed_body_finds_the_user_of_a_previous_secret_key(self):
         def body(request):
+            self.assertRaises(CookieNotSendable, request.session.cycle_key)
             yield str(auth.get_user(request).pk)
 
         self.log_in()

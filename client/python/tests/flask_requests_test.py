@@ -317,6 +317,13 @@ class RememberMe(FlaskCase):
             with self.app.test_request_context(headers=headers | {"User-Agent": agent}):
                 self.assertEqual((who(), session.is_bearer), expected)
 
+    def test_bearer_login_gets_no_remember_cookie(self):
+        self.configure(remember_cookie=True, bearer=True)
+        with self.app.test_request_context(headers={"Authorization": "Bearer none"}):
+            remember()
+            headers = self.app.process_response(self.app.response_class()).headers
+        self.assertEqual(("Session-Token" in headers, headers.getlist("Set-Cookie")), (True, []))
+
     def test_remember_cookie_does_not_log_in_on_a_websocket(self):
         self.configure(remember_cookie=True)
         self.visit(remember)

@@ -156,6 +156,10 @@ class Rows {
       const row = found && await this.#decode(found);
       if (!found || !row || !matches(row)) return undefined;
       if (hasExpired(changes)) return await this.delete(row) ? { ...row, ...changes } : undefined;
+      if (changes.expiresAt && !record(found.meta)['auth.expiresAt']) {
+        throw new Error('cloakroom-session cannot change the expiresAt of a session that Better '
+          + 'Auth has not created: revoke it instead');
+      }
       try {
         const { user, handle, version } = found;
         await this.#sessions.updateDevices(user, 'HANDLE', handle, 'IFVER', version, ...values);

@@ -1,7 +1,9 @@
 """The object behind `request.session`."""
 
+import contextlib
 import copy
 import functools
+import sys
 from collections.abc import Callable, Coroutine
 from datetime import datetime
 from typing import Any, Concatenate, NamedTuple
@@ -59,6 +61,14 @@ def _refresh(cache: Data, before: Data, now: Data) -> bool:
         else:
             del cache[key]
     return untouched != changed
+
+
+def _caller_loads_user() -> bool:
+    """Whether Django is calling because it has found a hash from a previous SECRET_KEY. That may
+    happen in a streamed body, and is no login, so the session key can stay."""
+    caller = sys._getframe(2)
+    return (caller.f_globals.get("__name__") == auth.__name__
+            and caller.f_code.co_name in ("get_user", "aget_user"))
 
 
 def _async(method: Callable[Concatenate[Any, P], T]
@@ -179,6 +189,11 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self.delete()
         self._drop()
 
+    async def acycle_key(self) -> None:
+        tolerated = (CookieNotSendable,) if _caller_loads_user() else ()
+        with contextlib.suppress(*tolerated):
+            await sync_to_async(self.cycle_key)()
+
     def cycle_key(self) -> None:
         # `update_session_auth_hash` calls this after a password change, which is a login.
         if self._new_password and self._core.user:
@@ -189,9 +204,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         try:
             self._replace_key(self._core.renew)
         except CookieNotSendable:
-            # Django also calls this at the first read of `request.user` after a change of
-            # SECRET_KEY, which may be in a streamed body. That is no login, so the key can stay.
-            if not (self._core.user and getattr(settings, "SECRET_KEY_FALLBACKS", None)):
+            if not _caller_loads_user():
                 raise
 
     def reauth(self) -> None:
@@ -233,7 +246,6 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     # Async variants. From Django 5.1 on, the base class adds load, exists, create, save and delete.
     aflush = _async(flush)
-    acycle_key = _async(cycle_key)
     areauth = _async(reauth)
     aincrement = _async(increment)
     abegin_login = _async(Devices.begin_login)

@@ -43,13 +43,15 @@ class RememberMe:
     def __init__(self, session: CloakroomSession, proof_name: str, own_cookie: bool,
                  switched_at: datetime | None) -> None:
         self._session, self._config = session, session._app.config
+        if session.is_bearer:  # Cookies do not count, so none is set, and an old one is deleted.
+            own_cookie, switched_at = False, None
         self._own_cookie = own_cookie  # Whether Flask-Login may use its cookie.
         self._switched_at = switched_at
         cookies = session._request.cookies
         self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
         cookie_name = remember_cookie_name(session._app)
-        # Hide the remember cookie where cookies do not count, or Flask-Login would log in.
-        if session._core.is_skipped or session.is_bearer:
+        # Hide the remember cookie, or Flask-Login would log in, which writes to the session.
+        if session._core.is_skipped:
             pairs = [pair for pair in cookies.items(multi=True) if pair[0] != cookie_name]
             cookies = session._request.cookies = type(cookies)(pairs)
         self._old_cookie = None if own_cookie else cookies.get(cookie_name)
