@@ -28,7 +28,7 @@ class DeviceState:
     def take_bearer(self, header: FindHeader, *cookies: str | None) -> None:
         """Recognizes a bearer request. Call it before DeviceCheck is created.
 
-        cookies  the cookies that can hold a login or a guest, each None if the request lacks it
+        cookies  the session cookie and the guest cookie, each None if the request lacks it
         """
         self.bearer = bearer_id(header, has_cookie=any(each is not None for each in cookies))
         if self.bearer is not None:

@@ -313,9 +313,9 @@ class RememberMe(FlaskCase):
         self.visit(remember)
         headers = {"Cookie": f"remember_token={self.cookies['remember_token']}",
                    "Authorization": "Bearer none"}
-        for agent, expected in (("Mozilla/5.0", ("ana", False)), ("okhttp/5", (None, True))):
+        for agent in ("Mozilla/5.0", "okhttp/5"):
             with self.app.test_request_context(headers=headers | {"User-Agent": agent}):
-                self.assertEqual((who(), session.is_bearer), expected)
+                self.assertEqual((who(), session.is_bearer), (None, True))
 
     def test_bearer_login_gets_no_remember_cookie(self):
         self.configure(remember_cookie=True, bearer=True)

@@ -26,7 +26,7 @@ from .._updates import Rules
 from .._wire import Client
 from ._device import ANSWER, PENDING, contents, intercept_requests, is_socket
 from ._json import codec
-from ._login import SOCKET_SESSION, RememberMe, remember_cookie_name, remember_me_of
+from ._login import SOCKET_SESSION, RememberMe, remember_me_of
 from ._old import FlaskSessionKeys
 from ._session import REMEMBER, CloakroomSession, lifetime
 
@@ -104,8 +104,7 @@ class CloakroomInterface(SessionInterface):
         if name.startswith("__"):
             self._flags(app)  # Validate the cookie's flags before a login can replace the id.
         if self._accepts_bearer:
-            names = name, name + GUEST, remember_cookie_name(app)
-            core.take_bearer(request.headers.get, *map(request.cookies.get, names))
+            core.take_bearer(request.headers.get, *map(request.cookies.get, (name, name + GUEST)))
         options = self._device_options
         device = self._check_device(app, request, core, options) if options else None
         cookie = core.presented_id(request.cookies.get(name))

@@ -23,10 +23,6 @@ from ._session import REMEMBER, CloakroomSession, seconds
 SOCKET_SESSION = "_cloakroom_session"
 
 
-def remember_cookie_name(app: flask.Flask) -> str:
-    return str(app.config.get("REMEMBER_COOKIE_NAME", "remember_token"))
-
-
 def _needs_proof(data: Mapping[str, Any]) -> bool:
     """Whether the session survives a browser restart only because of "remember me"."""
     return REMEMBER in data and not data.get("_permanent")
@@ -49,7 +45,7 @@ class RememberMe:
         self._switched_at = switched_at
         cookies = session._request.cookies
         self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
-        cookie_name = remember_cookie_name(session._app)
+        cookie_name = self._config.get("REMEMBER_COOKIE_NAME", "remember_token")
         # Hide the remember cookie, or Flask-Login would log in, which writes to the session.
         if session._core.is_skipped:
             pairs = [pair for pair in cookies.items(multi=True) if pair[0] != cookie_name]
