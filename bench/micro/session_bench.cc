@@ -149,8 +149,8 @@ void BM_SessionPut(benchmark::State& state) {
 void BM_SessionGet(benchmark::State& state) {
   Sessions sessions(state.range(0));
   for (auto _ : state) {
-    const Result<OpenedSession> opened = OpenSession(sessions.space(), sessions.Next(), true, true,
-                                                     sessions.now(), sessions.batch());
+    const Result<OpenedSession> opened = OpenSession(
+        sessions.space(), sessions.Next(), {.slide = true}, sessions.now(), sessions.batch());
     CHECK(opened);
     TimeMs deadline = opened->deadline;
     benchmark::DoNotOptimize(deadline);
@@ -162,8 +162,8 @@ void BM_SessionGet(benchmark::State& state) {
 void BM_SessionGetAll(benchmark::State& state) {
   Sessions sessions(state.range(0));
   for (auto _ : state) {
-    const Result<OpenedSession> opened = OpenSession(sessions.space(), sessions.Next(), true, true,
-                                                     sessions.now(), sessions.batch());
+    const Result<OpenedSession> opened = OpenSession(
+        sessions.space(), sessions.Next(), {.slide = true}, sessions.now(), sessions.batch());
     CHECK(opened);
     const SessionView& view = opened->found.view;
     benchmark::DoNotOptimize(view.handle());

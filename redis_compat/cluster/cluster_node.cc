@@ -130,6 +130,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .changed = [this] { TopologyChanged(); },
            .detour = [this](ShardId shard, const PeerAddress& via) { TakeDetour(shard, via); },
            .direct = [this](ShardId shard) { shard_links_->To(shard).TryDirect(); },
+           .cut_off = [this](ShardId shard) { shard_links_->To(shard).Abandon(); },
            .was_used = [this](ShardId shard) { return shard_links_->To(shard).TakeUsed(); },
            .received = [this](const PeerAddress& /*from*/,
                               const NodeMessage& message) { TakeMessage(message); },
@@ -412,6 +413,7 @@ bool ClusterNode::BeginIteration() {
   copy_->PropagateAcks();  // replies may be waiting for acknowledgments
   read_grants_->Advance();
   has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs()) && has_shard_ && !is_standby_;
+  is_caught_up_ = copy_->IsCaughtUp(env_.clock.BootUs()) && has_fresh_copy_;
   if (std::exchange(slots_are_free_, false)) events_.slots_released();
   const bool serves = member_->Serves();
   if (serves && is_here_ && holds_replies_) {

@@ -186,6 +186,7 @@ class ClusterNode final : public ClusterControl {
     return member_->KnowsNewestTopology();
   }
   [[nodiscard]] bool has_fresh_copy() const override { return has_fresh_copy_; }
+  [[nodiscard]] bool is_caught_up() const override { return is_caught_up_; }
   [[nodiscard]] bool HoldsReadLease() const override { return read_lease_ && read_lease_->Holds(); }
   [[nodiscard]] const SlotSet* held_slots() const override {
     return has_many_ ? &moves_->held() : nullptr;
@@ -303,6 +304,7 @@ class ClusterNode final : public ClusterControl {
   bool has_shard_ = false;                 // according to the newest topology
   bool is_standby_ = false;  // likewise. A standby's copy is never fresh enough for reads
   bool has_fresh_copy_ = false;
+  bool is_caught_up_ = false;
   size_t voters_ = 0;        // the number of voters that was last logged
   std::string stranger_;     // a warning: see RecordStranger
   int64_t stranger_us_ = 0;  // when that warning was last raised

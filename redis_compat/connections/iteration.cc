@@ -10,6 +10,7 @@
 #include "redis_compat/resp/command_text.h"
 #include "redis_compat/tracking/tracking.h"
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -152,6 +153,8 @@ void Iteration::RunBusy() {
     if (connection.client.origin.is_forwarded) control_.cluster->SetRunningRequest({});
     queues_.MoveTo(connection, Queue::kRunning);
     replies_.NeedsFlush(connection);
+    // A flush during the pause has cleared the mark that Execute() set.
+    if (is_primary_ && !InjectBug(Bug::kScriptLosesLease)) connection.leased = true;
     Finish(connection, *outcome, start);
     if (queues_.TakeDeferredClose()) queues_.Close(connection);
     if (connection.queue == Queue::kRunning) queues_.MoveTo(connection, Queue::kBacklog);
@@ -474,6 +477,10 @@ void Iteration::EndMark(const ClientState& client, size_t at, std::string& out) 
 void Iteration::Finish(Connection& connection, const Dispatcher::Outcome& outcome, size_t start) {
   std::string& out = connection.output.Writer(replies_.pool());
   connection.used_us += outcome.duration_us;
+  // Whatever its command was, a reply that vouches for replicas needs the lease. After a failover,
+  // its sequence number may belong to another record.
+  if (outcome.level >= AckLevel::kReplicas || outcome.awaits_replicas) [[unlikely]]
+    connection.leased |= is_primary_ && !InjectBug(Bug::kScriptLosesLease);
   if (outcome.level != AckLevel::kMemory && out.size() > start &&
       dispatcher_.shard().Reached(outcome.level) < outcome.depends_on)
     connection.output.HoldFrom(start, outcome.level, outcome.depends_on);

@@ -260,7 +260,7 @@ bool Tracking::Step() {
     const uint64_t resets = shard_.keys().stored().settings().resets;
     if (std::exchange(resets_, resets) != resets) Flushed();
     const bool is_stale =
-        server_.cluster != nullptr && shard_.following() && !server_.cluster->has_fresh_copy();
+        server_.cluster != nullptr && shard_.following() && !server_.cluster->is_caught_up();
     if (!std::exchange(is_stale_, is_stale) && is_stale)
       for (auto& [id, tracker] : trackers_)
         if (ListensHere(tracker)) invalidations_.AddLoss(tracker);

@@ -59,6 +59,7 @@ enum class Bug : uint8_t {
   kAsksNewVotersAtOnce,  // a primary asks new voters while a lease of the former ones may hold
   kTrustsClocks,         // a lease lasts as long as its grants, with no margin for drift
   kServesLate,           // a primary sends replies after its lease has expired
+  kScriptLosesLease,     // the reply of a script that has paused is sent without the lease
   // In-sync replicas and leader election.
   kOneReplicaSuffices,             // a synchronous write waits for only one in-sync replica
   kForgetsStruckOutAtOnce,         // writes skip a replica once its removal is merely proposed
@@ -92,6 +93,7 @@ enum class Bug : uint8_t {
   kWaitsForLostWrite,      // WAIT counts replicas for a write that a failover has lost
   kTrustsLateReply,        // WAIT confirms a lost write whose reply came after the failover
   kLosesLoginAtHandOver,   // a login in progress is lost in a handover
+  kWaitsOnSilentLink,      // a node that is cut off never fails the requests that it has forwarded
   // Rows that concern several shards.
   kCountsForeignRows,   // a shard counts the rows of slots that it does not own
   kSendsBeforeSafe,     // a request is sent while a failover could lose earlier records
@@ -173,6 +175,18 @@ enum class Bug : uint8_t {
   kHandsOverWithoutRecall,  // a primary gives up its role while read leases still hold
   kMovesWithoutRecall,      // slots change owner while read leases still hold
   kReplicaSkipsSlide,       // a replica answers a read that has to extend the session
+  // Key reads at replicas.
+  kServesKeysByRole,     // a primary without a lease counts as caught up
+  kTrustsOldHeartbeats,  // a heartbeat counts from its arrival, however long it has waited
+  // Updates of a user's sessions.
+  kRotationUndoesUpdate,   // a rotation to another shard applies SEEN only when it begins
+  kUpdateReusesVersion,    // an update takes the version of a write that a failover has lost
+  kUpdateSkipsAbsent,      // the removal of a field that the session lacks is not recorded
+  kRestartForgetsUpdates,  // SAVE with RESTART drops the record of updated fields
+  // Presets.
+  kPresetHidesSecret,  // FORGET misses a session that has expired only under its preset
+  kPresetHidesUpdate,  // so does an update
+  kResumeKeepsMark,    // under a preset, a resumption leaves the session's sockets open
   // Client-side caching.
   kKeepsCacheAfterLoss,    // a client is not told that it may have missed an invalidation
   kInvalidationOvertakes,  // an invalidation arrives before the reply that it invalidates
@@ -189,6 +203,7 @@ enum class Bug : uint8_t {
   // Remembered sessions.
   kMoveForgetsRemembered,  // a session that changes shards expires with its token
   kTabsResumeApart,        // each tab that resumes a session replaces the token of the others
+  kResumeMeetsOwnId,       // a resent RESUME is refused for the id that it has taken itself
   // Repeated rotations.
   kFirstUseIsAsynchronous,  // a token's first use is answered before the replicas have it
   kSecondUseOvertakes,      // so is another use that follows it at once

@@ -8,6 +8,12 @@
 #include "store/persistence/rollback_mark.h"
 
 namespace cloakroom {
+namespace {
+
+// How long a replica counts as up to date without a primary. A failover takes less time.
+constexpr int64_t kFreshUs = 3'000'000;
+
+}  // namespace
 
 Result<void> ClusterReplica::Begin(ClusterMember& member) {
   member_ = &member;
@@ -24,6 +30,7 @@ Result<void> ClusterReplica::Begin(ClusterMember& member) {
                     : Rollback::kMissed;
   replication_.KeepBacklog();
   replication_.streams().AwaitDiskForSnapshots();
+  replication_.streams().SetLease([&member] { return member.MayAnswer(); });
   LeaveRole();
   return {};
 }
@@ -172,6 +179,7 @@ void ClusterReplica::AdjustLink(ReplicaLink::Options& options) const {
   // Reconnect quickly, because clients wait until the replicas follow the new primary.
   constexpr TimeMs kRetryMs = 50;
   options.retry_ms = kRetryMs;
+  options.asks_for_echoes = true;
 }
 
 void ClusterReplica::CompleteGreeting(Hello& hello) const {
@@ -180,8 +188,6 @@ void ClusterReplica::CompleteGreeting(Hello& hello) const {
 }
 
 bool ClusterReplica::IsFresh(int64_t now_us) {
-  // How long a replica counts as up to date without a primary. A failover takes less time.
-  constexpr int64_t kFreshUs = 3'000'000;
   const ReplicaLink* const link = replication_.primary_link();
   if (replication_.syncing() || rewinds_)
     complete_ms_ = 0;
@@ -197,6 +203,17 @@ bool ClusterReplica::IsFresh(int64_t now_us) {
   const bool is_fresh = caught_up_us_ && now_us - *caught_up_us_ < kFreshUs;
   was_fresh_ = was_fresh_ || is_fresh;
   return is_fresh;
+}
+
+bool ClusterReplica::IsCaughtUp(int64_t boot_us) {
+  const ReplicaLink* const link = replication_.primary_link();
+  if (member_->MayAnswer() || (member_->leads() && InjectBug(Bug::kServesKeysByRole)))
+    confirmed_us_ = boot_us;
+  else if (replication_.syncing() || IsOfAnotherShard(FirstEpochOf(member_->shard())))
+    confirmed_us_ = 0;
+  else if (link != nullptr)
+    confirmed_us_ = std::max(confirmed_us_, link->ConfirmedUs());
+  return confirmed_us_ != 0 && boot_us - confirmed_us_ < kFreshUs;
 }
 
 std::optional<TimeMs> ClusterReplica::CompleteAtMs() const {

@@ -50,6 +50,9 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   /// Whether the state was recently up to date with the primary, apart from any configured delay.
   /// False while reads would wait for a hung disk. Call every iteration.
   [[nodiscard]] bool IsFresh(int64_t now_us);
+  /// Whether the state provably has every write that is older than 3 seconds, apart from any
+  /// configured delay. IsFresh also trusts a primary without a lease. Call every iteration.
+  [[nodiscard]] bool IsCaughtUp(int64_t boot_us);
   /// The store time up to which the state has all of its shard's writes. After a restart, that is
   /// the time of the newest record. No value: the replica has no state.
   [[nodiscard]] std::optional<TimeMs> CompleteAtMs() const;
@@ -108,6 +111,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   bool rewinds_ = false;                 // that rollback has started
   uint64_t given_up_incarnation_ = 0;    // the incarnation that allows a full resync
   std::optional<int64_t> caught_up_us_;  // when the replica was last caught up
+  int64_t confirmed_us_ = 0;             // see ReplicaLink::ConfirmedUs
   bool was_fresh_ = false;               // IsFresh has returned true at least once
   TimeMs complete_ms_ = 0;               // see ReplicaSession::complete_ms
   Rollback rollback_ = Rollback::kNone;

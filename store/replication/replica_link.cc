@@ -14,6 +14,7 @@ namespace {
 constexpr size_t kWaitingMax = size_t{1} << 20;  // Reading pauses above this many buffered bytes.
 constexpr size_t kStepBytes = size_t{64} << 10;  // bytes processed between clock checks
 constexpr int64_t kAckEachUs = 1'000'000;        // the longest time between two acknowledgements
+constexpr int64_t kAskEchoEachUs = 200'000;      // the same, with Options::asks_for_echoes
 constexpr TimeMs kRetrySoonMs = 20;  // the reconnect delay after a stable connection drops
 // The maximum backoff for a replica that keeps disconnecting, for example because its disk is full.
 constexpr TimeMs kBackOffMaxMs = 5000;
@@ -150,17 +151,26 @@ void ReplicaLink::Send() {
 /// because a snapshot may take longer than the primary's timeout.
 void ReplicaLink::Acknowledge(const Ack& newest) {
   if (session_ == nullptr || session_->state() < ReplicaSession::State::kWelcome) return;
-  const Ack ack = online() || InjectBug(Bug::kAcksBeforeApply)
-                      ? newest
-                      : Ack{.password_fingerprint = newest.password_fingerprint};
+  Ack ack = online() || InjectBug(Bug::kAcksBeforeApply)
+                ? newest
+                : Ack{.password_fingerprint = newest.password_fingerprint};
   const int64_t now_us = env_.clock.MonotonicUs();
   const bool news = ack.applied != last_ack_.applied || ack.disk != last_ack_.disk ||
                     ack.password_fingerprint != last_ack_.password_fingerprint;
-  if (!news && now_us - last_ack_us_ < kAckEachUs) return;
+  const int64_t each_us = options_.asks_for_echoes ? kAskEchoEachUs : kAckEachUs;
+  if (!news && now_us - last_ack_us_ < each_us) return;
+  if (options_.asks_for_echoes) ack.sent_us = env_.clock.BootUs();
   last_ack_ = ack;
   last_ack_us_ = now_us;
   AppendAck(out_, ack);
   Send();
+}
+
+int64_t ReplicaLink::ConfirmedUs() const {
+  if (!online()) return 0;
+  const std::optional<int64_t> echoed_us = session_->confirmed_us();
+  if (echoed_us && !InjectBug(Bug::kTrustsOldHeartbeats)) return *echoed_us;
+  return env_.clock.BootUs() - (env_.clock.MonotonicUs() - caught_up_us_);
 }
 
 void ReplicaLink::Housekeep() {

@@ -21,8 +21,9 @@ class ReplicaLink final : public StreamEvents {
  public:
   struct Options {
     ReplicaSession::Options auth;
-    TimeMs timeout_ms = 60'000;  // disconnect after this long without input
-    TimeMs retry_ms = 1000;      // minimum interval between connection attempts
+    TimeMs timeout_ms = 60'000;    // disconnect after this long without input
+    TimeMs retry_ms = 1000;        // minimum interval between connection attempts
+    bool asks_for_echoes = false;  // see Heartbeat::echo_us
   };
   struct Env {
     Clock& clock;
@@ -75,6 +76,9 @@ class ReplicaLink final : public StreamEvents {
   /// When this node last had all of the primary's records, which bounds the staleness of reads.
   /// With chained replication, this refers to the upstream primary.
   [[nodiscard]] int64_t caught_up_us() const { return caught_up_us_; }
+  /// A time, by the boot clock, before which this node has every write of its cluster's shard, or
+  /// 0. Unlike caught_up_us, it is not misled by delayed messages or by a replaced primary.
+  [[nodiscard]] int64_t ConfirmedUs() const;
   [[nodiscard]] const std::string& last_error() const { return last_error_; }
   [[nodiscard]] End last_end() const { return last_end_; }
   /// Whether the peer has turned out to be a Redis server.

@@ -23,6 +23,7 @@ constexpr int64_t kStreamPresentUs = 3'000'000;
 constexpr int64_t kUnderWayUs = 1'000'000;  // Data from a dead process may arrive this much later.
 // Heartbeats are sent even while records are flowing.
 constexpr int64_t kHeartbeatMaxUs = 1'000'000;
+constexpr int64_t kClusterHeartbeatMaxUs = 200'000;  // A cluster's replicas depend on the echoes.
 
 /// Returns the host part of an address such as "127.0.0.1:50412" or "[::1]:50412".
 std::string HostOf(const std::string& address) {
@@ -342,8 +343,8 @@ void ReplicationStreams::Housekeep() {
     if (persistence_ != nullptr)
       persistence_->last_backup().Merge(stream->protocol.ack().last_backup_ms);
     const bool is_idle = (now_us - stream->sent_us) / 1000 >= options_.heartbeat_ms;
-    if (!is_idle && now_us - stream->beat_us < kHeartbeatMaxUs && !stream->protocol.HasNewOffset())
-      continue;
+    const int64_t max_us = holds_lease_ ? kClusterHeartbeatMaxUs : kHeartbeatMaxUs;
+    if (!is_idle && now_us - stream->beat_us < max_us && !stream->protocol.HasNewOffset()) continue;
     if (stream->stream->Unwritten() > 0) continue;
     stream->protocol.AppendHeartbeat(stream->out);
     stream->beat_us = now_us;

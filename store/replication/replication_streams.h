@@ -71,6 +71,8 @@ class ReplicationStreams final : public StreamSource {
   void set_options(const Options& options) { options_ = options; }
   /// Sets this node's own lag while it follows another node. Heartbeats pass it on.
   void set_behind_ms(TimeMs behind_ms) { behind_ms_ = behind_ms; }
+  /// In a cluster, `holds_lease` returns whether this node holds the primary's lease.
+  void SetLease(std::function<bool()> holds_lease) { holds_lease_ = std::move(holds_lease); }
   /// Adopts a replica's connection. `received` is the input already read from it.
   void Adopt(StreamPtr stream, std::string_view received, Client client);
   void Drop(uint64_t client_id, std::string_view reason);
@@ -115,6 +117,9 @@ class ReplicationStreams final : public StreamSource {
   [[nodiscard]] const OpLog& log() const override { return shard_.log(); }
   [[nodiscard]] TimeMs now() const override { return shard_.now(); }
   [[nodiscard]] TimeMs behind_ms() const override { return shard_.following() ? behind_ms_ : 0; }
+  [[nodiscard]] std::optional<bool> HoldsLease() const override {
+    return holds_lease_ ? std::optional(holds_lease_()) : std::nullopt;
+  }
   [[nodiscard]] const WallOffsets& offsets() const override { return shard_.clock().offsets(); }
   [[nodiscard]] TimeMs last_backup_ms() const override {
     return persistence_ == nullptr ? 0 : persistence_->last_backup().time_ms();
@@ -148,6 +153,7 @@ class ReplicationStreams final : public StreamSource {
   Events events_;
   Options options_;
   TimeMs behind_ms_ = 0;
+  std::function<bool()> holds_lease_;
   std::list<std::unique_ptr<ReplicaStream>> streams_;
   std::vector<uint64_t> applied_;  // scratch space for RecordAcks
   std::vector<uint64_t> standbys_;

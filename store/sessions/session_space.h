@@ -113,6 +113,10 @@ class SessionSpace final : public SessionTable {
     ++NamespaceOf(session).counters.reuse;
     writer_.ReportLogin(session, {.kind = LoginEvent::Kind::kReuse});
   }
+  /// A session from this time or earlier may have lost its last writes in a crash or failover, so
+  /// a client may have read a later version than it has now. This is local to the process.
+  [[nodiscard]] TimeMs possible_loss() const { return possible_loss_; }
+  void set_possible_loss(TimeMs time) { possible_loss_ = time; }
 
   // For tests.
 
@@ -156,6 +160,7 @@ class SessionSpace final : public SessionTable {
   SessionRevoker revoker_{*this, users_, quotas_, writer_};
   bool has_lowered_history_max_ = false;  // so a user may have more records than readers see
   uint64_t repacked_serial_ = 0;
+  TimeMs possible_loss_ = 0;
   std::deque<FlushedSpace> flushed_;
   std::vector<std::string_view> strings_;  // reused buffer for the current op's strings
 };

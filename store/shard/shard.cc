@@ -229,6 +229,7 @@ void Shard::Replay(const RecordHeader& header, std::string_view ops) {
   log_.Append(header, ops);
   if (!ops.empty()) last_change_ = header.sequence;
   keys_.Apply(header, ops);
+  keys_.sessions().set_possible_loss(header.time_ms);
 }
 
 void Shard::Continue(const RecordHeader& newest) {
@@ -236,6 +237,7 @@ void Shard::Continue(const RecordHeader& newest) {
   epoch_ = newest.epoch;
   has_snapshot_ = true;
   log_.Continue(newest);
+  keys_.sessions().set_possible_loss(newest.time_ms);
   last_change_ = newest.sequence;
 }
 
@@ -256,6 +258,7 @@ void Shard::EndFollowing() {
   // Reset the acknowledgement counts, because an epoch number can recur if a replica syncs from an
   // earlier epoch and is then promoted.
   replica_acks_.ForgetCounts();
+  keys_.sessions().set_possible_loss(log_.last_time());
   clock_.Lead();
 }
 
@@ -280,6 +283,7 @@ void Shard::Restart(const RecordHeader& newest) {
   epoch_ = newest.epoch;
   log_.Restart(newest);
   released_ = 0;
+  keys_.sessions().set_possible_loss(newest.time_ms);
   last_change_ = newest.sequence;
 }
 
@@ -337,7 +341,7 @@ void Shard::ExpediteSafe(uint64_t sequence, SyncFor waiter) {
 }
 
 bool Shard::HasReached(AckLevel level, uint64_t sequence) const {
-  return Reached(level) >= sequence || (sequence <= released_ && level != AckLevel::kReaders);
+  return Reached(level) >= sequence || (sequence <= released_ && level < AckLevel::kReplicas);
 }
 
 // Enforcing the memory limit

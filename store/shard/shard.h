@@ -235,7 +235,7 @@ class Shard {
   uint64_t epoch_ = 1;
   uint64_t last_change_ = 0;
   uint64_t changes_ = 0;
-  uint64_t released_ = 0;  // no reply waits for a record up to this one
+  uint64_t released_ = 0;  // no reply waits for the disk up to this record
   bool open_ = false;
   std::string open_ops_;  // applied, but not logged yet
 

@@ -33,7 +33,7 @@ class SessionPlayer {
     else if (kind < 60)
       Set();
     else if (kind < 70)
-      (void)OpenSession(space(), AnyToken(), true, true, log_.now, log_.batch);
+      (void)OpenSession(space(), AnyToken(), {.slide = true}, log_.now, log_.batch);
     else if (kind < 74)
       (void)TouchSession(space(), AnyToken(), Span(), log_.now, log_.batch);
     else if (kind < 86)
@@ -162,7 +162,8 @@ class SessionPlayer {
       if (secret && *secret) secrets_.push_back((*secret)->secret);
     } else if (kind < 4 && !secrets_.empty()) {
       const std::string& secret = secrets_[Below(secrets_.size())];
-      const auto found = FindRemembered(space(), AnyNamespace(), secret, log_.now);
+      auto found = FindRemembered(space(), AnyNamespace(), secret, log_.now);
+      if (found && !MayResume(space(), *found, log_.now)) found.reset();
       if (!found) return;
       const auto made = ResumeSession(space(), *found, {.secret = secret, .idle_ms = Span()},
                                       log_.now, random_, log_.batch);

@@ -100,8 +100,9 @@ class SimCluster::SimStream final : public Stream {
     if (broken_ || events_ == nullptr) return INT64_MAX;
     if (reading_ && !end.arrived.empty()) return 0;
     int64_t due_us = pending_.empty() ? INT64_MAX : cluster_.now_us_ + 1;
-    if (cluster_.direction(connection_->ends[1 - side_].machine, end.machine).blocked)
-      return due_us;
+    const Direction& way = cluster_.direction(connection_->ends[1 - side_].machine, end.machine);
+    if (way.blocked)
+      return !end.wire.empty() && end.wire.front().due_us <= way.passed_us ? 0 : due_us;
     if (!end.wire.empty()) due_us = std::min(due_us, end.wire.front().due_us);
     if (reading_ && !ended_) due_us = std::min(due_us, end.end_us.value_or(INT64_MAX));
     return std::min(due_us, end.break_us.value_or(INT64_MAX));
@@ -119,7 +120,8 @@ class SimCluster::SimStream final : public Stream {
       for (Connection::Piece& piece : end.wire) piece.due_us = std::exchange(due_us, due_us + 1000);
       end.end_us = due_us;
     }
-    while (!blocked && !end.wire.empty() && end.wire.front().due_us <= now_us) {
+    const int64_t until_us = blocked ? cluster_.direction(from, end.machine).passed_us : now_us;
+    while (!end.wire.empty() && end.wire.front().due_us <= until_us) {
       end.arrived += end.wire.front().bytes;
       end.wire.pop_front();
     }

@@ -54,7 +54,8 @@ class SimCluster {
   /// One direction between two machines.
   struct Direction {
     int64_t delay_us = 200;
-    bool blocked = false;  // bytes wait, as if they were resent again and again
+    bool blocked = false;   // bytes wait, as if they were resent again and again
+    int64_t passed_us = 0;  // bytes that were due by then arrive even if it is blocked
   };
   [[nodiscard]] Direction& direction(size_t from, size_t to) {
     return directions_[from * size() + to];

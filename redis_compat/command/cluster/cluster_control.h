@@ -101,8 +101,10 @@ class ClusterControl {
   [[nodiscard]] virtual bool takes_over_slots() const { return false; }
   /// See SlotImports::IsAboutToOwn.
   [[nodiscard]] virtual bool IsAboutToOwn(uint32_t /*slot*/) const { return false; }
-  /// Whether this node's data was recently up to date, so that clients may read it here.
+  /// Whether this node's data was recently up to date, as far as it knows.
   [[nodiscard]] virtual bool has_fresh_copy() const = 0;
+  /// Whether clients may read keys here: see ClusterReplica::IsCaughtUp.
+  [[nodiscard]] virtual bool is_caught_up() const { return has_fresh_copy(); }
   /// See ReadLease::Holds.
   [[nodiscard]] virtual bool HoldsReadLease() const { return false; }
   /// The slots that are blocked while they are handed over to another shard. nullptr: none.

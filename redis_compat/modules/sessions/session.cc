@@ -296,15 +296,15 @@ constexpr CommandSpec kSession[] = {
 
 /// SESSION.HELP -> a usage line, followed by two lines for each command.
 Result<void> SessionHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
-  TRY_VOID(reply.Array(1 + 2 * std::size(kSession)));
-  TRY_VOID(reply.Simple("SESSION.<command> [<arg> [value] [opt] ...]. Commands are:"));
+  reply.Array(1 + 2 * std::size(kSession));
+  reply.Simple("SESSION.<command> [<arg> [value] [opt] ...]. Commands are:");
   for (const CommandSpec& row : kSession) {
     std::string usage(row.name);
     for (char& letter : usage)
       if (letter != '.') letter = static_cast<char>(letter - 'a' + 'A');
     if (!row.syntax.empty()) usage.append(" ").append(row.syntax);
-    TRY_VOID(reply.Simple(usage));
-    TRY_VOID(reply.Simple("    " + std::string(row.summary) + "."));
+    reply.Simple(usage);
+    reply.Simple("    " + std::string(row.summary) + ".");
   }
   return {};
 }

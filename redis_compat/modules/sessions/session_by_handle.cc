@@ -8,6 +8,7 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/operations/sessions/remote_login.h"
+#include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/user_update.h"
 
 namespace cloakroom {
@@ -90,9 +91,8 @@ Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply) {
   SessionSlice slice;
   if (options.all)
     slice = SliceOfUser(space, ns, args[2], progress.from, changes, ctx.now);
-  else if (const FoundSession found = FindByHandle(space, ns, args[2], *options.handle, ctx.now);
-           found.is_device())
-    slice.sessions.push_back(found);
+  else
+    slice.Add(FindByHandle(space, ns, args[2], *options.handle, ctx.now));
   if (slice.next && ctx.client.multi.in_exec)
     return Fail(Code::kOutOfRange,
                 "a transaction or script can update at most {} sessions or {} kB: send "
@@ -104,9 +104,11 @@ Result<void> SessionUpdate(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(AwaitOpenSlot(ctx, found.key));
     progress.handles.push_back(found.view.handle());
   }
+  for (const FoundSession& found : slice.expired) TRY_VOID(AwaitOpenSlot(ctx, found.key));
 
   const bool records_names = CheckNodesSupport(ctx, "", Feature::kRemembering).has_value();
   TRY_VOID(UpdateSessions(space, slice.sessions, changes, records_names, ctx.now, ctx.batch));
+  for (const FoundSession& found : slice.expired) AddCut(space, found, ctx.now, ctx.batch);
   ctx.needs_no_memory = ctx.shard.budget().limited() && !Enlarges(space, slice.sessions, changes);
   if (slice.next && !ctx.client.wait.has_effect())
     ctx.batches = static_cast<uint32_t>(space.users().Count(*ns, args[2], ctx.now) /

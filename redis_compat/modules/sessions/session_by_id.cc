@@ -51,8 +51,9 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
   TRY(const auto& options, opt::SessionLoad::Parse(args));
   const SessionSpace& space = ctx.keys.sessions();
-  const auto opened = OpenSession(space, TokenOfId(space, id, ctx.now), false,
-                                  ctx.executor.gate().MayWrite(), ctx.now, ctx.batch);
+  const auto opened =
+      OpenSession(space, TokenOfId(space, id, ctx.now),
+                  {.may_write = ctx.executor.gate().MayWrite()}, ctx.now, ctx.batch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
     HoldForReuse(ctx);

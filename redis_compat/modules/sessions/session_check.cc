@@ -35,7 +35,8 @@ Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
     TRY_VOID(AwaitOpenSlot(ctx, key));
     PresentedToken token({}, key);
     token.is_from_client = false;
-    TRY_VOID(OpenSession(space, token, true, ctx.executor.gate().MayWrite(), ctx.now, ctx.batch));
+    TRY_VOID(OpenSession(space, token, {.slide = true, .may_write = ctx.executor.gate().MayWrite()},
+                         ctx.now, ctx.batch));
   }
   return {};
 }

@@ -171,6 +171,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
     request.to = *options.to;
   }
   request.changes = ChangesOf(options);
+  request.changes.seen = options.seen_version;
   request.user = options.user;
   request.reauth = options.reauth;
   request.auth_at = AuthTimeOf(ctx, options);

@@ -70,7 +70,8 @@ inline void WriteJoined(StringSpan head, const SessionView& session, const Field
   for (int byte = 0; byte < 0xff; ++byte) {
     if (joined.find(static_cast<char>(byte)) != std::string_view::npos) continue;
     for (const size_t at : separators) buffer[at] = static_cast<char>(byte);
-    return static_cast<void>(reply.Bulk(joined));
+    reply.Bulk(joined);
+    return;
   }
   reply.Array(separators.size());
   for_each([&reply](std::string_view text) { reply.Bulk(text); });

@@ -54,6 +54,11 @@ Result<void> SessionResume(CommandContext& ctx, Args args, Reply& reply) {
   if (!space.OwnsAll() && IsOutgoing(space, *found, ctx.now))
     return AwaitDeparture(ctx, found->key);
   TRY_VOID(AwaitOpenSlot(ctx, found->key));
+  if (!MayResume(space, *found, ctx.now)) {
+    // The application deletes its cookie now, so no laxer preset may revive the session.
+    if (!found->is_device()) AddCut(space, *found, ctx.now, ctx.batch);
+    return reply.Null();
+  }
   const SessionView& session = found->view;
   TRY_VOID(CheckDevice(ctx, options, *found));
   if (options.peek) {

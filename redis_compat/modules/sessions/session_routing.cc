@@ -8,6 +8,7 @@
 
 #include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/command_info.h"
+#include "redis_compat/command/reply.h"
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/format.h"
 #include "store/base/inject_bug.h"
@@ -19,6 +20,20 @@ namespace cloakroom {
 namespace {
 
 using EncodedSessions = std::vector<std::string_view>;
+
+/// Returns the reply that `write` writes to a Reply.
+template <typename Write>
+std::string Encoded(Write write, int protocol = 2) {
+  std::string out;
+  Reply reply(out, protocol);
+  write(reply);
+  reply.Flush();
+  return out;
+}
+
+std::string EncodedInteger(int64_t value) {
+  return Encoded([value](Reply& reply) { reply.Integer(value); });
+}
 
 /// The value of `name` in a session's map. Nested maps hold client data, and are not searched.
 ReplyToken PropertyOf(std::string_view session, std::string_view name) {
@@ -47,7 +62,11 @@ void SortNewestFirst(EncodedSessions& sessions, std::string_view time) {
 
 std::string EncodeSessionPage(std::string_view cursor, EncodedSessions sessions) {
   DropRepeatedSessions(sessions);
-  return fmt::format("*2\r\n${}\r\n{}\r\n{}", cursor.size(), cursor, EncodeArray(sessions));
+  return Encoded([&](Reply& reply) {
+    reply.Array(2);
+    reply.Bulk(cursor);
+    reply.Put(EncodeArray(sessions));
+  });
 }
 
 /// Returns an error that describes how the shards' policies differ, or "" if they agree.
@@ -164,8 +183,11 @@ std::string MergeRevokedMatches(const ShardReplies& replies) {
     if (cursor != 0 && (next == 0 || cursor < next)) next = cursor;
     ended += CountIn(reply.bytes);
   }
-  const std::string cursor = std::to_string(next);
-  return fmt::format("*2\r\n${}\r\n{}\r\n:{}\r\n", cursor.size(), cursor, ended);
+  return Encoded([&](Reply& reply) {
+    reply.Array(2);
+    reply.BulkInteger(next);
+    reply.Integer(ended);
+  });
 }
 
 // Routing for SESSION.CHECK.
@@ -177,13 +199,13 @@ bool HasPartialOption(Args args) {
 
 std::optional<std::string> MergePartialMarks(const ShardReplies& replies) {
   if (replies.allows_partial && !std::ranges::all_of(replies.all, &ShardReply::failed)) {
-    constexpr std::string_view kUnknownMark = ":0\r\n";
-    std::vector<std::string_view> marks = ElementsByKeys(replies, kUnknownMark);
+    const std::string unknown_mark = EncodedInteger(0);
+    std::vector<std::string_view> marks = ElementsByKeys(replies, unknown_mark);
     const auto may_have_any = [](const auto& reply) {
       return reply.failed() && reply.keys.empty();
     };
     if (!replies.owners_agree || std::ranges::any_of(replies.all, may_have_any))
-      std::ranges::replace_if(marks, IsNilReply, kUnknownMark);
+      std::ranges::replace_if(marks, IsNilReply, std::string_view(unknown_mark));
     return EncodeArray(marks);
   }
   const ShardReply* const failed = replies.FirstFailed();
@@ -232,7 +254,7 @@ std::string MergeOfHolder(const ShardReplies& replies) {
 std::string MergeUpdated(const ShardReplies& replies) {
   int64_t count = 0;
   for (const ShardReply& reply : replies.all) count += CountIn(reply.bytes);
-  return fmt::format(":{}\r\n", count);
+  return EncodedInteger(count);
 }
 
 // With IFVER, a retried SESSION.UPDATE conflicts with its own earlier change. Report that as
@@ -246,7 +268,7 @@ std::optional<std::string> MergeRefusedUpdate(const ShardReplies& replies) {
     if (reply.failed() && !reply.bytes.starts_with(code)) return std::nullopt;
     has_changed = has_changed || (!reply.failed() && CountIn(reply.bytes) > 0);
   }
-  if (code == "-VERCONFLICT" && has_changed) return ":1\r\n";
+  if (code == "-VERCONFLICT" && has_changed) return EncodedInteger(1);
   if (has_changed || !HasName("-VERCONFLICT -TOOBIG -QUOTA -OOM", code)) return std::nullopt;
   if (replies.has_lost_reply)
     return "-UNCERTAIN A reply was lost: the session may or may not have been updated\r\n";
@@ -281,9 +303,14 @@ std::string MergeEnded(const ShardReplies& replies) {
   is_cut |= std::ssize(sessions) > max;
   sessions.resize(std::min(sessions.size(), static_cast<size_t>(max)));
   if (!is_map) return EncodeArray(sessions);
-  return fmt::format("{}\r\n$3\r\nmax\r\n:{}\r\n$3\r\ncut\r\n:{:d}\r\n$8\r\nsessions\r\n{}",
-                     replies.all.front().bytes.starts_with('%') ? "%3" : "*6", max, is_cut,
-                     EncodeArray(sessions));
+  const auto write = [&](Reply& reply) {
+    reply.Map(3);
+    reply.NamedInteger("max", max);
+    reply.NamedInteger("cut", is_cut ? 1 : 0);
+    reply.Bulk("sessions");
+    reply.Put(EncodeArray(sessions));
+  };
+  return Encoded(write, replies.all.front().bytes.starts_with('%') ? 3 : 2);
 }
 
 std::string MergePolicies(const ShardReplies& replies) {

@@ -126,8 +126,11 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   const SessionSpace& space = ctx.keys.sessions();
   const PresentedToken token = TokenAt(ctx, args, 1, options);
   if (options.no_grace) TRY_VOID(CheckNotInGrace(ctx, token));
-  const auto opened = OpenSession(space, token, !options.no_touch, ctx.executor.gate().MayWrite(),
-                                  ctx.now, ctx.batch, !ctx.client.options.no_touch);
+  const auto opened = OpenSession(space, token,
+                                  {.slide = !options.no_touch,
+                                   .may_write = ctx.executor.gate().MayWrite(),
+                                   .record_use = !ctx.client.options.no_touch},
+                                  ctx.now, ctx.batch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
     if (token.if_rotated != IfRotated::kReuse) TRY_VOID(CheckNotReplaced(ctx, token));

@@ -52,6 +52,8 @@ class ClusterMember {
         [](ShardId /*shard*/, const PeerAddress& /*via*/) {};
     /// Called repeatedly while the primary of `shard` is directly reachable.
     std::function<void(ShardId shard)> direct = [](ShardId /*shard*/) {};
+    /// Called repeatedly while neither the primary of `shard` nor a quorum has been heard for long.
+    std::function<void(ShardId shard)> cut_off = [](ShardId /*shard*/) {};
     /// Whether clients of this node have sent requests to `shard` since the last call.
     std::function<bool(ShardId shard)> was_used = [](ShardId /*shard*/) { return false; };
     /// Called with each message of a kind that this class does not handle.

@@ -9,6 +9,7 @@
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/updated_fields.h"
 
 namespace cloakroom {
 namespace {
@@ -328,6 +329,33 @@ void CrossShardLogins::OnTimeout(Job& job) {
 }
 
 /// Makes the session inaccessible, and offers it to the other shard.
+namespace {
+
+/// The changes in a Request::merge. They point into `merge` and `strings`.
+SetSessionRequest ChangesInMerge(std::string_view merge, std::vector<std::string_view>& strings) {
+  Op op;
+  if (!OpReader(merge).Next(op)) return {};
+  SessionMergeOp decoded;
+  CHECK(Decode(op, decoded, strings));
+  return {.deleted = decoded.deleted, .meta = decoded.meta, .fields = decoded.fields};
+}
+
+/// Applies SEEN again, because a SESSION.UPDATE may have run since the job began.
+void LeaveOutUpdated(const SessionSpace& sessions, const SessionView& session,
+                     CrossShardLogins::Request& request) {
+  if (!request.seen || InjectBug(Bug::kRotationUndoesUpdate)) return;
+  std::vector<std::string_view> strings;
+  SetSessionRequest changes = ChangesInMerge(request.merge, strings);
+  UpdateKeeper keeper(sessions, session, *request.seen);
+  keeper.Restrict(changes);
+  WriteBatch merge;
+  if (!changes.deleted.empty() || !changes.meta.empty() || !changes.fields.empty())
+    Add(merge, SessionMergeOp{{}, 0, changes.deleted, changes.meta, changes.fields});
+  request.merge = merge.bytes();
+}
+
+}  // namespace
+
 void CrossShardLogins::Park(Job& job) {
   DCHECK(job.stage == Stage::kNew && !job.outcome && batch_.empty());
   const PresentedToken token = job.request.token;
@@ -335,9 +363,11 @@ void CrossShardLogins::Park(Job& job) {
     return Finish(job, tl::unexpected(std::move(fits).error()));
   // A command may have changed the session's user, or revoked the login, since the job began.
   const SessionSpace& sessions = rpc_.sessions();
-  if (const auto found = sessions.Find(token.key, shard_.now());
-      found.entry != nullptr && found.view.user != job.owner)
-    return Finish(job, TryAgain("the session's user has changed"));
+  if (const auto found = sessions.Find(token.key, shard_.now()); found.entry != nullptr) {
+    if (found.view.user != job.owner)
+      return Finish(job, TryAgain("the session's user has changed"));
+    LeaveOutUpdated(sessions, found.view, job.request);
+  }
   const Result<TimeMs> checked = CheckAuthAt(sessions, sessions.FindNamespace(job.request.ns),
                                              job.user(), job.request.auth_at, 0, shard_.now());
   if (!checked && !InjectBug(Bug::kLoginOutlivesRevocation))
@@ -348,15 +378,9 @@ void CrossShardLogins::Park(Job& job) {
   if (!job.request.user.empty()) request.user = job.request.user;
   if (!job.request.to.empty()) request.to = job.request.to;
   request.reauth = job.request.is_login;
-  request.changes.if_version = job.request.if_version;
   std::vector<std::string_view> strings;
-  if (Op op; OpReader(job.request.merge).Next(op)) {
-    SessionMergeOp merge;
-    CHECK(Decode(op, merge, strings));
-    request.changes.deleted = merge.deleted;
-    request.changes.meta = merge.meta;
-    request.changes.fields = merge.fields;
-  }
+  request.changes = ChangesInMerge(job.request.merge, strings);
+  request.changes.if_version = job.request.if_version;
   request.login_key = job.request.login_key;
   Result<OutgoingSession> outgoing =
       BeginOutgoing(sessions, shown, request, shard_.now(), random_, job.new_token, batch_);

@@ -40,6 +40,7 @@ class CrossShardLogins {
     std::string to{};                   // the chosen token; with one, `user` may be empty
     bool is_login = true;
     std::optional<int64_t> if_version{};
+    std::optional<int64_t> seen{};
     std::optional<TimeMs> idle_ms{};
     std::optional<TimeMs> abs_ms{};
     std::string merge{};                    // a SessionMergeOp to apply, or empty

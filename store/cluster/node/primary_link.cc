@@ -77,7 +77,13 @@ void PrimaryLink::SetDetour(const PeerAddress& via) {
   Connect();
 }
 
+void PrimaryLink::Abandon() {
+  if (InjectBug(Bug::kWaitsOnSilentLink) || channels_ == nullptr || detour_) return;
+  if (!std::exchange(is_abandoned_, true)) Lost("neither it nor a quorum answers");
+}
+
 void PrimaryLink::TryDirect() {
+  is_abandoned_ = false;
   if (!is_needed_) detour_.reset();
   if (!detour_ || returning_ != nullptr || InjectBug(Bug::kStaysOnDetour)) return;
   returning_ = links_.Open(address_, node_, LinkUse::kCommands, [this](Result<StreamPtr> stream) {

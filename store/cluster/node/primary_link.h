@@ -36,6 +36,9 @@ class PrimaryLink {
   void SetDetour(const PeerAddress& via);
   /// Tries to connect directly again. The detour stays in use until that succeeds.
   void TryDirect();
+  /// Closes a direct connection to a primary that has fallen silent, so that its requests fail
+  /// instead of waiting for TCP to give up. Does so only once until TryDirect is called.
+  void Abandon();
   /// The node through which clients are forwarded. No value: the connection is direct.
   [[nodiscard]] const std::optional<PeerAddress>& detour() const { return detour_; }
   /// Keeps a connection from now on. Open implies it.
@@ -61,6 +64,7 @@ class PrimaryLink {
   std::unique_ptr<Timer> retry_;
   std::unique_ptr<Timer> farewell_;
   bool is_needed_ = false;
+  bool is_abandoned_ = false;
   NodeId node_ = kNoNode;
   PeerAddress address_;
   std::optional<PeerAddress> detour_;

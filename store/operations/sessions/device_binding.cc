@@ -65,7 +65,7 @@ bool IsRecentChallenge(const SessionDevice::Binding& binding, std::string_view t
 Result<std::optional<BindingOffer>> OfferBinding(const SessionSpace& space,
                                                  const PresentedToken& token, TimeMs now,
                                                  Random& random, WriteBatch& batch) {
-  TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  TRY(const OpenedSession opened, OpenSession(space, token, {.slide = false}, now, batch));
   const SessionView& session = opened.found.view;
   if (session.anonymous() || now - session.abs_start > kOfferMs || space.DeviceOf(session).is_bound)
     return std::nullopt;

@@ -62,11 +62,22 @@ std::optional<std::string> KnownSecret(const SessionView& session, const Remembe
   return IsSecretOf(remembered, secret) ? std::optional(secret) : std::nullopt;
 }
 
+/// Whether an earlier copy of the request may have taken the id `to`. A node resends RESUME if its
+/// reply is lost, and meanwhile another tab may have renewed or resumed the session.
+bool MayHaveTaken(const SessionSpace& space, const FoundSession& found, const SessionKey& to,
+                  TimeMs now) {
+  if (!IsResumed(space, found.view) || InjectBug(Bug::kResumeMeetsOwnId)) return false;
+  const SessionSpace::Found holder = space.Find(to, now);
+  return holder.entry == found.entry ||
+         (holder.entry == nullptr && holder.state != SessionSpace::TokenState::kUnknown);
+}
+
 /// The token for a resumed session. It stays in this shard, and scatters no further session.
 std::string ResumedToken(const SessionSpace& space, const FoundSession& found,
-                         const ResumeRequest& request, Random& random) {
+                         const ResumeRequest& request, TimeMs now, Random& random) {
   const uint16_t of_user = SlotOf(found.view.user);
   if (request.to && space.IsOpen(request.to->key.slot()) &&
+      !MayHaveTaken(space, found, request.to->key, now) &&
       (request.to->key.slot() == of_user || found.key.slot() != of_user || request.may_scatter))
     return std::string(request.to->text);
   return IssueToken(found.key.slot(), random);
@@ -79,10 +90,16 @@ SessionPutOp Restarted(const SessionSpace& space, const FoundSession& found,
   SessionPutOp op = UnchangedPut(space, found);
   op.seen = now;
   // A preset's absolute timeout counts from the last password check.
-  op.abs_start = policy.preset == PolicyPreset::kNone ? now : std::max(op.auth_at, op.created);
+  const TimeMs start =
+      policy.preset == PolicyPreset::kNone ? now : std::max(op.auth_at, op.created);
   op.idle_ms = request.idle_ms.value_or(op.idle_ms);
-  op.abs_ms = now - op.abs_start + request.abs_ms.value_or(policy.abs_ms);
+  op.abs_ms = now - start + request.abs_ms.value_or(policy.abs_ms);
   CutToPreset(policy, op.idle_ms, op.abs_ms);
+  // Sockets close when the AuthMark changes, so the start must move even under a preset.
+  const TimeMs moved_ms = (std::max<TimeMs>(op.abs_start - start, 0) + 1) % kSecondMs;
+  const TimeMs shift_ms = InjectBug(Bug::kResumeKeepsMark) ? 0 : std::min(moved_ms, now - start);
+  op.abs_start = start + shift_ms;
+  op.abs_ms -= shift_ms;
   ++op.version;
   op.by_put = op.has_fields = op.orders_fields = true;
   return op;
@@ -122,7 +139,7 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
                                                     const PresentedToken& token,
                                                     const RememberRequest& request, TimeMs now,
                                                     Random& random, WriteBatch& batch) {
-  TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  TRY(const OpenedSession opened, OpenSession(space, token, {.slide = false}, now, batch));
   const FoundSession& found = opened.found;
   const SessionView& session = found.view;
   if (found.old_token) return Fail(Code::kNoSession, "a ROTATE has replaced this token");
@@ -164,11 +181,16 @@ Result<std::optional<IssuedSecret>> RememberSession(const SessionSpace& space,
 std::optional<FoundSession> FindRemembered(const SessionSpace& space, std::string_view ns,
                                            std::string_view secret, TimeMs now) {
   const FoundSession found = FindByDeviceId(space, ns, secret, now);
-  if (!found.is_device() || IsOverPreset(space, found.view, now)) return std::nullopt;
+  if (found.entry == nullptr) return std::nullopt;
+  if (InjectBug(Bug::kPresetHidesSecret) && !MayResume(space, found, now)) return std::nullopt;
   const std::optional<Remembered> remembered = space.DeviceOf(found.view).remembered;
   const bool is_valid =
       remembered && now < found.view.created + remembered->until && IsSecretOf(*remembered, secret);
   return is_valid ? std::optional(found) : std::nullopt;
+}
+
+bool MayResume(const SessionSpace& space, const FoundSession& found, TimeMs now) {
+  return found.is_device() && !IsOverPreset(space, found.view, now);
 }
 
 bool IsResumed(const SessionSpace& space, const SessionView& session) {
@@ -192,7 +214,7 @@ Result<IssuedSession> ResumeSession(const SessionSpace& space, const FoundSessio
                            session.deadline(), session.abs(),    {}};
   }
 
-  std::string token = ResumedToken(space, found, request, random);
+  std::string token = ResumedToken(space, found, request, now, random);
   const SessionKey next = KeyOfToken(token);
   TRY_VOID(CheckUnused(space, next, now));
   SessionPutOp put = Restarted(space, found, request, now);

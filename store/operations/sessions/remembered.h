@@ -38,10 +38,13 @@ struct IssuedSecret {
                                                                   TimeMs now, Random& random,
                                                                   WriteBatch& batch);
 
-/// The session whose secret is the untrusted `secret`, or nullopt.
+/// The session whose secret is the untrusted `secret`, or nullopt. It may have expired under its
+/// preset, which a laxer preset would undo: see MayResume.
 [[nodiscard]] std::optional<FoundSession> FindRemembered(const SessionSpace& space,
                                                          std::string_view ns,
                                                          std::string_view secret, TimeMs now);
+/// Whether the preset lets a session from FindRemembered be resumed.
+[[nodiscard]] bool MayResume(const SessionSpace& space, const FoundSession& found, TimeMs now);
 
 /// Whether the session was resumed after its last password check. That check then does not vouch
 /// for whoever has the token.
@@ -56,7 +59,7 @@ struct ResumeRequest {
 };
 /// Gives the session a new token, ends all earlier ones, and deletes its fields. It keeps its
 /// handle, meta and secret, and the time of its last password check. A twin changes nothing.
-///   found   from FindRemembered, in an open slot
+///   found   a session that MayResume, in an open slot
 ///   errors  kVerbatim  EXISTS, and those of FitQuota
 [[nodiscard]] Result<IssuedSession> ResumeSession(const SessionSpace& space,
                                                   const FoundSession& found,

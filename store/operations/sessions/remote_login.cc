@@ -94,7 +94,7 @@ OutgoingSession OutgoingOf(const SessionSpace& space, const SessionSpace::Found&
 Result<OutgoingSession> BeginOutgoing(const SessionSpace& space, const PresentedToken& token,
                                       const RotateRequest& request, TimeMs now, Random& random,
                                       std::string& new_token, WriteBatch& batch) {
-  TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  TRY(const OpenedSession opened, OpenSession(space, token, {.slide = false}, now, batch));
   const SessionView& view = opened.found.view;
   if (!view.anonymous() && !request.to)
     return Fail(Code::kUserMismatch, "the session belongs to another user");

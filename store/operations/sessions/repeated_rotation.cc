@@ -13,12 +13,15 @@ bool MayRepeat(const SessionSpace& space, const SessionKey& token,
          space.PolicyOf(&space.NamespaceOf(session)).repeat_rotation;
 }
 
+// Only a repeat ends the grace period before the time of the rotation.
+void MarkAsRepeat(SessionRotateOp& op, TimeMs now) { op.grace_until = now - 1; }
+
 bool HasJustRepeated(const SessionSpace& space, const SessionKey& token, TimeMs grace_ms,
                      TimeMs now) {
   const std::optional<RotatedToken> rotated = space.RotatedTokenAt(token, now);
   CHECK(rotated.has_value());
-  // Only a repeat ends the grace period before the time of the rotation.
-  return (rotated->grace_until < rotated->rotated_at && now < rotated->rotated_at + grace_ms) ||
+  const bool is_repeat = rotated->grace_until < rotated->rotated_at;
+  return (is_repeat && now < rotated->rotated_at + grace_ms) ||
          InjectBug(Bug::kRepeatKeepsSuccessor);
 }
 

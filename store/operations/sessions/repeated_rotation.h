@@ -33,6 +33,8 @@ namespace cloakroom {
 [[nodiscard]] bool MayRepeat(const SessionSpace& space, const SessionKey& token,
                              const SessionSpace::Found& found);
 
+/// Marks a rotation as a repeat, for HasJustRepeated. Its old token gets no grace period.
+void MarkAsRepeat(SessionRotateOp& op, TimeMs now);
 /// Whether the rotated `token` has repeated its rotation less than `grace_ms` ago.
 [[nodiscard]] bool HasJustRepeated(const SessionSpace& space, const SessionKey& token,
                                    TimeMs grace_ms, TimeMs now);

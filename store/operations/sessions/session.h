@@ -137,17 +137,18 @@ struct OpenedSession {
   TimeMs deadline = 0;
   bool slid = false;  // the batch has a SessionSlideOp for this use
 };
+struct OpenMode {
+  /// Record the use, if that moves the deadline by at least min(quantum-ms, 5 % of idle).
+  bool slide = false;
+  bool may_write = true;   // false: add nothing to the batch, not even a revocation for token reuse
+  bool record_use = true;  // with `slide`, also update the access clock that eviction uses
+};
 /// Finds the live session of a token, and may record its use, which extends ("slides") its
 /// deadline.
-///   slide       record the use, if that moves the deadline by at least min(quantum-ms, 5 % of
-///               idle)
-///   may_write   false: add nothing to `batch`, not even a revocation for token reuse
-///   record_use  with `slide`, also update the access clock that eviction uses
-///   errors      kNoSession
+///   errors  kNoSession
 [[nodiscard]] Result<OpenedSession> OpenSession(const SessionSpace& space,
-                                                const PresentedToken& token, bool slide,
-                                                bool may_write, TimeMs now, WriteBatch& batch,
-                                                bool record_use = true);
+                                                const PresentedToken& token, OpenMode mode,
+                                                TimeMs now, WriteBatch& batch);
 /// Lifts the early deadline of an unread session, for a read that does not extend it.
 void RecordFirstRead(const SessionSpace& space, const FoundSession& found, TimeMs now,
                      WriteBatch& batch);
@@ -162,6 +163,7 @@ struct SetSessionRequest {
   std::optional<TimeMs> idle_ms{};  // in [1, kSpanMsMax]
   std::optional<TimeMs> abs_ms{};   // in [1, kSpanMsMax]; counts from the login
   bool logout = false;              // the session becomes anonymous
+  std::optional<int64_t> seen{};    // the option SEEN, which the caller applies: see UpdateKeeper
 };
 /// Merges fields and meta into a session, and records its use. Returns the new version. After a
 /// logout, this function, PutSession and RotateSession require a version that is not older than

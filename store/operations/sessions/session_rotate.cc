@@ -91,13 +91,13 @@ bool KeepsSuccessor(const SessionSpace& space, const PresentedToken& token,
 
 /// Checks that this shard can currently store the new token.
 Result<void> CheckPlace(const SessionSpace& space, const RotateRequest& request,
-                        std::string_view user, bool login, TimeMs now) {
+                        std::string_view user, bool gets_user, TimeMs now) {
   if (!request.to && user.empty()) return {};
   const uint16_t slot = request.to ? request.to->key.slot() : SlotOf(user);
   if (space.Owns(slot) && !space.IsOpen(slot))
     return Fail(Code::kVerbatim, "TRYAGAIN The {}'s slot is migrating to another shard",
                 request.to ? "id" : "user");
-  if (!space.Owns(slot) && (login || request.to))
+  if (!space.Owns(slot) && (gets_user || request.to))
     return Fail(Code::kVerbatim,
                 "CROSSSLOT The {} to another shard, so this cannot be part of a transaction or "
                 "script",
@@ -109,43 +109,43 @@ Result<void> CheckPlace(const SessionSpace& space, const RotateRequest& request,
 Result<IssuedSession> ReplaceToken(const SessionSpace& space, const PresentedToken& token,
                                    const FoundSession& found, const RotateRequest& request,
                                    TimeMs now, Random& random, WriteBatch& batch) {
-  const bool checked = request.IsLogin();
+  const bool is_login = request.IsLogin();
   const SessionView& view = found.view;
   const Namespace& ns = space.NamespaceOf(view);
   const SessionPolicy& policy = space.PolicyOf(&ns);
   const std::string_view user = request.user.value_or(view.user);
-  const bool login = user != view.user;
-  DCHECK(!login || view.anonymous());    // a session never passes from one user to another
-  DCHECK(!found.is_repeat || !checked);  // a token past its grace period cannot log in
-  TRY_VOID(CheckPlace(space, request, user, login, now));
+  const bool gets_user = user != view.user;
+  DCHECK(!gets_user || view.anonymous());  // a session never passes from one user to another
+  DCHECK(!found.is_repeat || !is_login);   // a token past its grace period cannot log in
+  TRY_VOID(CheckPlace(space, request, user, gets_user, now));
   TRY(std::optional<SessionMergeOp> merge, MergeOf(space, found, request.changes));
   SessionRotateOp op;
   op.key = found.key;
-  op.awaits_use = policy.repeat_rotation && !checked;
+  op.awaits_use = policy.repeat_rotation && !is_login;
   op.repeats = found.is_repeat;
   const uint16_t slot = op.awaits_use ? found.key.slot() : SlotFor(space, user, token.key);
-  op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(checked, policy))
+  op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(is_login, policy))
                         : IssueNonce(slot, random);
   // Set `disarms` for a reported login, since timestamps cannot tell two logins in one millisecond
   // apart.
   op.disarms =
-      RevokesOldTokens(space, view, request, now) || (checked && space.writer().reports_logins());
-  op.grace_until = checked ? now : now + request.grace_ms.value_or(policy.grace_ms);
-  if (op.repeats) op.grace_until = now - 1;  // see HasJustRepeated
+      RevokesOldTokens(space, view, request, now) || (is_login && space.writer().reports_logins());
+  op.grace_until = is_login ? now : now + request.grace_ms.value_or(policy.grace_ms);
+  if (op.repeats) MarkAsRepeat(op, now);
   op.tombstone_ms = policy.tombstone_ms;
   op.user = user;
   op.seen = now;
   TRY(op.auth_at,
-      CheckAuthAt(space, &ns, user, request.auth_at, checked ? now : view.auth_at, now));
-  op.abs_start = checked ? now : view.abs_start;
-  op.idle_ms = login ? policy.idle_ms : view.idle_ms;
-  op.abs_ms = login ? policy.abs_ms : view.abs_ms;
+      CheckAuthAt(space, &ns, user, request.auth_at, is_login ? now : view.auth_at, now));
+  op.abs_start = is_login ? now : view.abs_start;
+  op.idle_ms = gets_user ? policy.idle_ms : view.idle_ms;
+  op.abs_ms = gets_user ? policy.abs_ms : view.abs_ms;
   SetLifetimes(request.changes, policy, now, op);
-  op.version = view.version + (login || merge ? 1 : 0);
+  op.version = view.version + (gets_user || merge ? 1 : 0);
 
   IssuedSession issued;
-  if (login || request.cap) {
-    const SessionKey* const self = login ? nullptr : &found.key;
+  if (gets_user || request.cap) {
+    const SessionKey* const self = gets_user ? nullptr : &found.key;
     TRY(issued.evicted, EnforceLimit(space, &ns, user, request.cap, self, now, batch));
   }
   if (policy.quota.any()) [[unlikely]]
@@ -154,7 +154,7 @@ Result<IssuedSession> ReplaceToken(const SessionSpace& space, const PresentedTok
   issued.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
   op.next = KeyOfToken(issued.token);
   DCHECK(op.next.slot() == op.nonce.slot());  // or IsOutgoing would take the session for parked
-  DCHECK(!login || request.to || op.next.slot() == SlotOf(user));
+  DCHECK(!gets_user || request.to || op.next.slot() == SlotOf(user));
   space.PrefetchBucket(op.next);  // prefetch the bucket for the new token
   issued.handle = view.handle();
   issued.version = op.version;
@@ -205,12 +205,12 @@ Result<IssuedSession> RotateSession(const SessionSpace& space, const PresentedTo
   if (std::optional<std::string> earlier = EarlierSuccessor(space, token, request, now)) {
     PresentedToken successor(*earlier);
     successor.is_from_client = false;
-    TRY(const OpenedSession opened, OpenSession(space, successor, true, true, now, batch));
+    TRY(const OpenedSession opened, OpenSession(space, successor, {.slide = true}, now, batch));
     return SameAnswer(*std::move(earlier), opened);
   }
   PresentedToken presented = token;
   presented.may_repeat = !request.IsLogin();
-  TRY(const OpenedSession opened, OpenSession(space, presented, false, true, now, batch));
+  TRY(const OpenedSession opened, OpenSession(space, presented, {.slide = false}, now, batch));
   const FoundSession& found = opened.found;
   const bool keeps_successor = KeepsSuccessor(space, token, found, request, now);
   if (found.is_repeat) [[unlikely]] {

@@ -95,6 +95,9 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
   DCHECK(found.cut && !found.is_dormant);
   SessionPutOp op = UnchangedPut(space, found);
   if (found.state != SessionSpace::TokenState::kEnded) return Add(batch, op);
+  // Its client is told that the session has ended, so a failover and a laxer preset must not revive
+  // it.
+  batch.Require(AckLevel::kReplicas);
   // End the session now, not retroactively, because nodes free expired sessions at different times.
   op.idle_ms = space.View(*found.entry).idle_ms;
   op.abs_ms = now - op.abs_start;

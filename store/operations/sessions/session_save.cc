@@ -4,6 +4,7 @@
 
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
+#include "store/operations/sessions/device.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session.h"
@@ -11,6 +12,7 @@
 #include "store/operations/sessions/token.h"
 #include "store/operations/sessions/undelivered.h"
 #include "store/operations/sessions/unread.h"
+#include "store/operations/sessions/updated_fields.h"
 #include "store/sessions/value/session_draft.h"
 
 namespace cloakroom {
@@ -101,6 +103,15 @@ SessionKey FreeKey(const SessionSpace& space, const PresentedToken& id, TimeMs n
   return is_free && id.text.size() >= kForeignTokenCharsMin ? id.key : ScopedKey(id.key, id.ns);
 }
 
+/// What a session that restarts for the same user keeps of its device: the record of updated
+/// fields. Requests that read the old session can still save under its id.
+SessionDevice UpdatesOf(SessionDevice known) {
+  SessionDevice kept;
+  kept.updates = std::move(known.updates);
+  kept.updates_forgotten = known.updates_forgotten;
+  return kept;
+}
+
 /// Writes a whole session. The timeouts restart if the session is new or a user logs in. `old` is
 /// the live session with this id, or nullptr.
 Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id,
@@ -133,6 +144,14 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
   op.seen = now;
   SetLifetimes({.idle_ms = request.idle_ms, .abs_ms = kSpanMsMax}, policy, now, op);
   ++op.version;
+  std::optional<DeviceChange> updates;
+  if (old != nullptr && is_login && user == old_user && !InjectBug(Bug::kRestartForgetsUpdates)) {
+    // No later update would skip the lost versions, because the restarted session counts as new.
+    SessionDevice device = space.DeviceOf(old->view);
+    op.version += SkipLostVersions(space, old->view, now, device);
+    if (const SessionDevice kept = UpdatesOf(std::move(device)); kept.is_extended())
+      updates.emplace(op.key, op.version, kept);
+  }
   op.by_put = op.has_fields = op.orders_fields = true;
   op.has_meta = !request.meta.empty();
   op.meta = request.meta;
@@ -165,6 +184,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id
       AddEnd(space, *ns, op.key, SessionEnd::kDestroyed, now, batch);
   }
   Add(batch, op);
+  if (updates) Add(batch, updates->op());
   return SavedSession{op.handle, user, is_login, old != nullptr && ends};
 }
 
@@ -202,7 +222,7 @@ Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const
                                                 const SaveRequest& request, TimeMs now,
                                                 Random& random, WriteBatch& batch) {
   const PresentedToken token = TokenOfId(space, id, now);
-  const Result<OpenedSession> opened = OpenSession(space, token, false, true, now, batch);
+  const Result<OpenedSession> opened = OpenSession(space, token, {.slide = false}, now, batch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
     if (request.handle || request.only_existing) return std::nullopt;

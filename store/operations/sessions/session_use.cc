@@ -155,9 +155,8 @@ Result<std::optional<SessionMergeOp>> MergeOf(const SessionSpace& space,
 }
 
 Result<OpenedSession> OpenSession(const SessionSpace& space, const PresentedToken& token,
-                                  bool slide, bool may_write, TimeMs now, WriteBatch& batch,
-                                  bool record_use) {
-  OpenedSession opened{LookUp(space, token, may_write, now, batch), 0, 0};
+                                  OpenMode mode, TimeMs now, WriteBatch& batch) {
+  OpenedSession opened{LookUp(space, token, mode.may_write, now, batch), 0, 0};
   if (opened.found.state != TokenState::kLive) {
     if (IsOutgoing(space, opened.found, now))
       return Fail(Code::kVerbatim, "TRYAGAIN The session is migrating to another shard");
@@ -172,8 +171,8 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const PresentedToke
     opened.seen = opened.found.view.created;
     opened.deadline = SlidDeadline(opened.found.view, opened.seen);
   }
-  if (slide && record_use) RecordUseInMemory(opened.found, now);
-  if (slide && may_write) RecordUse(space, opened, now, batch);
+  if (mode.slide && mode.record_use) RecordUseInMemory(opened.found, now);
+  if (mode.slide && mode.may_write) RecordUse(space, opened, now, batch);
   return opened;
 }
 
@@ -186,7 +185,7 @@ void RecordFirstRead(const SessionSpace& space, const FoundSession& found, TimeM
 
 Result<uint32_t> SetSession(const SessionSpace& space, const PresentedToken& token,
                             const SetSessionRequest& request, TimeMs now, WriteBatch& batch) {
-  TRY(OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  TRY(OpenedSession opened, OpenSession(space, token, {.slide = false}, now, batch));
   const SessionView& view = opened.found.view;
   const Namespace& ns = space.NamespaceOf(view);
   TRY_VOID(CheckVersions(view, *ns.names, request));
@@ -207,7 +206,7 @@ Result<uint32_t> SetSession(const SessionSpace& space, const PresentedToken& tok
 Result<int64_t> IncrementSession(const SessionSpace& space, const PresentedToken& token,
                                  std::string_view field, int64_t increment, TimeMs now,
                                  WriteBatch& batch) {
-  TRY(OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  TRY(OpenedSession opened, OpenSession(space, token, {.slide = false}, now, batch));
   const SessionView& view = opened.found.view;
   const Namespace& ns = space.NamespaceOf(view);
   int64_t value = 0;
@@ -227,7 +226,7 @@ Result<int64_t> IncrementSession(const SessionSpace& space, const PresentedToken
 
 Result<TimeMs> TouchSession(const SessionSpace& space, const PresentedToken& token,
                             std::optional<TimeMs> idle_ms, TimeMs now, WriteBatch& batch) {
-  TRY(OpenedSession opened, OpenSession(space, token, !idle_ms, true, now, batch));
+  TRY(OpenedSession opened, OpenSession(space, token, {.slide = !idle_ms}, now, batch));
   SessionView& view = opened.found.view;
   if (idle_ms) CutToPreset(space.PolicyOf(&space.NamespaceOf(view)), *idle_ms, view.abs_ms);
   if (idle_ms && *idle_ms != view.idle_ms) {

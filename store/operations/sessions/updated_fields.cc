@@ -4,6 +4,7 @@
 #include <set>
 
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
 
 namespace cloakroom {
 
@@ -24,6 +25,18 @@ void RecordUpdate(const SessionMergeOp& op, SessionDevice& device) {
   if (dropped == updates.rend()) return;
   device.updates_forgotten = dropped->version;
   updates.erase(updates.begin(), dropped.base());
+}
+
+uint32_t SkipLostVersions(const SessionSpace& space, const SessionView& session, TimeMs now,
+                          SessionDevice& device) {
+  constexpr uint32_t kLostWritesMax = 1 << 20;
+  constexpr uint32_t kVersionMax = 1
+                                   << 30;  // Clients may keep a version in a signed 32-bit integer.
+  if (session.created + device.skipped_at > space.possible_loss() ||
+      session.version >= kVersionMax || InjectBug(Bug::kUpdateReusesVersion))
+    return 0;
+  device.skipped_at = std::max<TimeMs>(now - session.created, 0);
+  return kLostWritesMax;
 }
 
 std::vector<std::string> UpdatedFields(const SessionSpace& space, const SessionView& session,

@@ -18,6 +18,12 @@ namespace cloakroom {
 /// see SessionDevice::updates_forgotten.
 void RecordUpdate(const SessionMergeOp& op, SessionDevice& device);
 
+/// How many versions the next update of `session` must skip, which it notes in `device`. A request
+/// may have read a version that a crash or failover then lost. An update with that version, or an
+/// earlier one, would seem to have preceded the read. One skip after each possible loss suffices.
+[[nodiscard]] uint32_t SkipLostVersions(const SessionSpace& space, const SessionView& session,
+                                        TimeMs now, SessionDevice& device);
+
 /// The sorted names of the fields that SESSION.UPDATE has set or removed after `version`. If the
 /// session no longer knows them all, they include every field that has changed since.
 [[nodiscard]] std::vector<std::string> UpdatedFields(const SessionSpace& space,

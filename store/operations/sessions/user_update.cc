@@ -4,6 +4,7 @@
 #include <deque>
 
 #include "store/base/check.h"
+#include "store/base/inject_bug.h"
 #include "store/operations/sessions/device.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session_rules.h"
@@ -18,6 +19,13 @@ FoundSession FindByHandle(const SessionSpace& space, const Namespace* ns, std::s
   if (ns == nullptr || !parsed) return {};
   const std::optional<SessionKey> key = space.users().FindHandle(*ns, user, *parsed, now);
   return key ? FindSession(space, *key, now) : FoundSession();
+}
+
+void SessionSlice::Add(const FoundSession& found) {
+  if (found.is_device())
+    sessions.push_back(found);
+  else if (found.cut && !InjectBug(Bug::kPresetHidesUpdate))
+    expired.push_back(found);
 }
 
 SessionSlice SliceOfUser(const SessionSpace& space, const Namespace* ns, std::string_view user,
@@ -37,9 +45,9 @@ SessionSlice SliceOfUser(const SessionSpace& space, const Namespace* ns, std::st
       return false;
     }
     const FoundSession found = FindSession(space, key, now);
-    if (!found.is_device() || !space.Owns(key.slot())) return true;
+    if (found.entry == nullptr || !space.Owns(key.slot())) return true;
     bytes += found.entry->plain_size() + found.view.field_count * kItemCostBytes + change_bytes;
-    slice.sessions.push_back(found);
+    slice.Add(found);
     return true;
   };
   if (!from) from.emplace().bytes.fill('\x80');  // Handles compare as signed bytes.
@@ -71,16 +79,22 @@ Result<void> UpdateSessions(const SessionSpace& space, std::span<const FoundSess
                             WriteBatch& batch) {
   std::vector<SessionMergeOp> merges;
   std::deque<DeviceChange> records;
+  const bool is_recorded = records_names && !(changes.deleted.empty() && changes.fields.empty());
   for (const FoundSession& found : sessions) {
     DCHECK(found.is_device() && found.view.ns == sessions.front().view.ns);
     if (changes.if_version) TRY_VOID(CheckVersion(found.view, changes.if_version));
-    TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, found, changes));
-    if (!merge) continue;
-    merges.push_back(*merge);
-    if (!records_names || (merge->deleted.empty() && merge->fields.empty())) continue;
+    TRY(const std::optional<SessionMergeOp> change, MergeOf(space, found, changes));
+    if (!is_recorded || (!change && InjectBug(Bug::kUpdateSkipsAbsent))) {
+      if (change) merges.push_back(*change);
+      continue;
+    }
+    // Record even the removal of a field that the session lacks: a request may be about to set it.
     SessionDevice device = space.DeviceOf(found.view);
-    RecordUpdate(*merge, device);
-    merges.push_back(records.emplace_back(found.key, merge->version, device).op());
+    const uint32_t version =
+        found.view.version + 1 + SkipLostVersions(space, found.view, now, device);
+    merges.push_back({found.key, version, changes.deleted, changes.meta, changes.fields});
+    RecordUpdate(merges.back(), device);
+    merges.push_back(records.emplace_back(found.key, version, device).op());
   }
   if (merges.empty()) return {};
   const Namespace& ns = space.NamespaceOf(sessions.front().view);

@@ -20,7 +20,13 @@ struct SessionSlice {
   static constexpr size_t kBytesMax = 512 << 10;
 
   std::vector<FoundSession> sessions;
+  /// Sessions that have expired only under their preset. Unless they are ended, a laxer preset
+  /// would revive them without the update.
+  std::vector<FoundSession> expired;
   std::optional<SessionHandle> next;  // where the next slice begins; none: this is the last
+
+  /// Adds `found` to the list that it belongs to, if any.
+  void Add(const FoundSession& found);
 };
 /// The slice that begins at `from`, or the first one. Slices follow the order of the handles, which
 /// neither a use nor a rotation changes, so together they have each session that lived throughout.

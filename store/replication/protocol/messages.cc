@@ -109,9 +109,10 @@ void AppendAck(std::string& out, const Ack& ack) {
   const size_t start = OpenMessage(out, MessageKind::kAck);
   AppendVarint(out, ack.applied);
   AppendVarint(out, ack.disk);
-  if (ack.password_fingerprint != 0 || ack.last_backup_ms != 0)
-    AppendVarint(out, ack.password_fingerprint);
-  if (ack.last_backup_ms != 0) AppendInt(out, ack.last_backup_ms);
+  const bool has_backup = ack.last_backup_ms != 0 || ack.sent_us != 0;
+  if (ack.password_fingerprint != 0 || has_backup) AppendVarint(out, ack.password_fingerprint);
+  if (has_backup) AppendInt(out, ack.last_backup_ms);
+  if (ack.sent_us != 0) AppendInt(out, ack.sent_us);
   CloseMessage(out, start);
 }
 
@@ -122,6 +123,7 @@ Result<Ack> DecodeAck(std::string_view payload) {
   ack.disk = in.Varint();
   if (in.left() > 0) ack.password_fingerprint = in.Varint();
   if (in.left() >= sizeof(TimeMs)) ack.last_backup_ms = in.Int<TimeMs>();
+  if (in.left() >= sizeof(int64_t)) ack.sent_us = in.Int<int64_t>();
   if (!in.ok()) return Malformed("acknowledgement");
   return ack;
 }
@@ -156,7 +158,8 @@ void AppendHeartbeat(std::string& out, const Heartbeat& heartbeat) {
   AppendInt(out, heartbeat.now_ms);
   AppendVarint(out, static_cast<uint64_t>(heartbeat.behind_ms));
   heartbeat.offsets.AppendTo(out);
-  if (heartbeat.last_backup_ms != 0) AppendInt(out, heartbeat.last_backup_ms);
+  if (heartbeat.last_backup_ms != 0 || heartbeat.echo_us) AppendInt(out, heartbeat.last_backup_ms);
+  if (heartbeat.echo_us) AppendInt(out, *heartbeat.echo_us);
   CloseMessage(out, start);
 }
 
@@ -172,7 +175,9 @@ Result<Heartbeat> DecodeHeartbeat(std::string_view payload) {
   if (in.left() == 0) return heartbeat;
   std::string_view rest = payload.substr(payload.size() - in.left());
   TRY(heartbeat.offsets, WallOffsets::Decode(rest));
-  if (rest.size() >= sizeof(TimeMs)) heartbeat.last_backup_ms = LoadInt<TimeMs>(rest.data());
+  ByteReader tail(rest);
+  if (tail.left() >= sizeof(TimeMs)) heartbeat.last_backup_ms = tail.Int<TimeMs>();
+  if (tail.left() >= sizeof(int64_t)) heartbeat.echo_us = tail.Int<int64_t>();
   return heartbeat;
 }
 

@@ -64,6 +64,7 @@ struct Ack {
   uint64_t disk = 0;                  // the newest synced record; 0: it has no log on disk
   uint64_t password_fingerprint = 0;  // see password_fingerprint.h
   TimeMs last_backup_ms = 0;          // see LastBackup
+  int64_t sent_us = 0;                // the sender's boot clock, for Heartbeat::echo_us; 0: none
 };
 
 /// The primary's answer to Hello: what follows, and the lineage of its records.
@@ -81,6 +82,9 @@ struct Heartbeat {
   TimeMs behind_ms = 0;       // the sender's own lag, if it follows another node
   WallOffsets offsets{};      // wall-clock offsets that are new to the replica
   TimeMs last_backup_ms = 0;  // see LastBackup
+  /// The replica's last Ack::sent_us, or 0 if the sender lacks the primary's lease. It tells the
+  /// replica by its own clock how old the heartbeat is at most. Older builds send none.
+  std::optional<int64_t> echo_us{};
 };
 
 struct Publish {

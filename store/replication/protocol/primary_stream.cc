@@ -138,8 +138,11 @@ bool PrimaryStream::HasMore() const {
 
 void PrimaryStream::AppendHeartbeat(std::string& out) {
   const WallOffsets& offsets = source_.offsets();
-  cloakroom::AppendHeartbeat(out, {source_.log().last(), source_.now(), source_.behind_ms(),
-                                   offsets.After(offsets_sent_), source_.last_backup_ms()});
+  Heartbeat heartbeat{source_.log().last(), source_.now(), source_.behind_ms(),
+                      offsets.After(offsets_sent_), source_.last_backup_ms()};
+  if (const std::optional<bool> holds_lease = source_.HoldsLease())
+    heartbeat.echo_us = *holds_lease ? ack_.sent_us : 0;
+  cloakroom::AppendHeartbeat(out, heartbeat);
   offsets_sent_ = offsets.newest_since();
 }
 

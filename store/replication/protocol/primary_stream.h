@@ -28,6 +28,8 @@ class StreamSource {
   [[nodiscard]] virtual TimeMs now() const = 0;
   /// This node's own lag, if it follows another node.
   [[nodiscard]] virtual TimeMs behind_ms() const = 0;
+  /// Whether this node holds the primary's lease. No value: it is not in a cluster.
+  [[nodiscard]] virtual std::optional<bool> HoldsLease() const { return std::nullopt; }
   [[nodiscard]] virtual const WallOffsets& offsets() const = 0;
   /// The unix time of the last backup; 0: none.
   [[nodiscard]] virtual TimeMs last_backup_ms() const { return 0; }

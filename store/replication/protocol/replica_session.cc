@@ -103,6 +103,7 @@ Result<void> ReplicaSession::Take(const Message& message) {
       behind_ms_ = heartbeat.behind_ms;
       if (state_ == State::kRecords && heartbeat.newest <= target_.newest().sequence)
         complete_ms_ = heartbeat.now_ms;
+      TakeEcho(heartbeat);
       target_.OnLastBackup(heartbeat.last_backup_ms);
       if (state_ >= State::kSnapshot) target_.OnPrimaryTime(heartbeat.now_ms, heartbeat.offsets);
       return {};
@@ -146,6 +147,21 @@ Result<void> ReplicaSession::TakeWelcome(const Message& message) {
   snapshot_ = std::make_unique<SnapshotStream>(*keys);
   state_ = State::kSnapshot;
   return {};
+}
+
+void ReplicaSession::TakeEcho(const Heartbeat& heartbeat) {
+  if (!heartbeat.echo_us) return confirmed_us_.reset();
+  ConfirmEcho();
+  // Keep a waiting echo, or a replica that always lags a little would never confirm one.
+  if (echo_us_ != 0) return;
+  echo_us_ = *heartbeat.echo_us;
+  echo_record_ = heartbeat.newest;
+  ConfirmEcho();
+}
+
+void ReplicaSession::ConfirmEcho() {
+  if (echo_us_ != 0 && state_ == State::kRecords && target_.newest().sequence >= echo_record_)
+    confirmed_us_ = std::exchange(echo_us_, 0);
 }
 
 Result<void> ReplicaSession::TakeSnapshot(std::string_view bytes) {

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -84,6 +85,9 @@ class ReplicaSession {
   [[nodiscard]] uint64_t primary_newest() const { return primary_newest_; }
   /// The time of the last heartbeat at which this replica had all of the primary's records, or 0.
   [[nodiscard]] TimeMs complete_ms() const { return complete_ms_; }
+  /// The newest Heartbeat::echo_us for which this replica has all records, or 0. No value: the
+  /// primary sends no echoes.
+  [[nodiscard]] std::optional<int64_t> confirmed_us() const { return confirmed_us_; }
   [[nodiscard]] const Welcome& welcome() const { return welcome_; }
   [[nodiscard]] uint64_t snapshot_bytes() const {
     return snapshot_ == nullptr ? 0 : snapshot_->bytes();
@@ -93,6 +97,8 @@ class ReplicaSession {
   [[nodiscard]] Result<bool> ReadLine(std::string& out);
   [[nodiscard]] Result<void> Take(const Message& message);
   [[nodiscard]] Result<void> TakeWelcome(const Message& message);
+  void TakeEcho(const Heartbeat& heartbeat);
+  void ConfirmEcho();
   [[nodiscard]] Result<void> TakeSnapshot(std::string_view bytes);
   [[nodiscard]] Result<void> TakeRecord(std::string_view payload);
 
@@ -105,6 +111,9 @@ class ReplicaSession {
   uint64_t primary_newest_ = 0;
   TimeMs behind_ms_ = 0;
   TimeMs complete_ms_ = 0;
+  std::optional<int64_t> confirmed_us_ = 0;
+  int64_t echo_us_ = 0;       // an echo that has overtaken its records, or 0
+  uint64_t echo_record_ = 0;  // the last of those records
   bool is_redis_ = false;
   bool denied_ = false;
   bool asked_to_take_over_ = false;  // a takeover request is unanswered

@@ -25,7 +25,13 @@ void ReadExtension(ByteReader& in, SessionDevice& device) {
   device.resumed_auth = in.Varint();
   device.updates_forgotten = static_cast<uint32_t>(in.Varint());
   while (in.left() > 0) {
-    const SessionDevice::Update update{in.Sized(), static_cast<uint32_t>(in.Varint())};
+    const std::string_view text = in.Sized();
+    if (in.left() == 0) {
+      ByteReader last(text);
+      device.skipped_at = ReadDeviceAge(last);
+      return;
+    }
+    const SessionDevice::Update update{text, static_cast<uint32_t>(in.Varint())};
     if (in.ok()) device.updates.push_back(update);
   }
 }
@@ -43,6 +49,10 @@ void AppendExtension(std::string& out, const SessionDevice& device) {
     AppendSized(out, update.name);
     AppendVarint(out, update.version);
   }
+  if (device.skipped_at == 0) return;
+  std::string last;
+  AppendVarint(last, static_cast<uint64_t>(device.skipped_at));
+  AppendSized(out, last);
 }
 
 }  // namespace

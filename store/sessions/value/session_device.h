@@ -26,7 +26,8 @@ namespace cloakroom {
 ///   binding     id_hash 16 B | nonce 16 B | twice: hash 16 B, until i64
 ///   extension   until varint | if that is not 0: secret_hash 16 B, sealed_at varint, sealed sized
 ///               | resumed_auth varint | updates_forgotten varint
-///               | to the end, for each update: name sized, version varint
+///               | for each update: name sized, version varint
+///               | if it is not 0: skipped_at varint, sized. 0.6.0 drops it as an incomplete update
 struct SessionDevice {
   static constexpr size_t kAddressesMax = 5;
   static constexpr size_t kSecretBytes = 16;
@@ -65,6 +66,7 @@ struct SessionDevice {
   uint64_t resumed_auth = 0;       // the password check that preceded the last resumption; 0: none
   std::vector<Update> updates;     // oldest first
   uint32_t updates_forgotten = 0;  // the newest version that was dropped from `updates`
+  TimeMs skipped_at = 0;           // when an update last skipped versions: see SkipLostVersions
 
   [[nodiscard]] bool is_extended() const {
     return remembered || resumed_auth != 0 || !updates.empty() || updates_forgotten != 0;

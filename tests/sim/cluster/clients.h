@@ -31,6 +31,12 @@ void UseQueues(World& world);
 /// Counts and lists what never changes, and flushes a database. Each reply must be of all shards.
 void AskAllShards(World& world);
 
+/// Reads keys at every node with READONLY. No read lacks a write that is older than 3 seconds.
+void ReadStaleKeys(World& world);
+/// Cuts off one node of an undisturbed cluster, and checks the manual's time limits: for the lease,
+/// the failover, the pauses of writes, and CLUSTERDOWN.
+void CheckTimeLimits(World& world);
+
 /// Logs users in and out, by all commands that do so. What has ended stays so, and what was
 /// promised lives until then. A visitor's session is never doubled by its login.
 void UseSessions(World& world, size_t number, bool is_aware);

@@ -13,7 +13,8 @@ namespace {
 
 /// Whether the error is a normal outcome of a session command rather than a failure.
 bool IsVerdict(const RespValue& reply) {
-  return reply.SaysAny({"NOSESSION", "REVOKED", "SESSLIMIT", "VERCONFLICT", "EXISTS", "BLOCKED"});
+  return reply.SaysAny(
+      {"NOSESSION", "REVOKED", "SESSLIMIT", "VERCONFLICT", "EXISTS", "BLOCKED", "REPLACED"});
 }
 
 void Play(World& world, const std::vector<Story>& stories, size_t player) {
@@ -49,6 +50,7 @@ std::string Episode::NewId(const std::string& neighbour) {
 
 Form Episode::AnyForm() {
   if (world.Chance(75)) return Form::kPlain;
+  if (world.has_slow_scripts && world.Chance(50)) return Form::kSlowScript;
   return world.Chance(50) ? Form::kMulti : Form::kScript;
 }
 

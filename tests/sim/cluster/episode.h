@@ -138,6 +138,9 @@ void RevokeMatches(Episode& episode);
 /// Once SESSION.UPDATE has replied, all of the user's sessions have the change, also those that
 /// change shards meanwhile. No failover or power failure undoes it.
 void UpdateAllSessions(Episode& episode);
+/// SEEN leaves out exactly the updated fields, even one that the session lacked, after a failover
+/// that has lost the version that was seen, and after a restart of the session.
+void SaveAfterUpdate(Episode& episode);
 /// A power failure undoes no update, although the policy does not ask for fsync.
 void UpdateFinally(Episode& episode);
 /// Of two updates with the same IFVER, exactly one succeeds, and SESSION.READ shows it.
@@ -162,6 +165,15 @@ void RefreshDevice(Episode& episode);
 /// A remembered session outlives its token wherever it moves, and is one device for all the tabs
 /// that resume it. Whatever ends it ends its secret.
 void ResumeInTabs(Episode& episode);
+
+// preset_episodes.cc
+
+/// Keeps changing the presets of the namespaces that episodes share.
+void ChangePresets(World& world);
+/// Advances the store time of all shards beyond the idle timeout of aal3, three times.
+void SkipIdleTimeouts(World& world);
+/// A laxer preset undoes no logout or update of a session that had expired under a stricter one.
+void OutlivePreset(Episode& episode);
 
 // phone_episodes.cc
 

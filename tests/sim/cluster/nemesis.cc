@@ -13,6 +13,13 @@
 namespace cloakroom {
 namespace {
 
+void Sever(World& world, const Host& host, int64_t span_ms) {
+  for (const Host* const other : world.Members()) {
+    world.Cut(host, *other, span_ms);
+    world.Cut(*other, host, span_ms);
+  }
+}
+
 class Nemesis {
  public:
   explicit Nemesis(World& world) : world_(world) {}
@@ -68,12 +75,7 @@ class Nemesis {
     world_.Count(what);
     world_.Trace("FAULT {}: host {}", what, host.number);
   }
-  void CutAround(const Host& host, int64_t span_ms) {
-    for (const Host* const other : world_.Members()) {
-      world_.Cut(host, *other, span_ms);
-      world_.Cut(*other, host, span_ms);
-    }
-  }
+  void CutAround(const Host& host, int64_t span_ms) { Sever(world_, host, span_ms); }
 
   /// Has a server that has ended start again. A client asks it in its first moment.
   void Restart(Host& host, int64_t span_ms) {
@@ -162,6 +164,7 @@ class Nemesis {
   }
 
   void Isolate(Host& host) {
+    if (world_.Chance(15)) return static_cast<void>(Exile(world_, host));
     const int64_t span_ms = Span();
     if (world_.Chance(60)) {
       Note("isolation", host);
@@ -408,6 +411,26 @@ class Nemesis {
 };
 
 }  // namespace
+
+bool Exile(World& world, Host& host) {
+  constexpr int64_t kCutMs = 10'000;
+  const bool freezes = world.Chance(35);
+  world.Count("long isolation");
+  world.Trace("FAULT long isolation{}: host {}", freezes ? " after a hang" : "", host.number);
+  if (!freezes) {
+    Sever(world, host, kCutMs);
+    return false;
+  }
+  host.hangs_until_ms = world.now_ms() + 3600;
+  world.Spawn([&world, &host] {
+    world.Sleep(250);
+    if (!world.storms()) return;
+    Sever(world, host, kCutMs);
+    for (const Host* const other : world.Members())
+      world.network().direction(other->number, host.number).passed_us = world.network().now_us();
+  });
+  return true;
+}
 
 void DoHarm(World& world, std::string_view only) {
   if (world.weather != World::Weather::kCalm) Nemesis(world).Run(only);

@@ -199,8 +199,27 @@ INSTANTIATE_TEST_SUITE_P(LateSaves, WorkloadPlantedTest,
 INSTANTIATE_TEST_SUITE_P(Remembered, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kMoveForgetsRemembered,
                                                    "MoveForgetsRemembered"),
-                                         std::pair(Bug::kTabsResumeApart, "TabsResumeApart")),
+                                         std::pair(Bug::kTabsResumeApart, "TabsResumeApart"),
+                                         std::pair(Bug::kResumeKeepsMark, "ResumeKeepsMark"),
+                                         std::pair(Bug::kResumeMeetsOwnId, "ResumeMeetsOwnId")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(Presets, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kPresetHidesSecret, "PresetHidesSecret"),
+                                         std::pair(Bug::kPresetHidesUpdate, "PresetHidesUpdate")),
+                         kName);
+INSTANTIATE_TEST_SUITE_P(TimeLimits, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kScriptLosesLease, "ScriptLosesLease"),
+                                         std::pair(Bug::kWaitsOnSilentLink, "WaitsOnSilentLink"),
+                                         std::pair(Bug::kServesKeysByRole, "ServesKeysByRole"),
+                                         std::pair(Bug::kTrustsOldHeartbeats,
+                                                   "TrustsOldHeartbeats")),
+                         kName);
+INSTANTIATE_TEST_SUITE_P(
+    Seen, WorkloadPlantedTest,
+    testing::Values(std::pair(Bug::kUpdateReusesVersion, "UpdateReusesVersion"),
+                    std::pair(Bug::kUpdateSkipsAbsent, "UpdateSkipsAbsent"),
+                    std::pair(Bug::kRestartForgetsUpdates, "RestartForgetsUpdates")),
+    kName);
 INSTANTIATE_TEST_SUITE_P(
     Phones, WorkloadPlantedTest,
     testing::Values(std::pair(Bug::kFirstUseIsAsynchronous, "FirstUseIsAsynchronous"),
@@ -222,10 +241,11 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kScatteredIgnoresBlock, "ScatteredIgnoresBlock"),
                     std::pair(Bug::kBlocksInOneRound, "BlocksInOneRound")),
     kName);
-INSTANTIATE_TEST_SUITE_P(Updates, WorkloadPlantedTest,
-                         testing::Values(std::pair(Bug::kMissesSessionInTransit,
-                                                   "MissesSessionInTransit")),
-                         kName);
+INSTANTIATE_TEST_SUITE_P(
+    Updates, WorkloadPlantedTest,
+    testing::Values(std::pair(Bug::kMissesSessionInTransit, "MissesSessionInTransit"),
+                    std::pair(Bug::kRotationUndoesUpdate, "RotationUndoesUpdate")),
+    kName);
 INSTANTIATE_TEST_SUITE_P(FinalUpdates, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kRevokesWithoutSync, "RevokesWithoutSync")),
                          kName);

@@ -31,6 +31,8 @@ bool IsExcused(const RespValue& reply, const World& world) {
   // Replicas may be catching up, and logins may be under way.
   if (reply.text.find("NOREPLICAS") != std::string::npos || reply.Says("TRYAGAIN")) return true;
   if (reply.kind == Kind::kLost) return true;  // the node may have been stopped
+  // An update that was resent after a planned failover cannot tell whose change it conflicts with.
+  if (reply.text.ends_with("may not have been updated") && world.primary_changes() > 0) return true;
   if (weather == World::Weather::kCalm) return false;
   if (reply.SaysAny({"UNCERTAIN", "LOADING"}) || reply.IsPartialFor("UNCERTAIN")) return true;
   return weather == World::Weather::kFaults &&
@@ -55,7 +57,7 @@ bool OnlyDeletes(const Words& words) {
 }
 
 /// An EVAL that runs session commands. Its key is the token or user of the first one.
-Words AsScript(const std::vector<Words>& commands) {
+Words AsScript(const std::vector<Words>& commands, bool is_slow) {
   const Words with_namespace = {"SESSION.CREATE", "SESSION.PUT",   "SESSION.SAVE", "SESSION.LIST",
                                 "SESSION.REVOKE", "SESSION.ENDED", "USER.DELETE"};
   const Words& first = commands.front();
@@ -65,6 +67,7 @@ Words AsScript(const std::vector<Words>& commands) {
                  "replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, last)) at = last + 1 "
                  "end return replies",
                  "1", first[std::min(key, first.size() - 1)]};
+  if (is_slow) words[1].insert(0, "for i = 1, 6000 do redis.call('PING') end ");
   for (const Words& command : commands) {
     words.push_back(std::to_string(command.size()));
     words.insert(words.end(), command.begin(), command.end());
@@ -216,8 +219,8 @@ std::vector<RespValue> RespClient::AskAll(const std::vector<Words>& commands, Fo
     if (tried == kConnectsMax) return std::vector<RespValue>(commands.size());
     world_.Sleep(tried * 5);
   }
-  std::vector<Words> sent =
-      form == Form::kScript ? std::vector<Words>{AsScript(commands)} : commands;
+  std::vector<Words> sent = commands;
+  if (form >= Form::kScript) sent = {AsScript(commands, form == Form::kSlowScript)};
   if (form == Form::kMulti) {
     sent.insert(sent.begin(), Words{"MULTI"});
     sent.push_back({"EXEC"});

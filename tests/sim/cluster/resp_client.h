@@ -42,8 +42,9 @@ struct RespValue {
   [[nodiscard]] std::string Shown() const;
 };
 
-/// How commands are sent: as a pipeline, in one transaction, or in one script.
-enum class Form : uint8_t { kPlain, kMulti, kScript };
+/// How commands are sent: as a pipeline, in one transaction, or in one script. A slow script first
+/// runs long enough to pause, if World::has_slow_scripts.
+enum class Form : uint8_t { kPlain, kMulti, kScript, kSlowScript };
 [[nodiscard]] std::string_view NameOf(Form form);
 /// Whether the reply says that the command cannot run here or in this form, and had no effect.
 [[nodiscard]] bool IsRefusal(const RespValue& reply, Form form);

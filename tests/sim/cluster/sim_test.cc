@@ -37,6 +37,7 @@ constexpr const char* kExpected[] = {
     "stop after a failed sync", "power cut", "lost tail", "wiped disk", "old directory", "clone",
     "new addresses for all", "late replies", "CLIENT PAUSE ALL", "CLIENT PAUSE WRITE", "maxmemory",
     "outage of a shard", "outage of all nodes", "outage of a new owner", "busy loop", "hung disk",
+    "long isolation",
     // The operator.
     "add", "remove", "forget", "drain", "reweigh", "planned failover", "moves stopped or resumed",
     "replicas set", "shards set", "bandwidth set", "image", "backup", "refusal to give up",
@@ -44,7 +45,7 @@ constexpr const char* kExpected[] = {
     // The cluster and its clients.
     "failover", "shard made", "shard gone", "slots moved", "MOVED", "WAIT confirms", "logouts",
     "REVOKE", "REVOKEALL", "logins of visitors", "logins in doubt", "replies of all shards",
-    "large values", "blocking pops", "histories",
+    "large values", "blocking pops", "histories", "reads that may be stale", "presets changed",
     // Rows.
     "ids", "friendships", "changes of users", "TAKEN", "deleted users", "scans of users",
     "counts of users", "dedication", "dedication undone", "row messages lost",
@@ -144,16 +145,15 @@ TEST_P(ClusterWorkloadTest, Holds) {
 }
 
 const auto kWorkloadName = [](const auto& param_info) { return std::string(param_info.param); };
-INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
-                         testing::Values("Rows", "Transit", "LatePuts", "StaleLogins", "Blocks",
-                                         "Matches", "Devices", "FirstStray", "Caps", "Pipelines",
-                                         "Atomic", "Memory", "Pauses", "Outages", "Pages", "Reuse",
-                                         "Sockets", "Backups", "Connections", "Detours",
-                                         "Evictions", "ReplicaReads", "Refusals", "Except",
-                                         "FinalEvictions", "FinalRevocations", "LateRevocations",
-                                         "Updates", "FinalUpdates", "Remembered", "Unread",
-                                         "Admission", "QueuedLogins", "Phones"),
-                         kWorkloadName);
+INSTANTIATE_TEST_SUITE_P(
+    Alone, ClusterWorkloadTest,
+    testing::Values("Rows", "Transit", "LatePuts", "StaleLogins", "Blocks", "Matches", "Devices",
+                    "FirstStray", "Caps", "Pipelines", "Atomic", "Memory", "Pauses", "Outages",
+                    "Pages", "Reuse", "Sockets", "Backups", "Connections", "Detours", "Evictions",
+                    "ReplicaReads", "Refusals", "Except", "FinalEvictions", "FinalRevocations",
+                    "LateRevocations", "Updates", "FinalUpdates", "Remembered", "Unread",
+                    "Admission", "QueuedLogins", "Phones", "Seen", "Presets", "TimeLimits"),
+    kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);
 

@@ -1,5 +1,7 @@
 #include "tests/sim/cluster/simulation.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <memory>
 #include <set>
@@ -57,6 +59,11 @@ const std::vector<Workload>& Workloads() {
       {"Groups", {WorkInGroup}},
       {"Matches", {RevokeMatches}},
       {"Updates", {UpdateAllSessions, UpdateByHandle}},
+      {"Seen", {SaveAfterUpdate}},
+      {"Presets",
+       {OutlivePreset},
+       [](World& world) { world.Spawn([&world] { SkipIdleTimeouts(world); }); }},
+      {"TimeLimits", {}, [](World& world) { world.Spawn([&world] { CheckTimeLimits(world); }); }},
       {"FinalUpdates", {UpdateFinally}},
       {"Devices", {RefreshDevice}},
       {"Remembered", {ResumeInTabs}},
@@ -86,31 +93,52 @@ const Workload& WorkloadNamed(std::string_view name) {
   return *found;
 }
 
-/// Only the workloads that check nothing but sessions can run with replica-reads.
-bool HasReplicaReads(std::string_view workload, uint64_t seed) {
-  constexpr std::string_view kOfSessions[] = {"Transit", "LatePuts",  "StaleLogins", "FirstStray",
-                                              "Caps",    "Evictions", "Pipelines",   "Atomic",
-                                              "Reuse",   "Sockets",   "Devices",     "Remembered"};
-  return workload == "ReplicaReads" || workload == "Unread" ||
-         (workload == "Phones" && seed % 3 == 1) ||
-         (seed % 7 == 3 && std::ranges::count(kOfSessions, workload) > 0);
+/// Whether a workload can run with replica-reads. The others expect keys and rows to be current.
+bool AllowsReplicaReads(std::string_view workload) {
+  constexpr std::string_view kAllowing[] = {
+      "Transit", "LatePuts", "StaleLogins", "FirstStray", "Caps",       "Evictions",
+      "Atomic",  "Reuse",    "Sockets",     "Devices",    "Remembered", "Pipelines",
+      "Phones",  "Updates",  "Seen",        "Presets",    "TimeLimits"};
+  return std::ranges::count(kAllowing, workload) > 0;
+}
+
+/// Draws the settings of a run. Each is independent of the others, and of the faults.
+void DrawSettings(World& world, std::string_view workload) {
+  world.has_audit_log = workload == "Blocks";
+  const bool needs_disk = world.outages == World::Outages::kSyncEverySecond;
+  const bool may_read = AllowsReplicaReads(workload) || (workload.empty() && !needs_disk);
+  world.has_replica_reads = workload == "ReplicaReads" || workload == "Unread" ||
+                            (may_read && world.Chance(workload.empty() ? 12 : 30));
+  world.has_slow_scripts = world.Chance(workload == "TimeLimits" ? 60 : 20);
+  for (Host* const host : world.Hosts([&](Host& /*each*/) { return world.has_slow_scripts; }))
+    host->tick_us = 4;
+  // The limit is never reached, but each login has to check it in all shards.
+  if (world.Chance(20)) world.shared_policy = {"max", "100"};
+  const Words acks = {"os", "disk", "replicas 1"};
+  if (world.has_log && !needs_disk && world.Chance(25))
+    world.shared_policy.insert(world.shared_policy.end(), {"ack", world.Any(acks)});
+  world.Trace("replica-reads {}, slow scripts {}, policy {}", world.has_replica_reads,
+              world.has_slow_scripts, world.shared_policy);
 }
 
 void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::vector<Story> stories;
   for (const Workload& each : Workloads())
-    stories.insert(stories.end(), each.stories.begin(), each.stories.end());
+    if (!world.has_replica_reads || AllowsReplicaReads(each.name))
+      stories.insert(stories.end(), each.stories.begin(), each.stories.end());
   // A block would make other stories' transactions fail in the namespace that they share.
   std::erase_if(stories, [](Story story) { return story == RaceBlock || story == LiftBlock; });
   std::erase(stories, AwaitStreamEntry);  // a slow link could delay the start of its wait
   std::erase(stories, NameEvicted);       // it checks nothing under faults
   // These cut links, move slots or take long.
-  for (const char* const name :
-       {"Detours", "LateRevocations", "Except", "FinalRevocations", "ReplicaReads", "Sockets",
-        "Devices", "Updates", "FinalUpdates", "Remembered", "Unread", "Admission", "QueuedLogins",
-        "Groups", "Phones"})
+  for (const char* const name : {"Detours", "LateRevocations", "Except", "FinalRevocations",
+                                 "ReplicaReads", "Sockets", "Devices", "FinalUpdates", "Presets",
+                                 "Unread", "Admission", "QueuedLogins", "Groups", "Phones"})
     for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
+  // A run has some kinds of commands, so that each of them is met often.
+  std::erase_if(stories,
+                [&world](Story story) { return story != RaceRotation && world.Chance(40); });
   PlayEpisodes(world, 2, stories);
   if (world.weather == World::Weather::kFaults && world.Chance(25))
     world.Spawn([&world] { FillMemory(world); });
@@ -122,11 +150,10 @@ void SpawnMixedClients(World& world, uint64_t seed) {
     PlayEpisodes(world, 2, WorkloadNamed("Outages").stories);
     return UseRows(world);
   }
-  if (seed % 3 != 0) SpawnMixedEpisodes(world, seed % 5 != 4);
-  for (size_t i = 0; i < 3; ++i) {
-    world.Spawn([&world, i] { UseOwnKeys(world, i, i == 0); });
-    world.Spawn([&world, i] { UseSessions(world, i, i == 0); });
-  }
+  if (seed % 3 != 0 || world.has_replica_reads) SpawnMixedEpisodes(world, seed % 5 != 4);
+  for (size_t i = 0; i < 3; ++i) world.Spawn([&world, i] { UseSessions(world, i, i == 0); });
+  if (world.has_replica_reads) return;
+  for (size_t i = 0; i < 3; ++i) world.Spawn([&world, i] { UseOwnKeys(world, i, i == 0); });
   world.Spawn([&world] { AskAllShards(world); });
   if (world.weather == World::Weather::kCalm || world.Chance(15))
     world.Spawn([&world] { RushLogins(world); });
@@ -218,14 +245,20 @@ void Direct(World& world, uint64_t seed, const ClusterOptions& options) {
   }
   if (workload.name.empty()) SpawnMixedClients(world, seed);
   workload.spawn(world);
-  if (!has_episodes || world.Chance(30)) world.Spawn([&world] { Operate(world); });
+  const bool is_timed = workload.name == "TimeLimits";  // so nothing else may disturb the cluster
+  const bool reads_stale_keys = is_timed || (workload.name.empty() && world.Chance(15));
+  if (reads_stale_keys) ReadStaleKeys(world);
+  if (world.Chance(30)) world.Spawn([&world] { ChangePresets(world); });
+  if (!is_timed && (!has_episodes || world.Chance(30))) world.Spawn([&world] { Operate(world); });
   world.Spawn([&world] { TidyNodes(world); });
   const auto does_harm = std::make_shared<bool>(true);
-  world.Spawn([&world, does_harm, only = options.fault] {
-    DoHarm(world, only);
+  world.Spawn([&world, does_harm, is_timed, only = options.fault] {
+    if (!is_timed) DoHarm(world, only);
     *does_harm = false;
   });
-  world.Sleep(world.weather == World::Weather::kCalm ? 2000 : 5500);
+  int64_t storm_ms = reads_stale_keys ? 8000 : 5500;
+  if (is_timed) storm_ms = 12'500;
+  world.Sleep(world.weather == World::Weather::kCalm ? 2000 : storm_ms);
   world.Heal();
   while (world.good() && *does_harm) world.Sleep(10);
   CheckAllServe(world);
@@ -264,7 +297,9 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
     options.fault = seed % 2 == 0 ? "kill" : ClusterOptions::kNoFault;
   if (options.workload == "FinalEvictions" || (options.workload == "Phones" && seed % 4 == 0))
     options.fault = "doom";
-  if (options.workload == "LateRevocations") options.fault = "cut";
+  if (options.workload == "LateRevocations" || options.workload == "TimeLimits")
+    options.fault = "cut";
+  if (options.workload == "Seen" && seed % 2 == 0) options.fault = "doom";
   if (is_final) options.fault = seed % 3 == 2 ? "doom" : "outage";
   if (options.workload == "Detours") options.fault = seed % 2 == 0 ? "pause" : "cut";
   if (options.fault.empty() && !WorkloadNamed(options.workload).stories.empty()) {
@@ -279,8 +314,7 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   if (has_outages) outages = seed % 3 == 2 ? Outages::kSyncAlways : Outages::kSyncEverySecond;
   World world(seed, weather, outages, options.trace,
               {.hosts = WorldLayout().hosts + options.more_nodes});
-  world.has_audit_log = options.workload == "Blocks";
-  world.has_replica_reads = HasReplicaReads(options.workload, seed);
+  DrawSettings(world, options.workload);
   return world.Run([&] { Direct(world, seed, options); });
 }
 

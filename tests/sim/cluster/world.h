@@ -111,6 +111,8 @@ class World : public SimRun {
   const size_t replicas;  // of each shard, at first
   bool has_audit_log = false;
   bool has_replica_reads = false;  // the option of all servers; it makes keys and rows stale
+  bool has_slow_scripts = false;   // work takes time, so that a long script pauses
+  Words shared_policy;             // policy items for the namespaces that episodes share
   /// Whether faults and changes go on.
   [[nodiscard]] bool storms() const { return good() && !is_healed_; }
   /// Whether clients go on. Afterwards they check all that they were told once more.

@@ -267,8 +267,14 @@ void WriteFixtures(World& world, RespClient& client) {
                                     "history", "3600", "ack-timeout-ms", "1500"});
     words.insert(words.end(), policy.begin() + 1, policy.end());
   }
+  for (const char* const ns : {"scattered", "devices"}) {
+    if (world.shared_policy.empty()) break;
+    Words& words = commands.emplace_back(Words{"SESSION.POLICY", ns, "SET"});
+    words.insert(words.end(), world.shared_policy.begin(), world.shared_policy.end());
+  }
   for (size_t i = 0; i < kResting; ++i)
-    commands.push_back({"SESSION.PUT", "rest", fmt::format("a-resting-session-{:08}", i), ""});
+    commands.push_back(
+        {"SESSION.PUT", "rest", fmt::format("a-resting-session-{:08}", i), "", "IDLE", "86400"});
   commands.push_back({"SELECT", std::to_string(kRestingDb)});
   commands.push_back(WithResting("MSET", "rests"));
   commands.push_back({"SELECT", "0"});

@@ -31,10 +31,13 @@ void ResumeInTabs(Episode& episode) {
   const RespValue remembered = episode.Send(episode.client, {"SESSION.REMEMBER", ids[0], "86400"});
   if (!remembered.ok() || handles.empty()) return;
   const std::string& secret = remembered["secret"].text;
+  const std::string mark =
+      episode.Send(episode.client, {"SESSION.GET", ids[0], "NOTOUCH", "MARK"})["mark"].text;
   if (world.Chance(30)) world.Sleep(1100);  // The token times out.
 
   const Words ending = AnyEnding(episode, secret, handles[0]);
   const bool has_tabs = world.Chance(70);
+  const bool tabs_renew = world.Chance(40);
   bool has_ended = false;
   Words tokens;
   const auto resume = [&](RespClient& client) {
@@ -42,7 +45,11 @@ void ResumeInTabs(Episode& episode) {
     const RespValue reply = episode.Send(
         client, {"SESSION.RESUME", episode.ns, secret, "TO", new_id(), "IDLE", "86400"});
     episode.Expect(!reply.is_null() || !ending.empty(), "RESUME misses its session");
-    if (!reply["token"].text.empty()) tokens.push_back(reply["token"].text);
+    episode.Expect(!reply.Says("EXISTS"), "RESUME finds a fresh id in use");
+    const std::string& token = reply["token"].text;
+    if (token.empty()) return;
+    tokens.push_back(token);
+    if (tabs_renew) episode.Send(client, {"SESSION.ROTATE", token, "NOREUSE"});
   };
   const auto renew = [&](RespClient& client) {
     episode.Send(client, {"SESSION.ROTATE", ids[0], "TO", ids[1], "NOREUSE"});
@@ -52,9 +59,15 @@ void ResumeInTabs(Episode& episode) {
   };
   const int64_t began_ms = world.now_ms();
   episode.Race({episode.user, ids[0]}, {resume, resume, renew, end});
-  if (tokens.size() == 2 && world.now_ms() - began_ms < kTwinMs / 2) {
+  if (tokens.size() == 2 && !tabs_renew && world.now_ms() - began_ms < kTwinMs / 2) {
     episode.Expect(tokens[0] == tokens[1], "two tabs get different tokens");
     world.Count("twins of a resumed session");
+  }
+  // Sockets close when the mark changes.
+  if (!tokens.empty() && !mark.empty()) {
+    const RespValue resumed =
+        episode.Send(episode.client, {"SESSION.GET", tokens[0], "NOTOUCH", "NOREUSE", "MARK"});
+    episode.Expect(resumed["mark"].text != mark, "RESUME keeps the session's mark");
   }
   if (!ending.empty() && !has_ended) return;
   episode.verify = [&episode, secret, handles, ids, tokens, has_ended] {

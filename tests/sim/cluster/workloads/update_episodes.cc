@@ -1,3 +1,5 @@
+#include <algorithm>
+#include <iterator>
 #include <string>
 #include <vector>
 
@@ -8,13 +10,27 @@ namespace cloakroom {
 namespace {
 
 /// Rotates the last of `ids` a few times into random shards, and appends the new ids to `ids`.
-void RenewAcrossShards(Episode& episode, RespClient& client, Words& ids) {
+void RenewAcrossShards(Episode& episode, RespClient& client, Words& ids,
+                       const Words& options = {}) {
   for (int left = 4; left > 0; --left, episode.world.SleepUpTo(10)) {
-    const std::string old = ids.back();
-    if (!episode.Send(client, {"SESSION.ROTATE", old, "TO", ids.emplace_back(episode.NewId())})
-             .ok())
-      return;
+    Words command = {"SESSION.ROTATE", ids.back(), "TO", episode.NewId()};
+    ids.push_back(command.back());
+    command.insert(command.end(), options.begin(), options.end());
+    if (!episode.Send(client, command).ok()) return;
   }
+}
+
+/// Returns the newest version that a request sees while it writes for a while.
+int64_t WriteAndSeeVersion(Episode& episode, const std::string& id) {
+  int64_t seen = 1;
+  for (auto left = episode.world.random().Below(20); left > 0; --left) {
+    const RespValue version = episode.Send(
+        episode.client, {"SESSION.SET", id, "FIELDS", "1", "cart", std::to_string(left)});
+    seen = std::max(seen, version.number());
+    if (!version.ok() || episode.failovers() > 0) break;
+    episode.world.SleepUpTo(80);
+  }
+  return seen;
 }
 
 void ExpectRole(Episode& episode, const Words& ids, const std::string& role) {
@@ -49,7 +65,15 @@ void UpdateAllSessions(Episode& episode) {
   const auto update = [&](RespClient& client) {
     reply = episode.Send(client, command, takes_slices ? Form::kPlain : episode.AnyForm());
   };
-  episode.Race(ids, {update, [&](RespClient& client) { RenewAcrossShards(episode, client, ids); }});
+  const auto renew = [&](RespClient& client) {
+    RenewAcrossShards(episode, client, ids, {"SEEN", "1", "FIELDS", "1", "role", "admin"});
+  };
+  // A count delays the start of a rotation to another shard.
+  const auto count = [&](RespClient& client) {
+    for (int left = 4; left > 0; --left, world.SleepUpTo(10))
+      static_cast<void>(client.Ask({"SESSION.STATS", episode.ns}));
+  };
+  episode.Race(ids, {update, renew, count});
   if (!reply.ok()) return;
   episode.Expect(reply.number() == 3 || !episode.HasExactCounts(), "UPDATE counts {} of 3 sessions",
                  reply.text);
@@ -59,6 +83,33 @@ void UpdateAllSessions(Episode& episode) {
       episode.Send(episode.client,
                    {"SESSION.SET", id, "SEEN", "1", "FIELDS", "1", "role", "admin"});
     ExpectRole(episode, ids, "guest");
+  };
+}
+
+void SaveAfterUpdate(Episode& episode) {
+  World& world = episode.world;
+  Words ids = {episode.NewId(world.Chance(50) ? episode.user : "")};
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user}})) return;
+  const std::string seen = std::to_string(WriteAndSeeVersion(episode, ids[0]));
+  if (world.Chance(25)) RenewAcrossShards(episode, episode.client, ids);
+  const std::vector<Words> changes = {{"FIELDS", "1", "role", "guest"}, {"DEL", "1", "role"}};
+  Words update = {"SESSION.UPDATE", episode.ns, episode.user, "ALL"};
+  std::ranges::copy(world.Any(changes), std::back_inserter(update));
+  if (!episode.Send(episode.client, update).ok()) return;
+  if (world.Chance(30))
+    episode.Send(episode.client, {"SESSION.SAVE", episode.ns, ids.back(), "IDLE", "3600", "XX",
+                                  "RESTART", "SEEN", seen});
+  episode.verify = [&episode, ids, seen] {
+    for (const std::string& id : ids) {
+      const RespValue session = episode.client.Insist({"SESSION.GET", id, "NOTOUCH", "SEEN", seen});
+      if (session.is_null()) continue;
+      episode.Expect(session["updated"].Shown() == "[role]", "SEEN {} leaves out {}", seen,
+                     session["updated"].Shown());
+      const RespValue later =
+          episode.client.Insist({"SESSION.GET", id, "NOTOUCH", "SEEN", session["version"].text});
+      episode.Expect(later["updated"].elements.empty() || episode.is_in_doubt,
+                     "a read after the update misses {}", later["updated"].Shown());
+    }
   };
 }
 

@@ -215,7 +215,7 @@ void SessionMachine::Get() {
   const std::string token = AnyToken();
   const SessionModel::Found found = model_.Show(token);
   const bool slide = Chance(80);
-  const auto opened = OpenSession(shard_.space, token, slide, true, shard_.now, shard_.batch);
+  const auto opened = OpenSession(shard_.space, token, {.slide = slide}, shard_.now, shard_.batch);
   ASSERT_EQ(opened.has_value(), found.state == State::kLive) << token;
   if (!opened) return Reuse(found);
   SessionModel::Session session = *found.session;

@@ -133,8 +133,8 @@ TEST_F(SessionSpaceTest, CapOverManyIsOneSmallRecord) {
   EXPECT_EQ(shard.space.CountersOf(&Ns()).evicted, kMany - kCap + 1);
   ExpectConsistent();
   shard.space.Sweep(shard.now, 100);
-  EXPECT_TRUE(
-      OpenSession(shard.space, made.back().token, true, true, shard.now + 70'000, shard.batch));
+  EXPECT_TRUE(OpenSession(shard.space, made.back().token, {.slide = true}, shard.now + 70'000,
+                          shard.batch));
   shard.now += 70'000;
   shard.Commit();  // who is spared may go on, though the revocation is still there
   EXPECT_TRUE(Lives(made.back().token));

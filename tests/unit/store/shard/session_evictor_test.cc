@@ -26,7 +26,8 @@ class SessionEvictorTest : public EvictorTest {
     return made->token;
   }
   void Get(const std::string& token, bool note_use = true) {
-    EXPECT_TRUE(OpenSession(space(), token, true, true, shard.now(), batch, note_use));
+    EXPECT_TRUE(
+        OpenSession(space(), token, {.slide = true, .record_use = note_use}, shard.now(), batch));
     shard.Commit(batch);
   }
   [[nodiscard]] SessionSpace::TokenState State(const std::string& token) {

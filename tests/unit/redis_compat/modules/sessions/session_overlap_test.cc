@@ -35,6 +35,26 @@ class SessionOverlapTest : public ::testing::Test {
   const std::string next = "the-second-id-of-the-session";
 };
 
+TEST_F(SessionOverlapTest, RecordHasFieldsThatTheSessionLackedAndSurvivesARestart) {
+  h.Run("SESSION.UPDATE", "shop", "ana", "ALL", "DEL", "1", "rights");
+  EXPECT_EQ(Updated("2"), Texts{"rights"});
+  h.Run("SESSION.SAVE", "shop", id, "RESTART", "SEEN", "1");
+  h.Run("SESSION.SAVE", "shop", id, "SEEN", "1", "FIELDS", "3", "rights", "all", "role", "admin",
+        "cart", "1");
+  EXPECT_EQ(Stored(id), (Texts{"ana", "role", "guest", "cart", "1"}));
+}
+
+TEST_F(SessionOverlapTest, OnlyTheFirstUpdateAfterAFailoverSkipsVersions) {
+  h.shard.BeginFollowing();
+  h.shard.EndFollowing();
+  h.clock.Advance(kSecondMs);
+  for (const char* const name : {"first", "second"})
+    h.Run("SESSION.UPDATE", "shop", "ana", "ALL", "FIELDS", "1", name, "1");
+  EXPECT_EQ(Updated("1000"), (Texts{"first", "second"}));
+  EXPECT_EQ(Updated("1048579"), Texts{"second"});
+  EXPECT_EQ(Updated("1048580"), Texts());
+}
+
 TEST_F(SessionOverlapTest, WriteLeavesUpdatedFieldsAlone) {
   h.Run("SESSION.SET", id, "SEEN", "1", "FIELDS", "3", "role", "admin", "sudo", "2", "cart", "3");
   h.Run("SESSION.SET", id, "SEEN", "1", "DEL", "1", "role");

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -242,6 +243,42 @@ TEST_F(SessionRememberTest, ResumeCannotOutlastAPreset) {
   EXPECT_FALSE(IsValid(secret));
   EXPECT_TRUE(h.Run("SESSION.CREATE", "shop", "ana", "MAX", "1", "REJECT").starts_with('*'));
   EXPECT_FALSE(IsListed());
+}
+
+TEST_F(SessionRememberTest, LaxerPresetRevivesNothingThatACommandHasFoundExpired) {
+  for (const std::string name : {"SESSION.FORGET", "SESSION.RESUME", "SESSION.UPDATE"}) {
+    LogIn();
+    h.Run("SESSION.POLICY", "shop", "SET", "preset", "aal3");
+    h.clock.Advance(16 * kMinuteMs);
+    if (name == "SESSION.UPDATE")
+      EXPECT_EQ(h.Run(name, "shop", "ana", "ALL", "FIELDS", "1", "role", "guest"), ":0\r\n");
+    else
+      h.Run(name, "shop", secret);
+    h.Run("SESSION.POLICY", "shop", "SET", "preset", "aal1");
+    EXPECT_FALSE(Opens(token) || IsValid(secret) || IsListed()) << name;
+  }
+}
+
+TEST_F(SessionRememberTest, ResumeChangesTheMarkUnderAPreset) {
+  h.Run("SESSION.POLICY", "shop", "SET", "preset", "aal2");
+  std::set<std::string> marks;
+  for (int i = 0; i < 4; ++i, Resume()) {
+    h.clock.Advance(kMinuteMs);
+    marks.insert(h.Run("SESSION.CHECK", "shop", "USERS", "1", "ana", handle));
+  }
+  EXPECT_EQ(marks.size(), 4U);
+}
+
+TEST_F(SessionRememberTest, RepeatedResumeGetsATokenIfItsIdWasRenewed) {
+  const std::string id = "an-id-that-the-application-chose";
+  ASSERT_EQ(Resume({"TO", id}), id);
+  h.Run("SESSION.ROTATE", id);
+  const std::string again = Resume({"TO", id});
+  EXPECT_TRUE(again != id && Opens(again));
+
+  h.clock.Advance(kMinuteMs);
+  const std::string of_bob = BulksIn(h.Run("SESSION.CREATE", "shop", "bob")).at(1);
+  EXPECT_TRUE(h.Run("SESSION.RESUME", "shop", secret, "TO", of_bob).starts_with("-EXISTS"));
 }
 
 TEST_F(SessionRememberTest, SaveUnderATimedOutIdBeginsAnotherSession) {

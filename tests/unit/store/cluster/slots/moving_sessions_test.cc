@@ -259,7 +259,7 @@ TEST(MovingSessionsTest, OldIdCannotChangeASessionThatMovedToAnotherShard) {
   EXPECT_EQ(DestroySessions(move.space, {&token, 1}, now, batch), 0U);
   move.Put(id, "a");
   EXPECT_TRUE(move.from.records.back().ops.empty());
-  EXPECT_FALSE(OpenSession(move.space, token, true, true, now + move.policy.grace_ms, batch));
+  EXPECT_FALSE(OpenSession(move.space, token, {.slide = true}, now + move.policy.grace_ms, batch));
   EXPECT_EQ(move.space.TakeReusedElsewhere().size(), 1U);
   EXPECT_TRUE(batch.empty());
   EXPECT_EQ(RevokeUser(move.space, "web", "a", {session, {}}, now, batch), 0U);

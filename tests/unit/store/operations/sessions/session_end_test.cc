@@ -176,7 +176,8 @@ TEST_F(SessionTest, ReuseEndsTheSessionWhereThePolicySaysSo) {
   Policy("on-reuse", "revoke");
   const IssuedSession made = Create("ana");
   const auto next = Rotate(made.token);
-  const auto get = OpenSession(space(), made.token, true, false, shard.now, shard.batch);
+  const auto get =
+      OpenSession(space(), made.token, {.slide = true, .may_write = false}, shard.now, shard.batch);
   EXPECT_FALSE(get.has_value());
   EXPECT_TRUE(shard.batch.empty()) << "a replica leaves it be";
   EXPECT_TRUE(Lives(next->token));

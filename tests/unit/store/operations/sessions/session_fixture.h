@@ -50,7 +50,8 @@ class SessionTest : public ::testing::Test {
   IssuedSession Create(std::string_view user) { return Create(Request(user)); }
 
   Result<OpenedSession> Get(std::string_view token, bool slide = true, bool may_write = true) {
-    auto opened = OpenSession(space(), token, slide, may_write, shard.now, shard.batch);
+    auto opened = OpenSession(space(), token, {.slide = slide, .may_write = may_write}, shard.now,
+                              shard.batch);
     shard.Commit();
     return opened;
   }

@@ -26,7 +26,7 @@ class OtherApplicationTest : public SessionTest {
     set.fields = pair;
     const TimeMs now = shard.now;
     std::vector<int> codes = {
-        code(OpenSession(space(), token, true, true, now, shard.batch)),
+        code(OpenSession(space(), token, {.slide = true}, now, shard.batch)),
         code(SetSession(space(), token, set, now, shard.batch)),
         code(IncrementSession(space(), token, "n", 1, now, shard.batch)),
         code(TouchSession(space(), token, kMinuteMs, now, shard.batch)),

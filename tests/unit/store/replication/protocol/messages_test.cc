@@ -35,8 +35,11 @@ std::string OneOfEach() {
                  .newest = 15});
   AppendMessage(out, MessageKind::kSnapshot, std::string(1000, 'i'));
   AppendRecord(out, {.sequence = 13, .epoch = 3, .time_ms = 1'700'000'000'000}, "ops");
-  AppendHeartbeat(
-      out, {.newest = 13, .now_ms = 1'700'000'000'123, .behind_ms = 5, .offsets = WallOffsets(-7)});
+  AppendHeartbeat(out, {.newest = 13,
+                        .now_ms = 1'700'000'000'123,
+                        .behind_ms = 5,
+                        .offsets = WallOffsets(-7),
+                        .echo_us = 9});
   AppendPublish(out, {.channel = "news", .message = "hello", .sharded = true});
   return out;
 }
@@ -89,6 +92,7 @@ TEST(MessagesTest, SayWhatWasSaid) {
   const Heartbeat heartbeat = *DecodeHeartbeat(next());
   EXPECT_EQ(heartbeat.now_ms, 1'700'000'000'123);
   EXPECT_EQ(heartbeat.behind_ms, 5);
+  EXPECT_EQ(heartbeat.echo_us, 9);
   EXPECT_EQ(heartbeat.offsets, WallOffsets(-7));
   const Publish publish = *DecodePublish(next());
   EXPECT_EQ(publish.channel, "news");
