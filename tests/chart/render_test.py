@@ -196,6 +196,13 @@ class Render(unittest.TestCase):
                              "podSecurityContext.runAsGroup=0,podSecurityContext.fsGroup=null"),
                          {"runAsUser: 1000680000", "runAsGroup: 0"})
 
+    # Helm gives up after 5 minutes by default, which a rollout can exceed.
+    def test_helm_commands_in_the_manual_have_a_timeout(self) -> None:
+        for page in (CHART.parents[1] / "docs/kubernetes.md", CHART / "SPECIAL_CASES.md"):
+            text = page.read_text("utf-8").replace("\\\n", "")
+            for command in re.findall(r"helm (?:install|upgrade|rollback) [^`\n]+", text):
+                self.assertRegex(command, "--timeout (30m|1h)")
+
     def test_readme_documents_every_chart_value(self) -> None:
         page = (CHART / "README.md").read_text("utf-8")
         for name in re.findall(r"^(\w+):", (CHART / "values.yaml").read_text("utf-8"), re.M):

@@ -1,11 +1,13 @@
-"""The rotation of each secret, and the accounts and policies of the values."""
+"""The rotation and rollback of each secret, and the accounts and policies of the values."""
 
 import contextlib
 import pathlib
+import shutil
 import ssl
 import tempfile
 
 import kube
+import servers
 from certificates import Authority
 from kube import until
 from release import SMALL, ReleaseCase
@@ -103,16 +105,104 @@ class Certificates(ReleaseCase):
         self.assert_cluster(1, 3)
 
 
-class Checksum(ReleaseCase):
+class Rollback(ReleaseCase):
+    def test_rollback_keeps_the_current_password(self) -> None:
+        self.set_secret("shop", {"old": "secret"})
+        self.install(shards=1, accounts={"shop": SHOP})
+        self.login = ("shop", "secret")
+        self.start_visitors(3)
+        leaked = self.secret("password")
+        self.set_secret("cloakroom", {"password": "fresh"})
+        self.upgrade("--wait")
+        self.helm("rollback", "cloakroom", "1", "--wait")
+        self.await_rollout()
+        self.assert_cluster(1, 3)
+        for pod in self.pods():
+            self.assertEqual([self.accepts(each, pod=pod) for each in (leaked, "fresh")],
+                             [False, True])
+
+
+class SecretCase(ReleaseCase):
+    """A release whose pods the namespace rejects, so that its Secrets may hold nonsense."""
+    KEYS = (("cloakroom", "password"), ("cloakroom", "cluster"), ("cloakroom-tls", "ca.crt"),
+            ("cloakroom-tls", "tls.crt"), ("cloakroom-tls", "tls.key"))
+
+    def install_without_pods(self, chart: object = kube.CHART) -> None:
+        # Hooks generate the Secrets. The last hook waits in vain for the cluster.
+        self.assertIn("failed post-install", self.try_helm(
+            "install", "cloakroom", chart, "--timeout=5s", tls={"enabled": True},
+            podSecurityContext={"runAsNonRoot": False}).stderr)
+
+    def secrets(self) -> list[str]:
+        return [self.secret(key, name) for name, key in self.KEYS]
+
+    def rotate(self) -> list[str]:
+        for name, key in self.KEYS:
+            self.set_secret(name, {key: self.secret(key, name) + "2"})
+        return self.secrets()
+
+    def assert_rollback_keeps_rotated_secrets(self, revision: int, *options: str) -> None:
+        current = self.rotate()
+        self.upgrade("--no-hooks")
+        self.helm("rollback", "cloakroom", revision, "--no-hooks", *options)
+        self.assertEqual(self.secrets(), current)
+
+    def old_chart(self) -> pathlib.Path:
+        """The chart of 0.6.0, the last with the Secrets in its manifest."""
+        folder = pathlib.Path(tempfile.mkdtemp())
+        done = kube.run("git", "-c", "safe.directory=*", "-C", servers.ROOT, "archive",
+                        f"--output={folder}/chart.tar", "dd0d486f:docker/chart")
+        if done.returncode != 0:
+            self.skipTest(done.stderr.strip())
+        shutil.unpack_archive(folder / "chart.tar", folder / "chart")
+        return folder / "chart"
+
+
+class KeptSecrets(SecretCase):
+    def test_rollback_reinstall_and_downgrade_keep_the_current_secrets(self) -> None:
+        self.install_without_pods()
+        for options in ((), ("--force-conflicts",), ("--server-side=false",)):
+            self.assert_rollback_keeps_rotated_secrets(1, *options)
+        current = self.secrets()
+        self.uninstall()
+        self.install_without_pods()
+        self.assertEqual(self.secrets(), current)
+        self.helm("upgrade", "cloakroom", self.old_chart(), "--reuse-values", "--no-hooks")
+        self.assertEqual(self.secrets(), current)
+
+
+class OldSecrets(SecretCase):
+    def test_secrets_of_0_6_0_survive_the_upgrade_and_rollbacks(self) -> None:
+        self.install_without_pods(self.old_chart())
+        first = self.secrets()
+        self.upgrade("--no-hooks")
+        self.assertEqual(self.secrets(), first)
+        self.helm("rollback", "cloakroom", "1", "--no-hooks")
+        self.assertEqual(self.secrets(), first)
+        self.upgrade("--no-hooks")
+        self.assert_rollback_keeps_rotated_secrets(2)
+
+
+class ReplacedSecret(SecretCase):
+    # Helm would delete the first replacement, which lacks `keep`, and refuse to adopt the second.
+    def test_upgrades_keep_a_secret_that_was_replaced_by_hand(self) -> None:
+        self.install_without_pods(self.old_chart())
+        for password in ("under 0.6.0", "under this chart"):
+            self.kubectl("delete", "secret", "cloakroom")
+            self.set_secret("cloakroom", {"password": password, "cluster": "s" * 40})
+            for _ in range(2):
+                self.upgrade("--no-hooks")
+                self.assertEqual(self.secret("password"), password)
+
+
+class Checksum(SecretCase):
     def changes_pods(self, **values: object) -> bool:
         before = self.get("statefulset")["spec"]["template"]
         self.upgrade("--no-hooks", **values)
         return self.get("statefulset")["spec"]["template"] != before
 
     def test_pods_restart_only_for_the_keys_that_they_read(self) -> None:
-        # The namespace rejects such pods, so none runs with the nonsense below.
-        self.install("--no-hooks", tls={"enabled": True},
-                     podSecurityContext={"runAsNonRoot": False})
+        self.install_without_pods()
         for values in ({"shards": 3},
                        {"existingSecret": "cloakroom", "tls": {"existingSecret": "cloakroom-tls"}}):
             self.assertFalse(self.changes_pods(**values))

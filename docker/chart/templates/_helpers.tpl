@@ -125,12 +125,19 @@ metadata:
 {{- end -}}
 {{- end -}}
 
-{{/* The metadata of a generated Secret, given `root` and `name`. Protects it from being replaced, and
-     from being pruned once `existingSecret` names it. */}}
+{{/* The metadata of a generated Secret, given `root`, `name` and whether it is a `hook`. Protects it
+     from being replaced, and from being pruned once `existingSecret` names it. A hook names its
+     release, so that the chart of 0.6.0 can adopt it in a downgrade. */}}
 {{- define "cloakroom.keptSecret" -}}
-{{ include "cloakroom.metadata" . }}
+{{ include "cloakroom.metadata" (dict "root" .root "name" .name "labels" (ternary (dict "app.kubernetes.io/managed-by" "Helm") dict .hook)) }}
   annotations:
     helm.sh/resource-policy: keep
+{{- if .hook }}
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-weight: "-1"  # before the Jobs that read it
+    meta.helm.sh/release-name: {{ quote .root.Release.Name }}
+    meta.helm.sh/release-namespace: {{ quote .root.Release.Namespace }}
+{{- end }}
 {{- if include "cloakroom.offline" .root }}
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     argocd.argoproj.io/compare-options: IgnoreExtraneous

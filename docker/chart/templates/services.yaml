@@ -2,6 +2,8 @@
 {{- $service := .Values.service | default dict -}}
 {{- $annotations := dict -}}
 {{- with include "cloakroom.accountNames" . }}{{ $annotations = dict "cloakroom/accounts" . }}{{ end -}}
+{{- /* Tells secrets.yaml that the release is no longer one of 0.6.0 or earlier. */ -}}
+{{- if not (include "cloakroom.offline" .) }}{{ $_ := set $annotations "cloakroom/secrets" "hook" }}{{ end -}}
 apiVersion: v1
 kind: Service
 {{ include "cloakroom.metadata" (dict "root" . "name" $name "annotations" $annotations) }}
