@@ -28,7 +28,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} is hung"
-          remedy: "Repair the disk, or replace the node"
+          remedy: "Repair the disk, or replace the node. With standbys: To replace a standby, start an empty one with cluster-standby yes, and cluster forget the old entry if the address differs. Never list a standby in cluster apply"
       - alert: CloakroomDiskFull
         expr: cloakroom_disk_full == 1
         labels: {severity: critical}
@@ -71,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
-          remedy: "Raise maxmemory, add a shard, or shorten the sessions' lifetime or history"
+          remedy: "Raise maxmemory, add a shard, or shorten the sessions' lifetime or history. With standbys: Give each standby the memory of a primary, and add a standby before you add a shard"
       - alert: CloakroomKeysAlmostFull
         expr: cloakroom_memory_keys_bytes / cloakroom_memory_keys_limit_bytes > 0.8
         for: 1m
@@ -171,14 +171,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no quorum: a majority of voters is unreachable"
-          remedy: "Start the voters, or repair the network. If they are lost for good, run cluster recover"
+          remedy: "Start the voters, or repair the network. If they are lost for good, run cluster recover. With standbys: If only the standbys are cut off, repair the network. If the voters are lost for good, stop their region, and run cluster promote on a standby instead of cluster recover"
       - alert: CloakroomShardWithoutPrimary
         expr: cloakroom_cluster_shards_without_primary > 0 unless cloakroom_cluster_has_quorum == 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot reach a primary for {{ $value }} shards"
-          remedy: "Start the nodes that cluster status lists, with their data"
+          remedy: "Start the nodes that cluster status lists, with their data. With standbys: If a shard's nodes are lost for good, stop all nodes except the standbys, and run cluster promote on a standby"
       - alert: CloakroomCopiesMissing
         expr: >
           cloakroom_cluster_copies_in_step < ignoring(shard) group_left cloakroom_cluster_copies_wanted
@@ -194,7 +194,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot reach {{ $value }} nodes; cluster status lists them"
-          remedy: "Start the node, or repair the network. If it is lost for good, run cluster forget"
+          remedy: "Start the node, or repair the network. If it is lost for good, run cluster forget. With standbys: To replace a standby, start an empty one with cluster-standby yes, and cluster forget the old entry if the address differs. Never list a standby in cluster apply"
       - alert: CloakroomStandbyLags
         # The warning has the same cause, but names no shard.
         expr: >
@@ -204,7 +204,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The standby of the shard of {{ $labels.instance }} is behind or missing"
-          remedy: "Start or add the shard's standby, or check the network between the regions"
+          remedy: "Start or add the shard's standby, or check the network between the regions. With standbys: To replace a standby, start an empty one with cluster-standby yes, and cluster forget the old entry if the address differs. Never list a standby in cluster apply"
       - alert: CloakroomReplicaMisconfigured
         expr: cloakroom_warning{kind="cluster_replica"} == 1
         for: 1m

@@ -200,9 +200,20 @@ class Alerts(unittest.TestCase):
 
     def test_alerts_are_all_documented(self) -> None:
         page = (servers.ROOT / "docs" / "operations.md").read_text("utf-8")
+        details = (DOCKER / "MONITORING.md").read_text("utf-8")
         for alert, remedy in alerts().items():
-            self.assertIn(remedy, page.replace("`", ""))
+            usual, _, with_standbys = remedy.partition(". With standbys: ")
+            self.assertIn(usual, page.replace("`", ""))
+            self.assertIn(with_standbys, details.replace("`", ""))
             self.assertIn(f"`{alert.removeprefix('Cloakroom')}`", page)
+
+    # A standby refuses `cluster recover`, and `cluster apply` refuses to list one.
+    def test_remedies_for_lost_nodes_name_the_commands_for_standbys(self) -> None:
+        for names, advice in (("NoQuorum ShardWithoutPrimary", "cluster promote on a standby"),
+                              ("DiskHung NodeSilent StandbyLags",
+                               "cluster-standby yes.*cluster forget.*Never list .* cluster apply")):
+            for name in names.split():
+                self.assertRegex(alerts()["Cloakroom" + name], advice)
 
 
 class Scrape(unittest.TestCase):
