@@ -147,14 +147,17 @@ void Iteration::RunBusy() {
   const bool marks = connection.client.origin.takes_write_marks;
   const size_t mark = marks ? BeginMark(nullptr, out) : 0;
   const size_t start = out.size();
+  const uint64_t newest = dispatcher_.shard().newest().sequence;
   const auto outcome = dispatcher_.ContinueScript(out);
   if (marks) EndMark(connection.client, mark, out);
   if (outcome) {
     if (connection.client.origin.is_forwarded) control_.cluster->SetRunningRequest({});
     queues_.MoveTo(connection, Queue::kRunning);
     replies_.NeedsFlush(connection);
-    // A flush during the pause has cleared the mark that Execute() set.
-    if (is_primary_ && !InjectBug(Bug::kScriptLosesLease)) connection.leased = true;
+    // A flush during the pause has cleared the mark that Execute() set. A script that has only read
+    // needs none, because the state has not changed since it began.
+    const bool has_written = dispatcher_.shard().newest().sequence != newest;
+    if (is_primary_ && has_written && !InjectBug(Bug::kScriptLosesLease)) connection.leased = true;
     Finish(connection, *outcome, start);
     if (queues_.TakeDeferredClose()) queues_.Close(connection);
     if (connection.queue == Queue::kRunning) queues_.MoveTo(connection, Queue::kBacklog);

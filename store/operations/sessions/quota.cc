@@ -146,18 +146,25 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
 }
 
 /// Enforces the quota for an op that sets metadata and fields.
+/// The size of a changed session, without the growth of its fields' versions beyond
+/// `version_bytes`. A write that frees as much as it adds must work at any version.
+uint64_t BytesToAdmit(const SessionDraft& draft, uint64_t version_bytes) {
+  return draft.CountedBytes() - (std::max(draft.VersionBytes(), version_bytes) - version_bytes);
+}
+
 template <typename ItemsOp>
 Result<void> FitItems(const SessionSpace& space, const QuotaChange& change, std::string_view user,
                       const ItemsOp& op, TimeMs now, WriteBatch& batch) {
   const auto bytes = [&] {
     SessionDraft draft;
     if (change.old != nullptr) draft.Load(change.old->view, *change.ns->names);
+    const uint64_t version_bytes = draft.VersionBytes();
     draft.head.user = user;
     draft.SetItems(op);
     if constexpr (std::is_same_v<ItemsOp, SessionPlaceOp>)
       for (const PlacedToken& token : op.tokens) draft.rotated += token.key.view();
     if (change.merge != nullptr) draft.SetItems(*change.merge);
-    return draft.CountedBytes();
+    return BytesToAdmit(draft, version_bytes);
   };
   return Fit(space, change, user, bytes, now, batch);
 }
@@ -189,8 +196,9 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
     if (change.merge != nullptr) {
       SessionDraft draft;
       draft.Load(old, *change.ns->names);
+      const uint64_t version_bytes = draft.VersionBytes();
       draft.SetItems(*change.merge);
-      whole = draft.CountedBytes();
+      whole = BytesToAdmit(draft, version_bytes);
     }
     return whole + CountedHeadBytes(op.user.size(), rotated) -
            CountedHeadBytes(old.user.size(), old.rotated_count());
@@ -213,8 +221,9 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
       if (op.meta.empty() && op.fields.empty()) continue;
       draft.Load(space.Find(op.key, now).view, *change.ns->names);
       before += draft.CountedBytes();
+      const uint64_t version_bytes = draft.VersionBytes();
       draft.SetItems(op);
-      after += draft.CountedBytes();
+      after += BytesToAdmit(draft, version_bytes);
     }
     return space.BytesOf(*change.old->entry) + after - std::min(before, after);
   };

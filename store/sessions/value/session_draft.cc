@@ -183,8 +183,13 @@ void SessionDraft::RemoveDevice() {
 uint64_t SessionDraft::CountedBytes() const {
   uint64_t bytes = CountedHeadBytes(head.user.size(), rotated.size() / SessionKey::kBytes);
   for (const SessionItem& item : meta.all()) bytes += item.name.size() + ValueBytes(item);
-  for (const SessionItem& item : fields.all())
-    bytes += item.name.size() + ValueBytes(item) + VarintBytes(item.version) - 1;
+  for (const SessionItem& item : fields.all()) bytes += item.name.size() + ValueBytes(item);
+  return bytes + VersionBytes();
+}
+
+uint64_t SessionDraft::VersionBytes() const {
+  uint64_t bytes = 0;
+  for (const SessionItem& item : fields.all()) bytes += VarintBytes(item.version) - 1;
   return bytes;
 }
 

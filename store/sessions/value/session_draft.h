@@ -66,6 +66,8 @@ struct SessionDraft {
   }
   /// The bytes that will be charged to the encoded session. O(items).
   [[nodiscard]] uint64_t CountedBytes() const;
+  /// The part of CountedBytes that the fields need for versions above 127.
+  [[nodiscard]] uint64_t VersionBytes() const;
 
   /// Drops the oldest deletion markers if their names take too much space, and records the
   /// newest dropped version in `forgotten`.

@@ -44,6 +44,16 @@ TEST_F(SessionOverlapTest, RecordHasFieldsThatTheSessionLackedAndSurvivesARestar
   EXPECT_EQ(Stored(id), (Texts{"ana", "role", "guest", "cart", "1"}));
 }
 
+TEST_F(SessionOverlapTest, SkippedVersionsDoNotMakeAWriteExceedTheQuota) {
+  h.Run("SESSION.SET", id, "FIELDS", "1", "cart", "1");
+  h.Run("SESSION.POLICY", "shop", "SET", "max-memory", "1");
+  h.shard.BeginFollowing();
+  h.shard.EndFollowing();
+  EXPECT_EQ(h.Run("SESSION.UPDATE", "shop", "ana", "ALL", "FIELDS", "1", "role", "admin"),
+            ":1\r\n");
+  EXPECT_EQ(h.Run("SESSION.SET", id, "FIELDS", "1", "cart", "2"), ":1048581\r\n");
+}
+
 TEST_F(SessionOverlapTest, OnlyTheFirstUpdateAfterAFailoverSkipsVersions) {
   h.shard.BeginFollowing();
   h.shard.EndFollowing();
