@@ -132,8 +132,11 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .direct = [this](ShardId shard) { shard_links_->To(shard).TryDirect(); },
            .cut_off = [this](ShardId shard) { shard_links_->To(shard).Abandon(); },
            .was_used = [this](ShardId shard) { return shard_links_->To(shard).TakeUsed(); },
-           .received = [this](const PeerAddress& /*from*/,
-                              const NodeMessage& message) { TakeMessage(message); },
+           .received =
+               [this](const PeerAddress& from, const NodeMessage& message) {
+                 supersession_->OnMessage(from, message);
+                 TakeMessage(message);
+               },
            .answered = [this] { events_.answered(); },
            .busy_with = std::bind_front(&Watchdog::AddSuspect, &watchdog_),
            .change = [this](Topology& next) { return ChangeTopology(next); },
@@ -182,6 +185,10 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
                                          [this](NodeId to, std::string_view payload) {
                                            Post(to, NodeMessageKind::kDiskHealth, payload);
                                          });
+  supersession_ = std::make_unique<Supersession>(
+      env_.clock, env_.disk, settings.persistence.directory, *member_,
+      [this](const PeerAddress& to, std::string message) { links_->Send(to, std::move(message)); });
+  TRY_VOID(supersession_->Load());
   admission_.set_standby(settings.cluster.standby);
   standby_watch_.set_option(settings.cluster.standby);
   admission_.Ask(seeds_);
@@ -246,6 +253,12 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
   moves_->SetBusy([this](const SlotSet& slots) {
     return rows_->outgoing().KeepsSlots(slots) || logins_->IsUnderWay(slots) ||
            rows_->skipper().is_due();
+  });
+  moves_->SetStandbyRecord([this] {
+    uint64_t record = 0;
+    for (const TopologyNode& node : topology()->nodes)
+      if (node.standby) record = std::max(record, copy_->ConfirmedBy(node.id));
+    return record;
   });
   if (member_->has_cluster() &&
       (replication.persistence()->state_given() || copy_->rollback() == Rollback::kDone))
@@ -317,6 +330,8 @@ bool ClusterNode::ChangeTopology(Topology& next) {
   changes |= requests_ && requests_->Change(next);
   changes |= shard_ != nullptr && outside_replicas_.Change(next, member_->led_epoch(), *streams_);
   changes |= shard_ != nullptr && events_.change(next);
+  changes |= is_here_ && standby_watch_.Change(next, *member_, *shard_);
+  changes |= supersession_->Change(next);
   return changes;
 }
 
@@ -333,7 +348,7 @@ void ClusterNode::TopologyChanged() {
     Log(LogLevel::kNotice, "The cluster has {} voters{}", voters_,
         voters_ < kFailoverVotersMin ? ". With fewer than 3, there is no automatic failover" : "");
   }
-  topology_is_new_ = true;
+  topology_is_new_ = may_be_superseded_ = true;
   env_.scheduler.RequestIteration();
 }
 
@@ -387,7 +402,8 @@ void ClusterNode::TakeReadLeaseMessage(const NodeMessage& message) {
   const Result<ShardMessage> read = DecodeShardPayload(message.kind, message.payload);
   if (!read) return;
   if (message.kind == NodeMessageKind::kReadGranted) return read_lease_->OnAnswer(*read);
-  read_grants_->OnRequest(message.from, *read, moves_->held().none() && !copy_->IsBusy());
+  const bool may_grant = moves_->held().none() && !copy_->IsBusy() && !supersession_->is_asking();
+  read_grants_->OnRequest(message.from, *read, may_grant);
 }
 
 ReachChecks::Verdict ClusterNode::CheckReach(NodeId node) {
@@ -404,7 +420,17 @@ std::optional<bool> ClusterNode::IsReachedSuccessor(NodeId node) {
 
 // Work done in each event-loop iteration
 
+void ClusterNode::WatchSupersession() {
+  supersession_->Step(is_caught_up_ && !member_->leads());
+  if (!std::exchange(may_be_superseded_, false) || successor() == successor_) return;
+  successor_ = successor();
+  const std::string notice = supersession_->Notice();
+  LogLine(LogLevel::kWarning, notice.empty() ? "This cluster serves data again" : notice);
+  events_.superseded(notice.empty() ? "" : "CLUSTERDOWN " + notice);
+}
+
 bool ClusterNode::BeginIteration() {
+  WatchSupersession();
   if (scripts_.TakeFlush()) events_.scripts_flushed();
   if (std::exchange(topology_is_new_, false)) events_.topology_changed();
   for (const ShardId shard : std::exchange(with_new_primary_, {}))
@@ -413,9 +439,10 @@ bool ClusterNode::BeginIteration() {
   copy_->PropagateAcks();  // replies may be waiting for acknowledgments
   read_grants_->Advance();
   has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs()) && has_shard_ && !is_standby_;
-  is_caught_up_ = copy_->IsCaughtUp(env_.clock.BootUs()) && has_fresh_copy_;
+  const bool may_serve = !member_->leads() || !supersession_->is_asking();
+  is_caught_up_ = may_serve && copy_->IsCaughtUp(env_.clock.BootUs()) && has_fresh_copy_;
   if (std::exchange(slots_are_free_, false)) events_.slots_released();
-  const bool serves = member_->Serves();
+  const bool serves = may_serve && member_->Serves();
   if (serves && is_here_ && holds_replies_) {
     // Send the replies that have waited for the lease first, because the lease may expire again
     // during the next command.
@@ -534,6 +561,9 @@ ClusterHealth ClusterNode::Health() {
                               });
   if (std::string why = admission_.WhyOutside(topology(), self()); !why.empty())
     health.why_not_ready = std::move(why);
+  if (health.why_not_ready.empty() && has_shard_ && supersession_->is_asking())
+    health.why_not_ready = "this node is asking the standbys whether they were promoted";
+  if (successor_ != kNoCluster) health.why_not_ready = supersession_->Notice();
   if (links_->namesakes().is_second()) health.why_not_ready = kKeptOut;
   return health;
 }
@@ -546,9 +576,10 @@ void ClusterNode::RecordStranger(const PeerAddress& from, std::string_view messa
   if (!read || known == nullptr || read->cluster == kNoCluster || read->cluster == known->cluster)
     return;
   const bool is_new = !HasStranger();
-  stranger_ = fmt::format(
-      "The node at {}:{} belongs to another cluster, {:016x}. Stop the nodes of one of the two",
-      from.host, from.port, read->cluster);
+  supersession_->OnMessage(from, *read);
+  may_be_superseded_ = true;
+  env_.scheduler.RequestIteration();
+  stranger_ = supersession_->DescribeStranger(from, *read);
   stranger_us_ = env_.clock.MonotonicUs();
   if (is_new) Log(LogLevel::kWarning, "{}", stranger_);
 }
@@ -565,6 +596,7 @@ std::vector<ClusterWarning> ClusterNode::Warnings() const {
   };
   add("cluster_outside", admission_.WhyOutside(topology(), self()));
   if (topology() == nullptr) return warnings;
+  add("cluster_stranger", supersession_->Notice());
   add("cluster_secret", admission_.WhoHasAnotherSecret(*topology()));
   if (HasStranger()) add("cluster_stranger", stranger_);
   if (subscribers_->is_incomplete())

@@ -16,6 +16,7 @@
 #include "redis_compat/cluster/script_exchange.h"
 #include "redis_compat/cluster/standby_watch.h"
 #include "redis_compat/cluster/subscriber_exchange.h"
+#include "redis_compat/cluster/supersession.h"
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/config/settings.h"
 #include "store/base/result.h"
@@ -94,6 +95,8 @@ class ClusterNode final : public ClusterControl {
     std::function<bool(Topology& next)> change;
     /// Called with each kBackup message.
     std::function<void(NodeId from, std::string_view payload)> backup;
+    /// Called with the error for commands on data once the cluster is superseded, or else with "".
+    std::function<void(const std::string& refusal)> superseded;
     /// The disk has failed, or this node cannot join. The process must stop.
     std::function<void(const Error& error)> failed;
   };
@@ -186,6 +189,7 @@ class ClusterNode final : public ClusterControl {
     return member_->KnowsNewestTopology();
   }
   [[nodiscard]] bool has_fresh_copy() const override { return has_fresh_copy_; }
+  [[nodiscard]] ClusterId successor() const override { return supersession_->successor(); }
   [[nodiscard]] bool is_caught_up() const override { return is_caught_up_; }
   [[nodiscard]] bool HoldsReadLease() const override { return read_lease_ && read_lease_->Holds(); }
   [[nodiscard]] const SlotSet* held_slots() const override {
@@ -247,6 +251,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] std::optional<bool> IsReachedSuccessor(NodeId node);
   void RecordStranger(const PeerAddress& from, std::string_view message);
   [[nodiscard]] bool HasStranger() const;
+  void WatchSupersession();
 
   const Env env_;
   const int64_t started_us_;
@@ -274,6 +279,9 @@ class ClusterNode final : public ClusterControl {
                        [this](const PeerAddress& to) { return links_->TroubleWith(to); }};
   std::unique_ptr<NodeRequests> requests_;
   std::unique_ptr<DiskReports> disks_;
+  std::unique_ptr<Supersession> supersession_;
+  ClusterId successor_ = kNoCluster;  // as last reported by `superseded`
+  bool may_be_superseded_ = true;     // whether `successor_` must be looked up again
   WarningReports warning_reports_{env_.clock, [this](NodeId to, std::string_view payload) {
                                     Post(to, NodeMessageKind::kWarnings, payload);
                                   }};

@@ -50,6 +50,15 @@ Result<void> CheckOthersTake(const Topology& topology, ShardId shard, bool key_s
   return Fail(Code::kUnavailable, "no other shard can take the slots of shard {}", shard);
 }
 
+/// Lifts the limit on shards that a promotion has set, if `setting` decides the cluster's size.
+bool FinishPromotion(Topology& next, std::string_view setting) {
+  if (setting != ShardRules::kReplicasSetting && setting != ShardRules::kShardsSetting)
+    return false;
+  auto old = next.settings.extract(std::string(ShardRules::kOldShardsSetting));
+  if (old) next.settings[std::string(ShardRules::kShardsSetting)] = std::move(old.mapped());
+  return !old.empty();
+}
+
 /// Advises how the standby of `shard` can save its data. Returns an empty string if it has none.
 std::string RescueByStandby(const Topology& topology, const TopologyShard& shard) {
   for (const ShardReplica& copy : shard.replicas)
@@ -399,7 +408,8 @@ Result<JobId> NodeRequests::Set(std::string_view name, std::string_view value) {
     // Setting the number of shards also frees a node that was reserved to replace another node.
     const bool releases = name == ShardRules::kShardsSetting &&
                           next.settings.erase(std::string(ShardRules::kNodesSetting)) > 0;
-    return std::exchange(next.settings[name], value) != value || releases;
+    const bool finishes = FinishPromotion(next, name);
+    return std::exchange(next.settings[name], value) != value || releases || finishes;
   };
   return BeginIfFits(JobOf(change), false);
 }
@@ -512,9 +522,22 @@ Result<JobId> NodeRequests::Recover() {
                 }});
 }
 
-Result<JobId> NodeRequests::Promote(bool old_region_is_stopped) {
-  TRY(ClusterJobs::Job job, promotion_.MakeJob(old_region_is_stopped, id_margin_));
+Result<JobId> NodeRequests::Promote(PromotionMode mode) {
+  TRY(ClusterJobs::Job job, promotion_.MakeJob(mode, id_margin_));
   return Begin(std::move(job));
+}
+
+Result<JobId> NodeRequests::RejectPromotion() {
+  const ClusterId promoted = node_.successor();
+  if (promoted == kNoCluster)
+    return Fail(Code::kUnavailable,
+                "this cluster is not superseded: send the command to a node of the old one");
+  TRY_VOID(CheckVoters());
+  return Begin(JobOf([promoted](Topology& next) {
+    if (IsPromotionRejected(next, promoted)) return false;
+    cloakroom::RejectPromotion(next, promoted);
+    return true;
+  }));
 }
 
 Result<JobId> NodeRequests::Failover(NodeId node) {

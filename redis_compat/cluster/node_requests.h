@@ -33,7 +33,7 @@ class NodeRequests final : public ClusterRequests {
 
   /// `table` receives the outcomes. Called before the first request.
   void Attach(JobTable& table) { jobs_.emplace(clock_, table); }
-  void Loaded(Shard& shard, const ClusterReplica& copy) {
+  void Loaded(Shard& shard, ClusterReplica& copy) {
     promotion_.Loaded(shard, copy);
     shard_ = &shard;
     copy_ = &copy;
@@ -56,7 +56,8 @@ class NodeRequests final : public ClusterRequests {
   [[nodiscard]] Result<JobId> Exchange(std::vector<SettingChange> changes) override;
   [[nodiscard]] Result<JobId> Abandon(ShardId shard) override;
   [[nodiscard]] Result<JobId> Recover() override;
-  [[nodiscard]] Result<JobId> Promote(bool old_region_is_stopped) override;
+  [[nodiscard]] Result<JobId> Promote(PromotionMode mode) override;
+  [[nodiscard]] Result<JobId> RejectPromotion() override;
 
  private:
   [[nodiscard]] NodeId self() const { return member_.node(); }

@@ -45,7 +45,7 @@ struct StandbyPromotion::Run {
     Absence absence;
   };
 
-  bool old_region_is_stopped = false;
+  PromotionMode mode = PromotionMode::kCheck;
   int64_t id_margin = 0;
   TimeMs began_ms = 0;
   Topology old{};  // the newest topology that any standby has reported
@@ -86,7 +86,7 @@ StandbyPromotion::StandbyPromotion(Clock& clock, ClusterMember& member)
 
 // The coordinator
 
-Result<ClusterJobs::Job> StandbyPromotion::MakeJob(bool old_region_is_stopped, int64_t id_margin) {
+Result<ClusterJobs::Job> StandbyPromotion::MakeJob(PromotionMode mode, int64_t id_margin) {
   const Topology* const known = member_.newest_received();
   if (known == nullptr || !IsStandby(*known, member_.node()))
     return Fail(Code::kUnavailable, "this node is not a standby of any cluster{}",
@@ -95,7 +95,7 @@ Result<ClusterJobs::Job> StandbyPromotion::MakeJob(bool old_region_is_stopped, i
                     : "");
   if (copy_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   if (!run_.expired()) return Fail(Code::kUnavailable, "a promotion is under way: try again");
-  const auto run = std::make_shared<Run>(Run{.old_region_is_stopped = old_region_is_stopped,
+  const auto run = std::make_shared<Run>(Run{.mode = mode,
                                              .id_margin = id_margin,
                                              .began_ms = NowMs(),
                                              .old = *known,
@@ -110,7 +110,7 @@ Result<ClusterJobs::Job> StandbyPromotion::MakeJob(bool old_region_is_stopped, i
           [run] {
             const std::string unreachable = run->Unreachable();
             return unreachable.empty()
-                       ? "a standby has stopped. Start it again"
+                       ? "a standby has stopped, or is still loading its data. Repeat the promotion"
                        : unreachable + " did not answer. Start it, and repeat the promotion";
           },
       .text = [run] { return run->plan.losses; }};
@@ -127,13 +127,16 @@ std::optional<Result<void>> StandbyPromotion::Step(Run& run) {
   SendRequests(run);
   if (run.step == PromotionStep::kCreate) return std::nullopt;
   if (run.step == PromotionStep::kScan) {
-    const auto is_unsure = [](const auto& each) { return each.second.absence.span_ms < kAliveMs; };
+    const auto is_unsure = [&run](const auto& each) {
+      return each.second.absence.span_ms < kAliveMs && run.mode != PromotionMode::kRehearsal;
+    };
     if (!run.reports.contains(member_.node()) || std::ranges::any_of(run.reports, is_unsure))
       return std::nullopt;
   }
   const bool may_skip = run.step == PromotionStep::kScan && NowMs() - run.began_ms >= kAliveMs;
   if (run.reports.size() < run.asked.size() && !may_skip) return std::nullopt;
-  if (Result<void> planned = Plan(run); !planned || !run.old_region_is_stopped) return planned;
+  if (Result<void> planned = Plan(run); !planned || run.mode == PromotionMode::kCheck)
+    return planned;
   run.repeat_ms = 0;
   run.round = member_.run() + ++rounds_;
   if (run.step == PromotionStep::kLeave) {
@@ -156,12 +159,14 @@ Result<void> StandbyPromotion::Plan(Run& run) {
     const std::string unreachable = run.Unreachable();
     return Fail(
         Code::kUnavailable,
-        "{}. {}To keep only the other slots, start a server with --recover-partly yes and "
-        "--recover-from the standbys' directories",
+        "{}. {}Otherwise start a server with --recover-from the standbys' directories. If the "
+        "slots have migrated, --recover-until with a time before that brings them back. "
+        "--recover-partly yes keeps only the other slots",
         plan.error().message,
         unreachable.empty() ? "" : unreachable + " did not answer: start it with its data. ");
   }
   run.plan = *std::move(plan);
+  if (run.mode == PromotionMode::kOldRegionStopped) SetSupersedes(run.plan.first, run.old.cluster);
   for (const TopologyNode& node : run.old.nodes)
     if (node.standby && run.old.ShardWith(node.id) != nullptr && run.IsMissing(node))
       run.plan.losses += NameOfNode(node) + " did not answer, so its data is left out\n";
@@ -207,7 +212,8 @@ void StandbyPromotion::TakeReport(NodeId from, uint64_t round, std::string_view 
     if (its.version > run->old.version) run->old = its;
     run->AskStandbysOf(its);
     const TopologyNode* const alive = its.Find(report.absence.node);
-    if (alive != nullptr && report.absence.span_ms < kAliveMs &&
+    if (alive != nullptr && run->mode != PromotionMode::kRehearsal &&
+        report.absence.span_ms < kAliveMs &&
         report.absence.span_ms + kLastMessagesMs < NowMs() - run->began_ms)
       run->refusal = fmt::format(
           "the old region is running: a standby is in contact with {}. Stop all its nodes first",
@@ -264,7 +270,9 @@ StandbyPromotion::Absence StandbyPromotion::MeasureAbsence() const {
 void StandbyPromotion::SendReport(NodeId to, uint64_t round) {
   const Result<TopologyDocumentPtr> known = EncodeTopology(*member_.newest_received());
   if (!known) return;
-  const Absence absence = MeasureAbsence();
+  Absence absence = MeasureAbsence();
+  // The old region will not finish this full resync. An unsure report makes the coordinator wait.
+  if (absence.span_ms >= kAliveMs && copy_->ReloadLastCopy()) absence = {};
   const std::optional<TimeMs> complete_ms = copy_->CompleteAtMs();
   const ShardHost::Position newest = complete_ms ? copy_->newest() : ShardHost::Position();
   std::string payload = PromotionHead(PromotionStep::kReport, round);

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "redis_compat/cluster/cluster_jobs.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/cluster/failover/cluster_member.h"
@@ -20,16 +21,16 @@ namespace cloakroom {
 class StandbyPromotion {
  public:
   StandbyPromotion(Clock& clock, ClusterMember& member);
-  void Loaded(const Shard& shard, const ClusterReplica& copy) {
+  void Loaded(const Shard& shard, ClusterReplica& copy) {
     shard_ = &shard;
     copy_ = &copy;
   }
 
-  /// A job that promotes the standbys. Unless `old_region_is_stopped`, it changes nothing, and only
-  /// checks that it could. Its result is PromotionPlan::losses.
+  /// A job that promotes the standbys, or checks that it could. Its result is
+  /// PromotionPlan::losses.
   ///   errors  kUnavailable  this node is no standby, or coordinates a promotion already
   ///           kLoading      it has not loaded its data
-  [[nodiscard]] Result<ClusterJobs::Job> MakeJob(bool old_region_is_stopped, int64_t id_margin);
+  [[nodiscard]] Result<ClusterJobs::Job> MakeJob(PromotionMode mode, int64_t id_margin);
   /// Handles a kPromotion. A malformed one is ignored.
   void OnMessage(NodeId from, std::string_view payload);
 
@@ -56,7 +57,7 @@ class StandbyPromotion {
   ClusterMember& member_;
   const TimeMs started_ms_;
   const Shard* shard_ = nullptr;  // nullptr: the shard is loading
-  const ClusterReplica* copy_ = nullptr;
+  ClusterReplica* copy_ = nullptr;
   std::weak_ptr<Run> run_;  // owned by its job
   uint64_t rounds_ = 0;
 };

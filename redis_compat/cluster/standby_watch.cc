@@ -3,13 +3,44 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <string>
 #include <utility>
+
+#include "store/base/inject_bug.h"
+#include "store/base/number.h"
+#include "store/cluster/topology/features.h"
+#include "store/cluster/topology/recovery_settings.h"
 
 namespace cloakroom {
 namespace {
 
 constexpr int64_t kLagSampleUs = 50'000;
 constexpr size_t kLagSamplesMax = 2000;
+constexpr TimeMs kLagRecordedMs = 4000;  // a longer lag is recorded in the topology
+constexpr TimeMs kLagClearedMs = 1000;
+constexpr TimeMs kRecordOutdatedMs = 30'000;
+
+std::string CompleteSetting(ShardId shard) {
+  return fmt::format("{}{}", kStandbyCompleteSetting, shard);
+}
+
+std::optional<TimeMs> RecordedCompleteMs(const Topology& topology, ShardId shard) {
+  const auto found = topology.settings.find(CompleteSetting(shard));
+  TimeMs time = 0;
+  const bool is_there = found != topology.settings.end() && ParseInteger(found->second, time);
+  return is_there ? std::optional(time) : std::nullopt;
+}
+
+/// The lag that a new primary takes over: as recorded, or since the standby fell silent.
+TimeMs InheritedLagMs(const ClusterMember& member, const Topology& topology,
+                      const TopologyShard& own, TimeMs now) {
+  if (InjectBug(Bug::kRestartsStandbyLag)) return 0;
+  TimeMs lag_ms = now - std::min(now, RecordedCompleteMs(topology, own.id).value_or(now));
+  for (const ShardReplica& replica : own.replicas)
+    if (IsStandby(topology, replica.node))
+      lag_ms = std::max(lag_ms, member.SinceContactMs(replica.node).value_or(0));
+  return lag_ms;
+}
 
 }  // namespace
 
@@ -26,8 +57,17 @@ void StandbyWatch::Step(const ClusterMember& member, const Shard& shard, const C
   now_us_ = now_us;
   const Topology* const known = member.newest_received();
   const TopologyShard* const own = known == nullptr ? nullptr : known->ShardWith(member.node());
-  if (own != nullptr && member.leads() && !own->leaves && HasStandbys(*known)) {
-    Confirm(*known, shard.newest().sequence, streams);
+  const bool leads = own != nullptr && member.leads() && !own->leaves && HasStandbys(*known);
+  const uint64_t last_epoch = std::exchange(epoch_, leads ? member.led_epoch() : 0);
+  if (leads && epoch_ != last_epoch) {
+    samples_.clear();
+    complete_us_ = now_us_ - InheritedLagMs(member, *known, *own, shard.now()) * 1000;
+  }
+  if (leads) {
+    if (samples_.size() == kLagSamplesMax) samples_.pop_back();
+    // Without the lease, another primary may have newer records.
+    if (member.MayAnswer()) samples_.push_back({now_us_, shard.newest().sequence});
+    Confirm(*known, streams);
   } else if (own != nullptr && member.is_standby()) {
     const std::optional<TimeMs> complete_ms = copy.CompleteAtMs();
     if (complete_ms && ShardOfEpoch(copy.newest().epoch) == own->id)
@@ -40,11 +80,21 @@ void StandbyWatch::Step(const ClusterMember& member, const Shard& shard, const C
   lag_ms_ = (now_us_ - complete_us_) / 1000;
 }
 
-/// Samples the primary's log, and advances to the newest sample that a standby has acknowledged.
-void StandbyWatch::Confirm(const Topology& topology, uint64_t newest,
-                           const ReplicationStreams& streams) {
-  if (samples_.size() == kLagSamplesMax) samples_.pop_back();
-  samples_.push_back({now_us_, newest});
+bool StandbyWatch::Change(Topology& next, const ClusterMember& member, const Shard& shard) const {
+  if (!member.leads() || (epoch_ == 0 && HasStandbys(next))) return false;
+  const std::string name = CompleteSetting(member.shard());
+  if (lag_ms_.value_or(0) < kLagClearedMs) return next.settings.erase(name) > 0;
+  const TimeMs complete_ms = shard.now() - *lag_ms_;
+  const std::optional<TimeMs> recorded_ms = RecordedCompleteMs(next, member.shard());
+  if (*lag_ms_ < kLagRecordedMs || !AllSupport(next, Feature::kStandbyWaits) ||
+      (recorded_ms && complete_ms < *recorded_ms + kRecordOutdatedMs))
+    return false;
+  next.settings[name] = std::to_string(complete_ms);
+  return true;
+}
+
+/// Advances to the newest sample that a standby has acknowledged.
+void StandbyWatch::Confirm(const Topology& topology, const ReplicationStreams& streams) {
   streams.ForEach([&](const ReplicationStreams::Replica& replica) {
     if (!replica.present || !IsStandby(topology, replica.member)) return;
     for (; !samples_.empty() && samples_.front().newest <= replica.ack.applied;
@@ -55,7 +105,9 @@ void StandbyWatch::Confirm(const Topology& topology, uint64_t newest,
 
 void StandbyWatch::Warn(const Topology& topology, NodeId self,
                         std::vector<ServerWarning>& warnings) const {
-  if (const TopologyNode* const node = topology.Find(self); node && node->standby != option_)
+  const bool may_be_promoted = option_ && PromotedFrom(topology) != kNoCluster;
+  const TopologyNode* const node = topology.Find(self);
+  if (node != nullptr && node->standby != option_ && !may_be_promoted)
     warnings.push_back(
         {"cluster_replica",
          option_ ? "The node has cluster-standby yes, but is an ordinary member"

@@ -31,6 +31,9 @@ class StandbyWatch {
   void Step(const ClusterMember& member, const Shard& shard, const ClusterReplica& copy,
             const ReplicationStreams& streams, int64_t now_us);
 
+  /// Records a long lag in the topology, from which the shard's next primary goes on counting.
+  [[nodiscard]] bool Change(Topology& next, const ClusterMember& member, const Shard& shard) const;
+
   /// The time since the standby last had all records. If there is none, or it has no data, the
   /// time since this node began to watch. No value: this node is neither that standby nor the
   /// primary, or the cluster has no standbys.
@@ -44,13 +47,14 @@ class StandbyWatch {
     uint64_t newest;
   };
 
-  void Confirm(const Topology& topology, uint64_t newest, const ReplicationStreams& streams);
+  void Confirm(const Topology& topology, const ReplicationStreams& streams);
 
   bool option_ = false;
   int64_t now_us_ = 0;          // when Step last measured
   int64_t complete_us_;         // when the standby last had all records
   std::deque<Sample> samples_;  // those that it has not confirmed, oldest first
   std::optional<TimeMs> lag_ms_;
+  uint64_t epoch_ = 0;  // in which this node measures as the primary, or 0
 };
 
 }  // namespace cloakroom

@@ -45,6 +45,8 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
       [[unlikely]]
     if (auto refusal = server_.users.RightsRefusal(client, *command, args, CheckedAt::kArrival))
       return refusal;
+  if (RefusesData(client, args, *command)) [[unlikely]]
+    return Error{Code::kVerbatim, data_refusal_};
   if ((flags & kTableCommand) != 0 && rows_.refusal()) [[unlikely]]
     return rows_.refusal();
   if (shard_.durability().Refuses() && NeedsAdmission(client) &&

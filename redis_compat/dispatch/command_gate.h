@@ -41,6 +41,13 @@ class CommandGate {
   /// Makes subsequent commands fail with `error`, because they belong to another node or to no
   /// single shard. An empty `error` clears this.
   void SetMisroute(std::string error) { misroute_ = std::move(error); }
+  /// Makes all commands on data fail with `error`. An empty `error` clears this.
+  void SetDataRefusal(std::string error) { data_refusal_ = std::move(error); }
+  /// Whether the command gets the error of SetDataRefusal.
+  [[nodiscard]] bool RefusesData(const ClientState& client, Args args,
+                                 const Command& command) const {
+    return !data_refusal_.empty() && AnyOf(client, args, command, UsesData);
+  }
   [[nodiscard]] RoleLimits& role_limits() { return role_limits_; }
   [[nodiscard]] const RoleLimits& role_limits() const { return role_limits_; }
 
@@ -68,12 +75,17 @@ class CommandGate {
   }
 
  private:
+  [[nodiscard]] static bool UsesData(const CommandSpec& spec, size_t /*arg_count*/) {
+    return (spec.flags & (kWrite | kReadonly | kMayReplicate | kRunsScripts)) != 0;
+  }
+
   const Registry& registry_;
   const Shard& shard_;
   const ShardRows& rows_;
   ServerControl& server_;
   RoleLimits role_limits_;
   std::string misroute_;  // the error set by SetMisroute
+  std::string data_refusal_;
 };
 
 /// Checks that all nodes of the cluster, if there is one, have the type that an op needs.

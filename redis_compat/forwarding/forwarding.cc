@@ -91,6 +91,8 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   const bool of_rows = command != nullptr && (command->spec->flags & kTableCommand) != 0;
   if (of_rows && (client.multi.is_open || dispatcher_.services().rows().refusal())) [[unlikely]]
     return RunHere(connection, command, false);  // the dispatcher rejects the command
+  if (command != nullptr && dispatcher_.gate().RefusesData(client, args, *command)) [[unlikely]]
+    return RunHere(connection, command, false);
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command)) {

@@ -85,6 +85,12 @@ void ClusterHooks::Attach() {
                     copies;
            },
        .backup = std::bind_front(&Backups::OnMessage, parts_.saves.backups()),
+       .superseded =
+           [this](const std::string& refusal) {
+             parts_.dispatcher.gate().SetDataRefusal(refusal);
+             parts_.dispatcher.services().tracking().DropCaches();
+             parts_.iteration.waiters().WakeAll();
+           },
        .failed = parts_.give_up});
 }
 

@@ -54,9 +54,18 @@ std::string MemberPasswords::MostUsed() const {
   return hash;
 }
 
+bool MemberPasswords::IsOwnOutdated() const {
+  const Line* const own = Find(own_);
+  const Line* const theirs = Find(MostUsed());
+  return own != nullptr && theirs != nullptr && own < theirs;
+}
+
 std::string MemberPasswords::With(const std::string& hash) const {
   std::vector<Line> lines = lines_;
-  if (!hash.empty() && Find(hash) == nullptr) lines.push_back({hash});
+  // A retired password that is used again becomes the newest.
+  if (IsRetired(hash))
+    std::erase_if(lines, [&hash](const Line& line) { return line.hash == hash; });
+  if (!hash.empty() && (Find(hash) == nullptr || IsRetired(hash))) lines.push_back({hash});
   size_t retired = 0;
   for (Line& line : lines) {
     if (line.hash == hash) line.others.push_back(self_);

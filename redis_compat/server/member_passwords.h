@@ -26,6 +26,8 @@ class MemberPasswords {
   [[nodiscard]] bool IsRetired(std::string_view hash) const;
   /// The password of most other members, and of several the newest. Empty if there is none.
   [[nodiscard]] std::string MostUsed() const;
+  /// Whether most other members use a password that is newer than that of `self`.
+  [[nodiscard]] bool IsOwnOutdated() const;
   /// The password under which `self` is listed, or an empty string.
   [[nodiscard]] const std::string& own() const { return own_; }
   /// The setting with `self` listed under `hash`, or nowhere if that is empty.

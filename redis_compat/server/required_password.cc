@@ -117,6 +117,8 @@ void RequiredPassword::FollowCluster(ClusterControl& cluster) {
   WatchAccount();
   const int64_t now_us = clock_.MonotonicUs();
   if (state_ == State::kSettled && now_us < propose_us_) return;
+  is_outdated_ = !IsDefaultShared(topology) && accounts_.default_user().is_on &&
+                 MemberPasswords(topology, cluster.self()).IsOwnOutdated();
   std::optional<SettingChange> change = NextChange(topology, cluster.self());
   // The topology on this node's disk may lack the latest changes of the account.
   if ((change || state_ != State::kSettled) && !cluster.Health().is_current) return;
@@ -170,6 +172,10 @@ std::optional<SettingChange> RequiredPassword::NextChange(const Topology& topolo
 }
 
 void RequiredPassword::Warn(std::vector<ServerWarning>& warnings) const {
+  if (is_outdated_ && !is_ignored_)
+    warnings.push_back({"password_ignored",
+                        "The node still accepts a password that most other nodes have retired",
+                        "Correct its requirepass, and restart it"});
   if (!is_ignored_) return;
   warnings.push_back(
       {"password_ignored", "requirepass is not the password of the cluster's default account",

@@ -83,8 +83,9 @@ class RequiredPassword {
   std::vector<std::string> gained_;   // the account's passwords that it did not have at the start
   std::optional<std::vector<std::string>> watched_;  // its passwords when they were last seen
   bool is_unsaved_ = false;
-  bool is_ignored_ = false;  // the current topology has confirmed the doubt
-  int64_t propose_us_ = 0;   // the earliest time for the next check
+  bool is_ignored_ = false;   // the current topology has confirmed the doubt
+  bool is_outdated_ = false;  // most other members have moved on to another password
+  int64_t propose_us_ = 0;    // the earliest time for the next check
 };
 
 }  // namespace cloakroom

@@ -170,6 +170,11 @@ enum class Bug : uint8_t {
   kPromotesBesidePrimary,  // standbys are promoted although they reach an old primary
   kPromotesWithoutSlots,   // a standby gets slots whose data it has not received
   kPromotedRejoins,        // a standby that has left its cluster follows it again
+  kIgnoresSupersession,    // the old cluster keeps serving beside its promoted standbys
+  kServesBeforeAsking,     // a restarted cluster serves before its standbys have answered
+  kDropsCopyForResync,     // a standby gives up its copy when a full resync begins
+  kMovesBeforeStandby,     // slots migrate without waiting for the receiver's standby
+  kRestartsStandbyLag,     // a new primary counts its standby's lag from zero
   // Session reads at replicas.
   kDropsReaderEarly,        // replies stop waiting for a lagging replica before its lease ends
   kHandsOverWithoutRecall,  // a primary gives up its role while read leases still hold

@@ -96,6 +96,10 @@ Topology TopologyOfMerge(const MergePlan& merge, std::span<const MergeSource> so
   std::ranges::sort(first.shards, {}, &TopologyShard::id);
   first.voters = first.voters_before = {first.shards.front().replicas.front().node};
   // Under the old rules, the cluster would dissolve shards to get replicas for the others.
+  first.settings.try_emplace(std::string(ShardRules::kOldShardsSetting),
+                             std::to_string(ShardRules::Of(old).shards_max));
+  std::erase_if(first.settings,
+                [](const auto& each) { return each.first.starts_with(kStandbyCompleteSetting); });
   for (const auto& [name, value] : ShardRules::SettingsOf(0, first.shards.size()))
     first.settings[name] = value;
   first.settings.erase(std::string(ShardRules::kNodesSetting));
@@ -103,12 +107,31 @@ Topology TopologyOfMerge(const MergePlan& merge, std::span<const MergeSource> so
   return first;
 }
 
-std::string LossOfShard(const Topology& first, const TopologyShard& shard,
-                        const StandbyState& standby) {
-  const TopologyNode& node = *first.Find(standby.source.node);
-  return fmt::format("shard {}: {}:{} has all writes up to {}, which was {:.1f} s ago\n", shard.id,
-                     node.host, node.port, UtcText(standby.source.wall_ms()),
-                     static_cast<double>(standby.lag_ms) / 1000);
+/// How much older than `own` the outdated slots of its part may be. A sender keeps the slots that
+/// it has handed over until the receiver's standby has them, but they get no further writes.
+TimeMs ExtraLagMs(const MergePlan& merge, const MergePart& part, const StandbyState& own,
+                  std::span<const StandbyState> standbys) {
+  TimeMs extra_ms = 0;
+  for (const TopologyShard& owner : merge.newest->shards) {
+    if ((SlotsOwnedBy(*merge.newest, owner.id) & part.outdated).none()) continue;
+    const auto its = std::ranges::find_if(standbys, [&owner](const StandbyState& each) {
+      return each.source.has_state && ShardOfEpoch(each.source.end.epoch) == owner.id;
+    });
+    extra_ms =
+        std::max(extra_ms, its == standbys.end() ? kStandbyWaitMaxMs : its->lag_ms - own.lag_ms);
+  }
+  return extra_ms;
+}
+
+std::string LossOfPart(const Topology& first, const MergePlan& merge, const MergePart& part,
+                       std::span<const StandbyState> standbys) {
+  const StandbyState& own = *std::ranges::find(
+      standbys, part.source->node, [](const StandbyState& each) { return each.source.node; });
+  const TimeMs extra_ms = ExtraLagMs(merge, part, own, standbys);
+  const TopologyNode& node = *first.Find(own.source.node);
+  return fmt::format("shard {}: {}:{} has all writes up to {}, which was {:.1f} s ago\n",
+                     part.shard, node.host, node.port, UtcText(own.source.wall_ms() - extra_ms),
+                     static_cast<double>(own.lag_ms + extra_ms) / 1000);
 }
 
 }  // namespace
@@ -120,9 +143,9 @@ Result<PromotionPlan> PlanPromotion(std::span<const StandbyState> standbys, int6
   TRY_VOID(CheckComplete(*merge));
   PromotionPlan plan{.first = TopologyOfMerge(*merge, sources, id_margin), .losses = {}};
   for (const TopologyShard& shard : plan.first.shards)
-    for (const StandbyState& standby : standbys)
-      if (standby.source.node == shard.replicas.front().node)
-        plan.losses += LossOfShard(plan.first, shard, standby);
+    plan.losses +=
+        LossOfPart(plan.first, *merge,
+                   *std::ranges::find(merge->parts, shard.id, &MergePart::shard), standbys);
   plan.losses += "later writes may be lost, including logouts, revocations and blocks\n";
   return plan;
 }

@@ -121,15 +121,21 @@ Result<void> Persistence::EndLoading() {
 
 // Full resynchronization
 
-Result<void> Persistence::BeginReplacing() {
+Result<void> Persistence::BeginReplacing(bool keeps_old) {
   // A process that has not persisted anything yet may share its directory with other processes.
-  if (options_.keeps() && Claim()) TRY_VOID(directory_.BeginReplacing());
+  const bool owns_files = options_.keeps() && Claim();
+  const bool keeps_files = keeps_old && owns_files && !directory_.replacing() && !log_.is_loose();
+  if (owns_files && !keeps_files) TRY_VOID(directory_.BeginReplacing());
+  if (!keeps_old) directory_.DropPrevious();
+  keeps_old_ = keeps_files;
   jobs_.DropAll("the state was replaced meanwhile");
   log_.Drop();
   return {};
 }
 
 Result<void> Persistence::EndReplacing() {
+  if (keeps_old_) TRY_VOID(directory_.SetAside());
+  keeps_old_ = false;
   snapshots_.Forget();
   TRY_VOID(directory_.Replace());
   if (!directory_.replacing()) return {};
@@ -170,14 +176,19 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
   TRY_VOID(snapshots_.RemoveAfter(sequence));
   TRY(const std::string cut, TruncateWalAt(disk_, directory_.log_path(), sequence + 1));
   Log(LogLevel::kNotice, "{}", cut);
+  TRY_VOID(Reload());
+  return true;
+}
+
+Result<void> Persistence::Reload() {
+  keeps_old_ = false;
   shard_.InterruptCapture();
   shard_.keys().Reset();
   shard_.Restart({});
   options_.until = {};
   options_.first = {};
   started_ = false;
-  TRY_VOID(Open());
-  return true;
+  return Open();
 }
 
 // Background maintenance
@@ -221,6 +232,8 @@ void Persistence::TrimLog(uint64_t oldest_snapshot) {
 void Persistence::SnapshotEnded(const SnapshotAttempt& attempt,
                                 const Result<SnapshotInfo>& result) {
   rules_.RecordEnd(attempt, result);
+  // Without room for both copies, the new one would never become durable.
+  if (!result && result.error().code == Code::kNoSpace) directory_.DropPrevious();
   if (!result) return;
   log_.RecordSnapshot();
   snapshots_.Add({attempt.path, result->sequence, result->bytes});

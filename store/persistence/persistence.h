@@ -104,10 +104,17 @@ class Persistence {
   /// Closes the log and aborts any snapshot. From now on, a restart would begin empty. If
   /// persistence is off, neither this nor EndReplacing touches the directory, and the old files
   /// stay until something is saved there. Blocks.
-  [[nodiscard]] Result<void> BeginReplacing();
+  ///   keeps_old  a restart begins with the old files, until the new state is durable
+  [[nodiscard]] Result<void> BeginReplacing(bool keeps_old = false);
   /// Call once the shard has the new state. Removes the old files, starts a new log and schedules a
   /// snapshot. Until that snapshot is durable, a restart would begin empty. Blocks.
   [[nodiscard]] Result<void> EndReplacing();
+
+  /// Whether the files of the state before a full resync are still there.
+  [[nodiscard]] bool has_old_state() const { return keeps_old_ || directory_.has_previous(); }
+  /// Discards the state in memory, and starts loading it as at startup. Load must follow.
+  ///   precondition  there is no log: see BeginReplacing
+  [[nodiscard]] Result<void> Reload();
 
   // Rolling back records that the new primary does not have.
 
@@ -195,6 +202,7 @@ class Persistence {
   bool started_ = false;
   bool state_given_ = false;
   std::optional<Result<void>> log_end_;  // during Rewind: the result of flushing the log
+  bool keeps_old_ = false;  // a full resync is being received, and the old files are untouched
   bool rewinding_ = false;
 };
 

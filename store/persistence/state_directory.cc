@@ -1,5 +1,8 @@
 #include "store/persistence/state_directory.h"
 
+#include <fmt/format.h>
+
+#include <utility>
 #include <vector>
 
 #include "store/base/inject_bug.h"
@@ -15,6 +18,13 @@ constexpr const char* kReplacedMarker = "replaced";
 /// This marker file indicates that a full resync replaced the data, and nothing was persisted
 /// since.
 constexpr const char* kSyncedMarker = "synced";
+
+/// This marker file indicates that the files with kPreviousSuffix belong to the current data.
+constexpr const char* kRenamingMarker = "renaming";
+constexpr std::string_view kPreviousSuffix = ".before-resync";
+
+bool IsSegmentFile(std::string_view name) { return ParseWalSegmentName(name).has_value(); }
+bool IsPreviousFile(std::string_view name) { return name.ends_with(kPreviousSuffix); }
 
 Result<bool> HasMarker(Disk& disk, const std::string& directory, const char* marker) {
   const Result<DiskFilePtr> file = disk.OpenNow(directory + "/" + marker, Disk::Mode::kRead);
@@ -47,13 +57,68 @@ Result<void> StateDirectory::BeginKeeping() {
 }
 
 Result<void> StateDirectory::FinishReplacing() {
+  TRY(const std::vector<std::string> previous, PathsOf(IsPreviousFile));
   TRY(const bool is_half, IsHalfReplaced(disk_, path()));
-  if (!is_half) return {};
-  Log(LogLevel::kWarning,
-      "A full sync was interrupted: deleting the remains of the old and the new data");
-  if (!InjectBug(Bug::kIgnoresSyncMark)) TRY_VOID(RemoveAll());
-  TRY_VOID(CreateMarker(kSyncedMarker));
-  return RemoveMarker(kReplacedMarker);
+  if (is_half) {
+    Log(LogLevel::kWarning, "A full sync was interrupted: {}",
+        previous.empty() ? "deleting the remains of the old and the new data"
+                         : "returning to the previous data");
+    if (!InjectBug(Bug::kIgnoresSyncMark)) TRY_VOID(RemoveAll());
+    TRY_VOID(CreateMarker(previous.empty() ? kSyncedMarker : kRenamingMarker));
+    TRY_VOID(RemoveMarker(kReplacedMarker));
+    if (std::exchange(replacing_, false)) shard_.durability().set_disk_incomplete(false);
+  }
+  has_previous_ = !previous.empty();
+  TRY(const bool is_renaming, HasMarker(disk_, path(), kRenamingMarker));
+  if (!is_renaming) {
+    DropPrevious();
+    return {};
+  }
+  for (const std::string& file : previous)
+    TRY_VOID(disk_.RenameNow(file, file.substr(0, file.size() - kPreviousSuffix.size())));
+  has_previous_ = false;
+  TRY_VOID(SyncDirectories());
+  return RemoveMarker(kRenamingMarker);
+}
+
+Result<void> StateDirectory::SetAside() {
+  TRY_VOID(CreateMarker(kRenamingMarker));
+  has_previous_ = true;
+  TRY(std::vector<std::string> files, PathsOf(IsSegmentFile));
+  TRY(const SnapshotList snapshots, ListSnapshots(disk_, path()));
+  for (const SnapshotFile& snapshot : snapshots.snapshots) files.push_back(snapshot.path);
+  for (const std::string& file : files)
+    TRY_VOID(disk_.RenameNow(file, file + std::string(kPreviousSuffix)));
+  TRY_VOID(SyncDirectories());
+  TRY_VOID(BeginReplacing());
+  return RemoveMarker(kRenamingMarker);
+}
+
+/// A file that remains after an error is removed at the next start.
+void StateDirectory::DropPrevious() {
+  if (!std::exchange(has_previous_, false)) return;
+  for (const std::string& file : PathsOf(IsPreviousFile).value_or(std::vector<std::string>()))
+    if (const Result<void> removed = disk_.RemoveNow(file); !removed)
+      Log(LogLevel::kWarning, "{}", removed.error().message);
+  static_cast<void>(SyncDirectories());
+}
+
+/// The files in the data directory and the log's directory whose names match.
+Result<std::vector<std::string>> StateDirectory::PathsOf(bool (*matches)(std::string_view name)) {
+  std::vector<std::string> paths;
+  for (const std::string& directory : {path(), log_path()}) {
+    const Result<std::vector<std::string>> names = disk_.ListNow(directory);
+    if (!names && names.error().code != Code::kNotFound) return tl::unexpected(names.error());
+    for (const std::string& name : names.value_or(std::vector<std::string>()))
+      if (matches(name)) paths.push_back(fmt::format("{}/{}", directory, name));
+  }
+  return paths;
+}
+
+Result<void> StateDirectory::SyncDirectories() {
+  const Result<void> synced = disk_.SyncDirectoryNow(log_path());
+  if (!synced && synced.error().code != Code::kNotFound) return synced;
+  return disk_.SyncDirectoryNow(path());
 }
 
 /// Cleans up after a failure to create the marker file. Returns whether the marker is durably gone.
@@ -95,6 +160,7 @@ bool StateDirectory::EndReplacing() {
     return false;
   }
   replacing_ = false;
+  DropPrevious();
   return true;
 }
 

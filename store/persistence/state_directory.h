@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "store/base/result.h"
 #include "store/env/clock.h"
@@ -22,6 +24,9 @@ namespace cloakroom {
 /// than the new ones. A marker file therefore flags the directory as incomplete, from before the
 /// first old file is removed until the first new snapshot is durable. Meanwhile no record counts as
 /// durable (see Durability::set_disk_incomplete).
+///
+/// The old files may instead be set aside until then, under names that end in ".before-resync". A
+/// second marker is set while they are being renamed in either direction.
 class StateDirectory {
  public:
   StateDirectory(Clock& clock, Random& random, Disk& disk, Shard& shard,
@@ -42,10 +47,16 @@ class StateDirectory {
 
   // Replacing the state. All of these block.
 
-  /// Call at startup. After an interrupted full resync, removes the files of both states.
+  /// Call at startup. After an interrupted full resync, removes the files of the new state, and
+  /// those of the old one unless they were set aside.
   [[nodiscard]] Result<void> FinishReplacing();
   /// Sets the marker. After an error the old state stays in use.
   [[nodiscard]] Result<void> BeginReplacing();
+  /// Like BeginReplacing, but first sets the old files aside. It can be repeated after an error.
+  [[nodiscard]] Result<void> SetAside();
+  /// Removes the files that were set aside, if any.
+  void DropPrevious();
+  [[nodiscard]] bool has_previous() const { return has_previous_; }
   /// Call once the shard has its new state, which starts a new history. Removes the old files if
   /// the marker is set. Otherwise they stay until BeginKeeping, as other processes may use them.
   [[nodiscard]] Result<void> Replace();
@@ -71,6 +82,8 @@ class StateDirectory {
  private:
   [[nodiscard]] bool DropMarker();
   [[nodiscard]] Result<void> RemoveAll();
+  [[nodiscard]] Result<std::vector<std::string>> PathsOf(bool (*matches)(std::string_view name));
+  [[nodiscard]] Result<void> SyncDirectories();
 
   Disk& disk_;
   Random& random_;
@@ -81,6 +94,7 @@ class StateDirectory {
   ClockFile clock_file_;
   bool keeps_clock_ = false;
   bool replacing_ = false;
+  bool has_previous_ = false;
   bool foreign_ = false;  // the files belong to a previous state
 };
 

@@ -18,10 +18,7 @@ constexpr int64_t kFreshUs = 3'000'000;
 Result<void> ClusterReplica::Begin(ClusterMember& member) {
   member_ = &member;
   replication_.SetDirector(this);
-  PersistedLineage& lineage = replication_.kept_lineage();
-  TRY(std::optional<ReplicationState> stored, lineage.Read());
-  if (stored) stored->role.reset();  // In a cluster, only the topology determines the role.
-  lineage.Resume(stored, /*ignore_history=*/false);
+  TRY_VOID(ResumeLineage());
   TRY(const std::optional<RecordHeader> mark,
       LoadRollbackMark(disk_, replication_.persistence()->options().directory));
   if (mark)
@@ -30,8 +27,16 @@ Result<void> ClusterReplica::Begin(ClusterMember& member) {
                     : Rollback::kMissed;
   replication_.KeepBacklog();
   replication_.streams().AwaitDiskForSnapshots();
-  replication_.streams().SetLease([&member] { return member.MayAnswer(); });
+  replication_.streams().SetLease([this] { return member_->MayAnswer() && !shard_.following(); });
   LeaveRole();
+  return {};
+}
+
+Result<void> ClusterReplica::ResumeLineage() {
+  PersistedLineage& lineage = replication_.kept_lineage();
+  TRY(std::optional<ReplicationState> stored, lineage.Read());
+  if (stored) stored->role.reset();  // In a cluster, only the topology determines the role.
+  lineage.Resume(stored, /*ignore_history=*/false);
   return {};
 }
 
@@ -60,8 +65,10 @@ void ClusterReplica::LeaveRole() {
   if (!rewinds_) rewind_to_.reset();
   replication_.streams().DropAll("this node is not the shard's primary");
   replication_.Unfollow();
-  // A partial snapshot is not a usable state.
-  if (const Result<void> given_up = replication_.GiveUpSync(); !given_up)
+  // A partial snapshot is not a usable state. If there is an older one, WatchSync returns to it.
+  const Result<void> given_up =
+      replication_.may_undo_sync() ? Result<void>() : replication_.GiveUpSync();
+  if (!given_up)
     Log(LogLevel::kWarning, "Cannot discard the data of an unfinished full sync: {}",
         given_up.error().message);
   shard_.BeginFollowing();
@@ -245,6 +252,32 @@ Result<bool> ClusterReplica::PrepareFullSync(const Welcome& welcome) {
   return !IsOfAnotherShard(welcome.lineage.newest().epoch);
 }
 
+bool ClusterReplica::KeepsLastCopy(const Welcome& welcome) const {
+  return member_->is_standby() && shard_.newest().sequence > 0 &&
+         !IsOfAnotherShard(welcome.lineage.newest().epoch) && !InjectBug(Bug::kDropsCopyForResync);
+}
+
+bool ClusterReplica::ReloadLastCopy() {
+  if (replication_.may_undo_sync()) {
+    undo_sync_ms_ = 0;
+    events_.wake();
+  }
+  return replication_.may_undo_sync() || rewinds_;
+}
+
+/// Returns to the last complete copy if a full resync makes no progress.
+void ClusterReplica::WatchSync() {
+  constexpr TimeMs kSyncSilentMs = 10'000;  // longer than a primary may be busy
+  const std::optional<int64_t> received = received_us();
+  const bool has_news = std::exchange(sync_received_us_, received) != received && received;
+  if (!replication_.may_undo_sync() || has_news) undo_sync_ms_ = shard_.steady() + kSyncSilentMs;
+  if (shard_.steady() < undo_sync_ms_ || replication_.persistence()->disk_watch().stalls()) return;
+  rewinds_ = true;
+  member_->Suspend();
+  LeaveRole();
+  if (const Result<void> begun = replication_.UndoSync(); !begun) events_.failed(begun.error());
+}
+
 /// Whether a full resync may replace the local records. The primary relies on this incarnation's
 /// acknowledgements, so the replica first starts a new incarnation and reconnects to announce it.
 bool ClusterReplica::MayGiveUpRecords() {
@@ -276,7 +309,7 @@ Result<void> ClusterReplica::RewindInstead(const Welcome& welcome) {
 
 /// Continues the rollback that RewindInstead requested.
 void ClusterReplica::BeforeReceiving() {
-  if (!rewind_to_) return;
+  if (!rewind_to_) return WatchSync();
   const uint64_t last = *rewind_to_;
   if (!std::exchange(rewinds_, true)) {
     // The replica has no role until it has reloaded its data.
@@ -296,6 +329,7 @@ Result<void> ClusterReplica::Reloaded() {
   rewind_to_.reset();
   rewinds_ = false;
   shard_.BeginFollowing();
+  TRY_VOID(ResumeLineage());
   PersistedLineage& lineage = replication_.kept_lineage();
   TRY_VOID(lineage.Set(lineage.Cut()));
   member_->Begin(*this, true);

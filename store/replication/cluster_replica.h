@@ -63,6 +63,9 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
                          link->session()->state() >= ReplicaSession::State::kSnapshot;
     return is_sent ? std::optional(link->last_contact_us()) : std::nullopt;
   }
+  /// Makes a standby abandon its full resync for its last complete copy. Returns whether it is, or
+  /// will be, loading.
+  [[nodiscard]] bool ReloadLastCopy();
   /// Whether the data is consistent, which it is not during a full resync.
   [[nodiscard]] bool is_whole() const { return !replication_.syncing(); }
 
@@ -90,8 +93,11 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   [[nodiscard]] bool AcksLoggedOnly() const override { return true; }
   [[nodiscard]] Result<void> CheckPrimary(const Welcome& welcome) const override;
   [[nodiscard]] Result<bool> PrepareFullSync(const Welcome& welcome) override;
+  [[nodiscard]] bool KeepsLastCopy(const Welcome& welcome) const override;
   void BeforeReceiving() override;
 
+  [[nodiscard]] Result<void> ResumeLineage();
+  void WatchSync();
   [[nodiscard]] Result<void> BeginHistory(uint64_t epoch);
   void LeaveRole();
   void EndRollback();
@@ -105,10 +111,12 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   Replication& replication_;
   const Events events_;
   ClusterMember* member_ = nullptr;
-  Role role_ = Role::kReplica;           // or kPrimary
-  uint64_t followed_epoch_ = 0;          // the primary's epoch must be at least this
-  std::optional<uint64_t> rewind_to_;    // the last record to keep in a rollback
-  bool rewinds_ = false;                 // that rollback has started
+  Role role_ = Role::kReplica;               // or kPrimary
+  uint64_t followed_epoch_ = 0;              // the primary's epoch must be at least this
+  std::optional<uint64_t> rewind_to_;        // the last record to keep in a rollback
+  bool rewinds_ = false;                     // the state is being reloaded
+  std::optional<int64_t> sync_received_us_;  // received_us when WatchSync last looked
+  TimeMs undo_sync_ms_ = 0;              // when a silent full resync is abandoned, by Shard::steady
   uint64_t given_up_incarnation_ = 0;    // the incarnation that allows a full resync
   std::optional<int64_t> caught_up_us_;  // when the replica was last caught up
   int64_t confirmed_us_ = 0;             // see ReplicaLink::ConfirmedUs

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/env/process_id.h"
@@ -74,6 +75,13 @@ Result<void> Replication::GiveUpSync() {
   TRY_VOID(GiveUpState(shard_.newest().epoch));
   Log(LogLevel::kWarning, "A full sync was aborted: this node starts empty");
   return {};
+}
+
+Result<void> Replication::UndoSync() {
+  DCHECK(may_undo_sync() && link_ == nullptr);
+  Log(LogLevel::kWarning, "A full sync was aborted: loading the previous data");
+  syncing_ = false;
+  return persistence_->Reload();
 }
 
 Result<void> Replication::GiveUpState(uint64_t epoch) {
@@ -254,7 +262,8 @@ Result<Keyspace*> Replication::BeginFullSync(const Welcome& welcome) {
   TRY(const bool keeps_diverged, director_->PrepareFullSync(welcome));
   if (!syncing_ && keeps_diverged) TRY_VOID(KeepDiverged(welcome));
   diverged_.Stop();
-  if (persistence_ != nullptr) TRY_VOID(persistence_->BeginReplacing());
+  if (persistence_ != nullptr)
+    TRY_VOID(persistence_->BeginReplacing(director_->KeepsLastCopy(welcome)));
   delay_.Drop("the primary sends a snapshot");
   Log(LogLevel::kNotice, "Full sync: receiving the primary's snapshot as of record {}",
       welcome.last);

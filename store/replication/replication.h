@@ -84,6 +84,12 @@ class Replication final : public ReplicaTarget {
   [[nodiscard]] TimeMs LagMs() const;
   /// Whether a full resync is under way. The keyspace then holds an incomplete state.
   [[nodiscard]] bool syncing() const { return syncing_; }
+  [[nodiscard]] bool may_undo_sync() const {
+    return syncing_ && persistence_ != nullptr && persistence_->has_old_state();
+  }
+  /// Abandons a full sync, and starts loading the previous state: see Persistence::Reload.
+  ///   precondition  may_undo_sync(), and there is no link
+  [[nodiscard]] Result<void> UndoSync();
   /// Whether a promotion waits for delayed records.
   [[nodiscard]] bool promoting() const { return delay_.promoting(); }
   [[nodiscard]] const Lineage& lineage() const { return lineage_.get(); }

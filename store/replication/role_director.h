@@ -38,6 +38,8 @@ class RoleDirector {
   ///   returns  whether to save the records that the primary lacks
   ///   errors   the state must be kept for now; the link retries
   [[nodiscard]] virtual Result<bool> PrepareFullSync(const Welcome& /*welcome*/) { return true; }
+  /// Whether the old files stay until the state from that snapshot is durable.
+  [[nodiscard]] virtual bool KeepsLastCopy(const Welcome& /*welcome*/) const { return false; }
 
   // A planned failover.
 

@@ -64,9 +64,10 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
     return Begin("abandon " + std::to_string(shard));
   }
   [[nodiscard]] Result<JobId> Recover() override { return Begin("recover"); }
-  [[nodiscard]] Result<JobId> Promote(bool old_region_is_stopped) override {
-    return Begin(old_region_is_stopped ? "promote" : "check promotion");
+  [[nodiscard]] Result<JobId> Promote(PromotionMode mode) override {
+    return Begin(mode == PromotionMode::kCheck ? "check promotion" : "promote");
   }
+  [[nodiscard]] Result<JobId> RejectPromotion() override { return Begin("reject promotion"); }
 
   NodeId id = 0xa1;
   std::optional<Topology> known;

@@ -31,21 +31,32 @@ Result<void> CheckNoOldPrimary(const Endpoint& endpoint, const ClusterReport& re
 
 }  // namespace
 
-Result<std::string> PromoteStandbys(const Endpoint& endpoint, bool old_region_stopped) {
+Result<std::string> PromoteStandbys(const Endpoint& endpoint, const PromoteOptions& options) {
+  // Progress lines would show the warnings about the lost region, whose advice does not apply.
+  constexpr int kNoProgressMs = 60'000;
+  const auto promote = [&endpoint](const char* mode) {
+    return CallWithProgress(endpoint, {"CLUSTER", "PROMOTE", mode}, kNoProgressMs);
+  };
+  if (options.rejects) {
+    TRY_VOID(promote("REJECT"));
+    return "this cluster serves again, without the writes of the promoted one\nstop the promoted "
+           "nodes, and start them with empty directories to make them standbys again\n";
+  }
+  if (options.rehearses) {
+    TRY(const std::string losses, promote("REHEARSAL"));
+    return "the standbys are a new cluster, and the old one keeps serving\n" + losses +
+           "after the rehearsal, stop them, and start them with empty directories\n";
+  }
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
   // Any other node refuses the command itself.
   if (const auto* const self = report.Find(report.self); self != nullptr && self->IsStandby())
     TRY_VOID(CheckNoOldPrimary(endpoint, report));
-  // Progress lines would show the warnings about the lost region, whose advice does not apply.
-  constexpr int kNoProgressMs = 60'000;
   TRY(const std::string losses,
-      CallWithProgress(endpoint,
-                       {"CLUSTER", "PROMOTE", old_region_stopped ? "OLD-REGION-STOPPED" : "CHECK"},
-                       kNoProgressMs));
-  if (old_region_stopped)
+      promote(options.old_region_stopped ? "OLD-REGION-STOPPED" : "CHECK"));
+  if (options.old_region_stopped)
     return "the standbys are a new cluster\n" + losses +
-           "it has no replicas yet: turn cluster-standby off, add empty nodes, and run cluster set "
+           "it has no replicas yet: add an empty node for each shard, and run cluster set "
            "--replicas 1\n";
   fmt::print("{}", losses);
   std::fflush(stdout);

@@ -43,7 +43,7 @@ struct ClusterArguments {
   WantedCluster wanted;
   int added_shards = 0;
   bool stops = false;
-  bool old_region_stopped = false;
+  PromoteOptions promotion;
   bool json = false;
   LocalClusterOptions local;
 };
@@ -308,11 +308,19 @@ CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
   return local;
 }
 
-CLI::App* AddPromoteCommand(CLI::App& app, bool& old_region_stopped) {
+CLI::App* AddPromoteCommand(CLI::App& app, PromoteOptions& options) {
   CLI::App* const command = app.add_subcommand(
       "promote", "Turn this standby and the others into a cluster, after the old region is lost");
-  command->add_flag("--old-region-stopped", old_region_stopped,
-                    "Confirm that its nodes are stopped, and stay so. Otherwise only check");
+  CLI::Option* const stopped =
+      command->add_flag("--old-region-stopped", options.old_region_stopped,
+                        "Confirm that its nodes are stopped. Without an option, only check");
+  CLI::Option* const rehearsal =
+      command->add_flag("--rehearsal", options.rehearses, "Let the old cluster keep serving")
+          ->excludes(stopped);
+  command
+      ->add_flag("--reject", options.rejects,
+                 "On a node of the old cluster: undo a mistaken promotion")
+      ->excludes(stopped, rehearsal);
   return command;
 }
 
@@ -379,7 +387,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& args) {
   failover->add_option("NODE", arguments.node, "The replica; default: any in-sync replica");
   CLI::App* const recover = app.add_subcommand(
       "recover", "Create a new cluster from this node's data after quorum is permanently lost");
-  CLI::App* const promote = AddPromoteCommand(app, arguments.old_region_stopped);
+  CLI::App* const promote = AddPromoteCommand(app, arguments.promotion);
   CLI::App* const drain = AddShardCommand(
       app, "drain", "Migrate all slots of a shard to the other shards", arguments.shard);
   CLI::App* const abandon = AddShardCommand(
@@ -434,7 +442,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& args) {
                ? Result<std::string>(Fail(Code::kInvalid, "NODE is empty"))
                : Failover(endpoint, arguments.node);
   if (recover->parsed()) text = Recover(endpoint);
-  if (promote->parsed()) text = PromoteStandbys(endpoint, arguments.old_region_stopped);
+  if (promote->parsed()) text = PromoteStandbys(endpoint, arguments.promotion);
   if (drain->parsed()) text = Reweigh(endpoint, arguments.shard, "0");
   if (abandon->parsed()) text = Abandon(endpoint, arguments.shard);
   if (reweigh->parsed()) text = Reweigh(endpoint, arguments.shard, arguments.weight);

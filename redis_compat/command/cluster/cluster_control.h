@@ -45,6 +45,12 @@ struct SettingChange {
   std::string to;
 };
 
+enum class PromotionMode : uint8_t {
+  kCheck,      // only reports what would be lost
+  kRehearsal,  // the old cluster may keep running, and is not superseded
+  kOldRegionStopped,
+};
+
 /// Administrative operations on the cluster. Each returns a job or an error without blocking.
 class ClusterRequests {
  public:
@@ -79,7 +85,9 @@ class ClusterRequests {
   /// Turns the standbys into a new cluster, or only checks that if the old region is not known to
   /// be stopped. The job fails while an old primary is reachable, or a slot has no complete copy.
   /// Its result says which writes may be lost.
-  [[nodiscard]] virtual Result<JobId> Promote(bool old_region_is_stopped) = 0;
+  [[nodiscard]] virtual Result<JobId> Promote(PromotionMode mode) = 0;
+  /// Lets a superseded cluster serve again, and ignore that promotion for good.
+  [[nodiscard]] virtual Result<JobId> RejectPromotion() = 0;
 };
 
 /// The cluster as commands see it. It exists only if cluster-enabled is set.
@@ -103,6 +111,8 @@ class ClusterControl {
   [[nodiscard]] virtual bool IsAboutToOwn(uint32_t /*slot*/) const { return false; }
   /// Whether this node's data was recently up to date, as far as it knows.
   [[nodiscard]] virtual bool has_fresh_copy() const = 0;
+  /// The cluster that has superseded this one, or kNoCluster.
+  [[nodiscard]] virtual ClusterId successor() const { return kNoCluster; }
   /// Whether clients may read keys here: see ClusterReplica::IsCaughtUp.
   [[nodiscard]] virtual bool is_caught_up() const { return has_fresh_copy(); }
   /// See ReadLease::Holds.

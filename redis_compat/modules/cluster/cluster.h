@@ -42,7 +42,8 @@ Result<void> ClusterPlan(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ClusterCreate(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER RECOVER creates a new cluster from this node's data, after the old one was lost.
 Result<void> ClusterRecover(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER PROMOTE CHECK|OLD-REGION-STOPPED turns the standbys into a cluster -> what may be lost.
+/// CLUSTER PROMOTE CHECK|OLD-REGION-STOPPED|REHEARSAL turns the standbys into a cluster -> what may
+/// be lost. CLUSTER PROMOTE REJECT lets the old cluster serve again -> OK.
 Result<void> ClusterPromote(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER MEET ip port [cluster-bus-port] adds this node to the given node's cluster.
 Result<void> ClusterMeet(CommandContext& ctx, Args args, Reply& reply);

@@ -40,12 +40,19 @@ Result<void> ClusterRecover(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 Result<void> ClusterPromote(CommandContext& ctx, Args args, Reply& reply) {
-  const bool is_stopped = args.Is(2, "OLD-REGION-STOPPED");
-  if (!is_stopped && !args.Is(2, "CHECK"))
-    return Fail(Code::kInvalid, "Invalid argument {}, must be CHECK or OLD-REGION-STOPPED",
-                args[2]);
   ClusterRequests& requests = ctx.server.cluster->requests();
-  TRY(const std::string losses, AwaitJob(ctx, [&] { return requests.Promote(is_stopped); }));
+  if (args.Is(2, "REJECT"))
+    return RunClusterJob(ctx, reply, [&requests] { return requests.RejectPromotion(); });
+  PromotionMode mode = PromotionMode::kCheck;
+  if (args.Is(2, "OLD-REGION-STOPPED"))
+    mode = PromotionMode::kOldRegionStopped;
+  else if (args.Is(2, "REHEARSAL"))
+    mode = PromotionMode::kRehearsal;
+  else if (!args.Is(2, "CHECK"))
+    return Fail(Code::kInvalid,
+                "Invalid argument {}, must be CHECK, OLD-REGION-STOPPED, REHEARSAL or REJECT",
+                args[2]);
+  TRY(const std::string losses, AwaitJob(ctx, [&] { return requests.Promote(mode); }));
   return reply.Verbatim(losses);
 }
 

@@ -17,6 +17,8 @@ struct ShardRules {
   static constexpr std::string_view kShardsSetting = "cluster-shards";
   /// The intended number of nodes. A single extra node counts as a replacement, and adds no shard.
   static constexpr std::string_view kNodesSetting = "cluster-nodes";
+  /// The old cluster's kShardsSetting, while a promoted cluster waits for its replicas.
+  static constexpr std::string_view kOldShardsSetting = "cluster-shards-before-promotion";
   static constexpr size_t kReplicasMax = 10;
 
   size_t replicas = 1;    // replicas per shard, not counting the primary

@@ -50,6 +50,12 @@ void CommitOrigin(Shard& shard, std::string_view origin) {
 
 }  // namespace
 
+SlotSet SlotsInOrigin(const Shard& shard, ShardId self, ClusterId cluster) {
+  const Result<TopologyDocumentPtr> written = DecodeTopology(std::string(shard.keys().origin()));
+  const bool is_own = written && (*written)->topology.cluster == cluster;
+  return is_own ? SlotsOwnedBy((*written)->topology, self) : SlotSet();
+}
+
 void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
                  FunctionRef<bool(ShardId from)> is_whole) {
   if (!NeedsOrigin(newest)) {

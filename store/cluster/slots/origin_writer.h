@@ -12,4 +12,7 @@ namespace cloakroom {
 void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
                  FunctionRef<bool(ShardId from)> is_whole);
 
+/// The slots that shard `self` of `cluster` owns according to its logged origin.
+[[nodiscard]] SlotSet SlotsInOrigin(const Shard& shard, ShardId self, ClusterId cluster);
+
 }  // namespace cloakroom

@@ -57,19 +57,46 @@ void SlotMoves::OnTopologyChanged() {
   needs_replicas_ = ShardRules::Of(*newest).replicas > 0;
   const TopologyShard* const shard = newest->FindShard(member_.shard());
   has_transfer_ = shard != nullptr && shard->transfer.to != kNoShard;
-  const SlotSet before = std::exchange(own_, SlotsOwnedBy(*newest, member_.shard()));
+  const SlotSet before = std::exchange(own_, SlotsOwnedBy(*newest, member_.shard())) | kept_;
   imports_.OnTopologyChanged(*newest, member_.shard(), member_.led_epoch());
   DCHECK((imports_.slots() & own_).none());  // A slot has only one owner.
+  KeepForStandbys(*newest);
   UpdateOrigin();
   if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
   // A new primary sweeps all slots that it does not own, since its predecessor may have left data.
   const bool is_new = std::exchange(swept_epoch_, member_.led_epoch()) != member_.led_epoch();
   if (member_.led_epoch() != 0) sweeper_.Add(is_new ? ~own_ : before);
-  if (!InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Spare(own_);
+  if (!InjectBug(Bug::kSweepsBeforeItMoved)) sweeper_.Spare(own_ | kept_);
+}
+
+/// Keeps the slots that were handed over, so that this shard's standby has them until the
+/// receiver's does. Incoming slots need a new origin, so they end this.
+void SlotMoves::KeepForStandbys(const Topology& newest) {
+  SlotSet kept;
+  if (member_.led_epoch() != 0 && HasStandbys(newest) && imports_.empty()) {
+    const SlotSet logged = SlotsInOrigin(shard_, member_.shard(), newest.cluster);
+    if ((own_ & ~logged).none()) kept = logged & ~own_;
+  }
+  if (std::exchange(kept_, kept) == kept) return;
+  sweep_waits_.clear();
+  for (const TopologyShard& owner : newest.shards)
+    if ((SlotsOwnedBy(newest, owner.id) & kept_).any())
+      sweep_waits_.emplace_back(clock_, member_, owner.id, ++waits_);
+}
+
+void SlotMoves::SweepKept() {
+  sweep_waits_.clear();
+  sweeper_.Add(std::exchange(kept_, {}));
+  UpdateOrigin();
+}
+
+bool SlotMoves::IsOver(StandbyWait& wait) const {
+  return wait.Poll((clock_.MonotonicUs() - started_us_) / 1000);
 }
 
 void SlotMoves::UpdateOrigin() {
   if (member_.led_epoch() == 0 || shard_.following() || context_.is_log_closed) return;
+  if (!sweep_waits_.empty()) return;
   WriteOrigin(shard_, member_.shard(), *member_.topology(),
               [this](ShardId from) { return imports_.IsWhole(from); });
 }
@@ -87,6 +114,7 @@ bool SlotMoves::Fits(const Topology& topology, const SlotAttempt& attempt) const
 
 void SlotMoves::Release() {
   export_.reset();
+  hold_wait_.reset();
   SetHeld({});
 }
 
@@ -193,12 +221,22 @@ void SlotMoves::OnMessage(const NodeMessage& message) {
       export_->Answered(*read);
   } else if (message.kind == NodeMessageKind::kSlotsReport) {
     if (const Result<SlotsReport> read = DecodeSlotsReport(message.payload)) reports_.Take(*read);
+  } else if (message.kind == NodeMessageKind::kAskStandbyProgress && !shard_.following()) {
+    if (const std::optional<std::string> answer = StandbyWait::Answer(
+            member_, message.payload, shard_.newest().sequence, standby_record_()))
+      member_.Post(message.from, NodeMessageKind::kStandbyProgress, *answer);
+  } else if (message.kind == NodeMessageKind::kStandbyProgress) {
+    if (hold_wait_) hold_wait_->OnAnswer(message.payload);
+    for (StandbyWait& wait : sweep_waits_) wait.OnAnswer(message.payload);
   }
 }
 
 bool SlotMoves::Step(int64_t slice_us) {
   if (!any_under_way() || member_.led_epoch() == 0 || member_.topology() == nullptr) return false;
   if (has_transfer_ && reports_.IsDue()) Report();
+  const auto is_over = [this](StandbyWait& wait) { return IsOver(wait); };
+  if (!sweep_waits_.empty() && (!imports_.empty() || std::ranges::all_of(sweep_waits_, is_over)))
+    SweepKept();
   pace_.SetHaste(export_ ? export_->haste() : 0);
   const bool has_time = pace_.MayWork();
   const int64_t began_us = clock_.MonotonicUs();
@@ -291,7 +329,10 @@ bool SlotMoves::StepExport(int64_t slice_us) {
     return false;
   }
   // Do not hand slots over during CLIENT PAUSE, or the new owner would execute the paused writes.
-  const auto may_hold = [this] { return context_.may_write && !is_busy_(export_->slots()); };
+  const auto may_hold = [this] {
+    if (!hold_wait_) hold_wait_.emplace(clock_, member_, to_, ++waits_);
+    return IsOver(*hold_wait_) && context_.may_write && !is_busy_(export_->slots());
+  };
   const bool more = export_->Step(slice_us, may_hold, pace_);
   if (export_->holds() != held_.any()) {
     SetHeld(export_->holds() ? export_->slots() : SlotSet());

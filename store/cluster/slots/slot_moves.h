@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -17,6 +18,7 @@
 #include "store/cluster/slots/slot_imports.h"
 #include "store/cluster/slots/slot_plan.h"
 #include "store/cluster/slots/slot_sweeper.h"
+#include "store/cluster/slots/standby_wait.h"
 
 namespace cloakroom {
 
@@ -41,11 +43,13 @@ class SlotMoves {
   void Served(size_t requests, int64_t now_us) { pace_.Served(requests, now_us); }
   /// `is_busy` returns whether an operation in `slots` must finish before they move.
   void SetBusy(std::function<bool(const SlotSet& slots)> is_busy) { is_busy_ = std::move(is_busy); }
+  /// `record` returns the newest record that this shard's standby has confirmed.
+  void SetStandbyRecord(std::function<uint64_t()> record) { standby_record_ = std::move(record); }
   /// Called when the topology or this node's role has changed.
   void OnTopologyChanged();
   /// Applies the pending transfer changes to `next`: see ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next);
-  /// Handles messages of the kinds kSlots, kSlotsAnswer and kSlotsReport, and ignores others.
+  /// Handles the messages of PROTOCOL.md, and ignores others.
   void OnMessage(const NodeMessage& message);
   /// Works for about `slice_us`. Called between commands, in each iteration in which this node
   /// serves. Returns whether more work is ready.
@@ -62,7 +66,8 @@ class SlotMoves {
 
   /// Whether a transfer to or from this node is under way, or the sweep after one.
   [[nodiscard]] bool any_under_way() const {
-    return export_ != nullptr || !imports_.empty() || sweeper_.is_busy() || has_transfer_;
+    return export_ != nullptr || !imports_.empty() || sweeper_.is_busy() || has_transfer_ ||
+           !sweep_waits_.empty();
   }
   /// See SlotExport::BufferBytes.
   [[nodiscard]] size_t BufferBytes() const { return export_ ? export_->BufferBytes() : 0; }
@@ -80,6 +85,9 @@ class SlotMoves {
   [[nodiscard]] uint64_t EntryBytes() const;
   [[nodiscard]] bool ChangeTransfer(Topology& next);
   [[nodiscard]] bool MayCommit();
+  [[nodiscard]] bool IsOver(StandbyWait& wait) const;
+  void KeepForStandbys(const Topology& newest);
+  void SweepKept();
   void UpdateOrigin();
   void BeginExport();
   bool StepExport(int64_t slice_us);
@@ -98,6 +106,8 @@ class SlotMoves {
   std::function<bool(const SlotSet& slots)> is_busy_ = [](const SlotSet& /*slots*/) {
     return false;
   };
+  std::function<uint64_t()> standby_record_ = [] { return 0; };
+  const int64_t started_us_ = clock_.MonotonicUs();
   MovePace pace_;
   MoveReports reports_;
   MigrationPause rest_;
@@ -107,6 +117,10 @@ class SlotMoves {
   std::unique_ptr<SlotExport> export_;
   ShardId to_ = kNoShard;  // the destination of export_
   NodeId receiver_ = kNoNode;
+  std::optional<StandbyWait> hold_wait_;  // of export_, once it could begin its hold
+  SlotSet kept_;                          // handed over, but neither swept nor gone from the origin
+  std::list<StandbyWait> sweep_waits_;    // one for each owner of those
+  uint64_t waits_ = 0;
   uint64_t attempts_ = 0;
   int64_t begins_from_us_ = 0;     // when the next attempt may begin
   size_t slots_max_ = kSlotCount;  // the limit for one transfer

@@ -10,7 +10,7 @@
 namespace cloakroom {
 
 /// The build that this node announces in the topology.
-inline constexpr uint32_t kNodeBuild = 12;
+inline constexpr uint32_t kNodeBuild = 13;
 
 /// Ops, messages and settings that older nodes lack. Each value is the first build with support.
 enum class Feature : uint8_t {
@@ -60,17 +60,19 @@ enum class Feature : uint8_t {
   kStandbys = 12,         // also the record of replicas outside the cluster
   kConsumerGroups = 12,
   kRepeatedRotations = 12,  // the policy repeat-rotation
+  kStandbyWaits = 13,       // migrations wait for standbys, whose lag the topology records
 };
 
 /// The first release that has `feature`.
 [[nodiscard]] constexpr std::string_view ReleaseOf(Feature feature) {
-  static_assert(kNodeBuild == 12, "name the release of the new build");
+  static_assert(kNodeBuild == 13, "name the release of the new build");
   const auto build = static_cast<uint32_t>(feature);
   if (build <= 3) return "0.1.0";
   if (build <= 7) return "0.2.0";
   if (build == 8) return "0.3.0";
   if (build == 9) return "0.4.0";
-  return build <= 11 ? "0.5.0" : "0.6.0";
+  if (build <= 11) return "0.5.0";
+  return build == 12 ? "0.6.0" : "0.7.0";
 }
 
 [[nodiscard]] inline bool Supports(const TopologyNode& node, Feature feature) {

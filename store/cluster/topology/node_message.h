@@ -78,6 +78,11 @@ enum class NodeMessageKind : uint8_t {
   kSubscribers = 52,
   // The promotion of standbys: see redis_compat/cluster/standby_promotion.h.
   kPromotion = 60,
+  // Whether the standbys were promoted: see redis_compat/cluster/supersession.h.
+  kSupersession = 61,
+  // What the standby of a receiving shard has: see store/cluster/slots/standby_wait.h.
+  kAskStandbyProgress = 62,
+  kStandbyProgress = 63,
 };
 
 struct NodeMessage {

@@ -16,7 +16,29 @@ namespace {
 
 constexpr std::string_view kIdFloorSetting = "id-floor";
 constexpr std::string_view kPromotedFromSetting = "promoted-from";
+constexpr std::string_view kSupersedesSetting = "supersedes";
 constexpr size_t kTableChecksMax = 200;
+
+/// The name has the cluster's own id, because a promoted or recovered cluster inherits settings.
+std::string SupersededSetting(const Topology& topology) {
+  return fmt::format("superseded:{:016x}", topology.cluster);
+}
+
+std::string RejectedSetting(ClusterId promoted) {
+  return fmt::format("promotion-rejected:{:016x}", promoted);
+}
+
+ClusterId ClusterInSetting(const Topology& topology, std::string_view name) {
+  const auto found = topology.settings.find(std::string(name));
+  ClusterId cluster = kNoCluster;
+  if (found != topology.settings.end())
+    std::from_chars(found->second.data(), found->second.data() + found->second.size(), cluster, 16);
+  return cluster;
+}
+
+void SetClusterSetting(Topology& next, std::string_view name, ClusterId cluster) {
+  next.settings[std::string(name)] = fmt::format("{:016x}", cluster);
+}
 
 std::string IdSkipSetting(ShardId shard) { return fmt::format("skip-ids:{}", shard); }
 
@@ -35,15 +57,36 @@ std::vector<std::string_view> UncheckedTables(const std::map<std::string, std::s
 }  // namespace
 
 ClusterId PromotedFrom(const Topology& topology) {
-  const auto found = topology.settings.find(std::string(kPromotedFromSetting));
-  ClusterId former = kNoCluster;
-  if (found != topology.settings.end())
-    std::from_chars(found->second.data(), found->second.data() + found->second.size(), former, 16);
-  return former;
+  return ClusterInSetting(topology, kPromotedFromSetting);
 }
 
 void SetPromotedFrom(Topology& next, ClusterId former) {
-  next.settings[std::string(kPromotedFromSetting)] = fmt::format("{:016x}", former);
+  SetClusterSetting(next, kPromotedFromSetting, former);
+}
+
+bool Supersedes(const Topology& topology, ClusterId former) {
+  return former != kNoCluster && ClusterInSetting(topology, kSupersedesSetting) == former;
+}
+
+void SetSupersedes(Topology& next, ClusterId former) {
+  SetClusterSetting(next, kSupersedesSetting, former);
+}
+
+ClusterId SupersededBy(const Topology& topology) {
+  return ClusterInSetting(topology, SupersededSetting(topology));
+}
+
+void SetSupersededBy(Topology& next, ClusterId successor) {
+  SetClusterSetting(next, SupersededSetting(next), successor);
+}
+
+bool IsPromotionRejected(const Topology& topology, ClusterId promoted) {
+  return topology.settings.contains(RejectedSetting(promoted));
+}
+
+void RejectPromotion(Topology& next, ClusterId promoted) {
+  next.settings[RejectedSetting(promoted)] = "yes";
+  if (SupersededBy(next) == promoted) next.settings.erase(SupersededSetting(next));
 }
 
 bool SurvivesRecovery(std::string_view name) {

@@ -18,12 +18,25 @@ inline constexpr std::string_view kSingleShardSetting = "single-shard:";
 /// The value is the table, or empty once it has been checked.
 inline constexpr std::string_view kTableCheckSetting = "table-check:";
 
+/// The prefix of a setting that has the store time up to which a shard's lagging standby is
+/// complete.
+inline constexpr std::string_view kStandbyCompleteSetting = "standby-complete:";
+
 /// How far a recovery raises an epoch. The old cluster cannot have reached that epoch meanwhile.
 inline constexpr uint64_t kRecoveredEpochs = 1'000'000;
 
 /// The cluster whose standbys have formed this one, or kNoCluster.
 [[nodiscard]] ClusterId PromotedFrom(const Topology& topology);
 void SetPromotedFrom(Topology& next, ClusterId former);
+/// Whether `former` must stop serving. A rehearsal or a promotion by 0.6.0 does not demand that.
+[[nodiscard]] bool Supersedes(const Topology& topology, ClusterId former);
+void SetSupersedes(Topology& next, ClusterId former);
+/// The cluster that has superseded this one, or kNoCluster.
+[[nodiscard]] ClusterId SupersededBy(const Topology& topology);
+void SetSupersededBy(Topology& next, ClusterId successor);
+/// Whether an operator has decided that the cluster `promoted` does not supersede this one.
+[[nodiscard]] bool IsPromotionRejected(const Topology& topology, ClusterId promoted);
+void RejectPromotion(Topology& next, ClusterId promoted);
 
 /// Whether the setting `name` is copied along when a new cluster takes over a cluster's data.
 [[nodiscard]] bool SurvivesRecovery(std::string_view name);

@@ -193,6 +193,8 @@ void SeparateFriendSlots(Topology& topology);
 
 [[nodiscard]] bool IsStandby(const Topology& topology, NodeId id);
 [[nodiscard]] bool HasStandbys(const Topology& topology);
+/// How long a slot migration waits for a standby that is silent.
+inline constexpr int64_t kStandbyWaitMaxMs = 60'000;
 
 [[nodiscard]] bool HasNode(std::span<const NodeId> ids, NodeId id);
 

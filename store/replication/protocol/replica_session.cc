@@ -101,7 +101,9 @@ Result<void> ReplicaSession::Take(const Message& message) {
       TRY(const Heartbeat heartbeat, DecodeHeartbeat(message.payload));
       primary_newest_ = std::max(primary_newest_, heartbeat.newest);
       behind_ms_ = heartbeat.behind_ms;
-      if (state_ == State::kRecords && heartbeat.newest <= target_.newest().sequence)
+      // A primary without its lease may have been replaced by one with newer records.
+      if (state_ == State::kRecords && heartbeat.newest <= target_.newest().sequence &&
+          heartbeat.echo_us != 0)
         complete_ms_ = heartbeat.now_ms;
       TakeEcho(heartbeat);
       target_.OnLastBackup(heartbeat.last_backup_ms);

@@ -1,7 +1,10 @@
 """Standbys at a round trip of 150 ms, and servers that replicate a cluster from outside."""
 
 import contextlib
+import http.client
 import os
+import subprocess
+import tempfile
 import unittest
 
 import servers
@@ -34,6 +37,17 @@ class StandbyTest(StandbyCase):
             self.assertRegex(str(send_all(client, reads)[1]), "^MOVED ")
         self.assertEqual((standby.info("keyspace_hits"), standby.info("keyspace_misses")),
                          ("0", "0"))
+
+    def await_superseded(self, node: Node) -> None:
+        wait_for(lambda: warns(node, "This cluster is the old one"))
+        self.assertRaisesRegex(ReplyError, "^CLUSTERDOWN", node.call, "SESSION.COUNT", "web", "a")
+        self.assertFalse(self.is_ready(node))
+
+    def is_ready(self, node: Node) -> bool:
+        with contextlib.closing(http.client.HTTPConnection(
+                "127.0.0.1", self.admin_ports[node])) as admin:
+            admin.request("GET", "/readyz")
+            return admin.getresponse().status == 200
 
     def test_standby_follows_but_neither_votes_nor_confirms_writes(self) -> None:
         primary = self.node(None)
@@ -89,11 +103,13 @@ class StandbyTest(StandbyCase):
         self.assertEqual(int(policy[policy.index(b"max") + 1]), 7)
         self.assertEqual(standbys[0].call("AUTH", "shop", "secret"), b"OK")
 
-        # The old region returns, and serves its own cluster.
+        # The old region returns, and learns that it is superseded.
         self.regions.heal()
         for node in nodes:
             node.start(*self.options[node])
-        wait_for(lambda: warns(standbys[0], "belongs to another cluster"))
+        wait_for(lambda: warns(standbys[0], "which is the old one"))
+        for node in nodes:
+            self.await_superseded(node)
         self.assertEqual(len(standbys[0].status()["nodes"]), 2)
         for node in nodes:
             node.kill()
@@ -107,9 +123,48 @@ class StandbyTest(StandbyCase):
             node.kill()
         promote(returned[0], "--old-region-stopped")
         home = returned + [self.node(returned[0]) for _ in range(2)]
-        home[0].manage("apply", *map(address, home))
+        home[0].manage("set", "--replicas", "1")
+        home += [self.node(home[0]) for _ in range(2)]
+        wait_for(lambda: len(home[0].status()["shards"]) == 3)
         self.assertEqual((self.live(home[3], tokens[:100]), self.live(home[3], tokens[100:])),
                          (0, 350))
+
+    @slow
+    def test_superseded_cluster_gives_backups_and_serves_after_a_rejection(self) -> None:
+        old = self.node(None)
+        standby = self.node(old, *STANDBY, far=True)
+        tokens = self.log_in(old, 10)
+        self.await_copies([old], [standby])
+        old.kill()
+        promote(standby, "--old-region-stopped")
+        old.start(*self.options[old])
+        self.await_superseded(old)
+        standby.kill()
+        old.kill()
+        old.start(*self.options[old])
+        self.await_superseded(old)
+        with tempfile.TemporaryDirectory() as folder:
+            subprocess.run([*old.cli()[:-1], "backup", "create", folder], check=True,
+                           capture_output=True, timeout=120)
+        old.manage("promote", "--reject")
+        standby.start(*self.options[standby])
+        wait_for(lambda: warns(old, "whose promotion was rejected"))
+        self.assertTrue(self.is_ready(old))
+        self.assertEqual(self.live(old, tokens), 10)
+
+    @slow
+    def test_rehearsal_leaves_the_first_region_serving(self) -> None:
+        primary = self.node(None)
+        standby = self.node(primary, *STANDBY, far=True)
+        tokens = self.log_in(primary, 10)
+        self.await_copies([primary], [standby])
+        promote(standby, "--rehearsal")
+        wait_for(lambda: warns(primary, "After a rehearsal"))
+        self.assertTrue(self.is_ready(primary))
+        self.assertEqual((self.live(primary, tokens), self.live(standby, tokens)), (10, 10))
+        standby.kill()
+        self.start_empty(standby, primary)
+        self.await_copies([primary], [standby])
 
     def two_shards(self) -> tuple[list[Node], list[Node], list[bytes]]:
         """Four nodes, two standbys, and the tokens of 100 logins."""

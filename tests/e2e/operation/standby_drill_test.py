@@ -60,8 +60,6 @@ class ProductionTest(StandbyCase, TlsCase):
         for node in old:
             node.server.stop()
         self.assertIn("has all writes", promote(standbys[0], "--old-region-stopped"))
-        for node in standbys:
-            node.call("CONFIG", "SET", "cluster-standby", "no")
 
     def check_logins(self, node: Node, ended: list[bytes], live: list[bytes]) -> None:
         """Checks the sessions, the account and the policy, and adds a login to `live`."""

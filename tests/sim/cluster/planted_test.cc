@@ -384,6 +384,11 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kCountsStandby, "CountsStandby"),
                     std::pair(Bug::kPromotesBesidePrimary, "PromotesBesidePrimary"),
                     std::pair(Bug::kPromotesWithoutSlots, "PromotesWithoutSlots"),
+                    std::pair(Bug::kIgnoresSupersession, "IgnoresSupersession"),
+                    std::pair(Bug::kServesBeforeAsking, "ServesBeforeAsking"),
+                    std::pair(Bug::kDropsCopyForResync, "DropsCopyForResync"),
+                    std::pair(Bug::kMovesBeforeStandby, "MovesBeforeStandby"),
+                    std::pair(Bug::kRestartsStandbyLag, "RestartsStandbyLag"),
                     std::pair(Bug::kPromotedRejoins, "PromotedRejoins")),
     kName);
 

@@ -38,13 +38,21 @@ class Regions {
     AwaitCaughtUp();
     if (const RespValue reply = Promote("OLD-REGION-STOPPED"); !Mentions(reply, "is running"))
       world_.Problem("a promotion beside the old region gets {}", reply.Shown());
-    const int64_t complete_ms = LoseRegion(shards_ > 1 && world_.Chance(70));
+    const int64_t complete_ms = LoseRegion(AnyMoment());
     world_.closes = true;
     PromoteAndReturn();
     Verify(complete_ms);
+    if (!rehearses_ && world_.Chance(50)) RejectPromotion();
   }
 
  private:
+  /// When the region is lost.
+  enum class Moment : uint8_t {
+    kCalm,
+    kMigration,    // while one standby is cut off, and slots migrate
+    kLongSilence,  // likewise, after the migration has stopped waiting for that standby
+    kResync,       // while one standby needs a full resync
+  };
   struct Login {
     std::string token;
     int64_t began_ms = 0;             // when the login was confirmed
@@ -67,6 +75,12 @@ class Regions {
     if (!world_.Await(20'000, succeeds))
       world_.Problem("{} does not succeed at host {}: {}", words[0], host.number, reply.text);
     return reply;
+  }
+
+  Moment AnyMoment() {
+    if (world_.Chance(30)) return Moment::kResync;
+    if (shards_ == 1 || world_.Chance(15)) return Moment::kCalm;
+    return world_.Chance(35) ? Moment::kLongSilence : Moment::kMigration;
   }
 
   RespValue Promote(const std::string& mode) {
@@ -175,6 +189,30 @@ class Regions {
                                 shard.weight == kWeightOne ? "2" : "1"});
   }
 
+  /// The lag keeps growing at the next primary, also if all nodes of the region restart.
+  void LagThroughRestart(const Host& standby) {
+    world_.Sleep(1500);  // The primary notices that an earlier lag is over.
+    CutOff(standby, 16'000);
+    const int64_t cut_ms = world_.now_ms();
+    const ShardId shard = world_.topology().ShardWith(standby.id)->id;
+    const auto primary = [&] { return world_.HostOf(world_.topology().FindShard(shard)->primary); };
+    world_.Sleep(6000);
+    for (Host* const host : world_.Chance(50) ? region_ : std::vector{primary()}) {
+      if (host == nullptr) continue;
+      host->Kill();
+      host->starts_ms = world_.now_ms() + 700;
+    }
+    world_.Sleep(8000);
+    if (primary() == nullptr || !primary()->serves())
+      return world_.Problem("a shard waits for its standby");
+    const TimeMs lag_ms =
+        primary()->server().control().cluster->Health().standby_lag_ms.value_or(0);
+    if (std::abs(lag_ms - (world_.now_ms() - cut_ms)) > 1500)
+      world_.Problem("the lag is {} ms, {} ms after the cut", lag_ms, world_.now_ms() - cut_ms);
+    if (!Mentions(InsistAt(*primary(), {"CLUSTER", "STATUS"}), "s behind"))
+      world_.Problem("a standby lags without a warning");
+  }
+
   void Disturb() {
     const uint64_t kind = world_.random().Below(6);
     Host* const primary = world_.PrimaryOf(std::to_string(world_.random().Below(100)));
@@ -190,12 +228,7 @@ class Regions {
       }
       host.starts_ms = world_.now_ms() + 1500;
     } else if (kind == 3) {
-      CutOff(*world_.Any(standbys_), 13'000);
-      if (!world_.Await(13'000, [&] {
-            world_.Sleep(500);
-            return Mentions(InsistAt(*primary, {"CLUSTER", "STATUS"}), "s behind");
-          }))
-        world_.Problem("a standby lags without a warning");
+      LagThroughRestart(*world_.Any(standbys_));
     } else {
       MoveSlots();
     }
@@ -207,30 +240,65 @@ class Regions {
     for (Host* const host : region_) host->starts_ms = 0;
   }
 
+  /// Keeps a standby away until the log has moved on. Returns during its full resync, or when it
+  /// has just loaded the snapshot.
+  void BeginResync(Host& standby) {
+    world_.Sleep(1500);  // Its log is synced.
+    standby.Kill();
+    for (Host* const host : region_) {
+      host->Configure("image-keep", "1");
+      host->Configure("repl-backlog-size", "16384");
+    }
+    for (size_t round = 0; round < 2; ++round) {
+      for (int key = 0; key < 40; ++key) {
+        std::string value(10'000, '\0');
+        for (char& each : value) each = static_cast<char>(world_.random().Next());
+        InsistAt(*region_.front(), {"SET", fmt::format("filler-{}", key), value});
+      }
+      for (const Host* const host : region_) InsistAt(*host, {"SAVE"});
+    }
+    world_.Sleep(500);
+    standby.starts_ms = 0;
+    const auto syncs = [&standby] {
+      return standby.runs() &&
+             standby.server().control().replication.status().link == ReplicationStatus::Link::kSync;
+    };
+    if (!world_.Await(5000, syncs)) return;
+    world_.Count("resyncs of a standby");
+    if (world_.Chance(40))
+      for (int left_ms = 3000; left_ms > 0 && syncs(); --left_ms) world_.Sleep(1);
+  }
+
   /// Returns the time up to which the standbys claim to have all writes.
-  ///   is_uneven  whether one standby misses a migration
-  int64_t LoseRegion(bool is_uneven) {
-    if (is_uneven) {
-      const Host& standby = *world_.Any(standbys_);
-      CutOff(standby, 2500);
+  int64_t LoseRegion(Moment moment) {
+    const int64_t began_ms = world_.now_ms();
+    Host& standby = *world_.Any(standbys_);
+    const bool is_long = moment == Moment::kLongSilence;
+    if (moment == Moment::kMigration || is_long) {
+      CutOff(standby, is_long ? 64'500 : 2500);
       InsistAt(*region_.front(),
                {"CLUSTER", "REWEIGH", std::to_string(world_.topology().ShardWith(standby.id)->id),
                 world_.Chance(70) ? "8" : "0.2"});
-      world_.Sleep(300);
+      world_.Sleep(is_long ? 62'500 : 300);
     }
-    world_.SleepUpTo(1500);
+    if (moment == Moment::kResync)
+      BeginResync(standby);
+    else
+      world_.SleepUpTo(moment == Moment::kMigration ? 3500 : 1500);
     const int64_t lost_ms = world_.now_ms();
-    for (Host* const host : region_) {
-      host->Kill();
+    for (Host* const host : region_) host->Kill();
+    if (moment == Moment::kResync && world_.Chance(50)) {
+      standby.CutPower();
+      standby.starts_ms = 0;
     }
     world_.Sleep(3500);
     const int64_t asked_ms = world_.now_ms();
     const RespValue losses = Promote("CHECK");
-    if (is_uneven && Mentions(losses, "complete copy") && world_.good()) {
+    if (is_long && Mentions(losses, "--recover-until") && world_.good()) {
       world_.Count("promotions without a complete copy");
       StartRegion();
       AwaitCaughtUp();
-      return LoseRegion(false);
+      return LoseRegion(Moment::kCalm);
     }
     if (!losses.ok()) world_.Problem("the standbys cannot be promoted: {}", losses.text);
     double lag_s = 0;
@@ -238,13 +306,52 @@ class Regions {
     for (size_t at = 0; (at = losses.text.find(kBeforeLag, at + 1)) != std::string::npos;)
       lag_s = std::max(lag_s, std::strtod(&losses.text[at + kBeforeLag.size()], nullptr));
     const int64_t complete_ms = asked_ms - static_cast<int64_t>(lag_s * 1000) - kInexactMs;
-    if (complete_ms < lost_ms - (is_uneven ? 6000 : 4000))
+    if (complete_ms < (moment == Moment::kCalm ? lost_ms : began_ms) - 4000)
       world_.Problem("the standbys report too great a loss: {}", losses.text);
     return complete_ms;
   }
 
   static bool IsPromoted(Host* host) {
     return host->topology() != nullptr && PromotedFrom(*host->topology()) != kNoCluster;
+  }
+
+  /// No node of the old region answers a command on data, from its first moment on.
+  void ExpectRefusals() {
+    for (Host* const host : region_) {
+      world_.Await(1000, [host] { return host->runs(); });
+      RespClient client(world_);
+      RespValue reply;
+      const auto is_final = [&] {
+        client.GoTo(*host);
+        reply = client.Ask({"GET", "region-0"});
+        return reply.ok() || Mentions(reply, "is the old one");
+      };
+      if (!world_.Await(15'000, is_final) || reply.ok() ||
+          host->server().control().cluster->Health().why_not_ready.empty())
+        return world_.Problem("host {} of the superseded cluster answers {}", host->number,
+                              reply.Shown());
+    }
+  }
+
+  /// The old region remembers its supersession even if it restarts and reaches no promoted node.
+  void ExpectSuperseded() {
+    // Slow links make the answers arrive after the old region could have elected its primaries.
+    for (const Host* const standby : standbys_) CutOff(*standby, world_.Chance(50) ? 1500 : 1);
+    ExpectRefusals();
+    for (const Host* const standby : standbys_) CutOff(*standby, 6000);
+    for (Host* const host : region_) host->Kill();
+    StartRegion();
+    ExpectRefusals();
+    world_.Sleep(6000);
+    world_.Count("supersessions");
+  }
+
+  void RejectPromotion() {
+    InsistAt(*world_.Any(region_), {"CLUSTER", "PROMOTE", "REJECT"});
+    for (Host* const host : region_) host->Kill();
+    StartRegion();
+    world_.Sleep(4000);
+    SetKeys("overwritten");
   }
 
   /// One standby may miss the end of the promotion, and meet the old region first.
@@ -257,7 +364,8 @@ class Regions {
       world_.network().direction(standbys_[1]->number, standbys_[0]->number).delay_us = 40'000;
     }
     world_.Spawn([this, is_interrupted] {
-      if (const RespValue reply = Promote("OLD-REGION-STOPPED"); !reply.ok() && !is_interrupted)
+      if (const RespValue reply = Promote(rehearses_ ? "REHEARSAL" : "OLD-REGION-STOPPED");
+          !reply.ok() && !is_interrupted)
         world_.Problem("the promotion fails: {}", reply.text);
     });
     if (!world_.Await(10'000, [this] { return std::ranges::any_of(standbys_, IsPromoted); }))
@@ -270,7 +378,10 @@ class Regions {
       late.starts_ms = world_.now_ms() + 500;
     }
     StartRegion();
-    SetKeys("overwritten");
+    if (rehearses_)
+      SetKeys("overwritten");
+    else
+      ExpectSuperseded();
     world_.Sleep(2000);
     if (!world_.Await(20'000, [this] { return std::ranges::all_of(standbys_, &Host::serves); }))
       world_.Problem("a promoted standby does not serve");
@@ -295,6 +406,7 @@ class Regions {
 
   World& world_;
   const size_t shards_;
+  const bool rehearses_ = world_.Chance(35);
   std::vector<Host*> region_;
   std::vector<Host*> standbys_;
   std::vector<Login> logins_;

@@ -67,6 +67,13 @@ TEST(PromotionPlanTest, AStateWithoutAnOriginIsNoCopy) {
             "no standby has a complete copy of any slot");
 }
 
+TEST(PromotionPlanTest, SlotsThatHaveMovedOnAreAsOldAsTheReceiversStandby) {
+  StandbyState receiver = StandbyOf(11, 1, Unmoved());
+  receiver.lag_ms = 9000;
+  const PromotionPlan plan = *PlanPromotion(std::vector{StandbyOf(10, 0, Unmoved()), receiver}, 0);
+  EXPECT_THAT(plan.losses, testing::HasSubstr("which was 9.0 s ago\nshard 1"));
+}
+
 TEST(PromotionPlanTest, EachShardKeepsItsNewestStandbyAndNeedsNoReplica) {
   const PromotionPlan plan =
       *PlanPromotion(std::vector{StandbyOf(12, 1, Moved(), 10), StandbyOf(11, 1, Moved()),
