@@ -145,13 +145,13 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
   return CheckWork(space);
 }
 
-/// Enforces the quota for an op that sets metadata and fields.
 /// The size of a changed session, without the growth of its fields' versions beyond
 /// `version_bytes`. A write that frees as much as it adds must work at any version.
 uint64_t BytesToAdmit(const SessionDraft& draft, uint64_t version_bytes) {
   return draft.CountedBytes() - (std::max(draft.VersionBytes(), version_bytes) - version_bytes);
 }
 
+/// Enforces the quota for an op that sets metadata and fields.
 template <typename ItemsOp>
 Result<void> FitItems(const SessionSpace& space, const QuotaChange& change, std::string_view user,
                       const ItemsOp& op, TimeMs now, WriteBatch& batch) {

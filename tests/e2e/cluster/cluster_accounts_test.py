@@ -215,6 +215,21 @@ class ClusterAccountsTest(ShardsCase):
             self.assertEqual(b"password_ignored" in client.call("INFO", "warnings"), warns)
 
     @slow
+    def test_forgotten_node_warns_of_a_password_that_the_others_have_retired(self) -> None:
+        nodes = self.form(3)
+        clients = [self.connect(node) for node in nodes]
+        for node, client in zip(nodes, clients, strict=True):
+            client.call("CONFIG", "SET", "requirepass", "leaked")
+            await_announced(node, "leaked", node)
+        forgotten, *others = clients
+        for client in others:
+            client.call("CONFIG", "SET", "requirepass", "fresh")
+        wait_for(lambda: b"password_ignored" in forgotten.call("INFO", "warnings"))
+        self.assertNotIn(b"password_ignored", others[0].call("INFO", "warnings"))
+        forgotten.call("CONFIG", "SET", "requirepass", "fresh")
+        wait_for(lambda: b"password_ignored" not in forgotten.call("INFO", "warnings"))
+
+    @slow
     def test_empty_node_cannot_bring_back_a_retired_password(self) -> None:
         for command in ("", "CONFIG SET requirepass new", "ACL SETUSER default resetpass >new"):
             with self.subTest(command or "a restart"):

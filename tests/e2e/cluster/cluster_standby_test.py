@@ -40,7 +40,7 @@ class StandbyTest(StandbyCase):
 
     def await_superseded(self, node: Node) -> None:
         wait_for(lambda: warns(node, "This cluster is the old one"))
-        self.assertRaisesRegex(ReplyError, "^CLUSTERDOWN", node.call, "SESSION.COUNT", "web", "a")
+        self.assertRaisesRegex(ReplyError, "^CLUSTERDOWN .*old one", node.call, "GET", "key")
         self.assertFalse(self.is_ready(node))
 
     def is_ready(self, node: Node) -> bool:
@@ -131,6 +131,7 @@ class StandbyTest(StandbyCase):
 
     @slow
     def test_superseded_cluster_gives_backups_and_serves_after_a_rejection(self) -> None:
+        self.needs_failover = True  # a restarted primary waits for the failover timeout
         old = self.node(None)
         standby = self.node(old, *STANDBY, far=True)
         tokens = self.log_in(old, 10)
@@ -144,8 +145,7 @@ class StandbyTest(StandbyCase):
         old.start(*self.options[old])
         self.await_superseded(old)
         with tempfile.TemporaryDirectory() as folder:
-            subprocess.run([*old.cli()[:-1], "backup", "create", folder], check=True,
-                           capture_output=True, timeout=120)
+            subprocess.run([*old.cli()[:-1], "backup", "create", folder], check=True, timeout=120)
         old.manage("promote", "--reject")
         standby.start(*self.options[standby])
         wait_for(lambda: warns(old, "whose promotion was rejected"))
