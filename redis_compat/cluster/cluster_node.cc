@@ -424,6 +424,7 @@ void ClusterNode::WatchSupersession() {
   supersession_->Step(is_caught_up_ && !member_->leads());
   if (!std::exchange(may_be_superseded_, false) || successor() == successor_) return;
   successor_ = successor();
+  if (successor_ == kNoCluster) stranger_.clear();  // Its advice is outdated.
   const std::string notice = supersession_->Notice();
   LogLine(LogLevel::kWarning, notice.empty() ? "This cluster serves data again" : notice);
   events_.superseded(notice.empty() ? "" : "CLUSTERDOWN " + notice);

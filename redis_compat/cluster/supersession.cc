@@ -126,12 +126,21 @@ bool Supersession::OwesAnswer(const TopologyNode& node) const {
 
 /// Only the process at the standby's listed address receives this number.
 uint64_t Supersession::ChallengeFor(const TopologyNode& standby) const {
-  return AddressHash(standby, member_.run() ^ standby.id);
+  return AddressHash(standby, (member_.run() + outages_) ^ standby.id);
 }
 
 void Supersession::Step(bool has_serving_primary) {
   const Topology* const known = member_.newest_received();
   if (known == nullptr) return;
+  // A suspended region, such as one of virtual machines, may have been replaced like a stopped one.
+  const uint64_t outages = member_.liveness().CountOutages();
+  if (std::exchange(outages_, outages) != outages) {
+    answered_.clear();
+    quorum_us_.reset();
+    ask_us_ = 0;
+    is_asking_ = true;
+    has_serving_primary = false;  // It dates from before the stall.
+  }
   const int64_t now_us = clock_.MonotonicUs();
   if (now_us >= ask_us_) {
     ask_us_ = now_us + kAskStandbysUs;

@@ -26,7 +26,8 @@ class Supersession {
 
   /// Reads what an earlier process has learned. Blocks.
   [[nodiscard]] Result<void> Load();
-  /// Asks all standbys at first, and later those that are silent. Called in each iteration.
+  /// Asks all standbys at first and after a long stall, and otherwise those that are silent. Called
+  /// in each iteration.
   ///   has_serving_primary  whether this node follows a primary that serves clients
   void Step(bool has_serving_primary);
   /// Handles a kSupersession from any cluster, and ignores other kinds.
@@ -67,8 +68,9 @@ class Supersession {
   const ClusterMember& member_;
   const Send send_;
   Proof proof_;
-  std::set<NodeId> answered_;         // the standbys that have answered this process
-  std::optional<int64_t> quorum_us_;  // when this process first knew a chosen topology
+  uint64_t outages_ = 0;              // the count of Liveness when all standbys were last asked
+  std::set<NodeId> answered_;         // the standbys that have answered since
+  std::optional<int64_t> quorum_us_;  // when this process first knew a chosen topology since
   int64_t ask_us_ = 0;                // when to ask again
   bool is_asking_ = true;
 };

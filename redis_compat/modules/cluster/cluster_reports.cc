@@ -212,7 +212,8 @@ Result<void> ClusterInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const auto line = [&text](std::string_view name, const auto& value) {
     AppendFormat(text, "{}:{}\r\n", name, value);
   };
-  line("cluster_state", served == kSlotCount ? "ok" : "fail");
+  const bool is_ok = served == kSlotCount && view.control().successor() == kNoCluster;
+  line("cluster_state", is_ok ? "ok" : "fail");
   line("cluster_slots_assigned", assigned);
   line("cluster_slots_ok", served);
   line("cluster_slots_pfail", 0);

@@ -20,6 +20,7 @@ int64_t Liveness::OnRunning() {
   ran_us_ = now_us;
   if (stall_us == 0) return 0;
   resumed_us_ = now_us;
+  if (stall_us > kBusyMaxMs * 1000) ++outages_;
   for (auto& [node, peer] : peers_) peer.last_contact_us += stall_us;
   return stall_us;
 }
@@ -39,6 +40,10 @@ bool Liveness::WasBusy(NodeId node, TimeMs span_ms) const {
 bool Liveness::HasStalled(TimeMs span_ms) const {
   const int64_t now_us = clock_.BootUs();
   return StallUs(now_us) > 0 || resumed_us_ > now_us - span_ms * 1000;
+}
+
+uint64_t Liveness::CountOutages() const {
+  return outages_ + (StallUs(clock_.BootUs()) > kBusyMaxMs * 1000 ? 1 : 0);
 }
 
 bool Liveness::IsQuorumBusy(const std::vector<NodeId>& voters, NodeId self) const {

@@ -38,6 +38,8 @@ class Liveness {
   [[nodiscard]] bool WasBusy(NodeId node, TimeMs span_ms = kNoticeMs) const;
   /// Whether this node's own loop has stalled within `span_ms`.
   [[nodiscard]] bool HasStalled(TimeMs span_ms) const;
+  /// How often this node's own loop has stalled for longer than kBusyMaxMs, up to now.
+  [[nodiscard]] uint64_t CountOutages() const;
   /// Whether a quorum of `voters` is alive, and some of them are busy.
   [[nodiscard]] bool IsQuorumBusy(const std::vector<NodeId>& voters, NodeId self) const;
 
@@ -51,6 +53,7 @@ class Liveness {
   Clock& clock_;
   int64_t ran_us_;                     // the last call of OnRunning
   std::optional<int64_t> resumed_us_;  // the end of the last stall
+  uint64_t outages_ = 0;               // see CountOutages, up to ran_us_
   std::map<NodeId, Peer> peers_;
 };
 

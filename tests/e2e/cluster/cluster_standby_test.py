@@ -42,6 +42,7 @@ class StandbyTest(StandbyCase):
         wait_for(lambda: warns(node, "This cluster is the old one"))
         self.assertRaisesRegex(ReplyError, "^CLUSTERDOWN .*old one", node.call, "GET", "key")
         self.assertFalse(self.is_ready(node))
+        self.assertIn(b"cluster_state:fail", node.call("CLUSTER", "INFO"))
 
     def is_ready(self, node: Node) -> bool:
         with contextlib.closing(http.client.HTTPConnection(

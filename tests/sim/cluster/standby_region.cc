@@ -237,7 +237,7 @@ class Regions {
   }
 
   void StartRegion() {
-    for (Host* const host : region_) host->starts_ms = 0;
+    for (Host* const host : region_) host->starts_ms = host->hangs_until_ms = 0;
   }
 
   /// Keeps a standby away until the log has moved on. Returns during its full resync, or when it
@@ -286,12 +286,19 @@ class Regions {
     else
       world_.SleepUpTo(moment == Moment::kMigration ? 3500 : 1500);
     const int64_t lost_ms = world_.now_ms();
-    for (Host* const host : region_) host->Kill();
+    const bool is_suspended = world_.Chance(40);
+    for (Host* const host : region_) {
+      if (is_suspended)
+        host->hangs_until_ms = Host::kNever;
+      else
+        host->Kill();
+    }
     if (moment == Moment::kResync && world_.Chance(50)) {
       standby.CutPower();
       standby.starts_ms = 0;
     }
-    world_.Sleep(3500);
+    // A suspended process's messages still arrive, as soon as a cut link has healed.
+    world_.Sleep(is_suspended ? 9000 : 3500);
     const int64_t asked_ms = world_.now_ms();
     const RespValue losses = Promote("CHECK");
     if (is_long && Mentions(losses, "--recover-until") && world_.good()) {
@@ -324,10 +331,11 @@ class Regions {
       const auto is_final = [&] {
         client.GoTo(*host);
         reply = client.Ask({"GET", "region-0"});
-        return reply.ok() || Mentions(reply, "is the old one");
+        // A node may forward its primary's refusal before it has learned of the promotion itself.
+        return reply.ok() || (Mentions(reply, "is the old one") &&
+                              !host->server().control().cluster->Health().why_not_ready.empty());
       };
-      if (!world_.Await(15'000, is_final) || reply.ok() ||
-          host->server().control().cluster->Health().why_not_ready.empty())
+      if (!world_.Await(15'000, is_final) || reply.ok())
         return world_.Problem("host {} of the superseded cluster answers {}", host->number,
                               reply.Shown());
     }
