@@ -434,8 +434,11 @@ bool ClusterNode::BeginIteration() {
   WatchSupersession();
   if (scripts_.TakeFlush()) events_.scripts_flushed();
   if (std::exchange(topology_is_new_, false)) events_.topology_changed();
-  for (const ShardId shard : std::exchange(with_new_primary_, {}))
-    if (!is_here_ || shard != member_->shard()) events_.other_primary_changed(shard);
+  for (const ShardId shard : std::exchange(with_new_primary_, {})) {
+    if (is_here_ && shard == member_->shard()) continue;
+    if (moves_ != nullptr) moves_->OnOtherPrimaryChanged();
+    events_.other_primary_changed(shard);
+  }
   if (copy_ == nullptr) return true;
   copy_->PropagateAcks();  // replies may be waiting for acknowledgments
   read_grants_->Advance();

@@ -159,8 +159,9 @@ Result<void> StandbyPromotion::Plan(Run& run) {
     const std::string unreachable = run.Unreachable();
     return Fail(
         Code::kUnavailable,
-        "{}. {}Otherwise start a server with --recover-from the standbys' directories. If the "
-        "slots have migrated, --recover-until with a time before that brings them back. "
+        "{}. {}Wait for the old region, or start a server with --recover-from the standbys' "
+        "directories. If the slots have migrated, --recover-until brings them back, with a time "
+        "before the shards were changed. "
         "--recover-partly yes keeps only the other slots",
         plan.error().message,
         unreachable.empty() ? "" : unreachable + " did not answer: start it with its data. ");

@@ -21,7 +21,7 @@ constexpr uint8_t kAskIfSuperseded = 1;
 constexpr uint8_t kNotSuperseded = 2;
 constexpr uint8_t kIsSuperseded = 3;
 
-constexpr TimeMs kStandbySilentMs = 1500;  // a member makes contact about once a second
+constexpr TimeMs kStandbyUnreachableMs = 1500;  // a member makes contact about once a second
 constexpr int64_t kAskStandbysUs = 500'000;
 constexpr int64_t kAwaitStandbysUs = 3'000'000;
 
@@ -112,16 +112,16 @@ bool Supersession::Change(Topology& next) const {
   return true;
 }
 
-bool Supersession::IsSilent(const TopologyNode& node) const {
+bool Supersession::IsUnreachable(const TopologyNode& node) const {
   return node.standby && node.id != member_.node() &&
-         member_.SinceContactMs(node.id).value_or(INT64_MAX) > kStandbySilentMs;
+         member_.SinceContactMs(node.id).value_or(INT64_MAX) > kStandbyUnreachableMs;
 }
 
 /// Other messages prove nothing, because they may have been queued since before a promotion. But a
 /// standby of 0.6.0 sends no answer.
 bool Supersession::OwesAnswer(const TopologyNode& node) const {
   return node.standby && node.id != member_.node() && !answered_.contains(node.id) &&
-         (Supports(node, Feature::kStandbyWaits) || IsSilent(node));
+         (Supports(node, Feature::kStandbyWaits) || IsUnreachable(node));
 }
 
 /// Only the process at the standby's listed address receives this number.
@@ -135,7 +135,10 @@ void Supersession::Step(bool has_serving_primary) {
   // A suspended region, such as one of virtual machines, may have been replaced like a stopped one.
   const uint64_t outages = member_.liveness().CountOutages();
   if (std::exchange(outages_, outages) != outages) {
+    // Clients do not wait for a standby that was unreachable before the stall.
     answered_.clear();
+    for (const TopologyNode& node : known->nodes)
+      if (IsUnreachable(node) && !is_asking_) answered_.insert(node.id);
     quorum_us_.reset();
     ask_us_ = 0;
     is_asking_ = true;
@@ -145,7 +148,7 @@ void Supersession::Step(bool has_serving_primary) {
   if (now_us >= ask_us_) {
     ask_us_ = now_us + kAskStandbysUs;
     for (const TopologyNode& node : known->nodes)
-      if (IsSilent(node) || (is_asking_ && OwesAnswer(node)))
+      if (IsUnreachable(node) || (is_asking_ && OwesAnswer(node)))
         Post(*known, node.id, node.link_address(), kAskIfSuperseded, ChallengeFor(node));
   }
   if (!is_asking_ || member_.topology() == nullptr) return;

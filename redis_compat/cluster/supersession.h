@@ -56,7 +56,7 @@ class Supersession {
 
   [[nodiscard]] bool HoldsIn(const Topology& topology) const;
   [[nodiscard]] uint64_t ChallengeFor(const TopologyNode& standby) const;
-  [[nodiscard]] bool IsSilent(const TopologyNode& node) const;
+  [[nodiscard]] bool IsUnreachable(const TopologyNode& node) const;
   [[nodiscard]] bool OwesAnswer(const TopologyNode& node) const;
   void Post(const Topology& known, NodeId to, const PeerAddress& address, uint8_t step,
             uint64_t challenge) const;

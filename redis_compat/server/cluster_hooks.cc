@@ -17,7 +17,6 @@
 #include "store/base/log.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/topology.h"
-#include "store/sessions/session_space.h"
 
 namespace cloakroom {
 
@@ -40,8 +39,6 @@ void ClusterHooks::Attach() {
        .other_primary_changed =
            [this](ShardId shard) {
              parts_.forwarding->PrimaryChanged(shard, false);
-             // The sessions of that shard may move here.
-             parts_.shard.keys().sessions().set_possible_loss(parts_.shard.now());
              // A suspended command may be waiting for the shard whose primary has changed.
              parts_.iteration.waiters().WakeAll();
            },

@@ -93,7 +93,7 @@ enum class Bug : uint8_t {
   kWaitsForLostWrite,      // WAIT counts replicas for a write that a failover has lost
   kTrustsLateReply,        // WAIT confirms a lost write whose reply came after the failover
   kLosesLoginAtHandOver,   // a login in progress is lost in a handover
-  kWaitsOnSilentLink,      // a node that is cut off never fails the requests that it has forwarded
+  kWaitsWhenCutOff,        // a node that is cut off never fails the requests that it has forwarded
   // Rows that concern several shards.
   kCountsForeignRows,   // a shard counts the rows of slots that it does not own
   kSendsBeforeSafe,     // a request is sent while a failover could lose earlier records

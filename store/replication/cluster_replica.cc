@@ -267,10 +267,10 @@ bool ClusterReplica::ReloadLastCopy() {
 
 /// Returns to the last complete copy if a full resync makes no progress.
 void ClusterReplica::WatchSync() {
-  constexpr TimeMs kSyncSilentMs = 10'000;  // longer than a primary may be busy
+  constexpr TimeMs kSyncTimeoutMs = 10'000;  // longer than a primary may be busy
   const std::optional<int64_t> received = received_us();
   const bool has_news = std::exchange(sync_received_us_, received) != received && received;
-  if (!replication_.may_undo_sync() || has_news) undo_sync_ms_ = shard_.steady() + kSyncSilentMs;
+  if (!replication_.may_undo_sync() || has_news) undo_sync_ms_ = shard_.steady() + kSyncTimeoutMs;
   if (shard_.steady() < undo_sync_ms_ || replication_.persistence()->disk_watch().stalls()) return;
   rewinds_ = true;
   member_->Suspend();

@@ -221,11 +221,11 @@ bool ClusterMember::ReachesPrimary(ShardId id) const {
 void ClusterMember::FindDetours(const Topology& newest) {
   std::erase_if(detours_, [&newest](const auto& each) { return !newest.FindShard(each.first); });
   constexpr TimeMs kCutOffMs = 2500;
-  const auto is_heard = [this](NodeId id) {
+  const auto has_contact = [this](NodeId id) {
     return id == node() || liveness_.SinceContactMs(id).value_or(INT64_MAX) < kCutOffMs;
   };
-  const bool hears_quorum =
-      2 * static_cast<size_t>(std::ranges::count_if(newest.voters, is_heard)) >
+  const bool reaches_quorum =
+      2 * static_cast<size_t>(std::ranges::count_if(newest.voters, has_contact)) >
       newest.voters.size();
   for (const TopologyShard& shard : newest.shards) {
     std::unique_ptr<DetourFinder>& finder = detours_[shard.id];
@@ -241,7 +241,7 @@ void ClusterMember::FindDetours(const Topology& newest) {
     if (ReachesPrimary(shard.id)) events_.direct(shard.id);
     // No failover or detour would end the wait of this link's requests. A node that is still
     // joining has heard nobody yet, although its link works.
-    if (!hears_quorum && liveness_.SinceContactMs(shard.primary).value_or(0) >= kCutOffMs)
+    if (!reaches_quorum && liveness_.SinceContactMs(shard.primary).value_or(0) >= kCutOffMs)
       events_.cut_off(shard.id);
   }
 }

@@ -20,7 +20,7 @@ int64_t Liveness::OnRunning() {
   ran_us_ = now_us;
   if (stall_us == 0) return 0;
   resumed_us_ = now_us;
-  if (stall_us > kBusyMaxMs * 1000) ++outages_;
+  if (stall_us > kOutageMs * 1000) ++outages_;
   for (auto& [node, peer] : peers_) peer.last_contact_us += stall_us;
   return stall_us;
 }
@@ -43,7 +43,7 @@ bool Liveness::HasStalled(TimeMs span_ms) const {
 }
 
 uint64_t Liveness::CountOutages() const {
-  return outages_ + (StallUs(clock_.BootUs()) > kBusyMaxMs * 1000 ? 1 : 0);
+  return outages_ + (StallUs(clock_.BootUs()) > kOutageMs * 1000 ? 1 : 0);
 }
 
 bool Liveness::IsQuorumBusy(const std::vector<NodeId>& voters, NodeId self) const {

@@ -19,6 +19,8 @@ class Liveness {
   static constexpr TimeMs kStallMs = 200;
   /// A node whose loop has stalled for longer counts as dead.
   static constexpr TimeMs kBusyMaxMs = 5000;
+  /// A longer stall, with the usual gap between contacts, may suffice to promote the standbys.
+  static constexpr TimeMs kOutageMs = 2000;
   /// How long a busy notice is valid. Its sender repeats it every 100 ms.
   static constexpr TimeMs kNoticeMs = 500;
 
@@ -38,7 +40,7 @@ class Liveness {
   [[nodiscard]] bool WasBusy(NodeId node, TimeMs span_ms = kNoticeMs) const;
   /// Whether this node's own loop has stalled within `span_ms`.
   [[nodiscard]] bool HasStalled(TimeMs span_ms) const;
-  /// How often this node's own loop has stalled for longer than kBusyMaxMs, up to now.
+  /// How often this node's own loop has stalled for longer than kOutageMs, up to now.
   [[nodiscard]] uint64_t CountOutages() const;
   /// Whether a quorum of `voters` is alive, and some of them are busy.
   [[nodiscard]] bool IsQuorumBusy(const std::vector<NodeId>& voters, NodeId self) const;

@@ -78,7 +78,7 @@ void PrimaryLink::SetDetour(const PeerAddress& via) {
 }
 
 void PrimaryLink::Abandon() {
-  if (InjectBug(Bug::kWaitsOnSilentLink) || channels_ == nullptr || detour_) return;
+  if (InjectBug(Bug::kWaitsWhenCutOff) || channels_ == nullptr || detour_) return;
   if (!std::exchange(is_abandoned_, true)) Lost("neither it nor a quorum answers");
 }
 

@@ -51,6 +51,10 @@ SlotMoves::SlotMoves(const RpcContext& context, ClusterMember& member, const Opt
   shard_.KeepOrigin();
 }
 
+void SlotMoves::OnOtherPrimaryChanged() {
+  shard_.keys().sessions().set_possible_loss(shard_.now());
+}
+
 void SlotMoves::OnTopologyChanged() {
   const Topology* const newest = member_.topology();
   if (newest == nullptr) return;

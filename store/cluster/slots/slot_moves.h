@@ -47,6 +47,8 @@ class SlotMoves {
   void SetStandbyRecord(std::function<uint64_t()> record) { standby_record_ = std::move(record); }
   /// Called when the topology or this node's role has changed.
   void OnTopologyChanged();
+  /// Notes that the failover may have lost writes to sessions, which may later migrate here.
+  void OnOtherPrimaryChanged();
   /// Applies the pending transfer changes to `next`: see ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next);
   /// Handles the messages of PROTOCOL.md, and ignores others.

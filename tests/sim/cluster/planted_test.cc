@@ -209,7 +209,7 @@ INSTANTIATE_TEST_SUITE_P(Presets, WorkloadPlantedTest,
                          kName);
 INSTANTIATE_TEST_SUITE_P(TimeLimits, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kScriptLosesLease, "ScriptLosesLease"),
-                                         std::pair(Bug::kWaitsOnSilentLink, "WaitsOnSilentLink"),
+                                         std::pair(Bug::kWaitsWhenCutOff, "WaitsWhenCutOff"),
                                          std::pair(Bug::kServesKeysByRole, "ServesKeysByRole"),
                                          std::pair(Bug::kTrustsOldHeartbeats,
                                                    "TrustsOldHeartbeats")),

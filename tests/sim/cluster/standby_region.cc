@@ -298,7 +298,7 @@ class Regions {
       standby.starts_ms = 0;
     }
     // A suspended process's messages still arrive, as soon as a cut link has healed.
-    world_.Sleep(is_suspended ? 9000 : 3500);
+    world_.Sleep(is_suspended && moment != Moment::kCalm ? 9000 : 3500);
     const int64_t asked_ms = world_.now_ms();
     const RespValue losses = Promote("CHECK");
     if (is_long && Mentions(losses, "--recover-until") && world_.good()) {
