@@ -116,7 +116,7 @@ Result<std::vector<std::string>> StateDirectory::PathsOf(bool (*matches)(std::st
 }
 
 Result<void> StateDirectory::SyncDirectories() {
-  const Result<void> synced = disk_.SyncDirectoryNow(log_path());
+  Result<void> synced = disk_.SyncDirectoryNow(log_path());
   if (!synced && synced.error().code != Code::kNotFound) return synced;
   return disk_.SyncDirectoryNow(path());
 }
