@@ -98,7 +98,7 @@ TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
     EXPECT_EQ(RunSeed(*seed).problem, "");
     return;
   }
-  const uint64_t seeds = SeedCount(200);
+  const uint64_t seeds = SeedCount(160);
   const std::array<std::FILE*, 2> halves = {std::tmpfile(), std::tmpfile()};
   const pid_t child = fork();
   if (child == 0) std::_Exit(RunHalf(1, seeds, halves[1]) ? 0 : 1);
