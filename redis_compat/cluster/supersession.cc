@@ -135,10 +135,7 @@ void Supersession::Step(bool has_serving_primary) {
   // A suspended region, such as one of virtual machines, may have been replaced like a stopped one.
   const uint64_t outages = member_.liveness().CountOutages();
   if (std::exchange(outages_, outages) != outages) {
-    // Clients do not wait for a standby that was unreachable before the stall.
     answered_.clear();
-    for (const TopologyNode& node : known->nodes)
-      if (IsUnreachable(node) && !is_asking_) answered_.insert(node.id);
     quorum_us_.reset();
     ask_us_ = 0;
     is_asking_ = true;
