@@ -150,10 +150,11 @@ class SecretCase(ReleaseCase):
     def old_chart(self) -> pathlib.Path:
         """The chart of 0.6.0, the last with the Secrets in its manifest."""
         folder = pathlib.Path(tempfile.mkdtemp())
-        done = kube.run("git", "-c", "safe.directory=*", "-C", servers.ROOT, "archive",
-                        f"--output={folder}/chart.tar", "dd0d486f:docker/chart")
-        if done.returncode != 0:
-            self.skipTest(done.stderr.strip())
+        git = ("git", "-c", "safe.directory=*", "-C", servers.ROOT)
+        if kube.run(*git, "rev-parse", "--is-shallow-repository").stdout.strip() == "true":
+            self.skipTest("a shallow clone lacks the chart of 0.6.0")
+        done = kube.run(*git, "archive", f"--output={folder}/chart.tar", "dd0d486f:docker/chart")
+        self.assertEqual(done.returncode, 0, done.stderr)
         shutil.unpack_archive(folder / "chart.tar", folder / "chart")
         return folder / "chart"
 
