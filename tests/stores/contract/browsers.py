@@ -1,5 +1,5 @@
-"""Rules 17, 19 and 20 (see README.md): requests that leave before a new cookie arrives, forms
-that are sent twice, and second factors. Unlike the walks, these run with every store."""
+"""Requests that leave before a new cookie arrives, forms that are sent twice, and second
+factors. Unlike the walks, these run with every store."""
 
 import contextlib
 import itertools
@@ -10,8 +10,9 @@ from apps import NAMESPACE, Browser
 from places import HEAD_STARTS
 
 from .case import StoreCase, not_for
-from .differences import LATE_COOKIE, NO_GRACE, NO_TWINS, ONE_ID
+from .differences import LATE_COOKIE, NO_GRACE, ONE_ID, TWO_DEVICES
 from .driver import PAST_GRACE_MS, Driver
+from .rules import Rule
 from .table import STATES
 
 FACTOR = {"key": "factor", "value": "1"}
@@ -95,11 +96,11 @@ class Browsers(StoreCase):
                 self.setUp()
                 replies = self.send_twice(self.visitor(), "/login", overlaps)
                 self.assertEqual([each.user for each in replies], ["ana"] * 2)
-                if not self.has(NO_TWINS):
+                if not self.has(TWO_DEVICES):
                     self.assertEqual([each.sees("cart") for each in replies], [("ana", "3")] * 2)
                     self.assertEqual(len(self.devices()), 1)
 
-    @not_for(NO_TWINS, "php", "laravel", "symfony", "go")  # see client/LIMITS.md
+    @not_for(TWO_DEVICES, "php", "laravel", "symfony", "go")  # see docs/store-rules.md
     def test_requests_that_begin_after_a_login_as_another_user_keep_that_login(self) -> None:
         """Such a login ends the cookie's session, so neither of its ids counts as replaced."""
         for state in ["logged_in"] + ["unknown"] * (not self.has(ONE_ID)):
@@ -109,17 +110,17 @@ class Browsers(StoreCase):
                 for event in STATES[state][0]:
                     driver.run("earlier", event, tab)
                 tab.copy().get("/login", user="ana")
-                self.assertFalse(self.starts_session(tab), "rule 19")
+                self.assertFalse(self.starts_session(tab), Rule.REPLACED_ID)
                 tab.get("/login", user="ana")
-                self.assertEqual((tab.user, len(self.devices())), ("ana", 1), "rule 20")
+                self.assertEqual((tab.user, len(self.devices())), ("ana", 1), Rule.SENT_TWICE)
 
     @not_for("drop-in")
     def test_second_factor_that_is_sent_twice_makes_one_device_with_either_reply(self) -> None:
         replies = self.send_twice(self.logged_in(), "/reauth", overlaps=True)
         self.assertEqual([each.sees("factor") for each in replies], [("ana", "1")] * 2)
-        self.assertTrue(self.has(NO_TWINS) or len(self.devices()) == 1)
+        self.assertTrue(self.has(TWO_DEVICES) or len(self.devices()) == 1)
 
-    @not_for(NO_TWINS)
+    @not_for(TWO_DEVICES)
     def test_second_login_of_a_form_is_refused_after_a_revocation(self) -> None:
         def gets_in(head_start: float) -> bool:
             self.setUp()
@@ -132,15 +133,15 @@ class Browsers(StoreCase):
                 owner.get("/login", user="ana")
             return thief.user is not None
 
-        self.assertFalse(all(map(gets_in, HEAD_STARTS)), "rule 14")
+        self.assertFalse(all(map(gets_in, HEAD_STARTS)), Rule.REFUSAL)
 
-    def test_logins_without_a_cookie_are_never_twins(self) -> None:
+    def test_logins_without_a_cookie_are_never_duplicates(self) -> None:
         for overlaps in (True, False):
             self.setUp()
             self.send_twice(Browser(self.app), "/login", overlaps)
             self.assertEqual(len(self.devices()), 2)
 
-    def test_login_with_an_old_id_is_no_twin_after_ten_seconds_or_as_another_user(self) -> None:
+    def test_login_is_no_duplicate_after_ten_seconds_or_as_another_user(self) -> None:
         for seconds, user in ((10, "ana"), (0, "bob")):
             with self.subTest(user):
                 self.setUp()

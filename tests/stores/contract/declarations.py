@@ -8,6 +8,7 @@ import servers
 from walks import owner
 
 from . import differences
+from .rules import Rule
 from .table import CELLS, STATES
 
 # Where each core declares its states, and what a declaration looks like.
@@ -19,6 +20,10 @@ CORES = {
 }
 
 
+def documented_rules() -> list[str]:
+    return re.findall(r"(?m)^### (.*)", differences.PAGE.read_text("utf-8").lower())
+
+
 class Declarations(unittest.TestCase):
     def test_packages_declare_the_session_states_of_the_contract(self) -> None:
         for path, pattern in CORES.items():
@@ -28,11 +33,13 @@ class Declarations(unittest.TestCase):
                 self.assertCountEqual(re.sub("(?<=[a-z])(?=[A-Z])", "_", names).lower().split(),
                                       STATES)
 
-    def test_readme_lists_the_states_and_rules_of_the_contract(self) -> None:
-        text = differences.section("## The rules", apps.HERE / "contract" / "README.md")
-        self.assertEqual(re.findall(r"(?m)^\| `(\w+)` \|", text), list(STATES))
-        cited = {cell.split(":")[1] for cell in CELLS.values() if cell != "-"}
-        self.assertLessEqual(cited, set(re.findall(r"(?m)^(\d+)\. ", text)))
+    def test_manual_lists_the_states_and_rules_of_the_contract(self) -> None:
+        states = re.findall(r"(?m)^\| `(\w+)` \|", differences.section("## States"))
+        self.assertEqual(states, list(STATES))
+        names = [rule.value for rule in Rule]
+        self.assertEqual(documented_rules()[-len(names):], names)
+        cited = {cell.split(":")[1].upper() for cell in CELLS.values() if cell != "-"}
+        self.assertLessEqual(cited, set(Rule.__members__))
 
     def test_manual_lists_every_permitted_difference_between_stores(self) -> None:
         documented = differences.documented()
@@ -41,6 +48,5 @@ class Declarations(unittest.TestCase):
             self.assertTrue((apps.HERE / store.removesuffix(" drop-in")).is_dir(), store)
 
     def test_manual_lists_every_logout_that_the_walks_excuse(self) -> None:
-        text = differences.section("## What no store with one cookie can prevent",
-                                   servers.ROOT / "client" / "LIMITS.md")
+        text = differences.section("## What no store with one cookie can prevent")
         self.assertLessEqual(set(owner.LIMITS), set(re.findall(r"(?m)^- \*\*(.*?)\.?\*\*", text)))

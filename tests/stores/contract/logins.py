@@ -1,4 +1,4 @@
-"""Rules 14 and 15 of README.md with a wrong clock at the web server, and an older server."""
+"""The rule "a revocation refuses earlier logins", with a wrong clock and with an older server."""
 
 import contextlib
 import itertools
@@ -14,6 +14,7 @@ from places import HEAD_STARTS, Place
 from tap import RESET
 
 from .case import ContractCase, not_for
+from .rules import Rule
 from .driver import WRITES
 
 
@@ -57,14 +58,15 @@ class Logins(ContractCase):
         for gate in ("gate", "early"):
             self.assertFalse(
                 all(self.outlives_revocation(has_session, gate, each) for each in HEAD_STARTS),
-                f"rule 14: a login that waited at `{gate}` has outlived a revocation")
+                f"{Rule.REFUSAL}: a login that waited at `{gate}` has outlived a revocation")
         user, first, second = self.place.new_user(), *map(self.browser, [has_session] * 2)
         self.place.call("SESSION.REVOKE", NAMESPACE, user, "ALL")
         first.status("/login", user=user)
-        self.assertEqual(first.user, user, "rule 15: a login after a revocation")
+        self.assertEqual(first.user, user, f"{Rule.REFUSAL}: a login after a revocation")
         for _ in ("without a login", "logged in"):
             second.status("/reset", user=user)
-            self.assertEqual((first.user, second.user), (None, user), "rule 15: a password reset")
+            self.assertEqual((first.user, second.user), (None, user),
+                             f"{Rule.REFUSAL}: a password reset")
             first = second.copy()
 
     def check_that_a_fast_clock_leaves_a_new_session_unread(self) -> None:
@@ -103,7 +105,8 @@ class Logins(ContractCase):
         for has_session in (False, True):
             with self.subTest("resent", has_session=has_session):
                 self.assertFalse(all(self.outlives_revocation(has_session, "gate", each, True)
-                                     for each in HEAD_STARTS), "rule 14: a retry has the old age")
+                                     for each in HEAD_STARTS),
+                                 f"{Rule.REFUSAL}: a retry has the old age")
         clocks = ("+0", "-10m", "+10m", frozen(-600), frozen(600))
         options = (b"", b"AUTHAGE") if "package" in self.app.about else (b"",)
         for option, clock, has_session in itertools.product(options, clocks, (False, True)):

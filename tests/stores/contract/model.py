@@ -1,4 +1,4 @@
-"""What the rules of README.md allow after a case. It knows no store and no server command."""
+"""What the rules of the stores allow after a case. It knows no store and no server command."""
 
 import dataclasses
 import typing
@@ -6,6 +6,7 @@ from collections.abc import Collection
 
 from . import differences as permitted
 from .differences import Difference
+from .rules import Rule, more_specific
 from .table import CELLS, EVENTS, KEYS, STATES, Case, Event
 
 ALL_KEYS = [key for keys in KEYS.values() for key in keys]
@@ -13,7 +14,7 @@ ALL_KEYS = [key for keys in KEYS.values() for key in keys]
 
 class Allowed(typing.NamedTuple):
     values: set[typing.Any]
-    rule: int
+    rule: Rule
 
 
 Data = dict[str, Allowed]
@@ -27,13 +28,13 @@ class Impossible(Exception):
 class Session:
     user: str | None  # "user", or "other" after a switch
     data: Data
-    rule: int  # that has last decided on its user
+    rule: Rule  # that has last decided on its user
 
 
 @dataclasses.dataclass(eq=False)
 class Id:
     session: Session
-    rule: int  # that has given it its state
+    rule: Rule  # that has given it its state
     state: str = "current"  # or "superseded" or "ended"
     is_renewed: bool = False  # and no login or logout has followed
     hidden: set[str] = dataclasses.field(default_factory=set)
@@ -42,16 +43,16 @@ class Id:
     def view(self) -> Data:
         if self.state == "ended":
             return dict.fromkeys(["user", *ALL_KEYS], Allowed({None}, self.rule))
+        user = Allowed({self.session.user}, more_specific(self.rule, self.session.rule))
         return (dict.fromkeys(ALL_KEYS, Allowed({None}, self.session.rule)) | self.session.data
-                | dict.fromkeys(self.hidden, Allowed({None}, 10))
-                | {"user": Allowed({self.session.user}, max(self.rule, self.session.rule))})
+                | dict.fromkeys(self.hidden, Allowed({None}, Rule.RENEWAL)) | {"user": user})
 
 
-def no_id(rule: int) -> Id:
+def no_id(rule: Rule) -> Id:
     return Id(Session(None, {}, rule), rule, "ended")
 
 
-def optional(rule: int, *views: Data) -> Data:
+def optional(rule: Rule, *views: Data) -> Data:
     """Data of which the framework may keep or clear any key."""
     return {key: Allowed({None}.union(*(view[key].values for view in views)), rule)
             for key in ALL_KEYS}
@@ -61,7 +62,7 @@ class Request:
     def __init__(self, name: str, event: Event, cookie: Id, opens: bool) -> None:
         self.name, self.event = name, event
         self.sent = self.cookie = cookie  # before and after the response
-        self.id = cookie if opens else no_id(8)
+        self.id = cookie if opens else no_id(Rule.SAVES)
         self.is_new, self.user, self.read = not opens, self.id.session.user, self.id.view()
         self.latest = self.read  # what its id shows when it acts
         self.key = KEYS[name][event.action == "renewal"]
@@ -69,7 +70,7 @@ class Request:
         self.is_revoked = False
         self.began_late = False  # its id had been replaced when it read
         self.status: int | None = 200  # None allows any
-        self.rule = 0
+        self.rule = Rule.SAVES
 
     @property
     def state(self) -> str:
@@ -95,9 +96,9 @@ class Model:
         if case.state == "unknown" and permitted.ONE_ID in self.differences:
             if (case.slow, case.fast) != ("read", "read"):
                 raise Impossible  # the browser is in one of the other states
-            return {("old cookie", "user"): Allowed({None, "user"}, 18)}
+            return {("old cookie", "user"): Allowed({None, "user"}, Rule.LOST_REPLY)}
         own, pending = STATES[case.state]
-        old = no_id(8)
+        old = no_id(Rule.SAVES)
         for event in own:
             old = self.act(self.begin("earlier", event, old))
         newest = old
@@ -112,22 +113,22 @@ class Model:
                  for each in (fast, slow) if each.status and not each.event.is_outside}
         for user in ("user", "other"):
             facts["devices", user] = Allowed({len(self.devices(user))}, slow.rule)
-        # Two logins that each begin a new session may be twins too.
+        # Two logins that each begin a new session may be duplicates too.
         if (not fast.is_new and fast.event.action == slow.event.action in ("login", "switch")
-                and permitted.NO_TWINS not in self.differences
+                and permitted.TWO_DEVICES not in self.differences
                 and 2 in facts["devices", slow.wanted].values):
             facts["devices", slow.wanted].values.add(1)
         if first and permitted.COPY not in self.differences:
             facts["devices", "first"] = Allowed({first <= self.devices("user")}, slow.rule)
         if self.must_keep_cookie(slow, newest if fast.cookie is old else fast.cookie):
-            facts["slow response", "sets the cookie"] = Allowed({False}, 17)
+            facts["slow response", "sets the cookie"] = Allowed({False}, Rule.LATE)
         for name, cookie in cookies.items():
             view = cookie.view() if self.opens(cookie) else no_id(cookie.rule).view()
             facts |= {(name, key): allowed for key, allowed in view.items()}
         if any(each.state == "superseded" for each in self.ids):
             for name, cookie in cookies.items():
                 user = cookie.session.user if cookie.state == "current" else None
-                facts[name, "user after the grace period"] = Allowed({user}, 10)
+                facts[name, "user after the grace period"] = Allowed({user}, Rule.RENEWAL)
         return facts
 
     def must_keep_cookie(self, slow: Request, newest: Id) -> bool:
@@ -150,9 +151,9 @@ class Model:
             each is not cookie and each.session is cookie.session and each.state == "current"
             for each in self.ids)
 
-    def is_twin(self, request: Request) -> bool:
+    def is_duplicate_login(self, request: Request) -> bool:
         first = request.sent.after_login
-        return (request.event.action == "login" and permitted.NO_TWINS not in self.differences
+        return (request.event.action == "login" and permitted.TWO_DEVICES not in self.differences
                 and first is not None and first.state == "current" and bool(first.session.user))
 
     def begin(self, name: str, event: Event, cookie: Id) -> Request:
@@ -167,17 +168,17 @@ class Model:
         """Returns the request's cookie after the response."""
         action, state = request.event.action, request.state
         effect, rule = self.cells[action, state].split(":")
-        request.rule = int(rule)
+        request.rule = Rule[rule.upper()]
         request.latest = request.id.view()
-        if self.is_twin(request):
-            effect, request.rule = "join", 20
+        if self.is_duplicate_login(request):
+            effect, request.rule = "join", Rule.SENT_TWICE
         elif effect == "create" and self.is_replaced(request.sent):
-            effect, request.rule = "drop", 19
+            effect, request.rule = "drop", Rule.REPLACED_ID
         if action == "reset":
             self.revoke(request)
             request.is_revoked = False
         if action in ("login", "reset") and (self.is_blocked or request.is_revoked):
-            effect, request.rule = "refuse", 14
+            effect, request.rule = "refuse", Rule.REFUSAL
         for step in effect.split("+"):
             getattr(self, step)(request)
         return request.cookie
@@ -186,7 +187,7 @@ class Model:
         request.cookie = Id(session, request.rule)
         self.ids.append(request.cookie)
 
-    def end(self, sessions: Collection[Session], rule: int) -> None:
+    def end(self, sessions: Collection[Session], rule: Rule) -> None:
         for each in self.ids:
             if each.session in sessions:
                 each.state, each.rule, each.is_renewed = "ended", rule, False
@@ -195,7 +196,7 @@ class Model:
         """A request that starts anew may end its anonymous session, though that has a newer id."""
         session = request.id.session
         if request.id.is_renewed and not session.user:
-            session.data = optional(request.rule, Id(session, 0).view())
+            session.data = optional(request.rule, Id(session, session.rule).view())
 
     # The effects that the table names.
 
@@ -220,7 +221,7 @@ class Model:
 
     def create(self, request: Request) -> None:
         is_dropped = request.began_late and permitted.EARLY_CHECK in self.differences
-        saved = Allowed({"1", None}, 19) if is_dropped else Allowed({"1"}, 8)
+        saved = Allowed({"1", None}, Rule.REPLACED_ID) if is_dropped else Allowed({"1"}, Rule.SAVES)
         self.issue(request, Session(None, {request.key: saved}, request.rule))
 
     def merge(self, request: Request) -> None:
@@ -245,7 +246,8 @@ class Model:
             request.id.is_renewed = False
             if not request.user:
                 request.id.session.data |= {
-                    key: Allowed(request.read[key].values | request.latest[key].values, 10)
+                    key: Allowed(request.read[key].values | request.latest[key].values,
+                                 Rule.RENEWAL)
                     for key in ALL_KEYS if key != request.key}
 
     def log_in(self, request: Request) -> None:
@@ -267,7 +269,8 @@ class Model:
         if request.wanted == request.user:
             data |= {key: Allowed(each.values | {None}, each.rule)
                      for key, each in session.data.items()
-                     if each.rule == 16 or (each.rule == 8 and key not in request.id.hidden)}
+                     if each.rule is Rule.UPDATE
+                     or (each.rule is Rule.SAVES and key not in request.id.hidden)}
         if request.state != "ended":
             self.end([session], request.rule)
         self.abandon(request)
@@ -277,7 +280,7 @@ class Model:
         """A logout without a live session. It still reaches one whose id was only renewed."""
         is_unnoticed = request.is_new and permitted.NO_GRACE in self.differences
         if request.sent.is_renewed and not is_unnoticed:
-            self.end([request.sent.session], 12)
+            self.end([request.sent.session], Rule.LOGOUT)
         self.issue(request, Session(None, optional(request.rule, request.sent.view()),
                                     request.rule))
 
@@ -287,10 +290,10 @@ class Model:
 
     def leave(self, request: Request) -> None:
         session = request.id.session
-        session.data = optional(request.rule, Id(session, 0).view(), request.read)
+        session.data = optional(request.rule, Id(session, session.rule).view(), request.read)
         session.user, session.rule = None, request.rule
         request.id.is_renewed = False
-        self.issue(request, Session(None, optional(12, request.id.view()), request.rule))
+        self.issue(request, Session(None, optional(Rule.LOGOUT, request.id.view()), request.rule))
 
     def go_on(self, request: Request) -> None:
         """Continues anonymously."""
@@ -299,7 +302,7 @@ class Model:
         self.issue(request, Session(None, optional(request.rule, request.read), request.rule))
 
     def revoke(self, _: Request) -> None:
-        self.end(self.devices("user"), 12)
+        self.end(self.devices("user"), Rule.LOGOUT)
         for each in self.requests:
             each.is_revoked = True
 

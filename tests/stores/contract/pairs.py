@@ -19,7 +19,7 @@ def violations(case: Case, permitted: list[Difference], facts: Facts) -> list[st
         expected = Model(permitted).expect(case)
     except Impossible:
         return []
-    return [f"rule {rule}: {', '.join(fact)}: {facts[fact]!r} instead of "
+    return [f"{rule}: {', '.join(fact)}: {facts[fact]!r} instead of "
             + " or ".join(sorted(map(repr, values)))
             for fact, (values, rule) in expected.items()
             if fact in facts and facts[fact] not in values]

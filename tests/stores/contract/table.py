@@ -1,24 +1,24 @@
-"""The states and events of the rules in README.md."""
+"""The states and events of the rules in docs/store-rules.md."""
 
 import dataclasses
 
 # What an action does, by the state of its request at the time when it acts. A cell names a method
-# of model.Model and the rule that demands it. No page does what has a dash. A request that comes
-# with the cookie of an `unknown` outcome is in the state of the valid id.
+# of model.Model and the rules.Rule that demands it. No page does what has a dash. A request that
+# comes with the cookie of an `unknown` outcome is in the state of the valid id.
 TABLE = """
-            new         anonymous    logged_in    superseded   ended
-read        keep:8      keep:8       keep:8       keep:17      keep:17
-save        create:8    merge:8      merge:8      merge:11     drop:13
-login       restart:9   log_in:9     log_in:9     restart:11   restart:13
-switch      -           -            restart:9    restart:11   restart:13
-reset       restart:15  log_in:15    restart:15   restart:15   restart:15
-renewal     -           move:10      renew:10     hide:11      drop:13
-logout      forget:12   destroy:12   destroy:12   destroy:11   forget:13
-leave       -           -            leave:12     leave:11     go_on:13
-revocation  revoke:12   revoke:12    revoke:12    revoke:12    -
-block       block:12    block:12     block:12     block:12     -
-update      -           update:16    update:16    update:16    -
-expiry      -           expire:12    expire:12    expire:12    -
+            new              anonymous       logged_in        superseded          ended
+read        keep:saves       keep:saves      keep:saves       keep:late           keep:late
+save        create:saves     merge:saves     merge:saves      merge:superseded    drop:ended
+login       restart:login    log_in:login    log_in:login     restart:superseded  restart:ended
+switch      -                -               restart:login    restart:superseded  restart:ended
+reset       restart:refusal  log_in:refusal  restart:refusal  restart:refusal     restart:refusal
+renewal     -                move:renewal    renew:renewal    hide:superseded     drop:ended
+logout      forget:logout    destroy:logout  destroy:logout   destroy:superseded  forget:ended
+leave       -                -               leave:logout     leave:superseded    go_on:ended
+revocation  revoke:logout    revoke:logout   revoke:logout    revoke:logout       -
+block       block:logout     block:logout    block:logout     block:logout        -
+update      -                update:update   update:update    update:update       -
+expiry      -                expire:logout   expire:logout    expire:logout       -
 """
 _COLUMNS, *_ROWS = map(str.split, TABLE.strip().splitlines())
 CELLS = {(action, state): cell for action, *cells in _ROWS

@@ -1,4 +1,4 @@
-"""Rule 16 of README.md, and what update_all_devices does in every store."""
+"""The rule "an update of all sessions stays", and what update_all_devices does in every store."""
 
 import itertools
 

@@ -34,7 +34,7 @@ class Request:
     sets: dict[str, Cookie] = dataclasses.field(default_factory=dict)
     has_valid_id: bool = False  # it is certain that its id had a session
     has_replaced_id: bool = False  # it is certain that another request has just replaced its id
-    twin: "Request | None" = None  # the first request, if this one repeats a form
+    duplicate_of: "Request | None" = None  # the first request, if this one repeats a form
 
     @property
     def is_logged_in(self) -> bool:
@@ -100,8 +100,8 @@ def _derive_one_id(first: Request, second: Request) -> bool:
             and not first.renews_for_key)
 
 
-def find_twins(history: History) -> None:
-    """Sets `has_valid_id` and `twin`. Both err on the side of demanding less."""
+def find_duplicates(history: History) -> None:
+    """Sets `has_valid_id` and `duplicate_of`. Both err on the side of demanding less."""
     last: Request | None = None  # the latest request that may have replaced or ended an id
     changed = -1  # ids that were issued before this time may be invalid
     for now, event in enumerate(history):
@@ -115,8 +115,8 @@ def find_twins(history: History) -> None:
                     and request.page in set(FORMS) - {"reset"}
                     and (request.browser, request.page) == (last.browser, last.page)
                     and cookie.value == last.session.value and _derive_one_id(last, request)):
-                request.twin = last.twin or last
-            request.has_valid_id = bool(request.twin or (
+                request.duplicate_of = last.duplicate_of or last
+            request.has_valid_id = bool(request.duplicate_of or (
                 cookie and cookie.origin.finished >= changed and cookie.origin.status == 200
                 and cookie.origin.page != "logout" and not request.has_unknown_key))
             if ((request.reached_gate and request.page in (*RENEWALS, *ENDINGS))
@@ -134,8 +134,9 @@ def find_replaced_ids(history: History) -> None:
             request, cookie = event.request, event.request.session
             request.has_replaced_id = bool(
                 cookie and cookie.value in replaced and not request.has_unknown_key)
-            # By rule 11, a login with a replaced id may end that id's session.
-            restarts = request.page in FORMS and request.has_replaced_id and not request.twin
+            # By the rule "a superseded request can finish", its login may end the id's session.
+            restarts = (request.page in FORMS and request.has_replaced_id
+                        and not request.duplicate_of)
             if restarts or request.page in (*ENDINGS, "reset") or (
                     request.page in FORMS and set(replaced.values()) - {request.browser}):
                 replaced.clear()

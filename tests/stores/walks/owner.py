@@ -10,7 +10,7 @@ from .steps import FORMS, LOGINS, OWNERS, PAST_GRACE, REVOCATIONS
 
 LOGGED_OUT = "the owner is logged out, but not with the usual store"
 LOGIN_ENDED = "somebody has ended the login"
-# How the entries of "What no store with one cookie can prevent" in client/LIMITS.md begin.
+# How the entries of "What no store with one cookie can prevent" in docs/store-rules.md begin.
 LIMITS = (
     MISSED_ID := "The browser misses the newest id",
     LATE_SESSION := "A visitor's session arrives last",
@@ -27,7 +27,7 @@ class Owner:
     newest_id: int = -1  # when her id was last replaced
     cookie_id: int = -1  # when the id in her cookie was issued
     login_arrived: int = -1
-    began_anew: int = -1  # when a form may last have begun a new session, by rule 11
+    began_anew: int = -1  # when a form may last have begun a new session, with a superseded id
     was_remembered: bool = False
 
 
@@ -87,7 +87,7 @@ class Excuses:
         # When the thief resumes her device, he replaces the id under her running requests.
         if request.renews or (request.browser == "thief" and request.is_logged_in
                               and request.sets_session and not request.is_alone):
-            owner.newest_id = (request.twin or request).finished
+            owner.newest_id = (request.duplicate_of or request).finished
         if page in ("logout", "end-all") or (page == "reset" and not request.is_logged_in):
             self.excuse([owner], LOGIN_ENDED)
         if request.is_forced_logout and request.step in self.forced_logouts:
@@ -97,10 +97,10 @@ class Excuses:
             self.excuse(others, LOGIN_ENDED)
         if page in ("password", "end-others") and request.started < owner.began_anew:
             self.excuse([owner], OWN_DEVICE)
-        if page in FORMS and request.renews and not (request.has_valid_id or request.twin):
+        if page in FORMS and request.renews and not (request.has_valid_id or request.duplicate_of):
             owner.began_anew = request.finished
-        # A new login ends the browser's earlier remember cookie, and by rule 13 any form can be
-        # one. In Devise and Laravel, a logout ends the remember cookies of all browsers.
+        # A new login ends the browser's earlier remember cookie, and any form is a new login if its
+        # session has ended. In Devise and Laravel, a logout ends all browsers' remember cookies.
         is_login = page in LOGINS or (page in FORMS and not request.has_valid_id)
         if is_login and page != "remember" and owner.was_remembered:
             owner.excuse_after_pause = LOGIN_ENDED
@@ -114,7 +114,7 @@ class Excuses:
             if request.sets or request.browser == "thief":
                 owner.excuse_after_pause = MISSED_EXTENSION
             return
-        if request.sets_session or request.renews or request.twin:
+        if request.sets_session or request.renews or request.duplicate_of:
             owner.cookie_id = request.finished
         if request.is_logged_in and request.sets_session:
             owner.login_arrived = now

@@ -15,7 +15,7 @@ from apps import NAMESPACE, PATIENCE, App, Unexpected, parse_cookie
 from clocks import SharedClock
 from resp import Connection
 
-from .history import NEVER, Cookie, Event, History, Request, find_replaced_ids, find_twins
+from .history import NEVER, Cookie, Event, History, Request, find_replaced_ids, find_duplicates
 from .steps import BROWSERS, KEYS, WAITS, Step, Walk
 
 COMMANDS = {
@@ -103,7 +103,7 @@ class Player:
         finally:
             for exchange in self.held.values():
                 exchange.close()
-        find_twins(self.history)
+        find_duplicates(self.history)
         find_replaced_ids(self.history)
         return self.history
 

@@ -1,4 +1,4 @@
-"""The first judge: what the rules of ../contract forbid. It follows each cookie back to the
+"""The first judge: what the rules of the stores forbid. It follows each cookie back to the
 login that it came from. Where a store may decide either way, it demands nothing."""
 
 import dataclasses
@@ -30,8 +30,8 @@ class Device:
 
 
 class Rules:
-    def __init__(self, has_twins: bool) -> None:
-        self.has_twins = has_twins  # without them, a form that is sent twice may make two devices
+    def __init__(self, joins_duplicates: bool) -> None:
+        self.joins_duplicates = joins_duplicates  # if not, a repeated form may make two devices
         self.now = 0
         self.devices: list[Device] = []
         self.devices_of: dict[Request, set[Device]] = {}  # whom the cookies of its reply may log in
@@ -126,7 +126,7 @@ class Rules:
         if request.page in FORMS and (succeeded or request.renews):
             self.log_in(request, own)
         if request.renews:
-            self.ids_of[request] = (request.twin or request).finished
+            self.ids_of[request] = (request.duplicate_of or request).finished
             for each in self.devices_of[request]:
                 each.renewed = self.ids_of[request]
         if request.page == "logout" and own and request.status < 400:
@@ -148,16 +148,17 @@ class Rules:
 
     def log_in(self, request: Request, own: Device | None) -> None:
         """A request that has checked a credential continues its device, or begins a new one."""
-        devices = self.devices_of[request.twin or request] & self.alive()
+        devices = self.devices_of[request.duplicate_of or request] & self.alive()
         if not devices:
             devices = {new := Device(self.now)}
             if self.is_blocked or (self.revoked > request.started
                                    and request.page not in ("reset", "password")):
-                new.ended = self.now  # rule 14
+                new.ended = self.now  # A revocation refuses earlier logins.
             elif self.has_limit and request.page in LOGINS and self.is_stored(request):
                 self.end(self.alive())
             self.devices.append(new)
-        elif not self.has_twins if request.twin else (not own or request.browser == "thief"):
+        elif (not self.joins_duplicates if request.duplicate_of
+              else not own or request.browser == "thief"):
             for each in devices:
                 each.entries += 1
         for each in devices:

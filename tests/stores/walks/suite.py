@@ -13,7 +13,7 @@ import servers
 from apps import App, description
 from clocks import SharedClock
 from contract import differences
-from contract.differences import NO_TWINS
+from contract.differences import TWO_DEVICES
 from matrix import IS_FULL
 from places import HEAD_STARTS
 
@@ -68,7 +68,7 @@ class Walks(unittest.TestCase):
         cls.ours = cls.workers["cloakroom"]["old"]
         cls.usual = cls.workers["usual"]["old"]
         is_managed = cls.ours.about.get("managed", True)
-        cls.has_twins = NO_TWINS not in differences.of(
+        cls.joins_duplicates = TWO_DEVICES not in differences.of(
             cls.folder.name + ("" if is_managed else " drop-in"))
 
     @classmethod
@@ -89,7 +89,8 @@ class Walks(unittest.TestCase):
         """The kind of the first violation, if any, and the history up to it."""
         history, found = self.play(workers, walk, head_start), []
         play_usual = functools.partial(self.play, [self.usual], walk)
-        for check in (Rules(self.has_twins).check, lambda ours: owner.compare(ours, play_usual)):
+        for check in (Rules(self.joins_duplicates).check,
+                      lambda ours: owner.compare(ours, play_usual)):
             try:
                 check(history)
             except Violation as violation:
