@@ -66,7 +66,7 @@ record Backend(
 
   /** Whether a device's login was removed through a listing, which its browser has yet to see. */
   boolean hasPendingLogout(ListedId device) {
-    Stored stored = Records.ifAvailable(() -> records.read(device, device.toString()), () -> null);
+    Stored stored = Compat.ifAvailable(() -> records.read(device, device.toString()), () -> null);
     return stored != null && CloakroomSession.named(this, stored, "").hasPendingLogout();
   }
 

@@ -72,7 +72,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
   }
 
   private Stored read(Visit visit, String id) {
-    Records.Lookup found = backend.records().use(id);
+    Records.Lookup found = backend.records().lookUpAndExtend(id);
     if (found.replacedAgo() != null) {
       if (found.replacedAgo().compareTo(LATE_FOR) >= 0) {
         backend.records().reportReuse(id);
@@ -83,7 +83,7 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
     }
     Stored stored = found.stored();
     if (stored == null) {
-      stored = backend.oldKeys().move(backend.records(), id, visit.meta());
+      stored = backend.oldKeys().migrate(backend.records(), id, visit.meta());
     }
     return stored == null ? backend.expired().takeNotice(id) : stored;
   }

@@ -79,7 +79,7 @@ public final class CloakroomSessionAutoConfiguration {
   private void checkServer() {
     try {
       records.commands().inNamespace("LOAD", "startup-check");
-      checkListing();
+      Compat.checkListingCommands(records.commands(), LOG);
     } catch (UnsupportedOperationException error) {
       throw new IllegalStateException(factory.getClass().getName() + " cannot send Cloakroom's "
           + "commands: add a factory of Lettuce or Jedis with "
@@ -92,19 +92,6 @@ public final class CloakroomSessionAutoConfiguration {
             + ". The check has failed with: " + reason);
       }
       LOG.warn("Cannot reach Cloakroom yet with " + factory.getClass().getName() + ": " + reason);
-    }
-  }
-
-  /** Probes SESSION.READ and SESSION.UPDATE with an unknown handle, which changes nothing. */
-  private void checkListing() {
-    try {
-      records.commands().inNamespace("READ", "startup-check", "none");
-      records.commands().inNamespace("UPDATE", "startup-check", "HANDLE", "none", "DEL", 1, "none");
-    } catch (DataAccessException error) {
-      LOG.warn(Records.isUnavailable(error)
-          ? "Listed sessions are stubs without SESSION.READ, and cannot be changed without "
-              + "SESSION.UPDATE. The store " + Records.NEEDS_UPDATE + " for that"
-          : "Cannot check SESSION.READ and SESSION.UPDATE: " + Commands.messageOf(error));
     }
   }
 

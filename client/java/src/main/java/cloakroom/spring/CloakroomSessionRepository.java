@@ -75,7 +75,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       deleteById(session.getId());
     } else {
       Assert.isTrue(session.getAttributeNames().equals(Set.of(PRINCIPAL_NAME_INDEX_NAME)),
-          "A stub can only be expired or deleted. Saving it " + Records.NEEDS_UPDATE);
+          "A stub can only be expired or deleted. Saving it " + Compat.NEEDS_UPDATE);
     }
   }
 
@@ -108,7 +108,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
         && visit.own.stored().handle() != null && visit.own.stored().id().equals(id);
     Stored stored = isRead ? visit.own.stored() : records.peek(id);
     if (stored == null) {
-      stored = backend.oldKeys().move(records, id, List.of());
+      stored = backend.oldKeys().migrate(records, id, List.of());
     }
     if (stored != null && stored.isExpiredLogin() && isRead) {
       String name = new String(stored.fields().get(Stored.LOST_USER), UTF_8);
@@ -188,11 +188,11 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * needs no restart.
    */
   private <T> T orStubs(Supplier<T> sessions, Supplier<T> stubs) {
-    return Records.ifAvailable(sessions, () -> {
+    return Compat.ifAvailable(sessions, () -> {
       boolean isFirst = !hasWarned.getAndSet(true);
       if (isFirst) {
         LogFactory.getLog(getClass())
-            .warn("Sessions are listed as stubs. Reading their attributes " + Records.NEEDS_UPDATE);
+            .warn("Sessions are listed as stubs. Reading their attributes " + Compat.NEEDS_UPDATE);
       }
       return stubs.get();
     });
@@ -242,7 +242,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       Assert.notNull(name, "An attribute needs a name");
       Assert.isTrue(!userAttributes.contains(name), "updateAllDevices cannot change " + name
           + ", which names the user: change and save each session of findByPrincipalName");
-      Assert.isTrue(!Stored.OWN_FIELDS.contains(name) && !name.equals(ExpiredSessions.ATTRIBUTE),
+      Assert.isTrue(!Stored.PRIVATE_FIELDS.contains(name) && !name.equals(ExpiredSessions.ATTRIBUTE),
           "updateAllDevices cannot change " + name + ", which belongs to the store");
       byte[] bytes = value == null ? null : backend.serializer().serialize(value);
       changes.put(Stored.fieldOf(name), bytes);

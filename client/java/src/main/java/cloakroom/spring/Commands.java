@@ -18,15 +18,23 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
 import redis.clients.jedis.UnifiedJedis;
 
 /**
- * Sends the {@code SESSION.*} commands of one namespace. Each command must be idempotent, because
- * Redis clients may resend it. An argument is a byte array, a nested list, or any other object,
- * which is sent as text.
+ * Sends the {@code SESSION.*} commands of one namespace. An argument is a byte array, a nested
+ * list, or any other object, which is sent as text.
+ *
+ * <p>Each command must be idempotent, because it may be sent again after its reply was lost:
+ * Lettuce does that by itself when it reconnects, and so does {@link #sendWithRetries}.
  */
 record Commands(RedisConnectionFactory factory, String namespace) {
-  private static final Set<String> TEMPORARY =
+  /** The codes with which a cluster answers during a failover, or while slots move. */
+  private static final Set<String> TEMPORARY_ERRORS =
       Set.of("TRYAGAIN", "PARTIAL", "UNCERTAIN", "CLUSTERDOWN");
+
   private static final Duration RETRY_FOR = Duration.ofSeconds(3);
   private static final Duration RETRY_AFTER = Duration.ofMillis(50);
+
+  // The index of the argument by which a cluster client routes a command.
+  private static final int ROUTE_BY_FIRST = 0;
+  private static final int ROUTE_BY_SECOND = 1;
 
   /** Returns the error message of the server or the Redis client. */
   static String messageOf(RuntimeException error) {
@@ -44,62 +52,62 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   }
 
   /** Sends a session command whose first argument is a token, and appends the namespace. */
-  Reply onToken(String name, String token, Object... words) {
-    return send(name, 0, List.of(token, Arrays.asList(words), "NS", namespace));
+  Reply onToken(String name, String token, Object... args) {
+    return send(name, ROUTE_BY_FIRST, List.of(token, Arrays.asList(args), "NS", namespace));
   }
 
   /** Sends a session command whose first argument is the namespace, routed by {@code key}. */
-  Reply inNamespace(String name, String key, Object... words) {
-    return send(name, 1, List.of(namespace, key, Arrays.asList(words)));
+  Reply inNamespace(String name, String key, Object... args) {
+    return send(name, ROUTE_BY_SECOND, List.of(namespace, key, Arrays.asList(args)));
   }
 
-  private Reply send(String name, int key, List<Object> words) {
-    List<Object> args = flatten(words, new ArrayList<>());
+  private Reply send(String name, int keyIndex, List<Object> nestedArgs) {
+    List<Object> args = new ArrayList<>();
+    addFlattened(args, nestedArgs);
     try {
-      return sendWithRetries(name, key, args);
+      return sendWithRetries(name, keyIndex, args);
     } catch (RuntimeException error) {
-      int at = indexOfAge(args);
-      if (at < 0 || !AuthAge.isUnsupported(error)) {
+      if (!Compat.rejectsAuthAge(error, args)) {
         throw error;
       }
-      args.set(at - 1, "AUTHAT");
-      args.set(at, ((AuthAge) args.get(at)).toAuthAt(factory));
-      return sendWithRetries(name, key, args);
+      Compat.replaceAuthAge(args, factory);
+      return sendWithRetries(name, keyIndex, args);
     }
   }
 
-  /** Returns the index of the AUTHAGE value, or -1 if the command has none. */
-  static int indexOfAge(List<Object> args) {
-    int at = args.size() - 1;
-    while (at >= 0 && !(args.get(at) instanceof AuthAge)) {
-      at--;
-    }
-    return at;
-  }
-
-  static byte[][] encode(List<Object> args) {
-    byte[][] encoded = new byte[args.size()][];
-    Arrays.setAll(encoded, at ->
-        args.get(at) instanceof byte[] bytes ? bytes : args.get(at).toString().getBytes(UTF_8));
-    return encoded;
-  }
-
-  private Reply sendWithRetries(String name, int key, List<Object> args) {
-    long began = System.nanoTime();
-    for (boolean isFirst = true; ; isFirst = false) {
+  /**
+   * Repeats a command for up to three seconds while the server answers with a temporary error, and
+   * once if the connection is reset. A timeout is not retried. If this throws without an error
+   * reply, the server may or may not have run the command.
+   */
+  private Reply sendWithRetries(String name, int keyIndex, List<Object> args) {
+    long beganNanos = System.nanoTime();
+    for (int attempt = 1; ; attempt++) {
       try (RedisConnection connection = factory.getConnection()) {
-        return new Reply(sendOnce(connection, "SESSION." + name, args, key));
+        return new Reply(sendOnce(connection, "SESSION." + name, args, keyIndex));
       } catch (RuntimeException error) {
-        // Retry once after a reset: a client may only notice a killed server when it sends a
-        // command.
-        boolean isReset = NestedExceptionUtils.getRootCause(error) instanceof SocketException;
-        boolean mayPass = (isFirst && isReset) || TEMPORARY.contains(codeOf(error));
-        if (!mayPass || System.nanoTime() - began > RETRY_FOR.toNanos()) {
+        boolean isOutOfTime = System.nanoTime() - beganNanos > RETRY_FOR.toNanos();
+        if (isOutOfTime || !isWorthRetrying(error, attempt)) {
           throw withoutTokens(DataAccessUtils.translateIfNecessary(error, factory), name, args);
         }
         LockSupport.parkNanos(RETRY_AFTER.toNanos());
       }
     }
+  }
+
+  private static boolean isWorthRetrying(RuntimeException error, int attempt) {
+    // A client may notice that its server has restarted only when it sends the next command.
+    boolean isReset = NestedExceptionUtils.getRootCause(error) instanceof SocketException;
+    return (isReset && attempt == 1) || TEMPORARY_ERRORS.contains(codeOf(error));
+  }
+
+  static byte[][] encode(List<Object> args) {
+    byte[][] encoded = new byte[args.size()][];
+    for (int at = 0; at < encoded.length; at++) {
+      Object arg = args.get(at);
+      encoded[at] = arg instanceof byte[] bytes ? bytes : arg.toString().getBytes(UTF_8);
+    }
+    return encoded;
   }
 
   /**
@@ -122,32 +130,32 @@ record Commands(RedisConnectionFactory factory, String namespace) {
     return message.equals(reply) ? error : new InvalidDataAccessApiUsageException(message);
   }
 
-  private Object sendOnce(RedisConnection connection, String name, List<Object> args, int key) {
+  private Object sendOnce(
+      RedisConnection connection, String name, List<Object> args, int keyIndex) {
     if (connection.getNativeConnection().getClass().getName().startsWith("io.lettuce.")) {
-      return new LettuceCommand(name).send(factory, connection, args, key);
+      return new LettuceCommand(name).send(factory, connection, args, keyIndex);
     }
     if (connection instanceof RedisClusterConnection && isJedis(connection)) {
-      return JedisCluster.send(connection, name, encode(args), key);
+      return JedisCluster.send(connection, name, encode(args), keyIndex);
     }
     return connection.execute(name, encode(args));
   }
 
-  private static List<Object> flatten(List<?> words, List<Object> args) {
-    for (Object word : words) {
-      if (word instanceof List<?> more) {
-        flatten(more, args);
+  private static void addFlattened(List<Object> args, List<?> nestedArgs) {
+    for (Object arg : nestedArgs) {
+      if (arg instanceof List<?> list) {
+        addFlattened(args, list);
       } else {
-        args.add(word);
+        args.add(arg);
       }
     }
-    return args;
   }
 
   /** Routes a command by its key. Spring's {@code execute} picks any node, even a failed one. */
   private static final class JedisCluster {
-    static Object send(RedisConnection connection, String name, byte[][] args, int key) {
+    static Object send(RedisConnection connection, String name, byte[][] args, int keyIndex) {
       var cluster = (UnifiedJedis) connection.getNativeConnection();
-      return cluster.sendCommand(args[key], () -> name.getBytes(UTF_8), args);
+      return cluster.sendCommand(args[keyIndex], () -> name.getBytes(UTF_8), args);
     }
   }
 }

@@ -104,7 +104,7 @@ final class KnownSessions {
       boolean fits = bytes + size <= BYTES_MAX;
       if (!hasEnded(stored.handle()) && (fits || !stored.user().isEmpty())) {
         var known = fits ? new Known(stored, idleMs, size)
-            : new Known(stored.with(stored.id(), Map.of()), idleMs, ENTRY_BYTES);
+            : new Known(stored.withFields(Map.of()), idleMs, ENTRY_BYTES);
         byHandle.put(stored.handle(), known);
         bytes += known.bytes();
       }

@@ -38,43 +38,45 @@ record LettuceCommand(String name) implements ProtocolKeyword {
 
   @SuppressWarnings("unchecked")
   Object send(
-      RedisConnectionFactory factory, RedisConnection connection, List<Object> args, int key) {
-    var words = new Words(args, key, Commands.indexOfAge(args) >= 0);
+      RedisConnectionFactory factory, RedisConnection connection, List<Object> args, int keyIndex) {
+    boolean hasAuthAge = AuthAge.indexIn(args) >= 0;
+    Args encoded = hasAuthAge ? new ArgsWithAuthAge(args, keyIndex) : new Args(args, keyIndex);
     var commands = (BaseRedisAsyncCommands<byte[], byte[]>) connection.getNativeConnection();
-    long timeoutMs =
-        factory instanceof LettuceConnectionFactory own ? own.getTimeout() : DEFAULT_TIMEOUT_MS;
-    return LettuceFutures.awaitOrCancel(
-        commands.dispatch(this, new Output(), words), timeoutMs, TimeUnit.MILLISECONDS);
+    long timeoutMs = factory instanceof LettuceConnectionFactory lettuce
+        ? lettuce.getTimeout() : DEFAULT_TIMEOUT_MS;
+    var reply = commands.dispatch(this, new Output(), encoded);
+    return LettuceFutures.awaitOrCancel(reply, timeoutMs, TimeUnit.MILLISECONDS);
   }
 
-  /** Arguments that recompute AUTHAGE on each send, as Lettuce resends after a reconnect. */
-  private static final class Words extends CommandArgs<byte[], byte[]> {
-    private final List<Object> args;
-    private final int key;
-    private final boolean hasAge;
-
-    Words(List<Object> args, int key, boolean hasAge) {
+  /** A command's arguments, one of which is the key by which Lettuce routes it. */
+  private static class Args extends CommandArgs<byte[], byte[]> {
+    Args(List<Object> args, int keyIndex) {
       super(ByteArrayCodec.INSTANCE);
-      this.args = args;
-      this.key = key;
-      this.hasAge = hasAge;
       byte[][] encoded = Commands.encode(args);
       for (int at = 0; at < encoded.length; at++) {
-        if (at == key) {
+        if (at == keyIndex) {
           addKey(encoded[at]);
         } else {
           add(encoded[at]);
         }
       }
     }
+  }
+
+  /** Arguments that recompute AUTHAGE on each send, as Lettuce resends after a reconnect. */
+  private static final class ArgsWithAuthAge extends Args {
+    private final List<Object> args;
+    private final int keyIndex;
+
+    ArgsWithAuthAge(List<Object> args, int keyIndex) {
+      super(args, keyIndex);
+      this.args = args;
+      this.keyIndex = keyIndex;
+    }
 
     @Override
     public void encode(ByteBuf buffer) {
-      if (hasAge) {
-        new Words(args, key, false).encode(buffer);
-      } else {
-        super.encode(buffer);
-      }
+      new Args(args, keyIndex).encode(buffer);
     }
   }
 
@@ -110,7 +112,9 @@ record LettuceCommand(String name) implements ProtocolKeyword {
 
     @Override
     public void complete(int depth) {
-      output = isScalar ? output : lists.poll();
+      if (!isScalar) {
+        output = lists.poll();
+      }
       isScalar = false;
       if (depth > 0) {
         lists.element().add(output);

@@ -13,24 +13,27 @@ import java.util.regex.Pattern;
  * at least as long as a UUID.
  */
 record ListedId(String user, String handle) {
-  private static final String PREFIX = "listed-session-of-";
-  private static final String USER = "(?<user>[\\w-]+)";
-  private static final String HANDLE = "(?<handle>[\\w-]{16})";
+  static final String USER_PATTERN = "(?<user>[\\w-]+)";
+  static final String HANDLE_PATTERN = "(?<handle>[\\w-]{16})";
 
-  /** The accepted id formats: the current one, and the one from version 0.4.0. */
+  private static final String PREFIX = "listed-session-of-";
   private static final List<Pattern> FORMS =
-      List.of(Pattern.compile(PREFIX + USER + HANDLE), Pattern.compile("listed-" + HANDLE + USER));
+      List.of(Pattern.compile(PREFIX + USER_PATTERN + HANDLE_PATTERN), Compat.OLD_LISTED_ID);
 
   /** Parses an id from a listing. Returns null for any other id. */
   static ListedId parse(String id) {
     for (Pattern form : FORMS) {
       Matcher parts = form.matcher(id);
-      if (parts.matches() && parts.group("user").length() % 4 != 1) {
+      if (parts.matches() && hasBase64Length(parts.group("user"))) {
         String user = new String(Base64.getUrlDecoder().decode(parts.group("user")), UTF_8);
         return new ListedId(Records.userOf(user), parts.group("handle"));
       }
     }
     return null;
+  }
+
+  private static boolean hasBase64Length(String text) {
+    return text.length() % 4 != 1;
   }
 
   @Override

@@ -6,7 +6,6 @@ import cloakroom.spring.CloakroomSessionProperties.TakeOver;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashMap;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -44,6 +43,9 @@ record OldKeys(
   private static final Set<String> REFUSALS =
       Set.of("REVOKED", "SESSLIMIT", "BLOCKED", "TOOBIG", "QUOTA");
 
+  /** What became of the attempt to copy an old session. */
+  private enum Copy { SKIPPED, SENT, REFUSED }
+
   private boolean isOff() {
     return stage == TakeOver.OFF;
   }
@@ -53,9 +55,12 @@ record OldKeys(
    * its login has ended. Returns the session that Cloakroom now has under this id, if any, which
    * another worker may have migrated.
    */
-  Stored move(Records records, String id, List<Object> meta) {
+  Stored migrate(Records records, String id, List<Object> meta) {
+    if (isOff()) {
+      return null;
+    }
     try {
-      return isOff() ? null : migrate(records, id, meta);
+      return migrateKey(records, id, meta);
     } catch (DataAccessException error) {
       throw withoutId(error, id);
     }
@@ -64,56 +69,76 @@ record OldKeys(
   /** Redacts the session id from an error and its causes. Errors such as NOPERM quote the key. */
   private static DataAccessException withoutId(DataAccessException error, String id) {
     String message = Commands.messageOf(error);
-    return id.isEmpty() || !message.contains(id) ? error
-        : new InvalidDataAccessApiUsageException(message.replace(id, "(redacted)"));
+    if (id.isEmpty() || !message.contains(id)) {
+      return error;
+    }
+    return new InvalidDataAccessApiUsageException(message.replace(id, "(redacted)"));
   }
 
-  private Stored migrate(Records records, String id, List<Object> meta) {
-    Map<String, byte[]> hash = redis.<String, byte[]>opsForHash().entries(keyOf(id));
+  private Stored migrateKey(Records records, String id, List<Object> meta) {
+    Map<String, byte[]> hash = readHash(id);
     Session old = sessionOf(id, hash);
-    boolean keeps = stage == TakeOver.KEEP;
-    if (old != null && !old.isExpired() && !isMarked(records, id)) {
-      try {
-        put(records, old, hash, meta);
-        if (keeps) {
-          mark(records, old);
-        }
-      } catch (DataAccessException error) {
-        if (!REFUSALS.contains(Commands.codeOf(error))) {
-          throw error;
-        }
-        LOG.warn("An old session cannot migrate: " + Commands.messageOf(error));
-        keeps = false;
+    Copy copy = copyOnce(records, old, hash, meta);
+    Stored migrated = records.peek(id);
+    boolean keepsOldKey = stage == TakeOver.KEEP && copy != Copy.REFUSED && migrated != null;
+    if (!hash.isEmpty() && !keepsOldKey) {
+      deleteKeys(id, old);
+    }
+    return migrated;
+  }
+
+  /** Copies an old session to Cloakroom, unless it is null, has expired or was copied before. */
+  private Copy copyOnce(Records records, Session old, Map<String, byte[]> hash, List<Object> meta) {
+    if (old == null || old.isExpired()) {
+      return Copy.SKIPPED;
+    }
+    boolean wasCopied = isMarkedAsMigrated(records, old.getId());
+    if (wasCopied) {
+      return Copy.SKIPPED;
+    }
+    try {
+      copy(records, old, hash, meta);
+      if (stage == TakeOver.KEEP) {
+        markAsMigrated(records, old);
       }
+      return Copy.SENT;
+    } catch (DataAccessException error) {
+      if (!REFUSALS.contains(Commands.codeOf(error))) {
+        throw error;
+      }
+      LOG.warn("An old session cannot migrate: " + Commands.messageOf(error));
+      return Copy.REFUSED;
     }
-    Stored moved = records.peek(id);
-    if (!hash.isEmpty() && (moved == null || !keeps)) {
-      delete(id, old);
-    }
-    return moved;
   }
 
   /**
-   * Marks a session as migrated in two ways: with a key, which 0.4.0 workers check, and with an
-   * empty session, which survives FLUSHDB.
+   * Marks a session whose old key stays, so that it does not migrate again after it has ended. The
+   * mark is an empty session, which survives FLUSHDB.
    */
-  private void mark(Records records, Session old) {
+  private void markAsMigrated(Records records, Session old) {
     Duration life = STAGE_MAX.plusSeconds(Records.secondsOf(old.getMaxInactiveInterval()));
-    redis.opsForValue().set(markOf(old.getId()), Stored.digits(1), life);
-    records.commands().inNamespace(
-        "SAVE", Records.privateId("moved:" + old.getId()), "IDLE", Records.secondsOf(life));
+    redis.opsForValue().set(Compat.migrationMarkKey(prefix, old.getId()), Stored.digits(1), life);
+    records.commands().inNamespace("SAVE", markIdOf(old.getId()), "IDLE", Records.secondsOf(life));
   }
 
-  private boolean isMarked(Records records, String id) {
-    return redis.hasKey(markOf(id))
-        || !records.commands().inNamespace("LOAD", Records.privateId("moved:" + id)).isNil();
+  private boolean isMarkedAsMigrated(Records records, String id) {
+    boolean hasMarkKey = redis.hasKey(Compat.migrationMarkKey(prefix, id));
+    if (hasMarkKey) {
+      return true;
+    }
+    Reply mark = records.commands().inNamespace("LOAD", markIdOf(id));
+    return !mark.isNil();
+  }
+
+  private static String markIdOf(String id) {
+    return Records.privateId("moved:" + id);
   }
 
   /**
    * Copies a session from Spring's Redis store to Cloakroom. The server rejects it if its user was
    * logged out everywhere after the session was created.
    */
-  private void put(Records records, Session old, Map<String, byte[]> hash, List<Object> meta) {
+  private void copy(Records records, Session old, Map<String, byte[]> hash, List<Object> meta) {
     long createdMs = old.getCreationTime().toEpochMilli();
     Map<String, byte[]> fields = new HashMap<>(Map.of(Stored.CREATED, Stored.digits(createdMs),
         Stored.INTERVAL, Stored.digits(old.getMaxInactiveInterval().getSeconds())));
@@ -128,21 +153,31 @@ record OldKeys(
 
   /** Returns a user's session ids from the index of RedisIndexedSessionRepository. */
   List<String> idsOf(String user) {
-    return isOff() ? List.of() : redis.opsForSet().members(indexOf(user)).stream()
-        .map(member -> String.valueOf(serializer.deserialize(member))).toList();
+    if (isOff()) {
+      return List.of();
+    }
+    Set<byte[]> members = redis.opsForSet().members(indexOf(user));
+    return members.stream().map(member -> String.valueOf(serializer.deserialize(member))).toList();
   }
 
+  /** Deletes a session's old keys, so that it cannot migrate and old workers lose it too. */
   void delete(String id) {
-    if (!isOff()) {
-      try {
-        delete(id, sessionOf(id, redis.<String, byte[]>opsForHash().entries(keyOf(id))));
-      } catch (DataAccessException error) {
-        throw withoutId(error, id);
-      }
+    if (isOff()) {
+      return;
+    }
+    try {
+      Map<String, byte[]> hash = readHash(id);
+      deleteKeys(id, sessionOf(id, hash));
+    } catch (DataAccessException error) {
+      throw withoutId(error, id);
     }
   }
 
-  private void delete(String id, Session old) {
+  private Map<String, byte[]> readHash(String id) {
+    return redis.<String, byte[]>opsForHash().entries(keyOf(id));
+  }
+
+  private void deleteKeys(String id, Session old) {
     redis.delete(prefix + "sessions:expires:" + id);
     redis.delete(keyOf(id));
     if (old != null) {
@@ -161,7 +196,7 @@ record OldKeys(
     }
     try {
       Session session = decode(id, hash);
-      nameOf.apply(session);
+      nameOf.apply(session); // This throws if the session's user cannot be read.
       return session;
     } catch (SerializationException | ExpressionException | ClassCastException
         | IllegalArgumentException | NullPointerException | LinkageError error) {
@@ -199,13 +234,5 @@ record OldKeys(
 
   private String indexOf(String user) {
     return prefix + "index:" + PRINCIPAL_NAME_INDEX_NAME + ":" + user;
-  }
-
-  /**
-   * Returns the key that marks a session as migrated. It is separate from the session's key,
-   * because old workers can rewrite that key after a logout.
-   */
-  private String markOf(String id) {
-    return prefix + "moved:" + HexFormat.of().formatHex(Records.sha256(id));
   }
 }

@@ -15,30 +15,23 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Function;
-import java.util.function.Supplier;
 import org.springframework.dao.DataAccessException;
-import org.springframework.dao.InvalidDataAccessApiUsageException;
 
 /** The sessions of one namespace on the server. It keeps no per-request state. */
 final class Records {
   /** The longest timeout that the server accepts: ten years. */
   static final long SECONDS_MAX = 315_360_000;
 
+  static final int TOKEN_LENGTH_MIN = 22;
+
   /** The prefix that pads a short session id to the minimum token length. */
   private static final String PADDING = "short-spring-session-id:";
 
-  static final int TOKEN_LENGTH_MIN = 22;
-  private static final int ROTATIONS_MAX = 50;
+  private static final int ROTATE_ATTEMPTS_MAX = 50;
   private static final int USER_BYTES_MAX = 1024;
 
-  static final String NEEDS_UPDATE =
-      "needs Cloakroom 0.5.0 or later, and an account with +session.read +session.update";
-
-  /** For how long a server that has rejected SEEN does not get that option. */
-  private static final Duration SEEN_PAUSE = Duration.ofSeconds(1);
-
   private final Commands commands;
-  private volatile long seenFromNanos = System.nanoTime();
+  private final Compat.SeenOption seenOption = new Compat.SeenOption();
 
   Records(Commands commands) {
     this.commands = commands;
@@ -46,24 +39,6 @@ final class Records {
 
   Commands commands() {
     return commands;
-  }
-
-  /** Runs a command, or the fallback if the server or the account lacks that command. */
-  static <T> T ifAvailable(Supplier<T> command, Supplier<T> fallback) {
-    try {
-      return command.get();
-    } catch (DataAccessException error) {
-      if (!isUnavailable(error)) {
-        throw error;
-      }
-      return fallback.get();
-    }
-  }
-
-  /** Whether the server is too old for the command, or the account may not run it. */
-  static boolean isUnavailable(DataAccessException error) {
-    return Commands.messageOf(error)
-        .matches("(?s)NOPERM .*|.*(unknown command|has no SESSION|needs version).*");
   }
 
   static byte[] sha256(String text) {
@@ -105,48 +80,52 @@ final class Records {
   static List<Object> changing(Map<String, byte[]> fields) {
     List<Object> deleted = new ArrayList<>();
     List<Object> pairs = new ArrayList<>();
-    fields.forEach(
-        (name, value) ->
-            (value == null ? deleted : pairs).add(value == null ? name : List.of(name, value)));
+    fields.forEach((name, value) -> {
+      if (value == null) {
+        deleted.add(name);
+      } else {
+        pairs.add(List.of(name, value));
+      }
+    });
     return List.of(counted("DEL", deleted), counted("FIELDS", pairs));
   }
 
+  /** Builds an option of the form {@code OPTION n item...}, or nothing if there are no items. */
   static List<Object> counted(String option, List<Object> items) {
     return items.isEmpty() ? List.of() : List.of(option, items.size(), items);
   }
 
   /**
-   * The session of an id.
+   * What the server knows about an id.
    *
-   * @param stored the session, or null if the id has none
-   * @param replacedAgo when the id was replaced, or null unless its session has a newer id
+   * @param stored the session, or null if the id opens none
+   * @param replacedAgo how long ago a login or renewal replaced the id, or null if none did
    */
-  record Lookup(Stored stored, Duration replacedAgo) {}
-
-  /** Reads a session, and extends it. A replaced id does not count as reuse. */
-  Lookup use(String id) {
-    return lookUp(id, List.of());
+  record Lookup(Stored stored, Duration replacedAgo) {
+    boolean wasReplaced() {
+      return replacedAgo != null;
+    }
   }
 
-  /** Lets the policy's {@code on-reuse} see that a browser has sent a replaced id. */
-  void reportReuse(String id) {
-    commands.onToken("GET", tokenOf(id), "NODATA");
+  /** Looks up an id, and extends its session. A replaced id does not count as reuse. */
+  Lookup lookUpAndExtend(String id) {
+    return get(id, List.of());
   }
 
-  /** Reads a session without extending it. Null if there is none. */
+  /** Looks up an id without extending its session. */
+  Lookup lookUp(String id) {
+    return get(id, List.of("NOTOUCH"));
+  }
+
+  /** Reads a session without extending it. Returns null if the id opens none. */
   Stored peek(String id) {
-    return peek(id, null);
+    return lookUp(id).stored();
   }
 
-  /** Reads a session without extending it. Returns {@code ifRenewed} if its id was replaced. */
-  Stored peek(String id, Stored ifRenewed) {
-    Lookup found = lookUp(id, List.of("NOTOUCH"));
-    return found.replacedAgo() == null ? found.stored() : ifRenewed;
-  }
-
-  private Lookup lookUp(String id, List<Object> options) {
+  private Lookup get(String id, List<Object> options) {
     try {
-      return new Lookup(parse(id, commands.onToken("GET", tokenOf(id), options, "NOREUSE")), null);
+      Reply reply = commands.onToken("GET", tokenOf(id), options, "NOREUSE");
+      return new Lookup(liveSessionOf(id, reply), null);
     } catch (DataAccessException error) {
       if (!Commands.codeOf(error).equals("REPLACED")) {
         throw error;
@@ -156,46 +135,22 @@ final class Records {
     }
   }
 
+  /** Lets the policy's {@code on-reuse} see that a browser has sent a replaced id. */
+  void reportReuse(String id) {
+    commands.onToken("GET", tokenOf(id), "NODATA");
+  }
+
   /** Reads a session by its handle, and returns it under the given id, or null if not found. */
   Stored read(ListedId listed, String id) {
-    return parse(id, commands.inNamespace("READ", listed.user(), listed.handle()));
-  }
-
-  /** Updates the user's sessions that match the {@code which} options, and returns the count. */
-  long update(String user, List<String> which, Map<String, byte[]> changes) {
-    try {
-      return commands.inNamespace("UPDATE", user, which, changing(changes)).number();
-    } catch (DataAccessException error) {
-      throw isUnavailable(error) ? new InvalidDataAccessApiUsageException(
-          "Changing a user's other sessions " + NEEDS_UPDATE, error) : error;
-    }
-  }
-
-  private Stored parse(String id, Reply reply) {
-    if (reply.isNil()) {
-      return null;
-    }
-    Map<String, Reply> named = reply.map();
-    Map<String, byte[]> fields = new HashMap<>();
-    named.get("fields").map().forEach((name, value) -> fields.put(name, value.bytes()));
-    var stored = new Stored(id, named.get("handle").text(), named.get("user").text(),
-        named.get("version").number(), named.get("seen").time(), fields);
-    if (stored.isOverdue()) {
-      if (stored.user().isEmpty()) {
-        destroy(id);
-      } else {
-        revoke(stored.user(), "HANDLE", 1, stored.handle());
-      }
-      return null;
-    }
-    return stored;
+    Reply reply = commands.inNamespace("READ", listed.user(), listed.handle());
+    return liveSessionOf(id, reply);
   }
 
   /** Reads a session again. Returns null if it has ended, or if its id or user has changed. */
   Reread reread(Stored read) {
     Reply reply;
     try {
-      reply = keepingUpdates(read.version(),
+      reply = withSeen(read.version(),
           seen -> commands.onToken("GET", tokenOf(read.id()), "NOTOUCH", "NOREUSE", seen));
     } catch (DataAccessException error) {
       if (Commands.codeOf(error).equals("REPLACED")) {
@@ -203,31 +158,51 @@ final class Records {
       }
       throw error;
     }
-    Stored last = parse(read.id(), reply);
-    if (last == null || !last.handle().equals(read.handle()) || !last.user().equals(read.user())) {
+    Stored latest = liveSessionOf(read.id(), reply);
+    boolean isSameSession = latest != null
+        && latest.handle().equals(read.handle()) && latest.user().equals(read.user());
+    if (!isSameSession) {
       return null;
     }
     Reply updated = reply.map().getOrDefault("updated", new Reply(List.of()));
     Set<String> names = new HashSet<>(updated.list().stream().map(Reply::text).toList());
-    return new Reread(read, last, names);
+    return new Reread(read, latest, names);
   }
 
   /**
-   * Gives a command the SEEN option, which protects the updates after that version. It gets no
-   * option if the version is null, or the server is older than 0.6.0.
+   * Returns the session in a reply, or null if there is none. A session that is past the deadline
+   * in {@link Stored#PENDING} has timed out without the server's knowledge, so this ends it.
    */
-  <T> T keepingUpdates(Long version, Function<List<Object>, T> command) {
-    if (version != null && System.nanoTime() - seenFromNanos >= 0) {
-      try {
-        return command.apply(List.of("SEEN", version));
-      } catch (DataAccessException error) {
-        if (!Commands.messageOf(error).startsWith("ERR unknown option")) {
-          throw error;
-        }
-        seenFromNanos = System.nanoTime() + SEEN_PAUSE.toNanos();
-      }
+  private Stored liveSessionOf(String id, Reply reply) {
+    if (reply.isNil()) {
+      return null;
     }
-    return command.apply(List.of());
+    Stored stored = parse(id, reply);
+    if (!stored.isOverdue()) {
+      return stored;
+    }
+    if (stored.hasUser()) {
+      revoke(stored.user(), "HANDLE", 1, stored.handle());
+    } else {
+      destroy(id);
+    }
+    return null;
+  }
+
+  private static Stored parse(String id, Reply reply) {
+    Map<String, Reply> named = reply.map();
+    Map<String, byte[]> fields = new HashMap<>();
+    named.get("fields").map().forEach((name, value) -> fields.put(name, value.bytes()));
+    return new Stored(id, named.get("handle").text(), named.get("user").text(),
+        named.get("version").number(), named.get("seen").time(), fields);
+  }
+
+  /**
+   * Gives a command the option {@code SEEN version}. With it, a write skips the fields that
+   * SESSION.UPDATE has changed after that version, and a read names them.
+   */
+  <T> T withSeen(long version, Function<List<Object>, T> command) {
+    return seenOption.send(version, command);
   }
 
   /** Saves a session. Returns its handle, or null if a condition in the options fails. */
@@ -237,42 +212,81 @@ final class Records {
   }
 
   /**
-   * Gives a session a new id, and returns false if it has ended. A newer session that reuses the
-   * old id must not be affected. SESSION.ROTATE can check only the version, so after each version
-   * conflict the session is read again and its handle is compared.
+   * Gives a session a new id. Returns false if it has ended, or another request has given it
+   * another id. The server answers a repetition with the same two ids as it did the first time.
+   *
+   * <p>The session may have ended since it was read, and a newer one may have the same id. That one
+   * must not be rotated. SESSION.ROTATE can check only the version, so after each version conflict
+   * the session is read again and its handle is compared.
    */
-  boolean rotate(Stored read, String id, Object... options) {
-    for (int attempt = 1; read != null; attempt++) {
+  boolean rotate(Stored read, String newId, Object... options) {
+    assert read.isSaved() : "only a stored session can be rotated";
+    Stored latest = read;
+    for (int attempt = 1; ; attempt++) {
       try {
-        commands.onToken("ROTATE", tokenOf(read.id()), "TO", tokenOf(id), "GRACE", 0,
-            "IFVER", read.version(), List.of(options));
+        commands.onToken("ROTATE", tokenOf(latest.id()), "TO", tokenOf(newId), "GRACE", 0,
+            "IFVER", latest.version(), List.of(options));
         return true;
       } catch (DataAccessException error) {
         String code = Commands.codeOf(error);
         if (code.equals("NOSESSION")) {
           return false;
         }
-        if (!code.equals("VERCONFLICT") || attempt == ROTATIONS_MAX) {
+        if (!code.equals("VERCONFLICT") || attempt == ROTATE_ATTEMPTS_MAX) {
           throw error;
         }
-        Reread again = reread(read);
-        read = again == null ? null : again.last();
       }
+      Reread again = reread(latest);
+      if (again == null) {
+        return false;
+      }
+      latest = again.latest();
     }
-    return false;
   }
 
+  /** Updates the user's sessions that match the {@code which} options, and returns the count. */
+  long update(String user, List<String> which, Map<String, byte[]> changes) {
+    try {
+      return commands.inNamespace("UPDATE", user, which, changing(changes)).number();
+    } catch (DataAccessException error) {
+      throw Compat.explainUpdateError(error);
+    }
+  }
+
+  /** Extends a user's session by its handle. */
+  void extend(String user, String handle) {
+    commands.inNamespace("CHECK", "TOUCH", "USERS", 1, user, handle);
+  }
+
+  /** Ends the session of an id, and returns how many sessions it has ended. */
   long destroy(String id) {
     return commands.onToken("DESTROY", tokenOf(id)).number();
   }
 
+  /** Ends the user's sessions that the options name, and returns how many. */
   long revoke(String user, Object... options) {
     return commands.inNamespace("REVOKE", user, options).number();
   }
 
-  /** Returns the mark of each pair of a user and a handle, which is nil unless it is live. */
+  /**
+   * Ends a user's session under whichever id it has now, and returns how many sessions it has
+   * ended. Like {@link #destroy}, it does not wait for the server's disk.
+   */
+  long destroyByHandle(Stored stored) {
+    assert stored.isSaved() && stored.hasUser() : "only a user's session is found by its handle";
+    return revoke(stored.user(), "HANDLE", 1, stored.handle(), "NOSYNC");
+  }
+
+  /**
+   * Returns the mark of each pair of a user and a handle. A mark is nil unless the session is live,
+   * and changes when a remember cookie resumes the session.
+   */
   List<Reply> marks(List<List<String>> pairs) {
     return commands.inNamespace("CHECK", "PARTIAL", "USERS", pairs.size(), pairs).list();
+  }
+
+  Reply markOf(String user, String handle) {
+    return marks(List.of(List.of(user, handle))).get(0);
   }
 
   /** The user's sessions, most recently used first. */

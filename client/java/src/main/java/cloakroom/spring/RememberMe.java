@@ -21,9 +21,6 @@ import org.springframework.session.MapSession;
 final class RememberMe implements RememberMeServices, RememberedDevices.Source {
   static final Log LOG = LogFactory.getLog(RememberMe.class);
 
-  static final String NEEDS_SERVER = "that needs Cloakroom 0.6.0 or later on all nodes, and an "
-      + "account with +session.remember +session.resume +session.forget";
-
   private final Backend backend;
   private final RememberedDevices devices;
   private final CookieFormat format;
@@ -104,7 +101,7 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
     if (cookie.secret() == null) {
       return untied;
     }
-    return Records.ifAvailable(() -> {
+    return Compat.ifAvailable(() -> {
       ListedId device = devices.find(cookie.secret());
       if (device != null && backend.hasPendingLogout(device)) {
         devices.forget(cookie.secret());
@@ -185,7 +182,7 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
   void release(HttpServletRequest request) {
     String secret = secretOf(request);
     ListedId device =
-        secret == null ? null : Records.ifAvailable(() -> devices.find(secret), () -> null);
+        secret == null ? null : Compat.ifAvailable(() -> devices.find(secret), () -> null);
     if (device == null) {
       return;
     }
@@ -200,7 +197,7 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
 
   private void endSecret(CloakroomSession own) {
     if (own.isLive()) {
-      Records.ifAvailable(() -> devices.remember(own.stored().id(), 0, null), () -> null);
+      Compat.ifAvailable(() -> devices.remember(own.stored().id(), 0, null), () -> null);
     }
   }
 
@@ -235,8 +232,8 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
       warnOnce("the session's principal name is not the name of the cookie's user");
       tied = cookie.with(null, System.currentTimeMillis());
     } else {
-      tied = Records.ifAvailable(() -> remember(cookie, own), () -> {
-        warnOnce(NEEDS_SERVER);
+      tied = Compat.ifAvailable(() -> remember(cookie, own), () -> {
+        warnOnce(Compat.NEEDS_REMEMBER);
         return cookie.with(cookie.secret(), System.currentTimeMillis());
       });
     }

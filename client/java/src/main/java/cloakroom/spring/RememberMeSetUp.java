@@ -9,7 +9,6 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.context.ApplicationContext;
-import org.springframework.dao.DataAccessException;
 import org.springframework.security.web.authentication.AbstractAuthenticationProcessingFilter;
 import org.springframework.security.web.authentication.NullRememberMeServices;
 import org.springframework.security.web.authentication.RememberMeServices;
@@ -115,12 +114,9 @@ final class RememberMeSetUp {
   }
 
   private void checkServer() {
-    try {
-      backend.remembered().find("startup-check");
-    } catch (DataAccessException error) {
-      if (Records.isUnavailable(error)) {
-        RememberMe.warnOfUntiedCookies(RememberMe.NEEDS_SERVER);
-      }
+    boolean lacksCommands = Compat.lacksRememberCommands(backend.remembered());
+    if (lacksCommands) {
+      RememberMe.warnOfUntiedCookies(Compat.NEEDS_REMEMBER);
     }
   }
 }

@@ -79,7 +79,7 @@ final class RememberedDevices {
 
   /** Ends the device of a secret, even if its session has timed out. */
   void forget(String secret) {
-    Records.ifAvailable(() -> records.commands().inNamespace("FORGET", secret), () -> null);
+    Compat.ifAvailable(() -> records.commands().inNamespace("FORGET", secret), () -> null);
   }
 
   /** Ends the devices of the request's "remember me" cookies. */

@@ -114,13 +114,13 @@ final class RememberedLogin {
 
   private Stored fill(Stored opened, CloakroomSession visitor) {
     Map<String, byte[]> added = new HashMap<>(visitor.stored().fields());
-    added.keySet().removeAll(Stored.OWN_FIELDS);
+    added.keySet().removeAll(Stored.PRIVATE_FIELDS);
     added.put(Stored.CREATED, Stored.digits(visitor.getCreationTime().toEpochMilli()));
     added.put(Stored.INTERVAL, Stored.digits(visitor.getMaxInactiveInterval().getSeconds()));
     added.putAll(backend.expired().fieldsFor(opened.id()));
     added.keySet().removeAll(opened.fields().keySet());
     String handle =
         backend.records().save(opened.id(), "IFHANDLE", opened.handle(), Records.changing(added));
-    return handle == null ? null : opened.with(opened.id(), opened.fieldsAfter(added));
+    return handle == null ? null : opened.withChanges(added);
   }
 }

@@ -113,7 +113,7 @@ public class SessionWatcher implements SmartLifecycle {
     KnownSessions.Known last = known.get(handle);
     Session session = last == null || ListedId.parse(given.getId()) == null ? given
         : known.ended(given instanceof CloakroomSession read
-            ? read.stored().with(last.stored().id(), read.stored().fields()) : last.stored());
+            ? read.stored().withId(last.stored().id()) : last.stored());
     // Stop tracking the session first, or the channel's message would cause a duplicate event.
     Watch watch = watches.remove(session.getId());
     boolean isFirst = known.end(handle);
@@ -203,11 +203,12 @@ public class SessionWatcher implements SmartLifecycle {
 
   private void refresh(KnownSessions.Known last) {
     Stored old = last.stored();
-    Stored now = records.peek(old.id(), old);
+    Records.Lookup found = records.lookUp(old.id());
+    Stored now = found.stored();
     if (known.get(old.handle()) != last) {
       return; // A request has used the session in the meantime.
     }
-    boolean isRenewed = now == old;
+    boolean isRenewed = found.wasReplaced();
     if (now != null && !isRenewed && now.handle().equals(old.handle())) {
       known.remember(now);
     } else if (!old.user().isEmpty()

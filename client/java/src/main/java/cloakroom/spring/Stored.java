@@ -10,7 +10,7 @@ import java.util.Set;
 
 /**
  * A session as it was last read or written. Each attribute is stored in a field of the same name.
- * Internal fields begin with a dot, so a leading dot in an attribute name is doubled.
+ * Private fields begin with a dot, so a leading dot in an attribute name is doubled.
  *
  * @param handle the session's public identifier, or null until the session is stored
  * @param user the user id, or an empty string for an anonymous session
@@ -31,12 +31,12 @@ record Stored(
    */
   static final String PENDING = ".pending";
 
-  // The internal fields that {@link ExpiredSessions} uses.
+  // The private fields that {@link ExpiredSessions} uses.
   static final String DIGEST = ".digest";
   static final String LOST_USER = ".lost-user";
   static final String LOST_CONTEXT = ".lost-context";
 
-  static final Set<String> OWN_FIELDS =
+  static final Set<String> PRIVATE_FIELDS =
       Set.of(CREATED, INTERVAL, PENDING, DIGEST, LOST_USER, LOST_CONTEXT);
 
   static Stored unsaved(String id, Map<String, byte[]> fields) {
@@ -47,9 +47,12 @@ record Stored(
     return attribute.startsWith(".") ? "." + attribute : attribute;
   }
 
-  /** Returns the attribute name for a field, or null for an internal field. */
+  /** Returns the attribute name for a field, or null for a private field. */
   static String attributeOf(String field) {
-    return field.startsWith("..") ? field.substring(1) : field.startsWith(".") ? null : field;
+    if (field.startsWith("..")) {
+      return field.substring(1);
+    }
+    return field.startsWith(".") ? null : field;
   }
 
   static byte[] digits(long number) {
@@ -65,16 +68,31 @@ record Stored(
     return Duration.ofSeconds(number(INTERVAL, otherwise.getSeconds()));
   }
 
+  /** Whether the server has, or once had, this session. */
+  boolean isSaved() {
+    return handle != null;
+  }
+
+  boolean hasUser() {
+    return !user.isEmpty();
+  }
+
+  /** Whether a change that was made through a listing waits for the browser's next request. */
+  boolean hasPendingChange() {
+    return fields.containsKey(PENDING);
+  }
+
+  /** Whether the timeout that was set through a listing has passed. */
   boolean isOverdue() {
     return number(PENDING, Long.MAX_VALUE) <= System.currentTimeMillis();
   }
 
-  /** Whether this is the anonymous placeholder that {@code expireNow} leaves behind. */
+  /** Whether this is the anonymous session that {@link ExpiredSessions} gives an expired id. */
   boolean isExpiredLogin() {
-    return user.isEmpty() && fields.containsKey(LOST_USER);
+    return !hasUser() && fields.containsKey(LOST_USER);
   }
 
-  Stored with(String id, Map<String, byte[]> fields) {
+  Stored withId(String id) {
     return new Stored(id, handle, user, version, seen, fields);
   }
 
@@ -82,9 +100,18 @@ record Stored(
     return new Stored(id, handle, user, version, seen, fields);
   }
 
+  Stored withFields(Map<String, byte[]> fields) {
+    return new Stored(id, handle, user, version, seen, fields);
+  }
+
+  Stored withChanges(Map<String, byte[]> changes) {
+    return withFields(fieldsAfter(changes));
+  }
+
   /** Returns the fields with the changes applied. A null value deletes its field. */
   Map<String, byte[]> fieldsAfter(Map<String, byte[]> changes) {
     Map<String, byte[]> after = new HashMap<>(fields);
+    // Map.compute removes the entry when the function returns null.
     changes.forEach((name, value) -> after.compute(name, (same, old) -> value));
     return after;
   }

@@ -188,14 +188,14 @@ final class Visit {
 
   /** Applies an update that this request has made on the server to its own session. */
   void acceptUpdate(Records records, Map<String, byte[]> changes) {
-    own.setStored(own.stored().with(own.stored().id(), own.stored().fieldsAfter(changes)));
+    own.setStored(own.stored().withChanges(changes));
     changes.keySet().forEach(own.attributes()::forget);
     // Later saves pass the version after this update, which no longer protects earlier updates.
     Reread now = records.reread(own.stored());
     if (now != null) {
       updatedElsewhere.addAll(now.updated());
       updatedElsewhere.removeAll(changes.keySet());
-      own.setStored(own.stored().withVersion(now.last().version()));
+      own.setStored(own.stored().withVersion(now.latest().version()));
     }
   }
 

@@ -154,7 +154,7 @@ final class Write {
     if (touches) {
       records.commands().inNamespace("CHECK", "TOUCH", "USERS", 1, read.user(), read.handle());
     }
-    session.setStored(read.with(read.id(), read.fieldsAfter(changes)));
+    session.setStored(read.withChanges(changes));
     return true;
   }
 
@@ -171,7 +171,7 @@ final class Write {
     }
     if (source != null) {
       Map<String, byte[]> newer =
-          source.newerFields(read.fieldsAfter(changes), user, session.attributes());
+          source.concurrentChanges(read.fieldsAfter(changes), user, session.attributes());
       changes.putAll(newer);
       newer.keySet().forEach(session.attributes()::forget);
     }
@@ -196,13 +196,13 @@ final class Write {
   private String renewAndSave() {
     boolean endsLogin = step == Step.END_LOGIN;
     List<Object> options = endsLogin ? List.of() : List.of(options(), "ABS", Records.SECONDS_MAX);
-    boolean isRenewed = backend.records().keepingUpdates(
-        seenVersion(), seen -> backend.records().rotate(read, session.getId(), options, seen));
+    boolean isRenewed = keepingUpdates(
+        seen -> backend.records().rotate(read, session.getId(), options, seen));
     if (!isRenewed) {
       return null;
     }
     visit.deadIds.add(read.id());
-    store(read.with(session.getId(), read.fields()));
+    store(read.withId(session.getId()));
     return endsLogin ? save() : read.handle();
   }
 
@@ -219,8 +219,8 @@ final class Write {
       // because this request generated the session id.
       options.add("RESTART");
     }
-    return backend.records().keepingUpdates(
-        seenVersion(), seen -> backend.records().save(session.getId(), options, seen));
+    return keepingUpdates(
+        seen -> backend.records().save(session.getId(), options, seen));
   }
 
   /** Whether all fields are sent, so that the data of two users never merge. */
@@ -228,9 +228,10 @@ final class Write {
     return step == Step.CREATE || step == Step.END_LOGIN;
   }
 
-  /** The version whose later updates must stay, or null if no update can conflict with the save. */
-  private Long seenVersion() {
-    return step == Step.KEEP_USER && !user.isEmpty() ? read.version() : null;
+  /** Adds SEEN if an update can conflict with the save. */
+  private <T> T keepingUpdates(java.util.function.Function<List<Object>, T> command) {
+    return step == Step.KEEP_USER && !user.isEmpty()
+        ? backend.records().withSeen(read.version(), command) : command.apply(List.of());
   }
 
   private List<Object> options() {
