@@ -16,10 +16,10 @@ final class Attributes {
   private final RedisSerializer<Object> serializer;
 
   /** The attributes that were deserialized or set, with null for one that was removed. */
-  final Map<String, Object> values = new HashMap<>();
+  private final Map<String, Object> values = new HashMap<>();
 
   /** The attributes that were set or removed since Spring last saved the session. */
-  final Set<String> assigned = new HashSet<>();
+  private final Set<String> assigned = new HashSet<>();
 
   /** The principal object of the security context as it was deserialized. */
   private Object principal;
@@ -33,24 +33,40 @@ final class Attributes {
     return names.contains(Security.CONTEXT) || names.contains(PRINCIPAL_NAME_INDEX_NAME);
   }
 
+  /** Returns an attribute, which is deserialized at its first use. */
   Object get(Stored stored, String name) {
-    if (name != null && !values.containsKey(name)) {
-      byte[] bytes = stored.fields().get(Stored.fieldOf(name));
-      if (bytes != null) {
-        values.put(name, serializer.deserialize(bytes));
-        if (Backend.HAS_SECURITY && name.equals(Security.CONTEXT)) {
-          principal = Security.principalOf(values.get(name));
-        }
-      }
+    if (name == null || values.containsKey(name)) {
+      return values.get(name);
     }
-    return values.get(name);
+    byte[] bytes = stored.fields().get(Stored.fieldOf(name));
+    if (bytes == null) {
+      return null;
+    }
+    Object value = serializer.deserialize(bytes);
+    values.put(name, value);
+    if (Backend.HAS_SECURITY && name.equals(Security.CONTEXT)) {
+      principal = Security.principalOf(value);
+    }
+    return value;
   }
 
   Set<String> names(Stored stored) {
     Set<String> names = new HashSet<>(values.keySet());
     stored.fields().keySet().forEach(field -> names.add(Stored.attributeOf(field)));
-    names.removeIf(name -> name == null || values.getOrDefault(name, name) == null);
+    names.removeIf(name -> name == null || isRemoved(name));
     return names;
+  }
+
+  private boolean isRemoved(String name) {
+    return values.containsKey(name) && values.get(name) == null;
+  }
+
+  Set<String> assigned() {
+    return assigned;
+  }
+
+  Set<String> readOrAssigned() {
+    return values.keySet();
   }
 
   void set(String name, Object value) {
@@ -64,28 +80,34 @@ final class Attributes {
     assigned.remove(Stored.attributeOf(field));
   }
 
+  void clearAssigned() {
+    assigned.clear();
+  }
+
+  /** Drops the attributes that were only read. */
+  void keepOnlyAssigned() {
+    values.keySet().retainAll(assigned);
+  }
+
+  /** Whether the request has read or set a security context. */
+  boolean hasSecurityContext() {
+    return values.get(Security.CONTEXT) != null;
+  }
+
+  /** Whether the security context still has the very principal object that was deserialized. */
   boolean hasSamePrincipal() {
     return principal != null && principal == Security.principalOf(values.get(Security.CONTEXT));
   }
 
-  /**
-   * Returns the fields that differ from the stored ones. A null value deletes its field.
-   *
-   * @param isEarly true before Spring's own save, when attributes may not be serializable yet
-   */
-  Map<String, byte[]> changes(Stored stored, boolean includesReads, boolean isEarly) {
+  /** Returns the fields of those named attributes that have changed. Null deletes a field. */
+  Map<String, byte[]> changes(Set<String> names, Stored stored, Saver.Timing timing) {
     Map<String, byte[]> changes = new HashMap<>();
-    for (String name : includesReads ? values.keySet() : assigned) {
-      Object value = values.get(name);
-      byte[] old = stored.fields().get(Stored.fieldOf(name));
+    for (String name : names) {
       try {
-        byte[] bytes = value == null ? null : serializer.serialize(value);
-        boolean isScalar = value instanceof String || value instanceof Number;
-        if (!(isScalar ? Arrays.equals(bytes, old) : isSame(bytes, old))) {
-          changes.put(Stored.fieldOf(name), bytes);
-        }
+        addIfChanged(changes, name, stored);
       } catch (SerializationException error) {
-        if (!isEarly || name.equals(Security.CONTEXT)) {
+        boolean canWait = timing == Saver.Timing.EARLY && !name.equals(Security.CONTEXT);
+        if (!canWait) {
           throw error;
         }
       }
@@ -93,14 +115,31 @@ final class Attributes {
     return changes;
   }
 
+  private void addIfChanged(Map<String, byte[]> changes, String name, Stored stored) {
+    String field = Stored.fieldOf(name);
+    Object value = values.get(name);
+    byte[] bytes = value == null ? null : serializer.serialize(value);
+    byte[] old = stored.fields().get(field);
+    boolean hasStableBytes = value instanceof String || value instanceof Number;
+    boolean isUnchanged = hasStableBytes ? Arrays.equals(bytes, old) : isSame(bytes, old);
+    if (!isUnchanged) {
+      changes.put(field, bytes);
+    }
+  }
+
   /**
    * Whether an attribute is unchanged. The old value is serialized again for the comparison,
    * because deserializing alone can change an object's bytes, such as the capacity of a HashMap.
    */
   boolean isSame(byte[] bytes, byte[] old) {
+    if (Arrays.equals(bytes, old)) {
+      return true;
+    }
+    if (bytes == null || old == null) {
+      return false;
+    }
     try {
-      return Arrays.equals(bytes, old) || (bytes != null && old != null
-          && Arrays.equals(bytes, serializer.serialize(serializer.deserialize(old))));
+      return Arrays.equals(bytes, serializer.serialize(serializer.deserialize(old)));
     } catch (SerializationException unreadable) {
       return false;
     }

@@ -1,6 +1,5 @@
 package cloakroom.spring;
 
-import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.springframework.data.redis.serializer.RedisSerializer;
 import org.springframework.util.ClassUtils;
@@ -13,43 +12,8 @@ record Backend(
       Stream.of("jakarta.servlet.Filter", "org.springframework.security.web.SecurityFilterChain")
           .allMatch(name -> ClassUtils.isPresent(name, Backend.class.getClassLoader()));
 
-  /** Deletes the session by its stored id, ignoring any new id that has not been saved yet. */
-  void delete(CloakroomSession session) {
-    Visit visit = Visit.current();
-    Stored stored = session.stored();
-    ListedId listed = ListedId.parse(stored.id());
-    if (listed != null) {
-      events.deleting(session, listed.handle(), () -> revoke(listed));
-    } else if (stored.handle() != null) {
-      oldKeys.delete(stored.id());
-      boolean isOwn = visit.own != null && visit.own.stored().id().equals(stored.id());
-      if (stored.isExpiredLogin()) {
-        records.destroy(stored.id()); // expireNow has already published the session's event.
-      } else {
-        events.deleting(session, stored.handle(), () -> isOwn
-            ? visit.endOwn(records, () -> logOut(visit)) : records.destroy(stored.id()));
-      }
-      if (isOwn) {
-        visit.own.end(CloakroomSession.State.DELETED);
-      }
-    }
-    session.end(CloakroomSession.State.DELETED);
-    visit.deadIds.add(stored.id());
-  }
-
-  /** Ends the request's own session, even if a "remember me" cookie has resumed it meanwhile. */
-  private long logOut(Visit visit) {
-    Stored stored = visit.own.stored();
-    long count = records.destroy(stored.id());
-    if (count == 0 && !visit.own.wasEndedByItsRequest()) {
-      if (!stored.user().isEmpty()) {
-        count = records.revoke(stored.user(), "HANDLE", 1, stored.handle(), "NOSYNC");
-      }
-      if (count == 0) {
-        visit.sentId = Visit.SentId.LATE;
-      }
-    }
-    return count;
+  Logouts logouts() {
+    return new Logouts(this);
   }
 
   /** Lets the session of a remembered device take the place of a visitor's, stored or not. */
@@ -58,9 +22,9 @@ record Backend(
       events.known().end(visitor.handle()); // To Spring, this is still the same session.
       oldKeys.delete(visitor.id());
       records.destroy(visitor.id());
-      Visit.current().deadIds.add(visitor.id());
+      RequestState.current().idsWithoutSession.add(visitor.id());
     }
-    Visit.current().sentId = Visit.SentId.USABLE;
+    RequestState.current().cookieId = RequestState.CookieId.USABLE;
     events.resumed(opened, visitor.handle() == null);
   }
 
@@ -68,22 +32,5 @@ record Backend(
   boolean hasPendingLogout(ListedId device) {
     Stored stored = Compat.ifAvailable(() -> records.read(device, device.toString()), () -> null);
     return stored != null && CloakroomSession.named(this, stored, "").hasPendingLogout();
-  }
-
-  long revoke(ListedId listed) {
-    boolean endsOwn = listed.handle().equals(Visit.current().handleOf(listed.user()));
-    return revoke(endsOwn, listed.user(), "HANDLE", 1, listed.handle());
-  }
-
-  long revoke(boolean endsOwn, String user, Object... options) {
-    LongSupplier command = () -> records.revoke(user, options);
-    if (!endsOwn) {
-      return command.getAsLong();
-    }
-    Visit visit = Visit.current();
-    oldKeys.delete(visit.own.stored().id());
-    long count = visit.endOwn(records, command);
-    visit.own.end(CloakroomSession.State.REVOKED);
-    return count;
   }
 }

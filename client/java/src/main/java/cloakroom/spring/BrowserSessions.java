@@ -20,17 +20,18 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
 
   @Override
   public Session createSession() {
-    Visit visit = Visit.current();
+    RequestState requestState = RequestState.current();
     // The filter omits this check, because it does not recognize the GuardedIdResolver.
-    Assert.state(!usesCookies || visit.response() == null || !visit.response().isCommitted(),
+    boolean isCommitted = requestState.response() != null && requestState.response().isCommitted();
+    Assert.state(!usesCookies || !isCommitted,
         "Cannot create a session after the response has been committed");
     Stored unsaved = Stored.unsaved(backend.settings().ids().generate(), Map.of());
-    var session = new CloakroomSession(backend, visit, unsaved);
-    visit.own = session;
-    if (session.isAwaitedByCookie()) {
-      session.changeSessionId();
+    var session = new CloakroomSession(backend, requestState, unsaved);
+    requestState.ownSession = session;
+    if (session.hasDeviceToResume()) {
+      session.changeSessionId(); // This resumes the device of the accepted remember cookie.
     }
-    session.flush();
+    session.saveIfImmediate();
     return session;
   }
 
@@ -40,56 +41,78 @@ record BrowserSessions(Backend backend, CloakroomSessionRepository repository, b
   }
 
   @Override
+  public void deleteById(String id) {
+    repository.deleteById(id);
+  }
+
+  /** A browser may send several cookies of one name. The first with a session is the request's. */
+  @Override
   public Session findById(String id) {
-    Visit visit = Visit.current();
-    if (visit.deadIds.contains(id)) {
+    RequestState requestState = RequestState.current();
+    if (requestState.idsWithoutSession.contains(id)) {
       return null;
     }
-    if (visit.own != null && visit.own.stored().id().equals(id)) {
-      return visit.own;
+    if (requestState.ownsId(id)) {
+      return requestState.ownSession;
     }
-    Stored stored = read(visit, id);
+    Stored stored = read(requestState, id);
     if (stored == null) {
-      visit.deadIds.add(id);
-      if (visit.own == null && !visit.isLate()) {
-        visit.sentId = Visit.SentId.DEAD;
-      }
+      recordMissingSession(requestState, id);
       return null;
     }
-    backend.expired().prepare(stored);
-    backend.events().known().remember(stored);
-    var session = new CloakroomSession(backend, visit, stored);
-    if (visit.own == null) {
-      visit.own = session;
-      visit.sentId = Visit.SentId.USABLE; // An earlier cookie of the same name may have missed.
+    return open(requestState, stored);
+  }
+
+  /** Reads and extends the session of an id. Returns null if there is none. */
+  private Stored read(RequestState requestState, String id) {
+    Records.Lookup found = backend.records().lookUpAndExtend(id);
+    if (found.wasReplaced()) {
+      handleReplacedId(requestState, id, found.replacedAgo());
+      return null;
     }
-    if (stored.fields().containsKey(Stored.PENDING)) {
+    if (found.stored() != null) {
+      return found.stored();
+    }
+    Stored migrated = backend.oldKeys().migrate(backend.records(), id, requestState.metaOption());
+    if (migrated != null) {
+      return migrated;
+    }
+    return backend.expired().takeNotice(id);
+  }
+
+  /**
+   * A request that comes soon after its id was replaced has left the browser before the new cookie
+   * arrived, and the rule "a replaced id starts no session" applies. One that comes later may have
+   * a stolen cookie.
+   */
+  private void handleReplacedId(RequestState requestState, String id, Duration replacedAgo) {
+    if (replacedAgo.compareTo(LATE_FOR) >= 0) {
+      backend.records().reportReuse(id);
+    } else if (requestState.ownSession == null) {
+      requestState.cookieId = RequestState.CookieId.REPLACED;
+    }
+  }
+
+  private static void recordMissingSession(RequestState requestState, String id) {
+    requestState.idsWithoutSession.add(id);
+    if (requestState.ownSession == null && !requestState.cookieWasReplaced()) {
+      requestState.cookieId = RequestState.CookieId.WITHOUT_SESSION;
+    }
+  }
+
+  private Session open(RequestState requestState, Stored stored) {
+    backend.expired().addMissingDigest(stored);
+    backend.events().known().remember(stored);
+    var session = new CloakroomSession(backend, requestState, stored);
+    if (requestState.ownSession == null) {
+      requestState.ownSession = session;
+      requestState.cookieId = RequestState.CookieId.USABLE;
+    }
+    if (stored.hasPendingChange()) {
       // A logout or timeout change was saved through a session listing. Apply it now, before its
       // deadline can pass.
       session.save();
     }
     return session;
-  }
-
-  private Stored read(Visit visit, String id) {
-    Records.Lookup found = backend.records().lookUpAndExtend(id);
-    if (found.replacedAgo() != null) {
-      if (found.replacedAgo().compareTo(LATE_FOR) >= 0) {
-        backend.records().reportReuse(id);
-      } else if (visit.own == null) {
-        visit.sentId = Visit.SentId.LATE;
-      }
-      return null;
-    }
-    Stored stored = found.stored();
-    if (stored == null) {
-      stored = backend.oldKeys().migrate(backend.records(), id, visit.meta());
-    }
-    return stored == null ? backend.expired().takeNotice(id) : stored;
-  }
-
-  @Override
-  public void deleteById(String id) {
-    repository.deleteById(id);
   }
 }

@@ -6,31 +6,43 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;
 import java.util.Set;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
-import org.springframework.dao.DataAccessException;
 import org.springframework.session.FlushMode;
 import org.springframework.session.Session;
-import org.springframework.session.events.SessionCreatedEvent;
 import org.springframework.util.Assert;
 
-/** A session and its unsaved changes. They are never saved to a later session with the same id. */
+/**
+ * A session as the application sees it: what is {@link Stored}, and the unsaved changes. A new id
+ * is such a change, and so is a login, which only sets the attribute that names the user. {@link
+ * Saver} stores them.
+ */
 final class CloakroomSession implements Session {
-  /**
-   * The session's state. Only LIVE sessions are saved. DELETED and REVOKED mean that the current
-   * request ended the session.
-   */
-  enum State { LIVE, ENDED, DELETED, REVOKED }
+  private enum State {
+    /** No end is known. Only in this state are changes stored. */
+    LIVE,
 
-  private static final Log LOG = LogFactory.getLog(CloakroomSession.class);
+    /** The session has ended, or lost its id, through someone else. Or its login was dropped. */
+    ENDED_ELSEWHERE,
+
+    /** This request has invalidated or deleted the session. */
+    DELETED,
+
+    /** This request has ended the session by a revocation. A new id starts it again. */
+    REVOKED
+  }
 
   private final Backend backend;
-  private final Visit visit;
+  private final RequestState requestState;
   private final Instant created;
   private Stored stored;
   private Attributes attributes;
   private State state = State.LIVE;
+
+  /** The current id. It differs from the stored one between {@code changeSessionId} and a save. */
   private String id;
+
+  /** Whether this request has generated the id, which rules out session fixation. */
+  private boolean hasFreshId;
+
   private Duration interval;
   private Instant accessed;
 
@@ -40,25 +52,25 @@ final class CloakroomSession implements Session {
    */
   private String shownName;
 
-  /** Whether the session id was generated here, which rules out session fixation. */
-  private boolean hasFreshId;
+  /** Whether the next save must extend the session, even if nothing else has changed. */
+  private boolean needsExtending;
 
-  private boolean needsTouch;
+  /** Whether the application has set the last access so far back that the session is expired. */
   private boolean isBackdated;
 
-  CloakroomSession(Backend backend, Visit visit, Stored stored) {
+  CloakroomSession(Backend backend, RequestState requestState, Stored stored) {
     this.backend = backend;
-    this.visit = visit;
+    this.requestState = requestState;
     this.stored = stored;
     accessed = stored.seen();
     created = Instant.ofEpochMilli(stored.number(Stored.CREATED, accessed.toEpochMilli()));
-    hasFreshId = stored.handle() == null;
+    hasFreshId = !stored.isSaved();
     discardChanges();
   }
 
-  /** Creates a session for a listing or an event. */
+  /** Creates a session for a listing or an event, which reports this principal name. */
   static CloakroomSession named(Backend backend, Stored stored, String name) {
-    var session = new CloakroomSession(backend, Visit.current(), stored);
+    var session = new CloakroomSession(backend, RequestState.current(), stored);
     session.shownName = name.isEmpty() ? null : name;
     return session;
   }
@@ -71,16 +83,15 @@ final class CloakroomSession implements Session {
   @Override
   public String changeSessionId() {
     Assert.state(!isListed(), "A listed session cannot get a new id: only its browser can");
-    if (isAwaitedByCookie()) {
-      openDevice();
+    if (hasDeviceToResume()) {
+      resumeDevice();
       return id;
     }
     id = backend.settings().ids().generate();
     hasFreshId = true;
-    // The request revoked its own session, as after a password change, so start a new one.
     if (state == State.REVOKED) {
-      stored = Stored.unsaved(id, stored.fields());
-      state = State.LIVE;
+      // The request has revoked its own session, as after a password change, and stays logged in.
+      restartWith(stored.fields());
     }
     return id;
   }
@@ -100,7 +111,7 @@ final class CloakroomSession implements Session {
   @Override
   public void setAttribute(String name, Object value) {
     attributes.set(name, value);
-    flush();
+    saveIfImmediate();
   }
 
   @Override
@@ -122,9 +133,9 @@ final class CloakroomSession implements Session {
   public void setLastAccessedTime(Instant time) {
     accessed = time;
     isBackdated = !interval.isZero() && isExpired();
-    // The request's own session needs no touch, because reading it already extended it.
-    needsTouch = !isOwn();
-    flush();
+    // Reading the request's own session has already extended it.
+    needsExtending = !isOwn();
+    saveIfImmediate();
   }
 
   @Override
@@ -135,7 +146,7 @@ final class CloakroomSession implements Session {
   @Override
   public void setMaxInactiveInterval(Duration interval) {
     this.interval = interval;
-    flush();
+    saveIfImmediate();
   }
 
   @Override
@@ -143,16 +154,117 @@ final class CloakroomSession implements Session {
     return !interval.isNegative() && !accessed.plus(interval).isAfter(Instant.now());
   }
 
+  // Saving.
+
+  void save() {
+    new Saver(backend, this, Saver.Timing.REGULAR).save();
+  }
+
+  void saveEarly() {
+    new Saver(backend, this, Saver.Timing.EARLY).save();
+  }
+
+  /** Saves if the application has set {@code flush-mode=immediate}. */
+  void saveIfImmediate() {
+    if (backend.settings().flushMode() == FlushMode.IMMEDIATE && interval.getSeconds() != 0) {
+      save();
+    }
+  }
+
+  void saveIfUserChanged() {
+    Set<String> assigned = attributes.assigned();
+    if (!assigned.isEmpty() && !userAfter(assigned).equals(stored.user())) {
+      saveEarly();
+    }
+  }
+
+  /** Whether Spring has accepted a remember cookie, whose device this session is to continue. */
+  boolean hasDeviceToResume() {
+    return isOwn() && requestState.hasDeviceToResume() && !wasEndedByItsRequest();
+  }
+
+  void resumeDevice() {
+    final Stored previous = stored;
+    Stored opened;
+    try {
+      opened = requestState.rememberedLogin.open(this);
+    } catch (LoginRefusedException refusal) {
+      discardChanges();
+      throw Security.failLogin(refusal, requestState);
+    }
+    if (opened == null) {
+      continueAs(requestState.rememberedLogin.placeholder());
+      markEndedElsewhere();
+      return;
+    }
+    continueAs(opened);
+    backend.replace(previous, this);
+    requestState.rememberedLogin.finish();
+  }
+
+  // The user.
+
+  /** Whether the session has a user once its changes are saved. */
+  boolean willHaveUser() {
+    return !userAfter(attributes.assigned()).isEmpty();
+  }
+
+  /** Returns the session's user once these fields have changed, or an empty string. */
+  String userAfter(Set<String> changed) {
+    boolean mayDiffer = !stored.isSaved() || changed.contains(Stored.PENDING)
+        || Attributes.namesUser(changed) || Attributes.namesUser(attributes.assigned());
+    if (!mayDiffer) {
+      return stored.user();
+    }
+    String user = userInAttributes();
+    return isStoredUserUnderAnotherName(user, changed) ? stored.user() : user;
+  }
+
+  /**
+   * A principal's name may come from {@code Object.toString}, and then differs each time that the
+   * principal is deserialized. Such a new name is no login of another user.
+   */
+  private boolean isStoredUserUnderAnotherName(String user, Set<String> changed) {
+    if (user.isEmpty() || !stored.hasUser() || user.equals(stored.user())) {
+      return false;
+    }
+    boolean hasNewPrincipal = changed.contains(PRINCIPAL_NAME_INDEX_NAME)
+        || (changed.contains(Security.CONTEXT) && !attributes.hasSamePrincipal());
+    if (hasNewPrincipal) {
+      return false;
+    }
+    String firstReading = new CloakroomSession(backend, requestState, stored).userInAttributes();
+    String secondReading = new CloakroomSession(backend, requestState, stored).userInAttributes();
+    return !firstReading.equals(secondReading);
+  }
+
+  /** Returns the user that the session's own attributes name, whatever name it shows. */
+  private String userInAttributes() {
+    String shown = shownName;
+    shownName = null;
+    try {
+      return Records.userOf(backend.settings().nameOf(this));
+    } finally {
+      shownName = shown;
+    }
+  }
+
+  /**
+   * Whether a logout was saved through a session listing and has not been applied yet. Until it is,
+   * the server still lists the session under its user.
+   */
+  boolean hasPendingLogout() {
+    return stored.hasPendingChange() && userInAttributes().isEmpty();
+  }
+
+  // What the store asks about a session.
+
   Stored stored() {
     return stored;
   }
 
-  void setStored(Stored stored) {
-    this.stored = stored;
-  }
-
-  Visit visit() {
-    return visit;
+  RequestState requestState() {
+    return requestState;
   }
 
   Attributes attributes() {
@@ -163,235 +275,103 @@ final class CloakroomSession implements Session {
     return hasFreshId;
   }
 
+  boolean needsExtending() {
+    return needsExtending;
+  }
+
+  /** Whether this is the session behind its request's HttpSession. */
   boolean isOwn() {
-    return visit.own == this;
+    return requestState.ownSession == this;
+  }
+
+  /** Whether the session comes from a listing, and has a {@link ListedId} for its id. */
+  boolean isListed() {
+    return !isOwn() && ListedId.parse(stored.id()) != null;
   }
 
   boolean isLive() {
     return state == State.LIVE;
   }
 
-  /** Whether the last save was dropped, so that the session's id may open nothing. */
-  boolean wasDropped() {
-    return state == State.ENDED || (isLive() && stored.handle() == null);
-  }
-
-  void end(State state) {
-    this.state = this.state == State.DELETED ? this.state : state;
+  boolean hasEndedElsewhere() {
+    return state == State.ENDED_ELSEWHERE;
   }
 
   boolean wasEndedByItsRequest() {
     return state == State.DELETED || state == State.REVOKED;
   }
 
-  boolean isListed() {
-    return !isOwn() && ListedId.parse(stored.id()) != null;
+  /** Whether the last save has stored nothing, so that the session's id may open nothing. */
+  boolean wasSaveDropped() {
+    return hasEndedElsewhere() || (isLive() && !stored.isSaved());
   }
 
-  /**
-   * Whether a logout was saved through a session listing and has not been applied yet. Until it is,
-   * the server still lists the session under its user.
-   */
-  boolean hasPendingLogout() {
-    return stored.fields().containsKey(Stored.PENDING) && resolveUser().isEmpty();
+  /** Whether the application has set the timeout to zero, or the last access too far back. */
+  boolean wasTimedOutByApplication() {
+    return interval.getSeconds() == 0 || isBackdated;
   }
 
-  /** Returns the user that the session's own attributes name. */
-  String resolveUser() {
-    String shown = shownName;
-    shownName = null;
-    try {
-      return Records.userOf(backend.settings().nameOf(this));
-    } finally {
-      shownName = shown;
+  /** Whether {@code expireNow} of Spring Security's session registry has just marked the login. */
+  boolean wasExpiredByRegistry() {
+    return stored.hasUser() && attributes.assigned().contains(ExpiredSessions.ATTRIBUTE)
+        && Boolean.TRUE.equals(getAttribute(ExpiredSessions.ATTRIBUTE));
+  }
+
+  // How the store changes a session.
+
+  void setStored(Stored stored) {
+    this.stored = stored;
+  }
+
+  void markSaved(Saver.Timing timing) {
+    needsExtending = false;
+    // After an early save, the application may still change an assigned object in place.
+    if (timing == Saver.Timing.REGULAR) {
+      attributes.clearAssigned();
     }
   }
 
-  void flush() {
-    if (backend.settings().flushMode() == FlushMode.IMMEDIATE && interval.getSeconds() != 0) {
-      save();
+  void markEndedElsewhere() {
+    state = State.ENDED_ELSEWHERE;
+  }
+
+  void markDeleted() {
+    state = State.DELETED;
+  }
+
+  void markRevoked() {
+    if (state != State.DELETED) {
+      state = State.REVOKED;
     }
   }
 
-  /** Saves early if the user has changed. */
-  void saveLogin() {
-    if (!attributes.assigned.isEmpty() && !user().equals(stored.user())) {
-      saveEarly();
-    }
-  }
-
-  /** Saves before Spring does. Spring's own save later serializes the attributes again. */
-  void saveEarly() {
-    save(true);
-  }
-
-  void save() {
-    save(false);
-  }
-
-  private void save(boolean isEarly) {
-    if (isAwaitedByCookie() && !user().isEmpty()) {
-      openDevice();
-    }
-    if (isLive()) {
-      deleteIfExpired();
-    }
-    try {
-      if (isLive()) {
-        boolean isSaved = write(isEarly);
-        if (!isSaved) {
-          state = State.ENDED;
-          LOG.info("A save has found its session ended, or under a new id");
-        }
-      }
-      if (state == State.ENDED && isOwn()) {
-        saveUserOfEnded(isEarly);
-      }
-    } catch (DataAccessException error) {
-      handle(error);
-    }
-    if (!isLive()) {
-      // Leave the browser's cookie alone, because another request may have renewed it.
-      id = stored.id();
-    }
-  }
-
-  private void deleteIfExpired() {
-    if (interval.getSeconds() == 0 || isBackdated) {
-      backend.delete(this);
-    } else if (!stored.user().isEmpty() && attributes.assigned.contains(ExpiredSessions.ATTRIBUTE)
-        && Boolean.TRUE.equals(getAttribute(ExpiredSessions.ATTRIBUTE))) {
-      backend.expired().leaveNotice(stored, interval);
-      backend.delete(this);
-    }
-  }
-
-  /** Whether Spring Security has accepted a "remember me" cookie, which still needs a session. */
-  boolean isAwaitedByCookie() {
-    return isOwn() && visit.awaitedDevice() != null && !wasEndedByItsRequest();
-  }
-
-  /** Continues this session as that of the cookie's device, under a new id. */
-  private void openDevice() {
-    final Stored visitor = stored;
-    Stored opened;
-    try {
-      opened = visit.remembered.open(this);
-    } catch (LoginRefusedException refusal) {
-      discardChanges();
-      throw Security.fail(refusal, visit.isInFilters);
-    }
-    state = opened == null ? State.ENDED : State.LIVE;
-    stored = opened == null ? visit.remembered.placeholder() : opened;
-    id = stored.id();
+  /** Gives up the unsaved login. Without a fresh id, no later save attempts it again. */
+  void dropLogin() {
+    state = State.ENDED_ELSEWHERE;
     hasFreshId = false;
-    if (opened != null) {
-      backend.replace(visitor, this);
-      visit.remembered.finish();
-    }
   }
 
-  /**
-   * Saves a login or logout after the session id has become invalid. A logout still ends the
-   * session under its new id. A login starts a new session, unless it may just be a copy of the
-   * ended one.
-   */
-  private void saveUserOfEnded(boolean isEarly) {
-    boolean hadUser = !stored.user().isEmpty();
-    boolean hasUser = !user().isEmpty();
-    boolean logsIn = hasUser && hasFreshId && Attributes.namesUser(attributes.assigned);
-    if (hadUser && !hasUser && stored.handle() != null) {
-      backend.records().revoke(stored.user(), "HANDLE", 1, stored.handle(), "NOSYNC");
-    } else if (!hadUser && hasUser && hasFreshId && stored.handle() != null) {
-      restart(stored.fields(), isEarly);
-    } else if (logsIn && visit.hasCredential) {
-      attributes.values.keySet().retainAll(attributes.assigned);
-      restart(Map.of(), isEarly);
-    } else if (logsIn) {
-      dropLogin("its session has ended");
-    }
-  }
-
-  private void restart(Map<String, byte[]> fields, boolean isEarly) {
-    Stored read = stored;
-    stored = Stored.unsaved(id.equals(read.id()) ? changeSessionId() : id, fields);
+  /** Turns this into a new session with these fields, which the next save creates. */
+  void restartWith(Map<String, byte[]> fields) {
+    stored = Stored.unsaved(id, fields);
     state = State.LIVE;
-    try {
-      write(isEarly);
-    } finally {
-      if (stored.handle() == null) {
-        stored = read;
-        state = State.ENDED;
-      }
-    }
   }
 
-  private void dropLogin(String reason) {
-    state = State.ENDED;
+  /** Turns this into another session, under that one's id. The unsaved changes stay. */
+  void continueAs(Stored other) {
+    stored = other;
+    id = other.id();
     hasFreshId = false;
-    LOG.warn("A login is dropped, because " + reason + " during its request. To log in after "
-        + "another service has reset the password, call CloakroomSessionRepository.beginLogin");
+    state = State.LIVE;
   }
 
-  /**
-   * Handles a failed save. Spring saves again before it shows the error page, and that second save
-   * must not be rejected too.
-   */
-  private void handle(DataAccessException error) {
-    String code = Commands.codeOf(error);
-    if (code.equals("REVOKED")) {
-      dropLogin("its user was logged out everywhere");
-      return;
-    }
-    if (code.equals("TOOBIG") || code.equals("QUOTA")) {
-      discardChanges();
-    }
-    LoginRefusedException refusal = LoginRefusedException.of(error);
-    if (refusal == null) {
-      throw error;
-    }
-    boolean hasContext = isOwn() && attributes.values.get(Security.CONTEXT) != null;
-    discardChanges();
-    throw hasContext ? Security.fail(refusal, visit.isInFilters) : refusal;
-  }
-
-  private void discardChanges() {
+  void discardNewId() {
     id = stored.id();
+  }
+
+  void discardChanges() {
+    discardNewId();
     interval = stored.interval(backend.settings().timeout());
     attributes = new Attributes(backend.serializer());
-  }
-
-  /** Writes the changes, and returns false if they are dropped. Safe to retry after an error. */
-  private boolean write(boolean isEarly) {
-    final Stored read = stored;
-    var write = new Write(backend, this, isEarly);
-    if (write.isWithheld()) {
-      return true;
-    }
-    if (write.isCopyOfLostLogin()) {
-      dropLogin("its session has ended");
-      return false;
-    }
-    boolean isSaved = isListed() ? write.sendByHandle(needsTouch) : write.send(needsTouch);
-    if (!isSaved) {
-      return false;
-    }
-    needsTouch = false;
-    if (!isEarly) {
-      attributes.assigned.clear();
-    }
-    if (read.handle() == null) {
-      backend.events().publish(new SessionCreatedEvent(backend.events(), this));
-      return isEarly || write(false); // Save any changes that the event listeners made.
-    }
-    if (isOwn() && !read.user().isEmpty() && write.isLogin()) {
-      visit.onRename.run();
-    }
-    return true;
-  }
-
-  /** Returns the session's user with the unsaved changes. */
-  private String user() {
-    return Write.userAfter(backend, this, attributes.assigned);
   }
 }

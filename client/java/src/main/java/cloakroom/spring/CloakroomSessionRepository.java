@@ -55,8 +55,8 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   @Override
   public Session createSession() {
     Stored unsaved = Stored.unsaved(backend.settings().ids().generate(), Map.of());
-    var session = new CloakroomSession(backend, Visit.current(), unsaved);
-    session.flush();
+    var session = new CloakroomSession(backend, RequestState.current(), unsaved);
+    session.saveIfImmediate();
     return session;
   }
 
@@ -89,7 +89,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       return null;
     }
     ListedId listed = ListedId.parse(id);
-    Visit visit = Visit.current();
+    RequestState visit = RequestState.current();
     if (listed != null) {
       if (isCalledBy(COOKIE_LOOKUP)) {
         return null;
@@ -104,9 +104,9 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
           ? stub.get() : orStubs(() -> read(listed, id, listed.user()), stub);
     }
     // Spring Security's ConcurrentSessionFilter looks up the session that was just read.
-    boolean isRead = visit.isInFilters && visit.own != null && !visit.deadIds.contains(id)
-        && visit.own.stored().handle() != null && visit.own.stored().id().equals(id);
-    Stored stored = isRead ? visit.own.stored() : records.peek(id);
+    boolean isRead = visit.isInFilters && visit.ownSession != null && !visit.idsWithoutSession.contains(id)
+        && visit.ownSession.stored().handle() != null && visit.ownSession.stored().id().equals(id);
+    Stored stored = isRead ? visit.ownSession.stored() : records.peek(id);
     if (stored == null) {
       stored = backend.oldKeys().migrate(records, id, List.of());
     }
@@ -119,14 +119,14 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
 
   @Override
   public void deleteById(String id) {
-    CloakroomSession own = Visit.current().own;
+    CloakroomSession own = RequestState.current().ownSession;
     boolean isOwn = own != null && (own.getId().equals(id) || own.stored().id().equals(id));
     Session session = isOwn ? own : findById(id);
     if (session instanceof CloakroomSession found) {
-      backend.delete(found);
+      backend.logouts().delete(found);
     } else if (session != null) {
       ListedId listed = ListedId.parse(id);
-      backend.events().deleting(session, listed.handle(), () -> backend.revoke(listed));
+      backend.events().deleting(session, listed.handle(), () -> backend.logouts().revokeDevice(listed));
     }
   }
 
@@ -140,14 +140,14 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
       return new LinkedHashMap<>();
     }
     String user = userOf(name);
-    Visit.current().listedUsers.add(user);
+    RequestState.current().listedUsers.add(user);
     boolean isForLimit =
         (hasStableIds.getAsBoolean() || backend.remembered().isUsed()) && isCalledBy(SESSION_LIMIT);
     Map<String, Device> devices = new LinkedHashMap<>();
     for (Device device : devices(name)) {
       var listed = new ListedId(user, device.handle());
       if (device.current() && (isForLimit || !hasStableIds.getAsBoolean())) {
-        devices.put(Visit.current().own.stored().id(), device);
+        devices.put(RequestState.current().ownSession.stored().id(), device);
       } else if (!isForLimit || countsTowardLimit(listed)) {
         devices.put(listed.toString(), device);
       }
@@ -159,7 +159,8 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
 
   /** Spring's limit counts neither a timed-out remembered device nor the one that is logging in. */
   private boolean countsTowardLimit(ListedId device) {
-    return !backend.remembered().isUsed() || (!device.equals(Visit.current().awaitedDevice())
+    return !backend.remembered().isUsed() || (!(RequestState.current().hasDeviceToResume()
+        && device.equals(RequestState.current().rememberedLogin.device))
         && !records.marks(List.of(List.of(device.user(), device.handle()))).get(0).isNil());
   }
 
@@ -213,12 +214,12 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * request can then log in even if its own session has ended.
    */
   public void beginLogin() {
-    Visit.current().beginLogin();
+    RequestState.current().beginLogin();
   }
 
   /** Lists the user's sessions, most recently used first. */
   public List<Device> devices(String user) {
-    String handle = Visit.current().handleOf(userOf(user));
+    String handle = RequestState.current().ownHandleOf(userOf(user));
     backend.oldKeys().idsOf(user).forEach(this::findById);
     return records.list(userOf(user), handle);
   }
@@ -231,8 +232,8 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    */
   public long updateAllDevices(String user, Map<String, ?> set, Collection<String> remove) {
     Assert.isTrue(set != null && remove != null, "The attributes must not be null");
-    Visit.current().saveLogin();
-    final boolean changesOwn = Visit.current().handleOf(userOf(user)) != null;
+    RequestState.current().saveIfUserChanged();
+    final boolean changesOwn = RequestState.current().ownHandleOf(userOf(user)) != null;
     Map<String, Object> values = new HashMap<>(set);
     remove.forEach(name -> Assert.isNull(values.put(name, null), name + " is set and removed"));
     Assert.notEmpty(values, "updateAllDevices needs an attribute to set or remove");
@@ -250,7 +251,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     backend.oldKeys().idsOf(user).forEach(this::findById);
     long count = records.update(userOf(user), List.of("ALL"), changes);
     if (changesOwn) {
-      Visit.current().acceptUpdate(records, changes);
+      RequestState.current().applyOwnUpdate(records, changes);
     }
     return count;
   }
@@ -258,19 +259,21 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
   /** Logs out one device of the user, and returns whether it was logged in. */
   public boolean endDevice(String user, String handle) {
     Assert.notNull(handle, "The handle must not be null");
-    return backend.revoke(new ListedId(userOf(user), handle)) > 0;
+    return backend.logouts().revokeDevice(new ListedId(userOf(user), handle)) > 0;
   }
 
   /** Logs out the user's devices except that of this request, and returns how many. */
   public long endOtherDevices(String user) {
-    Visit visit = Visit.current();
-    Assert.state(visit.own != null, "endOtherDevices needs a request that has used its session");
-    String handle = visit.handleOf(userOf(user));
-    if (handle == null) {
-      return revokeAll(false, user, List.of());
+    RequestState requestState = RequestState.current();
+    Assert.state(requestState.ownSession != null,
+        "endOtherDevices needs a request that has used its session");
+    String ownHandle = requestState.ownHandleOf(userOf(user));
+    if (ownHandle == null) {
+      return endAllDevices(user);
     }
-    long count = revokeAll(false, user, List.of("EXCEPTHANDLE", handle));
-    backend.remembered().spareCookies(visit);
+    long count = records.revoke(userOf(user), "ALL", "EXCEPTHANDLE", ownHandle);
+    finishRevocation(user);
+    backend.remembered().spareCookies(requestState);
     return count;
   }
 
@@ -279,17 +282,20 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
    * browser logged in, call {@code changeSessionId} afterwards.
    */
   public long endAllDevices(String user) {
-    return revokeAll(Visit.current().handleOf(userOf(user)) != null, user, List.of());
+    long count = backend.logouts().revokeAll(userOf(user));
+    finishRevocation(user);
+    return count;
   }
 
-  private long revokeAll(boolean endsOwn, String user, List<String> exception) {
-    long count = backend.revoke(endsOwn, userOf(user), "ALL", exception);
-    Visit.current().revokedUsers.add(userOf(user));
-    String ownId = Visit.current().own == null ? null : Visit.current().own.stored().id();
-    backend.oldKeys().idsOf(user).stream().filter(id -> !id.equals(ownId))
-        // Delete the old Redis keys too, because workers that use Spring's store still read them.
-        .forEach(backend.oldKeys()::delete);
-    return count;
+  private void finishRevocation(String user) {
+    RequestState requestState = RequestState.current();
+    requestState.revokedUsers.add(userOf(user));
+    // Delete the old Redis keys too, because workers that use Spring's store still read them.
+    for (String id : backend.oldKeys().idsOf(user)) {
+      if (!requestState.ownsId(id)) {
+        backend.oldKeys().delete(id);
+      }
+    }
   }
 
   /** Lists the user's ended sessions, newest first. Requires the {@code history} policy. */

@@ -25,6 +25,10 @@ final class ExpiredSessions {
 
   private static final Log LOG = LogFactory.getLog(ExpiredSessions.class);
 
+  // Positions in the reply of SESSION.LOAD.
+  private static final int LOADED_IDLE_AT = 1;
+  private static final int LOADED_FIELDS_FROM = 5;
+
   private final Records records;
   private final RedisSerializer<Object> serializer;
   private volatile boolean isEnabled;
@@ -49,10 +53,12 @@ final class ExpiredSessions {
   }
 
   /** Adds the id's digest to a session that has migrated, or that an older version created. */
-  void prepare(Stored read) {
-    Map<String, byte[]> fields = read.user().isEmpty() ? Map.of() : fieldsFor(read.id());
-    if (!fields.isEmpty()
-        && !Arrays.equals(fields.get(Stored.DIGEST), read.fields().get(Stored.DIGEST))) {
+  void addMissingDigest(Stored read) {
+    if (!isEnabled || !read.hasUser()) {
+      return;
+    }
+    Map<String, byte[]> fields = fieldsFor(read.id());
+    if (!Arrays.equals(fields.get(Stored.DIGEST), read.fields().get(Stored.DIGEST))) {
       attempt(() -> records.save(read.id(), "IFHANDLE", read.handle(), Records.changing(fields)));
     }
   }
@@ -64,15 +70,16 @@ final class ExpiredSessions {
    */
   void leaveNotice(Stored session, Duration life) {
     byte[] digest = session.fields().get(Stored.DIGEST);
-    if (digest != null) {
-      Map<String, byte[]> fields = new HashMap<>(session.fields());
-      fields.keySet().removeIf(field -> !field.endsWith(".CSRF_TOKEN"));
-      fields.put(ATTRIBUTE, serializer.serialize(true));
-      fields.put(Stored.LOST_USER, session.user().getBytes(UTF_8));
-      fields.put(Stored.LOST_CONTEXT, session.fields().get(Security.CONTEXT));
-      attempt(() -> records.commands().inNamespace("SAVE", new String(digest, UTF_8),
-          "IDLE", Records.secondsOf(life), Records.changing(fields)));
+    if (digest == null) {
+      return;
     }
+    Map<String, byte[]> fields = new HashMap<>(session.fields());
+    fields.keySet().removeIf(field -> !field.endsWith(".CSRF_TOKEN"));
+    fields.put(ATTRIBUTE, serializer.serialize(true));
+    fields.put(Stored.LOST_USER, session.user().getBytes(UTF_8));
+    fields.put(Stored.LOST_CONTEXT, session.fields().get(Security.CONTEXT));
+    attempt(() -> records.commands().inNamespace("SAVE", new String(digest, UTF_8),
+        "IDLE", Records.secondsOf(life), Records.changing(fields)));
   }
 
   /**
@@ -80,14 +87,18 @@ final class ExpiredSessions {
    * marked as expired, and deletes the record of the expiry. Otherwise returns null.
    */
   Stored takeNotice(String id) {
-    Reply notice = isEnabled ? records.commands().inNamespace("LOAD", digestOf(id)) : null;
-    if (notice == null || notice.isNil()) {
+    if (!isEnabled) {
       return null;
     }
-    List<Object> words = notice.list().stream().map(Reply::value).toList();
-    List<Object> pairs = words.subList(5, words.size());
+    Reply notice = records.commands().inNamespace("LOAD", digestOf(id));
+    if (notice.isNil()) {
+      return null;
+    }
+    List<Object> loaded = notice.list().stream().map(Reply::value).toList();
+    Object idleSeconds = loaded.get(LOADED_IDLE_AT);
+    List<Object> pairs = loaded.subList(LOADED_FIELDS_FROM, loaded.size());
     attempt(() -> {
-      records.save(id, "IDLE", words.get(1), "FIELDS", pairs.size() / 2, pairs);
+      records.save(id, "IDLE", idleSeconds, "FIELDS", pairs.size() / 2, pairs);
       records.commands().onToken("DESTROY", digestOf(id));
     });
     return records.peek(id);
@@ -95,7 +106,7 @@ final class ExpiredSessions {
 
   /** The security context that this request's session had until it was expired, or null. */
   Object lostContext() {
-    CloakroomSession own = Visit.current().own;
+    CloakroomSession own = RequestState.current().ownSession;
     byte[] bytes = own == null ? null : own.stored().fields().get(Stored.LOST_CONTEXT);
     return bytes == null ? null : serializer.deserialize(bytes);
   }

@@ -5,7 +5,11 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.util.List;
 import org.springframework.session.web.http.HttpSessionIdResolver;
 
-/** Keeps a late response from replacing or deleting a newer session id in the browser. */
+/**
+ * Upholds the rule "a late response keeps the newer cookie". While a request runs, another one may
+ * log the browser in, and give it a new cookie. The first request's response arrives afterwards, so
+ * it must neither set a cookie for a session that it could not save, nor delete the new cookie.
+ */
 record GuardedIdResolver(HttpSessionIdResolver resolver) implements HttpSessionIdResolver {
   @Override
   public List<String> resolveSessionIds(HttpServletRequest request) {
@@ -14,15 +18,15 @@ record GuardedIdResolver(HttpSessionIdResolver resolver) implements HttpSessionI
 
   @Override
   public void setSessionId(HttpServletRequest request, HttpServletResponse response, String id) {
-    CloakroomSession own = Visit.current().own;
-    if (own == null || !own.wasDropped()) {
+    CloakroomSession own = RequestState.current().ownSession;
+    if (own == null || !own.wasSaveDropped()) {
       resolver.setSessionId(request, response, id);
     }
   }
 
   @Override
   public void expireSession(HttpServletRequest request, HttpServletResponse response) {
-    if (Visit.current().sentId == Visit.SentId.USABLE) {
+    if (RequestState.current().cookieId == RequestState.CookieId.USABLE) {
       resolver.expireSession(request, response);
     }
   }

@@ -153,7 +153,7 @@ final class KnownSessions {
   /** Builds the ended session that an event passes to its listeners. */
   Session ended(Stored stored) {
     var session = CloakroomSession.named(backend, stored, stored.user());
-    session.end(CloakroomSession.State.ENDED);
+    session.markEndedElsewhere();
     return session;
   }
 }

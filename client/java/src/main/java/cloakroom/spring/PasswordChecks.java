@@ -31,13 +31,13 @@ final class PasswordChecks implements BeanPostProcessor {
   private static final class Observer extends NullUserCache {
     @Override
     public UserDetails getUserFromCache(String username) {
-      Visit.current().beginPasswordCheck();
+      RequestState.current().beginPasswordCheck();
       return null;
     }
 
     @Override
     public void putUserInCache(UserDetails user) {
-      Visit.current().passPasswordCheck(user.getUsername());
+      RequestState.current().passPasswordCheck(user.getUsername());
     }
   }
 }

@@ -58,15 +58,15 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
   public void renewIfUntied(HttpServletRequest request, HttpServletResponse response) {
     RememberCookie cookie = format.read(request);
     if (cookie != null && cookie.secret() == null
-        && hasLogin(Visit.current().own, cookie.username())) {
+        && hasLogin(RequestState.current().ownSession, cookie.username())) {
       format.renew(request, response);
     }
   }
 
   @Override
   public Authentication autoLogin(HttpServletRequest request, HttpServletResponse response) {
-    Visit visit = Visit.current();
-    if (visit.remembered != null) {
+    RequestState visit = RequestState.current();
+    if (visit.rememberedLogin != null) {
       return null; // On an error page, Spring would take the token that it has replaced for theft.
     }
     RememberCookie cookie = format.read(request);
@@ -76,12 +76,12 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
     request.getSession(false); // Finds out whether the request's id was just replaced.
     RememberedLogin login = find(cookie);
     if (login == null) {
-      if (!visit.isLate()) {
+      if (!visit.cookieWasReplaced()) {
         format.cancel(request, response);
       }
       return null;
     }
-    visit.remembered = login;
+    visit.rememberedLogin = login;
     login.sendCookie = () -> format.send(login.cookie, request, response);
     Authentication verified;
     try {
@@ -116,7 +116,7 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
     if (login.device == null) {
       login.device = new ListedId(userOf(verified), null);
     }
-    String ownHandle = Visit.current().handleOf(login.device.user());
+    String ownHandle = RequestState.current().ownHandleOf(login.device.user());
     boolean isOpen = ownHandle != null && ownHandle.equals(login.device.handle());
     if (!isOpen && !login.device.user().isEmpty()) {
       login.stage = RememberedLogin.Stage.ACCEPTED;
@@ -132,9 +132,9 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
 
   /** A success handler may give the session another principal name, which makes a new device. */
   private static void tieAgainIfRenamed(Authentication login, Runnable sendCookie) {
-    Visit visit = Visit.current();
-    visit.onRename = () -> {
-      if (hasLogin(visit.own, login.getName())) {
+    RequestState visit = RequestState.current();
+    visit.onUserSwitch = () -> {
+      if (hasLogin(visit.ownSession, login.getName())) {
         sendCookie.run();
       }
     };
@@ -148,9 +148,9 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
   @Override
   public void loginSuccess(
       HttpServletRequest request, HttpServletResponse response, Authentication login) {
-    Visit visit = Visit.current();
-    visit.hasCredential = true;
-    CloakroomSession own = visit.own;
+    RequestState visit = RequestState.current();
+    visit.hasCheckedCredential = true;
+    CloakroomSession own = visit.ownSession;
     if (own != null) {
       boolean hadUser = !own.stored().user().isEmpty();
       own.saveEarly(); // Spring's persistent services would swallow a refusal.
@@ -166,7 +166,7 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
 
   @Override
   public void loginFail(HttpServletRequest request, HttpServletResponse response) {
-    RememberedLogin login = Visit.current().remembered;
+    RememberedLogin login = RequestState.current().rememberedLogin;
     if (login == null) {
       release(request);
     } else {
@@ -187,9 +187,9 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
       return;
     }
     request.getSession(false);
-    Visit visit = Visit.current();
-    if (device.handle().equals(visit.handleOf(device.user()))) {
-      endSecret(visit.own);
+    RequestState visit = RequestState.current();
+    if (device.handle().equals(visit.ownHandleOf(device.user()))) {
+      endSecret(visit.ownSession);
     } else {
       devices.forget(secret);
     }
@@ -207,16 +207,16 @@ final class RememberMe implements RememberMeServices, RememberedDevices.Source {
     if (cookie == null) {
       return;
     }
-    Visit visit = Visit.current();
+    RequestState visit = RequestState.current();
     visit.hasSetRememberCookie = true;
-    RememberedLogin login = visit.remembered;
+    RememberedLogin login = visit.rememberedLogin;
     boolean isSameUser = login != null && cookie.username().equals(login.cookie.username());
     if (isSameUser && login.stage == RememberedLogin.Stage.CHECKING) {
       // The new token keeps the old time until its login is stored, or it would escape a refusal.
       login.cookie =
           format.rewrite(written, cookie.with(login.cookie.secret(), login.cookie.issuedMs()));
-    } else if (visit.own != null && (isSameUser || hasLogin(visit.own, cookie.username()))) {
-      tie(written, cookie, visit.own);
+    } else if (visit.ownSession != null && (isSameUser || hasLogin(visit.ownSession, cookie.username()))) {
+      tie(written, cookie, visit.ownSession);
     } else {
       warnOnce("the session has no security context yet when loginSuccess is called");
     }

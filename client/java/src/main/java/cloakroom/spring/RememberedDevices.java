@@ -83,7 +83,7 @@ final class RememberedDevices {
   }
 
   /** Ends the devices of the request's "remember me" cookies. */
-  void forgetCookies(Visit visit) {
+  void forgetCookies(RequestState visit) {
     for (Source cookie : cookies) {
       String secret = cookie.secretOf(visit.request());
       if (secret != null) {
@@ -93,7 +93,7 @@ final class RememberedDevices {
   }
 
   /** Keeps the request's cookies valid after a revocation that has spared its device. */
-  void spareCookies(Visit visit) {
+  void spareCookies(RequestState visit) {
     if (!visit.hasSetRememberCookie && !visit.response().isCommitted()) {
       cookies.forEach(cookie -> cookie.renewIfUntied(visit.request(), visit.response()));
     }

@@ -54,7 +54,7 @@ final class RememberedLogin {
     Stored opened = null;
     if (cookie.secret() == null) {
       opened = logIn(id, visitor.getMaxInactiveInterval());
-    } else if (!Visit.current().isLate()) {
+    } else if (!RequestState.current().cookieWasReplaced()) {
       opened = backend.remembered().resume(cookie.secret(), id, visitor.getMaxInactiveInterval());
     }
     if (opened != null) {
@@ -104,7 +104,7 @@ final class RememberedLogin {
   private Stored createOrJoin(String id, Duration interval) {
     long nowMs = System.currentTimeMillis();
     backend.records().save(id, "NX", "USER", device.user(), "AUTHAT", cookie.issuedMs(),
-        "IDLE", Records.secondsOf(interval), Visit.current().meta(),
+        "IDLE", Records.secondsOf(interval), RequestState.current().metaOption(),
         Records.changing(Map.of(Stored.CREATED, Stored.digits(nowMs))));
     Stored found = backend.records().peek(id);
     boolean isNew = found != null && found.user().equals(device.user())

@@ -22,12 +22,12 @@ final class Security {
   private Security() {}
 
   /**
-   * Converts a rejected login to an AuthenticationException inside Spring Security's filters, which
-   * pass it to their failure handler.
+   * Takes a refused login from the current thread, and returns the exception to throw. Inside
+   * Spring Security's filters, that is an AuthenticationException for their failure handler.
    */
-  static RuntimeException fail(RuntimeException refusal, boolean isInFilters) {
+  static RuntimeException failLogin(LoginRefusedException refusal, RequestState requestState) {
     SecurityContextHolder.clearContext();
-    if (!isInFilters) {
+    if (!requestState.isInFilters) {
       return refusal;
     }
     RuntimeException failure = refusal instanceof UserBlockedException
@@ -64,15 +64,24 @@ final class Security {
    */
   private static void connectExpiry(List<Filter> filters, ExpiredSessions expired) {
     for (Filter each : filters) {
-      var fields = new DirectFieldAccessor(each);
-      if (each instanceof ConcurrentSessionFilter filter
-          && !(fields.getPropertyValue("sessionRegistry") instanceof SessionRegistryImpl)) {
-        expired.enable();
-        if (fields.getPropertyValue("handlers") instanceof LogoutHandler handlers) {
-          filter.setLogoutHandlers(List.of((request, response, login) -> handlers.logout(
-              request, response, login == null ? loginOf(expired.lostContext()) : login)));
-        }
+      if (each instanceof ConcurrentSessionFilter filter) {
+        connectExpiry(filter, expired);
       }
+    }
+  }
+
+  private static void connectExpiry(ConcurrentSessionFilter filter, ExpiredSessions expired) {
+    var fields = new DirectFieldAccessor(filter);
+    if (fields.getPropertyValue("sessionRegistry") instanceof SessionRegistryImpl) {
+      return; // This registry keeps expiries in memory, and never tells the store.
+    }
+    expired.enable();
+    if (fields.getPropertyValue("handlers") instanceof LogoutHandler handlers) {
+      LogoutHandler withFormerLogin = (request, response, login) -> {
+        Authentication former = login == null ? loginOf(expired.lostContext()) : login;
+        handlers.logout(request, response, former);
+      };
+      filter.setLogoutHandlers(List.of(withFormerLogin));
     }
   }
 

@@ -61,7 +61,7 @@ class ServletConfiguration {
 
   @Bean
   FilterRegistrationBean<Filter> cloakroomFirstFilter(@Value(FILTER_ORDER) int sessionsOrder) {
-    var registration = new FilterRegistrationBean<Filter>(Visit::enter);
+    var registration = new FilterRegistrationBean<Filter>(RequestState::firstFilter);
     registration.setDispatcherTypes(DISPATCHES);
     registration.setOrder(Math.max(sessionsOrder, Ordered.HIGHEST_PRECEDENCE + 1) - 1);
     return registration;
@@ -69,7 +69,7 @@ class ServletConfiguration {
 
   @Bean
   FilterRegistrationBean<Filter> cloakroomLastFilter() {
-    return new FilterRegistrationBean<Filter>(Visit::handOver);
+    return new FilterRegistrationBean<Filter>(RequestState::lastFilter);
   }
 
   /** Spring's standard configuration, with {@link BrowserSessions} and a guarded resolver. */
@@ -115,7 +115,7 @@ class ServletConfiguration {
         @Override
         public void postHandle(HttpServletRequest request, HttpServletResponse response,
             Object handler, ModelAndView view) {
-          Visit.current().saveLogin();
+          RequestState.current().saveIfUserChanged();
         }
       });
     }

@@ -31,6 +31,9 @@ record Stored(
    */
   static final String PENDING = ".pending";
 
+  /** The value of {@link #PENDING} for a logout, which can wait for any time. */
+  static final long NO_DEADLINE = Long.MAX_VALUE;
+
   // The private fields that {@link ExpiredSessions} uses.
   static final String DIGEST = ".digest";
   static final String LOST_USER = ".lost-user";
@@ -84,7 +87,7 @@ record Stored(
 
   /** Whether the timeout that was set through a listing has passed. */
   boolean isOverdue() {
-    return number(PENDING, Long.MAX_VALUE) <= System.currentTimeMillis();
+    return number(PENDING, NO_DEADLINE) <= System.currentTimeMillis();
   }
 
   /** Whether this is the anonymous session that {@link ExpiredSessions} gives an expired id. */

@@ -1,251 +1,395 @@
 package cloakroom.spring;
 
-import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
-
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.function.Supplier;
-import java.util.stream.Stream;
 import org.springframework.session.SaveMode;
 import org.springframework.util.Assert;
 
-/** One save of a session's changes. It is safe to repeat after an error. */
+/**
+ * The commands that store one session's changes. {@link #plan} decides the {@link SaveKind}, and
+ * {@link #send} runs the one step for that kind. {@link Saver} handles the outcome.
+ *
+ * <p>Each step returns the session's handle, or null if the session has ended or another request
+ * has replaced its id. The server finds that out: a SAVE of a stored session carries IFHANDLE, and
+ * a ROTATE fails with NOSESSION. So a save never brings back a session that was logged out.
+ *
+ * <p>The session takes over the result of a command only when its reply has arrived. After an
+ * error, it still has its changes and its new id, and the next save sends the command again.
+ */
 final class Write {
-  /** What the save does to the session's user. */
-  private enum Step { CREATE, KEEP_USER, LOG_IN, END_LOGIN }
+  /** What a save does to the session's user. A stored session may also get a new id. */
+  private enum SaveKind {
+    /** The first save of an anonymous session. */
+    CREATE,
 
-  private final CloakroomSession session;
+    /** The first save of a session that has a user. */
+    CREATE_WITH_LOGIN,
+
+    /** A stored session keeps its user, or stays anonymous. */
+    MERGE,
+
+    /** A stored anonymous session gets a user. */
+    LOG_IN,
+
+    /** A user's session passes to another user. */
+    SWITCH_USER,
+
+    /** A user's session goes on anonymously. */
+    REMOVE_USER
+  }
+
   private final Backend backend;
-  private final Visit visit;
-  private final Stored read;
-  private final Map<String, byte[]> changes;
-  private final String user;
-  private final Step step;
-  private final boolean renews;
+  private final CloakroomSession session;
+  private final RequestState requestState;
 
-  /**
-   * Plans a save.
-   *
-   * @param isEarly true before Spring's own save, when attributes may not be serializable yet
-   */
-  Write(Backend backend, CloakroomSession session, boolean isEarly) {
+  /** The session before this save. */
+  private final Stored read;
+
+  /** The fields to change. A null value deletes its field. */
+  private final Map<String, byte[]> changes;
+
+  /** The user after this save, or an empty string. */
+  private final String user;
+
+  private final SaveKind kind;
+
+  /** Whether the application has called {@code changeSessionId} on a stored session. */
+  private final boolean hasNewId;
+
+  private Write(Backend backend, CloakroomSession session, Stored read,
+      Map<String, byte[]> changes, String user) {
     this.backend = backend;
     this.session = session;
-    visit = session.visit();
-    read = session.stored();
-    changes = changes(isEarly);
-    user = userAfter(backend, session, changes.keySet());
+    this.read = read;
+    this.changes = changes;
+    this.user = user;
+    requestState = session.requestState();
+    kind = classifySave(read, user);
+    hasNewId = read.isSaved() && !session.getId().equals(read.id());
+  }
+
+  /** Works out what a save must send. */
+  static Write plan(Backend backend, CloakroomSession session, Saver.Timing timing) {
+    Stored read = session.stored();
+    Map<String, byte[]> changes = changedFields(backend.settings(), session, timing);
+    String user = session.userAfter(changes.keySet());
     if (!user.isEmpty() && read.isExpiredLogin() && !session.hasFreshId()) {
       session.changeSessionId(); // An id that expireNow has ended must not be reused for a login.
     }
-    renews = read.handle() != null && !session.getId().equals(read.id());
-    if (read.handle() == null) {
-      step = Step.CREATE;
-    } else if (user.equals(read.user())) {
-      step = Step.KEEP_USER;
-    } else {
-      step = read.user().isEmpty() ? Step.LOG_IN : Step.END_LOGIN;
-    }
+    return new Write(backend, session, read, changes, user);
   }
 
-  /** Returns the unsaved changes by field name. A null value deletes its field. */
-  private Map<String, byte[]> changes(boolean isEarly) {
-    boolean isNew = read.handle() == null;
-    boolean savesReads = isNew || backend.settings().saveMode() != SaveMode.ON_SET_ATTRIBUTE;
-    Map<String, byte[]> changed = session.attributes().changes(read, savesReads, isEarly);
-    boolean appliesPending = read.fields().containsKey(Stored.PENDING) && !session.isListed();
-    if (appliesPending) {
-      changed.put(Stored.PENDING, null);
+  private static SaveKind classifySave(Stored read, String user) {
+    if (!read.isSaved()) {
+      return user.isEmpty() ? SaveKind.CREATE : SaveKind.CREATE_WITH_LOGIN;
+    }
+    if (user.equals(read.user())) {
+      return SaveKind.MERGE;
+    }
+    if (!read.hasUser()) {
+      return SaveKind.LOG_IN;
+    }
+    return user.isEmpty() ? SaveKind.REMOVE_USER : SaveKind.SWITCH_USER;
+  }
+
+  /** Returns the changed attributes, and the private fields that change with them. */
+  private static Map<String, byte[]> changedFields(
+      Settings settings, CloakroomSession session, Saver.Timing timing) {
+    Stored read = session.stored();
+    Attributes attributes = session.attributes();
+    boolean isNew = !read.isSaved();
+    boolean savesReads = isNew || settings.saveMode() != SaveMode.ON_SET_ATTRIBUTE;
+    Set<String> names = savesReads ? attributes.readOrAssigned() : attributes.assigned();
+    Map<String, byte[]> changes = attributes.changes(names, read, timing);
+
+    boolean appliesPendingChange = read.hasPendingChange() && !session.isListed();
+    if (appliesPendingChange) {
+      changes.put(Stored.PENDING, null);
     }
     if (isNew) {
-      changed.put(Stored.CREATED, Stored.digits(session.getCreationTime().toEpochMilli()));
+      changes.put(Stored.CREATED, Stored.digits(session.getCreationTime().toEpochMilli()));
     }
     long seconds = session.getMaxInactiveInterval().getSeconds();
-    long storedSeconds = read.interval(backend.settings().timeout()).getSeconds();
-    if (isNew || appliesPending || seconds != storedSeconds) {
-      changed.put(Stored.INTERVAL, Stored.digits(seconds));
+    long storedSeconds = read.interval(settings.timeout()).getSeconds();
+    if (isNew || appliesPendingChange || seconds != storedSeconds) {
+      changes.put(Stored.INTERVAL, Stored.digits(seconds));
     }
-    return changed;
-  }
-
-  /** Returns a session's user after the given fields change. */
-  static String userAfter(Backend backend, CloakroomSession session, Set<String> changed) {
-    Stored read = session.stored();
-    boolean mayDiffer = read.handle() == null || changed.contains(Stored.PENDING)
-        || Attributes.namesUser(changed) || Attributes.namesUser(session.attributes().assigned);
-    String user = mayDiffer ? session.resolveUser() : read.user();
-    boolean onlyNameDiffers = !user.equals(read.user()) && !user.isEmpty()
-        && !read.user().isEmpty() && !changed.contains(PRINCIPAL_NAME_INDEX_NAME)
-        && (!changed.contains(Security.CONTEXT) || session.attributes().hasSamePrincipal());
-    return onlyNameDiffers && hasUnstableName(backend, read) ? read.user() : user;
-  }
-
-  /** Whether the principal's name differs on each read, as it does with {@code Object.toString}. */
-  private static boolean hasUnstableName(Backend backend, Stored stored) {
-    Supplier<String> read = () -> CloakroomSession.named(backend, stored, "").resolveUser();
-    return !read.get().equals(read.get());
+    return changes;
   }
 
   boolean isLogin() {
-    return step != Step.KEEP_USER && !user.isEmpty();
+    return kind == SaveKind.CREATE_WITH_LOGIN || kind == SaveKind.LOG_IN || switchesUser();
   }
 
-  /** Whether this is a visitor's new session, whose cookie could replace a newer one. */
-  boolean isWithheld() {
-    return step == Step.CREATE && user.isEmpty() && session.isOwn() && visit.isLate();
+  boolean switchesUser() {
+    return kind == SaveKind.SWITCH_USER;
   }
 
-  /** Whether this may just move a login to a new id, although that login has ended elsewhere. */
-  boolean isCopyOfLostLogin() {
-    return isLogin() && visit.hasLostLogin && !visit.hasCredential && !session.isListed();
+  boolean createsAnonymousSession() {
+    return kind == SaveKind.CREATE;
   }
 
-  /** Sends the commands that are needed, and returns false if the session has ended. */
-  boolean send(boolean touches) {
-    if (step == Step.KEEP_USER && !renews && !touches && changes.isEmpty()) {
+  /** Sends the commands. Returns false if the session has ended, or has another request's id. */
+  boolean send() {
+    if (session.isListed()) {
+      return updateListedSession();
+    }
+    boolean hasNothingToSend =
+        kind == SaveKind.MERGE && changes.isEmpty() && !hasNewId && !session.needsExtending();
+    if (hasNothingToSend) {
       return true;
     }
-    if (isLogin() && read.user().isEmpty() && session.isOwn()) {
-      // The browser's earlier device ends first, so that it does not count toward a session limit.
-      backend.remembered().forgetCookies(visit);
-    }
-    if (renews || step == Step.END_LOGIN) {
-      backend.oldKeys().delete(read.id());
-    }
-    keepConcurrentChanges();
-    prepareExpiry();
-    String handle = renews ? renewAndSave() : save();
+    String handle = switch (kind) {
+      case CREATE -> create();
+      case CREATE_WITH_LOGIN -> startNewSession();
+      case MERGE -> hasNewId ? renew() : merge();
+      case LOG_IN -> logIn();
+      case SWITCH_USER -> switchUser();
+      case REMOVE_USER -> removeUser();
+    };
     if (handle == null) {
       return false;
     }
-    if (step != Step.CREATE && !handle.equals(read.handle())) {
+    if (read.isSaved() && !handle.equals(read.handle())) {
       // Publish no end event for the old handle: to Spring, this is still the same session.
       backend.events().known().end(read.handle());
     }
-    store(new Stored(session.getId(), handle, user, read.version(),
+    setStored(new Stored(session.getId(), handle, user, read.version(),
         session.getLastAccessedTime(), read.fieldsAfter(changes)));
     return true;
   }
 
-  /** Updates a listed session, and returns false if it has ended. */
-  boolean sendByHandle(boolean touches) {
+  /** Stores a new anonymous session. */
+  private String create() {
+    applyConcurrentChanges(previousSession());
+    return save(allFields(), idleTimeout(), "LOGOUT", "REPLACE");
+  }
+
+  /** Stores a login in a new session. */
+  private String startNewSession() {
+    endDevicesOfRememberCookies();
+    applyConcurrentChanges(previousSession());
+    addLoginFields();
+    return save(allFields(), idleTimeout(), loginOptions(), "REPLACE");
+  }
+
+  /** Sends only what this request has changed, by the rule "saves merge". */
+  private String merge() {
+    applyConcurrentChanges(previousSession());
+    skipFieldsUpdatedElsewhere();
+    List<Object> options = mergeOptions();
+    if (user.isEmpty()) {
+      return save(options, ifHandle());
+    }
+    // SEEN upholds the rule "an update of all sessions stays". Only a user's sessions get updates.
+    return backend.records().withSeen(read.version(), seen -> save(options, ifHandle(), seen));
+  }
+
+  /** Merges the changes, and gives the session its new id in the same command. */
+  private String renew() {
+    backend.oldKeys().delete(read.id());
+    applyConcurrentChanges(previousSession());
+    skipFieldsUpdatedElsewhere();
+    if (user.isEmpty()) {
+      return rotateSession(mergeOptions(), noAbsoluteTimeout());
+    }
+    changes.putAll(backend.expired().fieldsFor(session.getId()));
+    List<Object> options = mergeOptions();
+    return backend.records().withSeen(
+        read.version(), seen -> rotateSession(options, noAbsoluteTimeout(), seen));
+  }
+
+  /** Gives an anonymous session its user. Spring Security has usually changed the id too. */
+  private String logIn() {
+    endDevicesOfRememberCookies();
+    if (hasNewId) {
+      backend.oldKeys().delete(read.id());
+    }
+    applyConcurrentChanges(previousSession());
+    addLoginFields();
+    List<Object> options = List.of(Records.changing(changes), idleTimeout(), loginOptions());
+    if (hasNewId) {
+      return rotateSession(options, noAbsoluteTimeout());
+    }
+    return save(options, ifHandle(), restartIfIdIsFresh());
+  }
+
+  private String switchUser() {
+    backend.oldKeys().delete(read.id());
+    Reread reread = backend.records().reread(read);
+    applyConcurrentChanges(reread);
+    addLoginFields();
+    return endLogin(loginOptions());
+  }
+
+  private String removeUser() {
+    backend.oldKeys().delete(read.id());
+    Reread reread = backend.records().reread(read);
+    applyConcurrentChanges(reread);
+    return endLogin(List.of("LOGOUT"));
+  }
+
+  /**
+   * Ends the session's login, and continues under a new handle. All fields are replaced, so that
+   * the data of two users never merge. SESSION.ROTATE cannot end a login, so a new id takes a
+   * command of its own.
+   */
+  private String endLogin(List<Object> userOptions) {
+    assert read.hasUser() : "there is a login to end";
+    if (hasNewId) {
+      String handle = rotateSession();
+      if (handle == null) {
+        return null;
+      }
+    }
+    return save(
+        allFields(), idleTimeout(), userOptions, ifHandle(), "REPLACE", restartIfIdIsFresh());
+  }
+
+  /** Moves the session to its new id. The old id stops working at once. */
+  private String rotateSession(Object... options) {
+    assert hasNewId : "a rotation needs a new id";
+    boolean isRotated = backend.records().rotate(read, session.getId(), options);
+    if (!isRotated) {
+      return null;
+    }
+    requestState.idsWithoutSession.add(read.id());
+    // If a second command follows and fails, the next save must start from the new id.
+    setStored(read.withId(session.getId()));
+    return read.handle();
+  }
+
+  private String save(Object... options) {
+    return backend.records().save(session.getId(), options);
+  }
+
+  /**
+   * Changes a session by its handle, because a listing does not know its id. A logout or a new
+   * timeout needs that id, so it is stored as a {@linkplain Stored#PENDING pending change}.
+   */
+  private boolean updateListedSession() {
     Assert.isTrue(!isLogin(),
         "A listed session cannot get another principal name: delete the session instead");
-    if (changes.containsKey(Stored.INTERVAL)) {
-      // Start the new timeout now, as the user may have been active since the session was read.
-      long seconds = Records.secondsOf(session.getMaxInactiveInterval());
-      changes.put(Stored.PENDING, Stored.digits(Instant.now().plusSeconds(seconds).toEpochMilli()));
-    } else if (user.isEmpty() && !read.fields().containsKey(Stored.PENDING)) {
-      changes.put(Stored.PENDING, Stored.digits(Long.MAX_VALUE));
-    }
+    addPendingChange();
     Records records = backend.records();
     if (!changes.isEmpty()) {
       long count = records.update(read.user(), List.of("HANDLE", read.handle()), changes);
       if (count == 0) {
         return false;
       }
-      if (read.handle().equals(visit.handleOf(read.user()))) {
-        visit.acceptUpdate(records, changes);
+      if (read.handle().equals(requestState.ownHandleOf(read.user()))) {
+        requestState.applyOwnUpdate(records, changes);
       }
     }
-    if (touches) {
-      records.commands().inNamespace("CHECK", "TOUCH", "USERS", 1, read.user(), read.handle());
+    if (session.needsExtending()) {
+      records.extend(read.user(), read.handle());
     }
     session.setStored(read.withChanges(changes));
     return true;
   }
 
-  private void store(Stored stored) {
+  private void addPendingChange() {
+    if (changes.containsKey(Stored.INTERVAL)) {
+      // Start the new timeout now, as the user may have been active since the session was read.
+      long seconds = Records.secondsOf(session.getMaxInactiveInterval());
+      changes.put(Stored.PENDING, Stored.digits(Instant.now().plusSeconds(seconds).toEpochMilli()));
+    } else if (user.isEmpty() && !read.hasPendingChange()) {
+      changes.put(Stored.PENDING, Stored.digits(Stored.NO_DEADLINE));
+    }
+  }
+
+  private void setStored(Stored stored) {
     session.setStored(stored);
     backend.events().known().remember(stored);
   }
 
-  /** Covers the saves that SEEN cannot protect, because they copy a session. */
-  private void keepConcurrentChanges() {
-    Reread source = session.isOwn() ? visit.ended : null;
-    if (step == Step.END_LOGIN) {
-      source = backend.records().reread(read);
-    }
-    if (source != null) {
-      Map<String, byte[]> newer =
-          source.concurrentChanges(read.fieldsAfter(changes), user, session.attributes());
-      changes.putAll(newer);
-      newer.keySet().forEach(session.attributes()::forget);
-    }
-    if (step == Step.KEEP_USER && session.isOwn()) {
-      changes.keySet().removeAll(visit.updatedElsewhere);
+  /** Ends the browser's earlier device first, so that it does not count toward a session limit. */
+  private void endDevicesOfRememberCookies() {
+    if (session.isOwn()) {
+      backend.remembered().forgetCookies(requestState);
     }
   }
 
-  /** Writes the fields of {@link ExpiredSessions}. */
-  private void prepareExpiry() {
-    if (isLogin() || (renews && !user.isEmpty())) {
-      changes.putAll(backend.expired().fieldsFor(session.getId()));
+  /** Returns the ended session whose data this one may have copied, or null. */
+  private Reread previousSession() {
+    return session.isOwn() ? requestState.previousSession : null;
+  }
+
+  /**
+   * Brings copied data up to date. Suppose that this request reads a session, another request takes
+   * a role away, and this request then stores all that it has read. The role would be back, and
+   * SEEN cannot prevent that, because the copy is a new session to the server.
+   *
+   * @param source the session from which the data come, or null to do nothing
+   */
+  private void applyConcurrentChanges(Reread source) {
+    if (source == null) {
+      return;
     }
-    if (isLogin() && session.getAttribute(ExpiredSessions.ATTRIBUTE) != null) {
+    Map<String, byte[]> concurrent =
+        source.concurrentChanges(read.fieldsAfter(changes), user, session.attributes());
+    changes.putAll(concurrent);
+    concurrent.keySet().forEach(session.attributes()::forget);
+  }
+
+  private void skipFieldsUpdatedElsewhere() {
+    if (session.isOwn()) {
+      changes.keySet().removeAll(requestState.updatedElsewhere);
+    }
+  }
+
+  /** Prepares the login for {@link ExpiredSessions}, and clears the traces of an expired one. */
+  private void addLoginFields() {
+    changes.putAll(backend.expired().fieldsFor(session.getId()));
+    if (session.getAttribute(ExpiredSessions.ATTRIBUTE) != null) {
       session.attributes().forget(ExpiredSessions.ATTRIBUTE);
-      Stream.of(ExpiredSessions.ATTRIBUTE, Stored.LOST_USER, Stored.LOST_CONTEXT)
-          .forEach(field -> changes.put(field, null));
+      changes.put(ExpiredSessions.ATTRIBUTE, null);
+      changes.put(Stored.LOST_USER, null);
+      changes.put(Stored.LOST_CONTEXT, null);
     }
   }
 
-  /** SESSION.ROTATE also saves the changes, but it cannot end a login. */
-  private String renewAndSave() {
-    boolean endsLogin = step == Step.END_LOGIN;
-    List<Object> options = endsLogin ? List.of() : List.of(options(), "ABS", Records.SECONDS_MAX);
-    boolean isRenewed = keepingUpdates(
-        seen -> backend.records().rotate(read, session.getId(), options, seen));
-    if (!isRenewed) {
-      return null;
-    }
-    visit.deadIds.add(read.id());
-    store(read.withId(session.getId()));
-    return endsLogin ? save() : read.handle();
+  private List<Object> allFields() {
+    return Records.changing(read.fieldsAfter(changes));
   }
 
-  private String save() {
-    List<Object> options = options();
-    if (step != Step.CREATE) {
-      options.add(List.of("IFHANDLE", read.handle()));
-    }
-    if (replaces()) {
-      options.add("REPLACE");
-    }
-    if ((step == Step.LOG_IN || step == Step.END_LOGIN) && session.hasFreshId()) {
-      // RESTART lets the strict-login policy accept a login to a stored session. That is safe here,
-      // because this request generated the session id.
-      options.add("RESTART");
-    }
-    return keepingUpdates(
-        seen -> backend.records().save(session.getId(), options, seen));
-  }
-
-  /** Whether all fields are sent, so that the data of two users never merge. */
-  private boolean replaces() {
-    return step == Step.CREATE || step == Step.END_LOGIN;
-  }
-
-  /** Adds SEEN if an update can conflict with the save. */
-  private <T> T keepingUpdates(java.util.function.Function<List<Object>, T> command) {
-    return step == Step.KEEP_USER && !user.isEmpty()
-        ? backend.records().withSeen(read.version(), command) : command.apply(List.of());
-  }
-
-  private List<Object> options() {
-    List<Object> options =
-        new ArrayList<>(Records.changing(replaces() ? read.fieldsAfter(changes) : changes));
-    if (step != Step.KEEP_USER || changes.containsKey(Stored.INTERVAL)) {
-      options.add(List.of("IDLE", Records.secondsOf(session.getMaxInactiveInterval())));
-    }
-    if (isLogin()) {
-      options.add(List.of("USER", user, visit.authAge(user)));
-      options.add(session.isOwn() ? visit.meta() : List.of());
-    } else if (step != Step.KEEP_USER) {
-      options.add("LOGOUT");
+  private List<Object> mergeOptions() {
+    List<Object> options = new ArrayList<>(Records.changing(changes));
+    if (changes.containsKey(Stored.INTERVAL)) {
+      options.add(idleTimeout());
     }
     return options;
+  }
+
+  private List<Object> loginOptions() {
+    assert !user.isEmpty() : "a login has a user";
+    List<Object> meta = session.isOwn() ? requestState.metaOption() : List.of();
+    return List.of("USER", user, requestState.authAgeOption(user), meta);
+  }
+
+  private List<Object> idleTimeout() {
+    return List.of("IDLE", Records.secondsOf(session.getMaxInactiveInterval()));
+  }
+
+  /** Spring's sessions end only when they are idle. */
+  private static List<Object> noAbsoluteTimeout() {
+    return List.of("ABS", Records.SECONDS_MAX);
+  }
+
+  /** Makes a SAVE do nothing unless the id still opens the very session that was read. */
+  private List<Object> ifHandle() {
+    assert read.isSaved() : "only a stored session has a handle";
+    return List.of("IFHANDLE", read.handle());
+  }
+
+  /**
+   * The policy strict-login refuses a login that keeps its id, because an attacker may have chosen
+   * that id. RESTART lifts this check, which is safe if this request has generated the id.
+   */
+  private List<Object> restartIfIdIsFresh() {
+    return session.hasFreshId() ? List.of("RESTART") : List.of();
   }
 }

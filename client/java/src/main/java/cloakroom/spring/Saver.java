@@ -1,0 +1,248 @@
+package cloakroom.spring;
+
+import java.util.Map;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.dao.DataAccessException;
+import org.springframework.session.events.SessionCreatedEvent;
+
+/**
+ * One save of a session, from Spring's call to its outcome. {@link Write} has the commands. This
+ * class decides whether they are sent, and what follows if the session has ended ({@link
+ * #saveEndedSession}) or a command fails ({@link #handleFailure}).
+ */
+record Saver(Backend backend, CloakroomSession session, Saver.Timing timing) {
+  /** Who has asked for a save. */
+  enum Timing {
+    /** Spring or the application. */
+    REGULAR,
+
+    /**
+     * The store, to learn whether a login is refused while the request can still react. Attributes
+     * that cannot be serialized yet are left to the regular save, which follows.
+     */
+    EARLY
+  }
+
+  /** What a save does when it finds that its session has ended. */
+  private enum AfterEnd {
+    /** The request neither logs out, nor logs in under a new id. */
+    DROP_CHANGES,
+
+    /** The request has removed the user. */
+    LOG_OUT,
+
+    /** The request logs in, and its session was anonymous. */
+    LOG_IN_WITH_READ_DATA,
+
+    /** The request logs in after its earlier login has ended, and it has checked a credential. */
+    LOG_IN_WITH_NEW_DATA,
+
+    /** The request logs in without a credential, so it may just be storing the ended login. */
+    DROP_LOGIN
+  }
+
+  private static final Log LOG = LogFactory.getLog(CloakroomSession.class);
+
+  void save() {
+    if (session.hasDeviceToResume() && session.willHaveUser()) {
+      session.resumeDevice();
+    }
+    if (session.isLive()) {
+      deleteIfExpired();
+    }
+    try {
+      if (session.isLive()) {
+        saveLiveSession();
+      }
+      // This follows at once if the save above has just found the session ended.
+      if (session.hasEndedElsewhere() && session.isOwn()) {
+        saveEndedSession();
+      }
+    } catch (DataAccessException error) {
+      handleFailure(error);
+    }
+    if (!session.isLive()) {
+      // Spring sets a cookie when the id has changed. It would replace the cookie that the browser
+      // may have got from another request's renewal or login.
+      session.discardNewId();
+    }
+  }
+
+  /** Deletes a session that the application has expired in one of Spring's ways. */
+  private void deleteIfExpired() {
+    if (session.wasTimedOutByApplication()) {
+      backend.logouts().delete(session);
+    } else if (session.wasExpiredByRegistry()) {
+      backend.expired().leaveNotice(session.stored(), session.getMaxInactiveInterval());
+      backend.logouts().delete(session);
+    }
+  }
+
+  private void saveLiveSession() {
+    boolean isStillLive = write();
+    if (!isStillLive) {
+      session.markEndedElsewhere();
+      LOG.info("A save has found its session ended, or under a new id");
+    }
+  }
+
+  /** Stores the changes. Returns false if the session has ended, or its login is dropped. */
+  private boolean write() {
+    final boolean isNew = !session.stored().isSaved();
+    Write write = Write.plan(backend, session, timing);
+    if (wouldReplaceNewerCookie(write)) {
+      return true; // The session stays unsaved, so GuardedIdResolver sets no cookie.
+    }
+    if (wouldRestoreEndedLogin(write)) {
+      dropLogin("its session has ended");
+      return false;
+    }
+    boolean isSaved = write.send();
+    if (!isSaved) {
+      return false;
+    }
+    session.markSaved(timing);
+    if (isNew) {
+      return publishCreation();
+    }
+    if (write.switchesUser() && session.isOwn()) {
+      session.requestState().onUserSwitch.run();
+    }
+    return true;
+  }
+
+  /**
+   * The rule "a replaced id starts no session". A request leaves the browser just before a login's
+   * new cookie arrives there. It finds no session under its old id, and the application creates
+   * one. The cookie of that anonymous session would replace the login's.
+   */
+  private boolean wouldReplaceNewerCookie(Write write) {
+    return write.createsAnonymousSession() && session.isOwn()
+        && session.requestState().cookieWasReplaced();
+  }
+
+  /**
+   * The rule "what has ended stays ended". A request reads a user's session, and another request
+   * logs it out. The first one then invalidates the session and copies its attributes into a new
+   * one. The security context is among them, so storing the copy would undo the logout.
+   */
+  private boolean wouldRestoreEndedLogin(Write write) {
+    RequestState requestState = session.requestState();
+    return write.isLogin() && !session.isListed()
+        && requestState.loginEndedElsewhere && !requestState.hasCheckedCredential;
+  }
+
+  /** Tells listeners of a new session. Returns false if it ends before their changes are saved. */
+  private boolean publishCreation() {
+    backend.events().publish(new SessionCreatedEvent(backend.events(), session));
+    if (timing == Timing.EARLY) {
+      return true; // The regular save will store what the listeners have changed.
+    }
+    return write();
+  }
+
+  /**
+   * Handles a save after another request has ended the session or replaced its id. By the rule
+   * "what has ended stays ended", the changes are dropped without an error, and the response sets
+   * no cookie. Only a logout or a login still has an effect.
+   */
+  private void saveEndedSession() {
+    AfterEnd action = classifyAfterEnd();
+    switch (action) {
+      // The session may live on under another request's new id: "a logout ends all ids".
+      case LOG_OUT -> backend.records().destroyByHandle(session.stored());
+      case LOG_IN_WITH_READ_DATA -> startNewSession(session.stored().fields());
+      case LOG_IN_WITH_NEW_DATA -> {
+        session.attributes().keepOnlyAssigned();
+        startNewSession(Map.of());
+      }
+      case DROP_LOGIN -> dropLogin("its session has ended");
+      default -> {
+        assert action == AfterEnd.DROP_CHANGES : action;
+      }
+    }
+  }
+
+  private AfterEnd classifyAfterEnd() {
+    Stored read = session.stored();
+    if (!session.willHaveUser()) {
+      return read.isSaved() && read.hasUser() ? AfterEnd.LOG_OUT : AfterEnd.DROP_CHANGES;
+    }
+    if (!session.hasFreshId()) {
+      return AfterEnd.DROP_CHANGES;
+    }
+    if (read.isSaved() && !read.hasUser()) {
+      return AfterEnd.LOG_IN_WITH_READ_DATA;
+    }
+    if (!Attributes.namesUser(session.attributes().assigned())) {
+      return AfterEnd.DROP_CHANGES; // The request has only changed the id of the ended login.
+    }
+    return session.requestState().hasCheckedCredential
+        ? AfterEnd.LOG_IN_WITH_NEW_DATA : AfterEnd.DROP_LOGIN;
+  }
+
+  /** Stores the login in a new session, which has these fields besides the request's changes. */
+  private void startNewSession(Map<String, byte[]> fields) {
+    assert session.hasFreshId() : "the new session gets an id that this request has generated";
+    Stored previous = session.stored();
+    if (session.getId().equals(previous.id())) {
+      session.changeSessionId();
+    }
+    session.restartWith(fields);
+    try {
+      write();
+    } finally {
+      if (!session.stored().isSaved()) {
+        // The login has failed. Go back to the ended session, from which a repeated save starts.
+        session.setStored(previous);
+        session.markEndedElsewhere();
+      }
+    }
+  }
+
+  private void dropLogin(String reason) {
+    session.dropLogin();
+    LOG.warn("A login is dropped, because " + reason + " during its request. To log in after "
+        + "another service has reset the password, call CloakroomSessionRepository.beginLogin");
+  }
+
+  /**
+   * Handles a failed command. Spring saves the session again before it shows the error page.
+   *
+   * <p>If the server has refused the changes, they are discarded, or that second save would fail
+   * too. After any other error they stay, along with a login's new id.
+   *
+   * <p>That is how the rule "a lost reply logs nobody out" is upheld when {@link Commands} has
+   * given up. The server may have stored the login, but its reply never came, so the new id is
+   * unconfirmed. The error fails the request. The second save sends the same command with the same
+   * ids, which takes effect only once, and if it succeeds, Spring sets the new cookie. If it fails
+   * too, the browser keeps its old cookie, which opens nothing if the server did replace its id.
+   * This is the permitted difference "an unknown outcome can lose the session".
+   */
+  private void handleFailure(DataAccessException error) {
+    String code = Commands.codeOf(error);
+    if (code.equals("REVOKED")) {
+      dropLogin("its user was logged out everywhere");
+      return;
+    }
+    LoginRefusedException refusal = LoginRefusedException.of(error);
+    if (refusal != null) {
+      throw refuseLogin(refusal);
+    }
+    if (code.equals("TOOBIG") || code.equals("QUOTA")) {
+      session.discardChanges();
+    }
+    throw error;
+  }
+
+  /** Undoes a refused login, and returns the exception to throw. */
+  private RuntimeException refuseLogin(LoginRefusedException refusal) {
+    boolean isBySpringSecurity = session.isOwn() && session.attributes().hasSecurityContext();
+    session.discardChanges();
+    if (!isBySpringSecurity) {
+      return refusal;
+    }
+    return Security.failLogin(refusal, session.requestState());
+  }
+}
