@@ -16,7 +16,7 @@ from ._errors import Error, RefreshPending, warn
 from ._redis_py import CLIENT_ERRORS
 from ._replies import named, text, texts
 from ._store import send
-from ._wire import Plan, Word, option
+from ._wire import Plan, Arg, option
 
 Headers = list[tuple[str, str]]
 
@@ -62,11 +62,11 @@ class DeviceOptions:
     session_cookie: str = ""
     attributes: str = ""
 
-    def checks(self, cookies: Mapping[str, str]) -> list[Word]:
+    def checks(self, cookies: Mapping[str, str]) -> list[Arg]:
         """The options of SESSION.GET that enforce the binding."""
         return ["DEVICE", cookies.get(self.cookie, ""), *["REPORTONLY"] * self.report_only]
 
-    def beside(self, session_cookie: str, flags: Mapping[str, Any]) -> "DeviceOptions":
+    def for_session_cookie(self, session_cookie: str, flags: Mapping[str, Any]) -> "DeviceOptions":
         """Returns options with the device cookie's name and the session cookie's scope. Raises
         ValueError if browsers would reject that cookie."""
         if not self.binds:
@@ -212,7 +212,7 @@ class DeviceCheck:
             headers.append(self._set_cookie("", 0))
         if self._guest and not core.guest_cookie and not core.is_guest:
             headers.append(self._set_cookie("", 0, GUEST))
-        if core.refused and core.wait_headers:
+        if core.refused_token and core.wait_headers:
             headers += core.wait_headers
         elif self._wait and not self._has_failed:
             headers.append(self._set_cookie("", 0, _WAIT))

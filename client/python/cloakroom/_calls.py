@@ -6,18 +6,18 @@ from typing import Any, Literal
 from uuid import UUID
 
 from . import _replies as read
-from ._context import noting
+from ._context import recording_revocation
 from ._errors import WrongDevice
 from ._presented import presented_tokens
 from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
 from ._updates import Rules, Update, request_sessions
-from ._wire import Awaiting, Blocking, Plan, Planning, Sender, Word, call, listed, option, paired
+from ._wire import Awaiting, Blocking, Plan, Planning, Sender, Arg, call, listed, option, paired
 
 Id = str | int
-Fields = Mapping[str, Word]
+Fields = Mapping[str, Arg]
 
 
-def _paging(cursor: str | None, count: int | None) -> list[Word]:
+def _paging(cursor: str | None, count: int | None) -> list[Arg]:
     return option("CURSOR", cursor) + option("COUNT", count)
 
 
@@ -83,12 +83,12 @@ class _Sessions(Sender):
         """Ends all of a user's sessions except the token `keep`. Returns how many have ended."""
         command = "SESSION.REVOKE", self.namespace, user, "ALL"
         cores = [own._core for own in request_sessions(str(user))
-                 if own._room.namespace == self.namespace]
+                 if own._client.namespace == self.namespace]
         for core in cores:
             if core.token != keep:
                 yield from core.read_before_revocation()
         spared = next((core for core in cores if core.token == keep), None)
-        with noting(command):
+        with recording_revocation(command):
             if spared:
                 return (yield from spared.end_other_devices())
             return int((yield [*command, *option("EXCEPT", keep)]))
@@ -138,7 +138,7 @@ class _Ids(Sender):
         return [UUID(read.text(reply)) for reply in replies]
 
 
-def _only(fields: Collection[str] | None) -> list[Word]:
+def _only(fields: Collection[str] | None) -> list[Arg]:
     return [] if fields is None else listed("FIELDS", fields) or ["FIELDS", 0]
 
 
@@ -154,7 +154,7 @@ class _Users(Sender):
         return None if reply is None else read.user(reply)
 
     @call
-    def find_user(self, field: str, value: Word, *,
+    def find_user(self, field: str, value: Arg, *,
                   fields: Collection[str] | None = None) -> Plan[User | None]:
         """Finds a user by the value of a unique field."""
         reply = yield ["USER.FIND", self.namespace, field, value, *_only(fields)]
@@ -170,7 +170,7 @@ class _Users(Sender):
     @call
     def delete_user(self, id: Id) -> Plan[bool]:
         """Deletes a user and ends their sessions. Returns False if there was no such user."""
-        with noting(command := ("USER.DELETE", self.namespace, id)):
+        with recording_revocation(command := ("USER.DELETE", self.namespace, id)):
             return bool((yield command))
 
     @call
@@ -182,7 +182,7 @@ class _Users(Sender):
                    fields: Collection[str] | None = None,
                    match: Mapping[str, str] | None = None) -> Plan[Page[User]]:
         """Returns a page of users. `match` maps fields to globs, of which one must match."""
-        clauses = [word for clause in (match or {}).items() for word in ("MATCH", *clause)]
+        clauses = [arg for clause in (match or {}).items() for arg in ("MATCH", *clause)]
         reply = yield ["USER.SCAN", self.namespace, *_paging(cursor, count), *clauses,
                        *_only(fields)]
         return read.page(reply, read.user)

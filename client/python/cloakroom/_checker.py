@@ -16,7 +16,7 @@ from ._errors import warn
 from ._own_clients import copy_client
 from ._redis_py import NO_PERMISSION
 from ._replies import VALID_UNTIL, named
-from ._wire import Awaiting, Word, without_blocking
+from ._wire import Awaiting, Arg, without_blocking
 
 Reason = Literal["ended", "reauth", "unavailable"]
 # A framework's own check of many sessions. For each, it returns a reason to close, or None.
@@ -51,9 +51,9 @@ class Watched:
         self.outage = None
 
 
-def check_command(namespace: str, batch: list[Watched], option: Word) -> list[Word]:
+def check_command(namespace: str, batch: list[Watched], option: Arg) -> list[Arg]:
     return ["SESSION.CHECK", namespace, option, "USERS", len(batch),
-            *(word for each in batch for word in (each.user, each.handle))]
+            *(arg for each in batch for arg in (each.user, each.handle))]
 
 
 @contextlib.asynccontextmanager
@@ -73,8 +73,8 @@ class Checker:
     """Checks the watched sessions of one event loop, and owns their Pub/Sub subscription. The
     checker stops when no watched session is left."""
 
-    def __init__(self, room: Awaiting, check_every: float, max_outage: float) -> None:
-        self._room, self._check_every, self._max_outage = room, check_every, max_outage
+    def __init__(self, sender: Awaiting, check_every: float, max_outage: float) -> None:
+        self._sender, self._check_every, self._max_outage = sender, check_every, max_outage
         self.loop = asyncio.get_running_loop()
         self._by_handle: dict[bytes, set[Watched]] = {}
         self._due: set[Watched] = set()
@@ -155,7 +155,7 @@ class Checker:
                     self._warn_once("SESSION.LIST", error)
 
     async def _end_unless_prolonged(self, watched: Watched, now: float) -> None:
-        _, devices = await self._room.send("SESSION.LIST", self._room.namespace, watched.user,
+        _, devices = await self._sender.send("SESSION.LIST", self._sender.namespace, watched.user,
                                            "COUNT", _DEVICES_MAX)
         for device in map(named, devices):
             if device["handle"] == watched.handle:
@@ -212,9 +212,9 @@ class Checker:
             await asyncio.sleep(min(_RETRY_S, self._max_outage / 4))
 
     async def _marks(self, batch: list[Watched]) -> list[int | None]:
-        command = check_command(self._room.namespace, batch, "PARTIAL")
+        command = check_command(self._sender.namespace, batch, "PARTIAL")
         try:
-            return await asyncio.wait_for(self._room.send(*command), _REPLY_S)
+            return await asyncio.wait_for(self._sender.send(*command), _REPLY_S)
         except Exception as error:
             self._warn_once("SESSION.CHECK", error)
             return [_UNKNOWN] * len(batch)
@@ -223,7 +223,7 @@ class Checker:
         while self.running:
             pause = _RETRY_S
             try:
-                async with _private_client(self._room.client) as client:
+                async with _private_client(self._sender.client) as client:
                     await self._listen(client, client.pubsub())
             except Exception as error:
                 self._warn_once("SUBSCRIBE", error)
@@ -244,7 +244,7 @@ class Checker:
                     raise TimeoutError(f"No reply within {_REPLY_S} s")
                 asked_at, confirmed = time.monotonic(), False
                 await without_blocking(client, pubsub.subscribe,
-                                       f"__sessions__:{self._room.namespace}")
+                                       f"__sessions__:{self._sender.namespace}")
             message = await without_blocking(client, lambda: pubsub.get_message(timeout=0.5))
             if message and message["type"] == "subscribe":
                 if confirmed or not self._subscribed:

@@ -53,7 +53,7 @@ def shared() -> Context | None:
 
 
 @contextlib.contextmanager
-def noting(command: Sequence[object]) -> Iterator[None]:
+def recording_revocation(command: Sequence[object]) -> Iterator[None]:
     """Records a command if it is a revocation, even if it fails: it may still have run."""
     try:
         yield
@@ -62,8 +62,8 @@ def noting(command: Sequence[object]) -> Iterator[None]:
 
 
 def _note(command: Sequence[object]) -> None:
-    name, *words = (each.decode("utf-8", "surrogateescape") if isinstance(each, bytes)
+    name, *args = (each.decode("utf-8", "surrogateescape") if isinstance(each, bytes)
                     else str(each) for each in command[:4])
-    if name.upper() in _REVOKING and "HANDLE" not in map(str.upper, words[2:]):
+    if name.upper() in _REVOKING and "HANDLE" not in map(str.upper, args[2:]):
         current = _current.get(None) or Context()
-        current._revocations = *current._revocations[-_REVOCATIONS_MAX:], (monotonic(), words[:2])
+        current._revocations = *current._revocations[-_REVOCATIONS_MAX:], (monotonic(), args[:2])

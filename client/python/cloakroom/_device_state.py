@@ -4,14 +4,14 @@ from collections.abc import Sequence
 
 from ._bearer import FindHeader, bearer_id
 from ._errors import RefreshPending
-from ._wire import Word
+from ._wire import Arg
 
 NO_DEVICE = "DEVICE", ""  # The option of SESSION.GET that refuses every bound session.
 
 
 class DeviceState:
     # The request's details, which DeviceCheck fills in.
-    read_options: Sequence[Word] = ()  # The DEVICE and FROM options of SESSION.GET.
+    read_options: Sequence[Arg] = ()  # The DEVICE and FROM options of SESSION.GET.
     has_device_cookie = False
     # The id in the header of a bearer request, which is "" if the client has none yet.
     bearer: str | None = None
@@ -21,11 +21,11 @@ class DeviceState:
     wait_headers: list[tuple[str, str]] | None = None
 
     # The state from which DeviceCheck builds the response headers.
-    refused: str | None = None  # The cookie's token, if it is bound to another device.
+    refused_token: str | None = None  # The cookie's token, if it is bound to another device.
     is_guest = _was_guest = False  # Whether the token belongs in the guest cookie.
     has_logged_in = voids_device_cookie = False
 
-    def take_bearer(self, header: FindHeader, *cookies: str | None) -> None:
+    def detect_bearer(self, header: FindHeader, *cookies: str | None) -> None:
         """Recognizes a bearer request. Call it before DeviceCheck is created.
 
         cookies  the session cookie and the guest cookie, each None if the request lacks it
@@ -41,8 +41,8 @@ class DeviceState:
         return cookie or self.guest_cookie
 
     def _end_guest(self) -> None:
-        self.is_guest, self.refused, self.guest_cookie = False, None, None
+        self.is_guest, self.refused_token, self.guest_cookie = False, None, None
 
     def _require_refresh(self) -> None:
-        if self.refused and self.wait_headers is not None:
+        if self.refused_token and self.wait_headers is not None:
             raise RefreshPending(headers=self.wait_headers)

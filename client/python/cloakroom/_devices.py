@@ -12,7 +12,7 @@ from ._core import RequestSession
 from ._errors import NoSession
 from ._replies import Device, Ended
 from ._store import send
-from ._updates import Update, note_session
+from ._updates import Update, register_session
 from ._wire import Blocks, Plan, T, call
 
 
@@ -24,7 +24,7 @@ def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
 class DeviceCalls:
     """The device methods of a session. An anonymous session has no devices."""
 
-    _room: Cloakroom | AsyncCloakroom
+    _client: Cloakroom | AsyncCloakroom
     _core: RequestSession
     _cookie: str | None  # The session cookie that came with the request.
     _device: DeviceCheck | None = None
@@ -33,7 +33,7 @@ class DeviceCalls:
     def wrong_device(self) -> bool:
         """Whether the cookie's session is bound to another device. Until a login or logout, this
         request then has an anonymous guest session."""
-        return self._opened().refused is not None
+        return self._opened().refused_token is not None
 
     @property
     def is_bearer(self) -> bool:
@@ -42,7 +42,7 @@ class DeviceCalls:
 
     @property
     def _plans(self) -> SessionPlans:
-        return SessionPlans(self._room.client, self._room.namespace)
+        return SessionPlans(self._client.client, self._client.namespace)
 
     def _opened(self) -> RequestSession:
         return self._core
@@ -130,13 +130,13 @@ class DeviceCalls:
         own.require_store()
         user = own.user
         # The socket's user may still be logged in, even though its token is no longer valid.
-        if not user and own.hold and (yield from own.hold.is_live()):
-            user = own.hold.user
+        if not user and own.socket_access and (yield from own.socket_access.is_live()):
+            user = own.socket_access.user
         if not user:
             return 0
         yield from own.read_before_revocation()
         count = yield from self._restart_after(
-            user, send("SESSION.REVOKE", self._room.namespace, user, "ALL", resend=False))
+            user, send("SESSION.REVOKE", self._client.namespace, user, "ALL", resend=False))
         own.has_ended = True
         self._drop()
         return count
@@ -147,12 +147,12 @@ class DeviceCalls:
         """Sets and removes keys in all of the user's sessions. Returns the session count."""
         own = yield from self._logged_in()
         own.require_store()
-        if not own.user and own.hold and (yield from own.hold.is_live()):
+        if not own.user and own.socket_access and (yield from own.socket_access.is_live()):
             raise NoSession("NOSESSION the socket's id no longer reaches the session")
         if not own.user:
             return 0
-        note_session(self)  # Register the session, since another thread may have opened it.
-        return (yield from Update(self._room, self._plans.devices, self._room._rules, own.user,
+        register_session(self)  # Register the session, since another thread may have opened it.
+        return (yield from Update(self._client, self._plans.devices, self._client._rules, own.user,
                                   set or {}, remove).run())
 
     @call
@@ -169,7 +169,7 @@ class DeviceCalls:
 
 
 class Devices(DeviceCalls, Blocks):
-    _room: Cloakroom
+    _client: Cloakroom
 
     def _store_login(self) -> None:
         raise NotImplementedError
@@ -180,4 +180,4 @@ class Devices(DeviceCalls, Blocks):
         return self._core
 
     def _run(self, plan: Plan[T]) -> T:
-        return self._room._run(plan)
+        return self._client._run(plan)

@@ -39,13 +39,13 @@ def execute(pool: Any, command: Sequence[Any]) -> Any:
     connection = pool.get_connection(*_POOL_ARGUMENTS)
     try:
         request = [b"*%d\r\n" % len(command)]
-        for word in command:
-            if isinstance(word, str):
-                word = word.encode("utf-8", "surrogateescape")
-            elif type(word) is not bytes:
-                word = (b"%d" % word if type(word) is int else connection.encoder.encode(
-                    word.milliseconds() if type(word) is Age else word))
-            request.append(b"$%d\r\n%b\r\n" % (len(word), word))
+        for arg in command:
+            if isinstance(arg, str):
+                arg = arg.encode("utf-8", "surrogateescape")
+            elif type(arg) is not bytes:
+                arg = (b"%d" % arg if type(arg) is int else connection.encoder.encode(
+                    arg.milliseconds() if type(arg) is Age else arg))
+            request.append(b"$%d\r\n%b\r\n" % (len(arg), arg))
         if is_write(command[0]):
             return attempt()
         return connection.retry.call_with_retry(attempt, lambda error: None)

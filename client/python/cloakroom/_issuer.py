@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from ._arrival import CLOSED, OPENED, RENEWED, UNCLAIMED, Arrival
+from ._request_cookie import CLOSED, OPENED, RENEWED, UNCLAIMED, RequestCookie
 from ._codec import Fields
 from ._context import Context
 from ._device_state import DeviceState
@@ -16,14 +16,14 @@ from ._errors import (CookieNotSendable, Exists, NoSession, Quota, Replaced, Rev
                       VersionConflict, WrongDevice, log)
 from ._format import LIFETIME, MARKS, NEWEST, is_superseded, tag
 from ._lifetimes import SLACK_S, limits, time_left
-from ._migration import Switch
-from ._origin import Origin
+from ._migration import TakeOver
+from ._previous import PreviousSession
 from ._record import Record
 from ._redis_py import NO_PERMISSION
 from ._replies import device, named, page, text
-from ._state import ANONYMOUS, EITHER, LOGGED_IN, UNKNOWN, Snapshot
+from ._state import ANONYMOUS, ID_SEPARATOR, LOGGED_IN, UNKNOWN, Snapshot
 from ._store import Command, may_have_run, send
-from ._wire import Plan, Word, paired
+from ._wire import Plan, Arg, paired
 
 _ADVICE = ("The user was logged out everywhere after this request began. If the request checks or "
            "resets the password only after that, call begin_login() before the check")
@@ -34,16 +34,16 @@ class Issuer(Record, DeviceState):
 
     context: Context
     # The framework sets these two before `open`, if this is the session of a request's cookie. The
-    # cookie is None again after a login. Arrival explains `form`.
-    sent_cookie: str | None = None
+    # cookie is None again after a login. RequestCookie explains `form`.
+    request_cookie: str | None = None
     form: tuple[str, ...] = ()
-    is_late = False  # Whether the request is known to have left before a newer cookie arrived.
+    is_known_late = False  # Whether the request is known to have left before a newer cookie arrived.
     auth_at: int | None = None  # When the credentials for the next login were fetched.
     is_skipped = False  # Whether the option `skip` excludes this request.
     has_ended = False  # Whether this request has ended the browser's session.
     _claim = UNCLAIMED
-    _switch: Switch | None = None
-    _origin: Origin | None = None  # A session that this request has left, and may copy data from.
+    _take_over: TakeOver | None = None
+    _origin: PreviousSession | None = None  # A session that this request has left, and may copy data from.
     _has_joined = False  # Whether the session is that of an earlier twin.
     _spared: str | None = None  # The handle that this request has spared in a revocation.
 
@@ -64,11 +64,11 @@ class Issuer(Record, DeviceState):
 
     def destroy(self, cookie: str) -> Plan[None]:
         """Ends the session that the given cookie value refers to."""
-        for token in cookie.split(EITHER)[:2]:
+        for token in cookie.split(ID_SEPARATOR)[:2]:
             is_own = token in (self.token, self._stale)
-            if is_own and self.hold:
+            if is_own and self.socket_access:
                 self._forget_old(token)
-                count = yield from self.hold.destroy(token)
+                count = yield from self.socket_access.destroy(token)
             else:
                 count = yield from self._destroy(token, is_recent=is_own)
             arrival = self._arrival()
@@ -126,7 +126,7 @@ class Issuer(Record, DeviceState):
     def _can_become(self, user: str) -> bool:
         return self.token is not None and self.user in ("", user)
 
-    def _log_in_first(self, arrival: Arrival, user: str, new: Snapshot,
+    def _log_in_first(self, arrival: RequestCookie, user: str, new: Snapshot,
                       is_reauth: bool) -> Plan[None]:
         """Logs in as the request that replaces the cookie's id. Raises NoSession or Exists if
         another request has done so."""
@@ -138,7 +138,7 @@ class Issuer(Record, DeviceState):
                 if isinstance(error, Replaced) or self._keeps_binding:
                     raise
         # In Django, a twin loses the renewal with which the login begins, but may finish first.
-        if self._claim is OPENED and not self.is_late:
+        if self._claim is OPENED and not self.is_known_late:
             if not self.token or not (yield from self.store.peek(self.token, "NODATA")):
                 raise NoSession("NOSESSION the session has ended meanwhile")
         if is_reauth:
@@ -148,15 +148,15 @@ class Issuer(Record, DeviceState):
 
     def _continue_as(self, user: str, new: Snapshot) -> Plan[None]:
         """Logs the current session in, under a new token."""
-        words = ["USER", user, *self._terms(user, new.lifetime)]
+        args = ["USER", user, *self._terms(user, new.lifetime)]
         if self.user and self._saved.lifetime and new.lifetime is None:
             # Restore the policy's idle timeout, or the previous login's would still apply.
             policy = yield from send("SESSION.POLICY", self.store.namespace)
-            words += limits(named(policy)["idle"])
+            args += limits(named(policy)["idle"])
         token = self.next_token(user)
         # A login replaces the lifetime, which the request may have read from Node's field.
-        notes = {name: new.fields[name] for name in self.store.notes if name in new.fields}
-        rotate = self._rotation(token, new, notes, *words, outdated=[LIFETIME])
+        private = {name: new.fields[name] for name in self.store.private if name in new.fields}
+        rotate = self._rotation(token, new, private, *args, outdated=[LIFETIME])
         # After this request's own revocation, any later one has ended the session, or was made by
         # the same device. So a twin's revocation does not refuse this login.
         is_spared = self._spared == self.handle and self.auth_at is None
@@ -164,9 +164,9 @@ class Issuer(Record, DeviceState):
                                 rotate() if is_spared else self._dated(user, rotate))
         self.has_logged_in = True
         yield from self._correct_copy(self._origin)
-        yield from self._fit()
+        yield from self._fit_lifetime()
 
-    def _find_twin(self, arrival: Arrival, user: str) -> Plan[tuple[str, dict[str, Any]] | None]:
+    def _find_twin(self, arrival: RequestCookie, user: str) -> Plan[tuple[str, dict[str, Any]] | None]:
         """Returns the token that an earlier twin has issued, and its session, if it is current."""
         if token := (yield from arrival.token_of_twin(user)):
             with contextlib.suppress(Replaced, WrongDevice):
@@ -183,15 +183,15 @@ class Issuer(Record, DeviceState):
         # A login that this request has read, and that lives on, has outlasted any revocation.
         if not (is_same and self.user):
             yield from self._check_age(token, head, user)
-        seen = self.seen if is_same else 1
-        words = self._idle(user, new.lifetime) + self._changes(new, {})
-        merge = self.store.keeping_updates(seen, self.store.on, "SET", token, *words)
+        seen = self.seen_version if is_same else 1
+        args = self._idle(user, new.lifetime) + self._changes(new, {})
+        merge = self.store.keeping_updates(seen, self.store.on, "SET", token, *args)
         version = yield from self._issue(token, user, merge)
-        self.handle, self.seen = handle, seen
+        self.handle, self.seen_version = handle, seen
         self.has_logged_in = self._has_joined = True
         yield from self._wrote(token, user, new, version)
         yield from self._leave(None if is_same else previous)
-        yield from self._fit()
+        yield from self._fit_lifetime()
 
     def _check_age(self, token: str, head: dict[str, Any], user: str) -> Plan[None]:
         """Raises Revoked if a revocation may have come between this request's start and its twin's
@@ -208,24 +208,24 @@ class Issuer(Record, DeviceState):
         """Replaces the current session with a new one. If that fails, the current one stays."""
         store, previous = self.store, self._as_origin()
         version = 2 if stand_in else 1
-        words = self._terms(user, new.lifetime) + paired(
+        args = self._terms(user, new.lifetime) + paired(
             "FIELDS", new.fields | self._valid_until(new.lifetime, version))
         token = self.next_token(user) if user or user in self._reserved else None
         command: Command
         if token is None:
-            command = functools.partial(store.create_anonymous, *words)
+            command = functools.partial(store.create_anonymous, *args)
         elif stand_in:
             command = functools.partial(store.first_rotation, stand_in, functools.partial(
-                store.on, "ROTATE", stand_in, "TO", token, "USER", user, *words))
+                store.on, "ROTATE", stand_in, "TO", token, "USER", user, *args))
         else:
             command = functools.partial(send, "SESSION.PUT", store.namespace, token, user, "NX",
-                                        *words)
+                                        *args)
         reply = yield from self._issue(token, user,
                                        self._dated(user, command) if user else command())
         issued = named(reply or ())
         self.detach(self.state)
         self.handle = text(issued.get("handle", b""))
-        self.seen, self._version = version, version - 1
+        self.seen_version, self._version = version, version - 1
         self.has_logged_in = bool(user)
         if self._claim is OPENED:
             self._claim = UNCLAIMED
@@ -233,9 +233,9 @@ class Issuer(Record, DeviceState):
         yield from self._leave(previous)
         end = time.time() + time_left(new.lifetime)
         if not end - 1 <= issued.get("deadline", 0) / 1000 <= end + SLACK_S:
-            yield from self._fit()
+            yield from self._fit_lifetime()
 
-    def _leave(self, previous: Origin | None) -> Plan[None]:
+    def _leave(self, previous: PreviousSession | None) -> Plan[None]:
         """Ends the session that this request had before the current one."""
         yield from self._correct_copy(self._origin or previous)
         if previous is None:
@@ -246,14 +246,14 @@ class Issuer(Record, DeviceState):
             yield from send("SESSION.REVOKE", self.store.namespace, previous.user,
                             "HANDLE", 1, previous.handle)
 
-    def _rotation(self, token: str, new: Snapshot, notes: Fields, *words: Word,
+    def _rotation(self, token: str, new: Snapshot, private: Fields, *args: Arg,
                   outdated: Iterable[str] = ()) -> Command:
         """Prepares the command that saves the session under `token`."""
         assert self.token is not None
         if self._is_tagged:
-            notes = notes | {NEWEST: tag(token)}
+            private = private | {NEWEST: tag(token)}
         return functools.partial(self.store.first_rotation, self.token, functools.partial(
-            self._write, "ROTATE", "TO", token, *words, *self._changes(new, notes, outdated)))
+            self._write, "ROTATE", "TO", token, *args, *self._changes(new, private, outdated)))
 
     def _rotate(self, token: str, user: str, new: Snapshot, rotation: Plan[Any]) -> Plan[None]:
         assert self.token is not None
@@ -303,9 +303,9 @@ class Issuer(Record, DeviceState):
             self._reserved[user] = self.store.tokens.random(beside)
         return self._reserved[user]
 
-    def _arrival(self) -> Arrival | None:
-        return Arrival(self.store, self.sent_cookie, self.form) if self.sent_cookie else None
+    def _arrival(self) -> RequestCookie | None:
+        return RequestCookie(self.store, self.request_cookie, self.form) if self.request_cookie else None
 
     def _forget_old(self, token: str) -> None:
-        if self._switch:
-            self._switch.old.delete(token)
+        if self._take_over:
+            self._take_over.old.delete(token)

@@ -10,7 +10,7 @@ from . import _clock
 from ._codec import Data
 from ._errors import log
 from ._store import Store
-from ._wire import Plan, Word
+from ._wire import Plan, Arg
 
 Lifetime = int | datetime | None  # Seconds, a fixed expiry time, or None for the policy's default.
 
@@ -35,10 +35,10 @@ def timeout(lifetime: Lifetime) -> int:
     return max(math.ceil(min(time_left(lifetime), LONGEST_S)), 1)
 
 
-def limits(lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
+def limits(lifetime: Lifetime, absolute: int | None = None) -> list[Arg]:
     if lifetime is None:
         return []
-    idle: list[Word] = ["IDLE", timeout(lifetime)]
+    idle: list[Arg] = ["IDLE", timeout(lifetime)]
     return idle if absolute is None else [*idle, "ABS", absolute]
 
 

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from ._errors import NoSession, Quota, TooBig, warn
 from ._lifetimes import LONGEST_S, limits
 from ._replies import named
-from ._state import EITHER
+from ._state import ID_SEPARATOR
 from ._store import send
 from ._wire import Plan, paired
 
@@ -18,7 +18,7 @@ MARK = "cloakroom.moved."  # The prefix of the markers' plain keys.
 def _id(namespace: str, cookie: str) -> str:
     """Returns a marker's id. It contains the cookie separator, so no cookie can open or end it."""
     name = f"{namespace} {cookie}".encode("utf-8", "surrogateescape")
-    return MARK + EITHER + hashlib.sha256(name).hexdigest()
+    return MARK + ID_SEPARATOR + hashlib.sha256(name).hexdigest()
 
 
 def read(namespace: str, cookie: str) -> Plan[set[str]]:

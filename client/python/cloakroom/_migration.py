@@ -16,7 +16,7 @@ from ._record import Record
 from ._replies import Stored, named, stored
 from ._state import Snapshot
 from ._store import send
-from ._wire import Plan, Word, paired
+from ._wire import Plan, Arg, paired
 
 # The exceptions that decoders and the option `user` raise for bad data, but never for an outage.
 _BAD_DATA = (ArithmeticError, AttributeError, EOFError, ImportError, LookupError, RecursionError,
@@ -42,13 +42,13 @@ class OldSessions(Protocol):
 
 
 @dataclass
-class Switch:
+class TakeOver:
     old: OldSessions
     at: datetime
     keep: bool
 
 
-def switch_options(take_over: Mapping[str, Any] | None, since: datetime | None,
+def take_over_options(take_over: Mapping[str, Any] | None, since: datetime | None,
                    keep: bool) -> tuple[datetime | None, bool]:
     """Returns `since` and `keep` from the option `take_over`, or from the legacy options."""
     if take_over is None:
@@ -62,13 +62,13 @@ class Migration(Record):
     """Migrates one session from the previous store. If that is permanently impossible, the browser
     gets a new session."""
 
-    def __init__(self, request: Record, switch: Switch, token: str) -> None:
+    def __init__(self, request: Record, switch: TakeOver, token: str) -> None:
         super().__init__(request.store, request._lifetime_of, request._reads_prolong)
-        self.meta, self._switch, self._cookie = request.meta, switch, token
+        self.meta, self._take_over, self._cookie = request.meta, switch, token
 
-    def run(self, checks: Sequence[Word]) -> Plan[Stored | None]:
+    def run(self, checks: Sequence[Arg]) -> Plan[Stored | None]:
         """Migrates the session, unless another request has, and returns it."""
-        old, token = self._switch.old, self._cookie
+        old, token = self._take_over.old, self._cookie
         is_marked = old.is_marked(token)
         found = None if is_marked else self._read_old()
         if found and time_left(found.lifetime) > 0 and not (
@@ -87,7 +87,7 @@ class Migration(Record):
     def _read_old(self) -> Snapshot | None:
         """Reads the old session. An unreadable one is kept, since a setting may be at fault."""
         try:
-            if (data := self._switch.old.read(self._cookie)) is None:
+            if (data := self._take_over.old.read(self._cookie)) is None:
                 return None
             user, lifetime = self.store.user_of(data), self._lifetime_of(data)
             fields = self._valid_until(lifetime, 1) | self.store.codec.portable(data)
@@ -102,9 +102,9 @@ class Migration(Record):
         return None
 
     def _put(self, found: Snapshot) -> Plan[None]:
-        switch, token, namespace = self._switch, self._cookie, self.store.namespace
+        switch, token, namespace = self._take_over, self._cookie, self.store.namespace
         self.token, self.user, self._saved = token, found.named, found
-        since: list[Word] = ["AUTHAT", round(switch.at.timestamp() * 1000)] if self.user else []
+        since: list[Arg] = ["AUTHAT", round(switch.at.timestamp() * 1000)] if self.user else []
         yield from send("SESSION.PUT", namespace, token, self.user, "NX", *since,
                         *self._terms(self.user, found.lifetime), *paired("FIELDS", found.fields))
         keeps = switch.keep
@@ -115,4 +115,4 @@ class Migration(Record):
             keeps &= yield from _markers.add(namespace, token, seconds)
         if not keeps:
             switch.old.delete(token)
-        yield from self._fit()
+        yield from self._fit_lifetime()

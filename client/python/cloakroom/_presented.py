@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ._errors import Replaced
 from ._replies import named, text
 from ._store import send
-from ._wire import Plan, Word
+from ._wire import Plan, Arg
 
 
 class Contents(NamedTuple):
@@ -69,7 +69,7 @@ class PresentedTokens:
     checks  the request's options for SESSION.GET
     """
 
-    def __init__(self, namespace: str, checks: list[Word],
+    def __init__(self, namespace: str, checks: list[Arg],
                  contents: Callable[[], Contents]) -> None:
         self._namespace, self._checks = namespace, checks
         self._contents: Callable[[], Contents] | None = contents
@@ -80,7 +80,7 @@ class PresentedTokens:
     def close(self) -> None:
         self._contents = None
 
-    def checks(self, token: str) -> Plan[list[Word]]:
+    def checks(self, token: str) -> Plan[list[Arg]]:
         """Returns the SESSION.GET options that enforce device binding for this token, if any."""
         if token in self.admitted or not self._contents:
             return []

@@ -9,13 +9,13 @@ from . import _clock
 from ._codec import INTEGER, Data, Fields, fingerprints
 from ._errors import NoSession, Replaced, VersionConflict
 from ._format import MARKS, NEWEST, REPLACED, is_superseded
-from ._hold import Hold
+from ._socket_access import SocketAccess
 from ._lifetimes import LONGEST_S, Lifetime, end_of, fit, limits, time_left, timeout
-from ._origin import Origin, read_latest
+from ._previous import PreviousSession, read_latest
 from ._replies import VALID_UNTIL, Stored, named, text
 from ._state import ANONYMOUS, LOGGED_IN, NEW, SUPERSEDED, Snapshot, State
 from ._store import Store, send
-from ._wire import Plan, Word, listed, paired
+from ._wire import Plan, Arg, listed, paired
 
 _NOTHING = Snapshot({}, {}, "", 0)  # A read-only empty snapshot, shared by all new sessions.
 _NO_KEYS = frozenset[str]()
@@ -37,7 +37,7 @@ class Record:
         # When set, commands go through this object, so that they still work after another request
         # renews the token. It is set for sockets, for streams, and once the response headers are
         # sent.
-        self.hold: Hold | None = None
+        self.socket_access: SocketAccess | None = None
         self._lifetime_of, self._reads_prolong = lifetime, reads_prolong
         self.detach()
 
@@ -48,7 +48,7 @@ class Record:
         self.user = self.handle = ""  # The handle is empty while it is unknown.
         # An update of all devices stays. The server leaves out of each write the keys that were
         # updated after the version `seen`, unless that is 0. This object leaves out `kept`.
-        self.seen, self.kept = 0, _NO_KEYS
+        self.seen_version, self.updated_keys = 0, _NO_KEYS
         self.valid_until: float | None = None  # The expiry time from the VALID_UNTIL field.
         self._unconfirmed: str | None = None  # The new token of a command whose reply was lost.
         # The cookie's token, if another request had already replaced it when the session was read.
@@ -84,10 +84,10 @@ class Record:
         for key, value in self.store.codec.data(fields).items():
             dict.__setitem__(data, key, value)
         self._saved.fields.update(fields)
-        latest = yield from read_latest(self.store, self._peek, self.user, self.seen)
+        latest = yield from read_latest(self.store, self._peek, self.user, self.seen_version)
         if latest and latest.updated is not None:
             own = {key for key in keys if latest.fields.get(key) == fields.get(key)}
-            self.seen, self.kept = latest.version, (self.kept | latest.updated) - own
+            self.seen_version, self.updated_keys = latest.version, (self.updated_keys | latest.updated) - own
 
     def identify(self) -> Plan[None]:
         """Fetches the handle, which the reply to SESSION.PUT lacks."""
@@ -110,7 +110,7 @@ class Record:
         known = self._saved.fields.get(key, b"0")
         own = by + (int(known) if INTEGER.fullmatch(known) else 0)
         # A superseded token must not learn what a renewal has stored.
-        if value != own and not self.hold and (yield from self._is_superseded()):
+        if value != own and not self.socket_access and (yield from self._is_superseded()):
             self.state, value = SUPERSEDED, own
         self._saved.fields[key] = self.store.codec.encode(value)
         self._saved.prints.pop(key, None)
@@ -122,7 +122,7 @@ class Record:
         fields, prints = store.codec.fields(store.storable(data), saved.fields, saved.prints)
         return Snapshot(fields, prints, store.user_of(data), self._lifetime_of(data))
 
-    def _fit(self) -> Plan[None]:
+    def _fit_lifetime(self) -> Plan[None]:
         # Without NOTOUCH, a check of the times would count as a new session's first read.
         return fit(self.store, self._saved.lifetime, lambda: self._read("NODATA", "NOTOUCH"),
                    self._write)
@@ -131,10 +131,10 @@ class Record:
         """Decodes a session, and returns its data. Returns None if the store's internal fields show
         that the token was replaced or the session has expired."""
         user, version, handle, fields = stored
-        if is_superseded(token, fields) and not (self.hold and self.hold.follows(token)):
+        if is_superseded(token, fields) and not (self.socket_access and self.socket_access.follows(token)):
             self._stale = token
-            if self.hold:
-                self.hold.awaits_cookie = True
+            if self.socket_access:
+                self.socket_access.awaits_cookie = True
             return None
         replaced, is_tagged = fields.get(REPLACED, b"").split(), NEWEST in fields
         self.store.hide_private(fields)
@@ -155,17 +155,17 @@ class Record:
             end = end_of(lifetime) if is_outdated else min(end, end_of(lifetime))
         if (time_left(lifetime) if end is None else end - _clock.now()) <= 0:
             with contextlib.suppress(NoSession, VersionConflict):
-                yield from (self.hold or self.store).on("SET", token, "IFVER", version, "ABS", 1)
+                yield from (self.socket_access or self.store).on("SET", token, "IFVER", version, "ABS", 1)
             return None
         fields.pop(VALID_UNTIL, None)
         self.token, self.user, self.handle, self.valid_until = token, user, handle, end
-        self.seen = self._version = version
+        self.seen_version = self._version = version
         self.state, self._replaced = LOGGED_IN if user else ANONYMOUS, replaced
         self._is_tagged = is_tagged
-        if self.hold:
-            self.hold.token = token
+        if self.socket_access:
+            self.socket_access.token = token
         elif not self.can_send_cookie:
-            self.hold = Hold(self.store, token)
+            self.socket_access = SocketAccess(self.store, token)
         self._saved = Snapshot(fields, fingerprints(self.store.storable(data)),
                                self.store.user_of(data), lifetime)
         return data
@@ -179,7 +179,7 @@ class Record:
         False if the absolute timeout or a policy preset caps the timeout and hides that difference.
         """
         try:
-            reply = yield from (self.hold or self.store).on(
+            reply = yield from (self.socket_access or self.store).on(
                 "GET", token, "NOTOUCH", "FIELDS", 1, VALID_UNTIL)
         except NoSession:
             return False
@@ -193,7 +193,7 @@ class Record:
         policy = named((yield from send("SESSION.POLICY", self.store.namespace)))
         return text(policy["preset"]) == "none" or timeout(lifetime) < int(policy["idle"])
 
-    def _idle(self, user: str, lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
+    def _idle(self, user: str, lifetime: Lifetime, absolute: int | None = None) -> list[Arg]:
         """Builds the IDLE and ABS options. A logged-in session that only writes extend gets one
         extra second of idle timeout. `_was_saved_since` uses that second to tell this save from one
         by a worker that does not store the expiry time."""
@@ -205,50 +205,50 @@ class Record:
         assert self.token is not None
         if self.user and not self._reads_prolong:
             meta[VALID_UNTIL] = f"{end_of(new.lifetime):.3f}"
-        notes = paired("META", meta) if meta else []
-        changes = notes + self._changes(new, {})
+        private = paired("META", meta) if meta else []
+        changes = private + self._changes(new, {})
         expected, lifetime = self._version + bool(changes), self._saved.lifetime
         idle = self._idle(self.user, new.lifetime)
-        version = yield from (self._merge(new, in_place, *idle, *notes) if in_place
+        version = yield from (self._merge(new, in_place, *idle, *private) if in_place
                               else self._write("SET", *idle, *changes))
         yield from self._wrote(self.token, self.user, new, version)
-        may_need_cookie = self.can_send_cookie or not self.hold
+        may_need_cookie = self.can_send_cookie or not self.socket_access
         if self.state is LOGGED_IN and version != expected and may_need_cookie:
             if (yield from self._is_superseded()):
                 self.state = SUPERSEDED
         if new.lifetime != lifetime:
-            yield from self._fit()
+            yield from self._fit_lifetime()
 
     def _is_superseded(self) -> Plan[bool]:
         assert self.token is not None
         found = yield from self._read(*MARKS)
         return is_superseded(self.token, named(found["fields"]))
 
-    def _merge(self, new: Snapshot, keys: Sequence[str], *words: Word) -> Plan[Any]:
+    def _merge(self, new: Snapshot, keys: Sequence[str], *args: Arg) -> Plan[Any]:
         """Writes the changes, but skips any key in `keys` that another request has changed."""
         version, saved = self._version, self._saved.fields
         while True:
             with contextlib.suppress(VersionConflict):
                 changes = self._changes(new, {})
-                return (yield from self._change("SET", "IFVER", version, *words, *changes))
+                return (yield from self._change("SET", "IFVER", version, *args, *changes))
             found = yield from self._read("FIELDS", len(keys), *keys)
             if text(found["user"]) != self.user:
                 raise NoSession("NOSESSION the user has logged out meanwhile")
             version, now = found["version"], named(found["fields"])
             saved.update({key: new.fields[key] for key in keys if now.get(key) != saved.get(key)})
 
-    def _as_origin(self) -> Origin | None:
+    def _as_origin(self) -> PreviousSession | None:
         if self.token is None:
             return None
-        return Origin(self.token, self.user, self.handle, self._saved.fields, self.seen, self.kept)
+        return PreviousSession(self.token, self.user, self.handle, self._saved.fields, self.seen_version, self.updated_keys)
 
-    def _correct_copy(self, origin: Origin | None) -> Plan[None]:
+    def _correct_copy(self, origin: PreviousSession | None) -> Plan[None]:
         """After a login has copied the same user's session `origin`, applies that session's
         concurrent changes to the copy."""
         if not (origin and self.user and origin.user == self.user):
             return
         while latest := (yield from origin.latest(self.store)):
-            self.kept |= origin.updated(latest)
+            self.updated_keys |= origin.updated(latest)
             if not (keys := origin.outdated(self._saved.fields, latest)):
                 return
             fields = {key: latest.fields[key] for key in keys & latest.fields.keys()}
@@ -287,50 +287,50 @@ class Record:
             return {VALID_UNTIL: b"[%.3f,%d.0]" % (end, version)}
         return {VALID_UNTIL: codec.encode([round(end, 3), float(version)])}
 
-    def _changes(self, new: Snapshot, notes: Fields, outdated: Iterable[str] = ()) -> list[Word]:
+    def _changes(self, new: Snapshot, private: Fields, outdated: Iterable[str] = ()) -> list[Arg]:
         old = self._saved.fields
         changed = {key: field for key, field in new.fields.items() if field != old.get(key)}
         removed = (old.keys() - new.fields.keys()).union(outdated)
-        for key in self.kept:
+        for key in self.updated_keys:
             changed.pop(key, None)
             removed.discard(key)
-        changed |= notes | self._valid_until(new.lifetime, self._version + 1)
-        words = paired("FIELDS", changed)
-        return listed("DEL", removed) + words if removed else words
+        changed |= private | self._valid_until(new.lifetime, self._version + 1)
+        args = paired("FIELDS", changed)
+        return listed("DEL", removed) + args if removed else args
 
-    def _terms(self, user: str, lifetime: Lifetime) -> list[Word]:
+    def _terms(self, user: str, lifetime: Lifetime) -> list[Arg]:
         """Builds the timeout and metadata options for a new session or a login. The policy's
         absolute timeout is meant for logged-in sessions, so anonymous ones override it."""
         end = timeout(lifetime) if isinstance(lifetime, datetime) else None if user else LONGEST_S
         return [*self._idle(user, lifetime, end), *paired("META", self.meta)]
 
-    def _on(self, command: str, *words: Word, resend: bool = True) -> Plan[Any]:
+    def _on(self, command: str, *args: Arg, resend: bool = True) -> Plan[Any]:
         assert self.token is not None
-        return (self.hold or self.store).on(command, self.token, *words, resend=resend)
+        return (self.socket_access or self.store).on(command, self.token, *args, resend=resend)
 
-    def _change(self, command: str, *words: Word) -> Plan[Any]:
+    def _change(self, command: str, *args: Arg) -> Plan[Any]:
         """Sends a write that undoes no update of all devices. With SEEN, a token that has been
         replaced meanwhile also counts as no reuse."""
-        return self.store.keeping_updates(self.seen, self._on, command, *words)
+        return self.store.keeping_updates(self.seen_version, self._on, command, *args)
 
-    def _peek(self, *words: Word) -> Plan[Data]:
+    def _peek(self, *args: Arg) -> Plan[Data]:
         assert self.token is not None
-        if self.hold:
-            return named((yield from self._on("GET", "NOTOUCH", *words)) or ())
-        return (yield from self.store.peek(self.token, *words))
+        if self.socket_access:
+            return named((yield from self._on("GET", "NOTOUCH", *args)) or ())
+        return (yield from self.store.peek(self.token, *args))
 
-    def _read(self, *words: Word) -> Plan[Data]:
-        if (reply := (yield from self._on("GET", *words))) is None:
+    def _read(self, *args: Arg) -> Plan[Data]:
+        if (reply := (yield from self._on("GET", *args))) is None:
             raise NoSession("NOSESSION the session has ended meanwhile")
         return named(reply)
 
-    def _write(self, command: str, *words: Word) -> Plan[Any]:
+    def _write(self, command: str, *args: Arg) -> Plan[Any]:
         """Sends a write. If the session was logged out, the server requires its version (IFVER) as
         proof that this request read the session after the logout."""
         try:
-            return (yield from self.store.keeping_updates(self.seen, self._on, command, *words))
+            return (yield from self.store.keeping_updates(self.seen_version, self._on, command, *args))
         except VersionConflict:
             if not self.user:
                 with contextlib.suppress(VersionConflict):
-                    return (yield from self._on(command, "IFVER", self._version, *words))
+                    return (yield from self._on(command, "IFVER", self._version, *args))
         raise NoSession("NOSESSION the user has logged out meanwhile")

@@ -111,9 +111,9 @@ def stored(of: dict[str, Any]) -> Stored:
 
 def joined(reply: Any) -> Stored:
     """Parses the reply to SESSION.GET JOINED, and skips its meta."""
-    words = reply[1:].split(reply[:1]) if isinstance(reply, bytes) else reply
-    return (words[0].decode("utf-8", "surrogateescape"), int(words[1]), words[2].decode(),
-            named(words[4 + 2 * int(words[3]):]))
+    args = reply[1:].split(reply[:1]) if isinstance(reply, bytes) else reply
+    return (args[0].decode("utf-8", "surrogateescape"), int(args[1]), args[2].decode(),
+            named(args[4 + 2 * int(args[3]):]))
 
 
 def _meta(of: dict[str, Any]) -> dict[str, str]:

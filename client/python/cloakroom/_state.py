@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from ._codec import Fields, Fingerprints
 from ._lifetimes import Lifetime
 
-EITHER = "~"  # Separates the old and the new token in the cookie after a lost reply.
+ID_SEPARATOR = "~"  # Separates the old and the new token in the cookie after a lost reply.
 
 
 class State(enum.Enum):

@@ -14,7 +14,7 @@ from ._format import PRIVATE
 from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, LOST, NO_PERMISSION, TRY_AGAIN
 from ._replies import VALID_UNTIL, Stored, joined, named, stored, text
 from ._tokens import SERVER_TOKENS, TokenForm
-from ._wire import PAUSE, Plan, T, Word
+from ._wire import PAUSE, Plan, T, Arg
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
 Command = Callable[..., Plan[Any]]  # Sends a command, with any further options as its arguments.
@@ -54,7 +54,7 @@ def may_have_run(error: Exception) -> bool:
     return isinstance(error, LOST) or str(error).startswith(("UNCERTAIN", "NOREPLICAS"))
 
 
-def send(*command: Word, resend: bool = True) -> Plan[Any]:
+def send(*command: Arg, resend: bool = True) -> Plan[Any]:
     """Sends a command, waiting up to a second if the session is moving to another shard. With
     `resend`, it retries once after a lost reply."""
     give_up, lost = None, None
@@ -65,7 +65,7 @@ def send(*command: Word, resend: bool = True) -> Plan[Any]:
             if lost or not resend:
                 raise
             give_up, lost = None, error
-            command = tuple(word for word in command if not isinstance(word, _FirstTry))
+            command = tuple(arg for arg in command if not isinstance(arg, _FirstTry))
         except CLIENT_ERRORS as error:
             # Pass a refused option on, even after a lost reply, so that the caller can omit it.
             if _REFUSAL.search(str(error)):
@@ -88,22 +88,22 @@ class Store:
     codec: Codec
     # Returns the application's secret, from which twins derive their id.
     secret: Callable[[], str | bytes | None] = _no_secret
-    notes: Collection[str] = ()  # The private fields that the framework's session object manages.
+    private: Collection[str] = ()  # The private fields that the framework's session object manages.
     tokens: TokenForm = SERVER_TOKENS
     warned: bool = False  # Whether the warning about a preset's shorter lifetime was logged.
     # Until when the server is taken to lack the options of a release.
     _lacks_until: dict[str, float] = field(default_factory=dict)
 
-    def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
-        return send(f"SESSION.{command}", token, *words, "NS", self.namespace, resend=resend)
+    def on(self, command: str, token: str, *args: Arg, resend: bool = True) -> Plan[Any]:
+        return send(f"SESSION.{command}", token, *args, "NS", self.namespace, resend=resend)
 
-    def read(self, token: str, options: Sequence[Word], touch: bool) -> Plan[Stored | None]:
+    def read(self, token: str, options: Sequence[Arg], touch: bool) -> Plan[Stored | None]:
         """Reads a session for a request. Raises Replaced if the token has just been replaced. Only
         after that time does the token count as reuse."""
-        words = options if touch else ("NOTOUCH", *options)
+        args = options if touch else ("NOTOUCH", *options)
         if not self._lacks_until or self._has(SINCE_0_4):
             try:
-                reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *words,
+                reply = yield from send("SESSION.GET", token, "JOINED", "NOREUSE", *args,
                                         "NS", self.namespace, resend=False)
                 return joined(reply) if reply else None
             except Replaced as replaced:
@@ -111,50 +111,50 @@ class Store:
                     raise
             except ERROR_REPLIES as error:
                 self._note_refusal(SINCE_0_4, error)
-        reply = yield from self.on("GET", token, *words, resend=False)
+        reply = yield from self.on("GET", token, *args, resend=False)
         return stored(named(reply)) if reply else None
 
-    def create_anonymous(self, *words: Word) -> Plan[Any]:
+    def create_anonymous(self, *args: Arg) -> Plan[Any]:
         """SESSION.ANON chooses a slot in a shard that is up, so a token of another form takes that
         slot. Resending the command is harmless, because the extra session simply expires."""
-        reply = yield from send("SESSION.ANON", self.namespace, *words)
+        reply = yield from send("SESSION.ANON", self.namespace, *args)
         if self.tokens is SERVER_TOKENS:
             return reply
         first = text(named(reply)["token"])
         return (yield from self.on("ROTATE", first, "TO", self.tokens.random(first), "GRACE", 0))
 
-    def peek(self, token: str, *words: Word) -> Plan[dict[str, Any]]:
+    def peek(self, token: str, *args: Arg) -> Plan[dict[str, Any]]:
         """Reads a session without extending it or counting reuse. The result is empty if there is
         no session. Raises Replaced if the session has another token."""
-        reply = yield from self.without_reuse("NOREUSE", "GET", token, "NOTOUCH", *words,
+        reply = yield from self.without_reuse("NOREUSE", "GET", token, "NOTOUCH", *args,
                                               resend=False)
         return named(reply or ())
 
-    def without_reuse(self, option: str, command: str, token: str, *words: Word,
+    def without_reuse(self, option: str, command: str, token: str, *args: Arg,
                       resend: bool = True) -> Plan[Any]:
         """Sends a command with NOREUSE or FOLLOW, if the server supports them."""
         return self.or_on_older_server(SINCE_0_4,
-                                       self.on(command, token, *words, option, resend=resend),
-                                       self.on(command, token, *words, resend=resend))
+                                       self.on(command, token, *args, option, resend=resend),
+                                       self.on(command, token, *args, resend=resend))
 
-    def keeping_updates(self, seen: int, command: Command, *words: Word) -> Plan[Any]:
+    def keeping_updates(self, seen: int, command: Command, *args: Arg) -> Plan[Any]:
         """Sends a command with SEEN, unless `seen` is 0 or the server lacks that option."""
         if seen and (not self._lacks_until or self._has(SINCE_0_6)):
             try:
-                return (yield from command(*words, "SEEN", seen))
+                return (yield from command(*args, "SEEN", seen))
             except ERROR_REPLIES as error:
                 self._note_refusal(SINCE_0_6, error)
-        return (yield from command(*words))
+        return (yield from command(*args))
 
-    def first_rotation(self, token: str, rotate: Command, *words: Word) -> Plan[Any]:
+    def first_rotation(self, token: str, rotate: Command, *args: Arg) -> Plan[Any]:
         """Rotates `token`, or raises NoSession if another request has, even to the same new token.
         After a lost reply, the command must succeed although it has replaced the token itself."""
         def after_check() -> Plan[Any]:
             if not (yield from self.peek(token, "NODATA")):
                 raise NoSession("NOSESSION the session has ended meanwhile")
-            return (yield from rotate(*words))
+            return (yield from rotate(*args))
 
-        return self.or_on_older_server(SINCE_0_6, rotate(*words, _FirstTry("NOREUSE")),
+        return self.or_on_older_server(SINCE_0_6, rotate(*args, _FirstTry("NOREUSE")),
                                        after_check())
 
     def or_on_older_server(self, release: str, plan: Plan[T], fallback: Plan[T]) -> Plan[T]:
@@ -211,10 +211,10 @@ class Store:
         """Returns the part of the session data that is stored."""
         if PRIVATE.isdisjoint(data):
             return data
-        return {key: data[key] for key in data if key not in PRIVATE or key in self.notes}
+        return {key: data[key] for key in data if key not in PRIVATE or key in self.private}
 
     def hide_private(self, fields: Fields) -> None:
-        """Removes the private fields, apart from `notes` and VALID_UNTIL."""
+        """Removes the private fields, apart from `private` and VALID_UNTIL."""
         for name in PRIVATE.intersection(fields):
-            if name != VALID_UNTIL and name not in self.notes:
+            if name != VALID_UNTIL and name not in self.private:
                 del fields[name]

@@ -16,7 +16,7 @@ from ._format import EXPIRES, MAX_AGE, PRIVATE, REPLACED, UNDO, undo_with
 from ._redis_py import CLIENT_ERRORS, NO_PERMISSION
 from ._replies import VALID_UNTIL, Device, named
 from ._store import Store, is_profile_of, send
-from ._wire import Plan, Sender, Word, listed, paired
+from ._wire import Plan, Sender, Arg, listed, paired
 
 _SIGNS_OF_A_STORE = {EXPIRES, MAX_AGE, REPLACED, VALID_UNTIL, "_auth_user_id", "_user_id"}
 _OLD_SERVER = re.compile("unknown command|command doesn't exist|needs version")
@@ -29,7 +29,7 @@ class Opened(Protocol):
     _core: RequestSession
 
     @property
-    def _room(self) -> Sender: ...
+    def _client(self) -> Sender: ...
 
     def _users_data(self) -> Data | None: ...
 
@@ -38,7 +38,7 @@ _sessions: contextvars.ContextVar[tuple[weakref.ref[Opened], ...]] = (
     contextvars.ContextVar("cloakroom_sessions", default=()))
 
 
-def note_session(session: Opened) -> None:
+def register_session(session: Opened) -> None:
     _sessions.set((weakref.ref(session), *_sessions.get()[:_SESSIONS_MAX - 1]))
 
 
@@ -63,13 +63,13 @@ class Rules:
 class Update:
     """Validates and applies the changes of one `update_all_devices` call."""
 
-    def __init__(self, room: Sender, devices: Callable[[str | int], Plan[list[Device]]],
+    def __init__(self, sender: Sender, devices: Callable[[str | int], Plan[list[Device]]],
                  rules: Rules, user: str | int, values: Mapping[str, Any],
                  remove: Collection[str]) -> None:
         if not isinstance(values, Mapping) or isinstance(remove, str | bytes):
             raise TypeError("update_all_devices takes a dict of the keys to set, and a list of the "
                             "keys to remove")
-        self._room, self._devices, self._rules, self._user = room, devices, rules, user
+        self._sender, self._devices, self._rules, self._user = sender, devices, rules, user
         self._values = {str(key): value for key, value in values.items()}
         self._remove = [str(key) for key in remove]
 
@@ -94,7 +94,7 @@ class Update:
             for device in (yield from self._devices(self._user)):
                 yield from self._update_undo(device.handle, dict.fromkeys(self._remove) | fields)
         for own in request_sessions(str(self._user)):
-            if (own._room.client is self._room.client and own._room.namespace == store.namespace
+            if (own._client.client is self._sender.client and own._client.namespace == store.namespace
                     and (data := own._users_data()) is not None):
                 yield from own._core.adopt(data, fields, self._remove)
         return count
@@ -148,7 +148,7 @@ class Update:
             if noted_at == version and end <= now:
                 expired.append(handle)
         if expired:
-            yield from send("SESSION.REVOKE", self._room.namespace, self._user,
+            yield from send("SESSION.REVOKE", self._sender.namespace, self._user,
                             *listed("HANDLE", expired))
 
     def _read_all(self) -> Plan[dict[str, tuple[int, Fields]]]:
@@ -163,16 +163,16 @@ class Update:
         found = named((yield from self._send("READ", handle)) or ())
         return found.get("version", 0), named(found.get("fields", ()))
 
-    def _send(self, command: str, *words: Word) -> Plan[Any]:
+    def _send(self, command: str, *args: Arg) -> Plan[Any]:
         try:
-            return (yield from send(f"SESSION.{command}", self._room.namespace, self._user, *words,
+            return (yield from send(f"SESSION.{command}", self._sender.namespace, self._user, *args,
                                     resend=False))
         except CLIENT_ERRORS as error:
             if isinstance(error, NO_PERMISSION):
                 advice = "Grant the account +session.read +session.update"
             elif _OLD_SERVER.search(str(error)):
                 # Every Cloakroom version has SESSION.LIST, so this fails only on plain Redis.
-                yield from send("SESSION.LIST", self._room.namespace, self._user, "COUNT", 1)
+                yield from send("SESSION.LIST", self._sender.namespace, self._user, "COUNT", 1)
                 advice = "Upgrade all nodes to Cloakroom 0.5.0 or later"
             else:
                 raise

@@ -13,7 +13,7 @@ from . import _clock
 from ._checker import Checker, Reason, Watched, check_command
 from ._devices import DeviceCalls, Devices
 from ._errors import Replaced, log, warn
-from ._hold import Hold
+from ._socket_access import SocketAccess
 from ._replies import text
 from ._store import send
 from ._wire import Awaiting, Blocking, Plan, Sender, call
@@ -76,16 +76,16 @@ class _Watcher:
 
     async def _start(self, watch: _Watch, session: DeviceCalls, on_end: OnEnd) -> None:
         """Starts watching the session by its handle, which unlike its token survives renewals."""
-        core, room = session._core, Awaiting(watch.client, watch.namespace)
+        core, sender = session._core, Awaiting(watch.client, watch.namespace)
         user, token = core.user, core.token
-        if not user and core.hold and core.hold.awaits_cookie:
+        if not user and core.socket_access and core.socket_access.awaits_cookie:
             await asyncio.sleep(_RECONNECT_PAUSE_S)
             return watch._end(on_end, "reauth")
         if not user or not token:
             return
-        hold = core.hold or Hold(core.store)
+        hold = core.socket_access or SocketAccess(core.store)
         try:
-            found = await asyncio.wait_for(room._run(hold.describe(token)), self._limits[1])
+            found = await asyncio.wait_for(sender._run(hold.describe(token)), self._limits[1])
         except Replaced:
             return watch._end(on_end, "reauth")
         except Exception as error:
@@ -93,18 +93,18 @@ class _Watcher:
             return watch._end(on_end, "unavailable")
         if text(found.get("user", b"")) != user:
             return watch._end(on_end, "ended")
-        core.hold, audit = hold, session._audit()
+        core.socket_access, audit = hold, session._audit()
         watched = Watched(found["user"], found["handle"], found["mark"],
                           lambda reason: watch._end(on_end, reason) if watch._active else None,
                           core.valid_until, (audit, session) if audit else None)
-        checker = self._checker(room)
+        checker = self._checker(sender)
         watch._active, watch._lifetime_s = (checker, watched), core.seconds()
         checker.add(watched)
 
-    def _checker(self, room: Awaiting) -> Checker:
+    def _checker(self, sender: Awaiting) -> Checker:
         self._checkers = {key: each for key, each in self._checkers.copy().items() if each.running}
-        key = asyncio.get_running_loop(), id(room.client), room.namespace
-        checker = self._checkers[key] = self._checkers.get(key) or Checker(room, *self._limits)
+        key = asyncio.get_running_loop(), id(sender.client), sender.namespace
+        checker = self._checkers[key] = self._checkers.get(key) or Checker(sender, *self._limits)
         return checker
 
 
@@ -116,7 +116,7 @@ class AsyncWatcher(_Watcher):
         if isinstance(session, Devices):
             # Django loads sessions lazily and with blocking I/O, so load this one in a thread.
             await asyncio.to_thread(session._opened)
-        watch = AsyncWatch(session._room.client, session._room.namespace)
+        watch = AsyncWatch(session._client.client, session._client.namespace)
         await self._start(watch, session, on_end)
         return watch
 
@@ -136,7 +136,7 @@ class Watcher(_Watcher):
     def watch(self, session: Devices, on_end: OnEnd) -> Watch:
         """Watches a session. `on_end` runs in the watcher's thread, and must not block."""
         session._opened()
-        watch = Watch(session._room.client, session._room.namespace)
+        watch = Watch(session._client.client, session._client.namespace)
         with self._starting:
             loop = _background_loop(os.getpid())
         asyncio.run_coroutine_threadsafe(self._start(watch, session, on_end), loop).result()

@@ -18,7 +18,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast
 
 from . import _direct
 from ._clock import Age
-from ._context import noting
+from ._context import recording_revocation
 from ._errors import BY_CODE, reword
 from ._own_clients import client_for_loop
 from ._redis_py import (ERROR_REPLIES, Resent, fix_asyncio_hiredis, is_pool_full, library_of,
@@ -27,8 +27,8 @@ from ._versions import REUSES_INTERRUPTED_CONNECTIONS
 
 P = ParamSpec("P")
 T = TypeVar("T")
-Word = str | bytes | int | Age
-Plan = Generator[Sequence[Word], Any, T]
+Arg = str | bytes | int | Age
+Plan = Generator[Sequence[Arg], Any, T]
 PAUSE = ()  # A command generator yields PAUSE to wait briefly.
 _PAUSE_S = 0.02
 _POOL_WAIT_S = 10  # A node holds a command for up to 5 s while a shard has no primary.
@@ -49,17 +49,17 @@ class Client(Protocol):
 redirect: Callable[[Client | None], Client] | None = None
 
 
-def option(name: str, value: Word | None) -> list[Word]:
+def option(name: str, value: Arg | None) -> list[Arg]:
     return [] if value is None else [name, value]
 
 
-def listed(name: str, words: Collection[str] | None) -> list[Word]:
-    if isinstance(words, str):
-        raise TypeError(f"{name} takes a list of names, not the string {words!r}")
-    return [name, len(words), *words] if words else []
+def listed(name: str, args: Collection[str] | None) -> list[Arg]:
+    if isinstance(args, str):
+        raise TypeError(f"{name} takes a list of names, not the string {args!r}")
+    return [name, len(args), *args] if args else []
 
 
-def paired(name: str, pairs: Mapping[str, Word] | None) -> list[Word]:
+def paired(name: str, pairs: Mapping[str, Arg] | None) -> list[Arg]:
     return [name, len(pairs), *itertools.chain(*pairs.items())] if pairs else []
 
 
@@ -81,10 +81,10 @@ async def without_blocking(client: Client, function: Callable[..., Any], *args: 
     return await result if inspect.isawaitable(result) else result
 
 
-def _prepare(client: Any, name: Word, *words: Word) -> Callable[[], Any]:
+def _prepare(client: Any, name: Arg, *args: Arg) -> Callable[[], Any]:
     # Prepares a command that sends and returns bytes, whatever the client's encoding options.
-    encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str)
-               else word.milliseconds() if isinstance(word, Age) else word for word in words]
+    encoded = [arg.encode("utf-8", "surrogateescape") if isinstance(arg, str)
+               else arg.milliseconds() if isinstance(arg, Age) else arg for arg in args]
     options: dict[str, object] = {}
     # Skip NEVER_DECODE if the command has a response callback, as old callbacks reject the option.
     if name not in getattr(client, "response_callbacks", ()):
@@ -117,7 +117,7 @@ class Sender:
     def client(self, client: Client) -> None:
         self._client = client
 
-    def _pause_or_raise(self, error: Exception, command: Sequence[Word], waited_s: float) -> float:
+    def _pause_or_raise(self, error: Exception, command: Sequence[Arg], waited_s: float) -> float:
         """Returns how long to wait for a free connection, since the usual pool has no queue."""
         if is_pool_full(error) and waited_s < _POOL_WAIT_S:
             return random.uniform(0, min(_PAUSE_S + waited_s, _POOL_PAUSE_MAX_S))
@@ -125,7 +125,7 @@ class Sender:
             raise library_of(self.client).ConnectionError(str(error)) from None
         if isinstance(error, ERROR_REPLIES) and (kind := BY_CODE.get(str(error).partition(" ")[0])):
             raise kind(str(error)) from None
-        reword(error, (word for word in command[1:] if word != self.namespace))
+        reword(error, (arg for arg in command[1:] if arg != self.namespace))
         raise error
 
 
@@ -137,12 +137,12 @@ class Planning(Sender):
 
 
 class Blocking(Sender, Blocks):
-    def send(self, *command: Word) -> Any:
+    def send(self, *command: Arg) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
-        with noting(command):
+        with recording_revocation(command):
             return self._send(command, may_bypass=False)
 
-    def _send(self, command: Sequence[Word], may_bypass: bool = True) -> Any:
+    def _send(self, command: Sequence[Arg], may_bypass: bool = True) -> Any:
         client: Any = self.client
         is_direct, waited_s = may_bypass and _direct.is_plain(client), 0.0
         while True:
@@ -171,12 +171,12 @@ class Blocking(Sender, Blocks):
 
 
 class Awaiting(Sender, Awaits):
-    async def send(self, *command: Word) -> Any:
+    async def send(self, *command: Arg) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
-        with noting(command):
+        with recording_revocation(command):
             return await self._send(command)
 
-    async def _send(self, command: Sequence[Word]) -> Any:
+    async def _send(self, command: Sequence[Arg]) -> Any:
         fix_asyncio_hiredis()
         client: Any = redirect(None) if redirect else self._client
         if is_asyncio(client):

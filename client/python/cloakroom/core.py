@@ -16,11 +16,11 @@ from ._core import RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._format import EXPIRES, LIFETIME, MAX_AGE, PRIVATE, TWO_WEEKS, converted_lifetime
-from ._hold import Hold
+from ._socket_access import SocketAccess
 from ._lifetimes import LONGEST_S
 from ._state import ENDED, SUPERSEDED, UNKNOWN
 from ._store import FindUser, Store, id_in
-from ._updates import Rules, note_session
+from ._updates import Rules, register_session
 from ._wire import Awaits, Client, Plan, T, call, is_asyncio
 
 __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
@@ -41,7 +41,7 @@ class Cookie:
 class _Store(Store):
     """A store that takes the user from the server, never from a session field."""
 
-    naming: Store | None = None  # Finds the user in the data, if the option `user` is set.
+    user_finder: Store | None = None  # Finds the user in the data, if the option `user` is set.
 
     def storable(self, data: Data) -> Data:
         return {key: value for key, value in data.items() if key != _USER}
@@ -53,10 +53,10 @@ class _Store(Store):
         super().hide_private(fields)
 
     def data(self, fields: Fields, user: str) -> Data:
-        return Store.data(self.naming or self, fields, user) | {_USER: user}
+        return Store.data(self.user_finder or self, fields, user) | {_USER: user}
 
 
-class _Naming(Store):
+class _UserFinder(Store):
     """Extracts the user id with the `user` option, which must yield an id or a profile."""
 
     def user_of(self, data: Mapping[str, Any]) -> str:
@@ -107,12 +107,12 @@ class _Sessions:
         codec = Codec(serializer.dumps, serializer.loads, loads_array)
         self._store = _Store(namespace, _USER, codec, lambda: secret, (MAX_AGE, EXPIRES))
         if user is not None:
-            self._store.naming = _Naming(namespace, user, codec)
-        self.cloakroom._rules = Rules(self._store.naming or self._store, [_USER],
+            self._store.user_finder = _UserFinder(namespace, user, codec)
+        self.cloakroom._rules = Rules(self._store.user_finder or self._store, [_USER],
                                       is_shared=serializer is json)
 
     def _user_in(self, data: Data) -> str:
-        return self._store.naming.user_of(data) if self._store.naming else ""
+        return self._store.user_finder.user_of(data) if self._store.user_finder else ""
 
     def _lifetime(self, data: Data) -> int | None:
         return data.get(MAX_AGE) or self._idle
@@ -121,17 +121,17 @@ class _Sessions:
 class _Session(DeviceCalls):
     def __init__(self, sessions: _Sessions) -> None:
         self.data: dict[str, Any] = {}
-        self._sessions, self._room = sessions, sessions.cloakroom
+        self._sessions, self._client = sessions, sessions.cloakroom
         self._core = RequestSession(sessions._store, sessions._lifetime)
-        self._notes: Data = {}  # The hidden fields with the cookie's lifetime and expiry time.
-        self._named = ""  # The user according to the stored data.
+        self._private: Data = {}  # The hidden fields with the cookie's lifetime and expiry time.
+        self._stored_user_in_data = ""  # The user according to the stored data.
         self._prolonged = False
-        note_session(self)
+        register_session(self)
 
     @property
     def user(self) -> str | None:
         named = self._sessions._user_in(self.data)
-        is_stored = named == self._named or (named and not self._core.can_send_cookie)
+        is_stored = named == self._stored_user_in_data or (named and not self._core.can_send_cookie)
         return (self._core.user if is_stored else named) or None
 
     @property
@@ -147,7 +147,7 @@ class _Session(DeviceCalls):
             return None
         is_extended = self._prolonged and core.state is not SUPERSEDED
         if value := core.new_cookie or (is_extended and core.token):
-            return Cookie(value, self._notes.get(MAX_AGE, self._sessions._max_age))
+            return Cookie(value, self._private.get(MAX_AGE, self._sessions._max_age))
         return Cookie("", 0) if core.has_ended and core.state is ENDED and self._cookie else None
 
     @property
@@ -165,11 +165,11 @@ class _Session(DeviceCalls):
         if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
             raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
         core, name = self._core, str(user)
-        notes = {MAX_AGE: max_age} if _checked(max_age) else {}
+        private = {MAX_AGE: max_age} if _checked(max_age) else {}
         if core.user not in ("", name):
             self._show({})
         core.auth_at = auth_at
-        yield from self._replace_id(lambda data: core.login(name, data), name, notes)
+        yield from self._replace_id(lambda data: core.login(name, data), name, private)
 
     @call
     def reauth(self) -> Plan[None]:
@@ -179,7 +179,7 @@ class _Session(DeviceCalls):
         has_new_id = yield from self._save_user()
         if not has_new_id:
             self._core.auth_at = None
-            yield from self._replace_id(self._core.reauth, self._core.user, self._notes)
+            yield from self._replace_id(self._core.reauth, self._core.user, self._private)
 
     @call
     def renew(self) -> Plan[None]:
@@ -192,13 +192,13 @@ class _Session(DeviceCalls):
     @call
     def logout(self, *, keep_data: bool = False) -> Plan[None]:
         """Logs the user out. With `keep_data`, the data remains in an anonymous session."""
-        if keep_data and not self._core.refused:
+        if keep_data and not self._core.refused_token:
             with contextlib.suppress(NoSession):
-                yield from self._write(self._core.logout, "", self._notes)
-                if self._named:  # Reload the data, which drops the user's key after the logout.
+                yield from self._write(self._core.log_out, "", self._private)
+                if self._stored_user_in_data:  # Reload the data, which drops the user's key after the logout.
                     self._show(self._core.stored())
                 return
-        yield from self._core.logout()
+        yield from self._core.log_out()
         self._drop()
 
     @call
@@ -221,7 +221,7 @@ class _Session(DeviceCalls):
             yield from self._save(extend=extend_cookie)
         except NoSession:
             # Raise only if changes were lost, not if the save merely extended the cookie.
-            if self._core.has_changed(self._with(self._notes)):
+            if self._core.has_changed(self._with(self._private)):
                 self._show(self._core.stored())
                 raise
         if self._core.has_two_ids:
@@ -231,7 +231,7 @@ class _Session(DeviceCalls):
 
     def _id_in(self, cookie: str | None, header: _bearer.FindHeader | None) -> str | None:
         if header and self._sessions._accepts_bearer:
-            self._core.take_bearer(header, cookie)
+            self._core.detect_bearer(header, cookie)
         return self._core.presented_id(cookie) if self.is_bearer else cookie
 
     def _open(self, cookie: str | None, meta: Mapping[str, str] | None,
@@ -239,8 +239,8 @@ class _Session(DeviceCalls):
         self._cookie, self._core.meta = cookie, meta or {}
         self._core.can_send_cookie = can_set_cookie
         if not can_set_cookie:
-            self._core.hold = Hold(self._core.store)
-        self._core.sent_cookie, self._core.form = cookie, form
+            self._core.socket_access = SocketAccess(self._core.store)
+        self._core.request_cookie, self._core.form = cookie, form
         if cookie:
             self._show((yield from self._core.open(cookie)))
 
@@ -252,27 +252,27 @@ class _Session(DeviceCalls):
     def _save_user(self) -> Plan[bool]:
         """Saves a login or logout made by changing the data. Returns whether the id changed."""
         core, named = self._core, self._sessions._user_in(self.data)
-        if named == self._named or named == core.user:
+        if named == self._stored_user_in_data or named == core.user:
             return False
         if named:
             yield from self._replace_id(lambda data: core.login(named, data), named, {})
         else:
             try:
-                yield from self._write(core.logout, "", self._notes)
+                yield from self._write(core.log_out, "", self._private)
             except NoSession:
-                if core.hold and core.hold.is_out_of_reach:
+                if core.socket_access and core.socket_access.is_out_of_reach:
                     raise
                 self._drop()  # The whole session has ended, not only its login.
         return bool(named)
 
     def _renew(self) -> Plan[None]:
-        return self._replace_id(self._core.renew, self._core.user, self._notes)
+        return self._replace_id(self._core.renew, self._core.user, self._private)
 
     def _save(self, extend: bool = True, create: bool = False) -> Plan[None]:
         """Saves the session. Extends the cookie only if a write confirms that its id is current."""
         yield from self._save_user()
-        core, dated = self._core, self._dated(self._notes)
-        age = dated.get(EXPIRES, 0) - self._notes.get(EXPIRES, float("inf"))
+        core, dated = self._core, self._dated(self._private)
+        age = dated.get(EXPIRES, 0) - self._private.get(EXPIRES, float("inf"))
         if core.token is None:
             if self.data or create:
                 yield from self._write(core.commit, "", dated)
@@ -281,46 +281,46 @@ class _Session(DeviceCalls):
               and not self.is_bearer):
             yield from self._write(core.commit, core.user, dated)
             self._prolonged = True
-        elif core.has_changed(self._with(self._notes)):
-            yield from self._write(core.commit, core.user, self._notes)
+        elif core.has_changed(self._with(self._private)):
+            yield from self._write(core.commit, core.user, self._private)
 
-    def _dated(self, notes: Data) -> Data:
+    def _dated(self, private: Data) -> Data:
         """Returns the hidden fields plus the cookie's expiry time, counted from now."""
-        max_age = notes.get(MAX_AGE, self._sessions._max_age)
-        return notes | {EXPIRES: int(_clock.now()) + max_age} if max_age else notes
+        max_age = private.get(MAX_AGE, self._sessions._max_age)
+        return private | {EXPIRES: int(_clock.now()) + max_age} if max_age else private
 
-    def _with(self, notes: Data) -> Data:
+    def _with(self, private: Data) -> Data:
         """Returns the data to store. The application's keys cannot replace private fields."""
-        return {key: value for key, value in self.data.items() if key not in PRIVATE} | notes
+        return {key: value for key, value in self.data.items() if key not in PRIVATE} | private
 
-    def _write(self, operation: Callable[[Data], Plan[None]], user: str, notes: Data) -> Plan[None]:
-        data = self._with(notes) | {_USER: user}
+    def _write(self, operation: Callable[[Data], Plan[None]], user: str, private: Data) -> Plan[None]:
+        data = self._with(private) | {_USER: user}
         yield from operation(data)
-        self._notes, self._named = notes, self._sessions._user_in(data)
+        self._private, self._stored_user_in_data = private, self._sessions._user_in(data)
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]], user: str,
-                    notes: Data) -> Plan[None]:
+                    private: Data) -> Plan[None]:
         """Saves the session under a new id. On failure, discards the changes so that they cannot be
         saved under the old id later."""
         try:
-            yield from self._write(operation, user, self._dated(notes))
+            yield from self._write(operation, user, self._dated(private))
         except BaseException:
             self._show(self._core.stored())
             raise
 
     def _show(self, stored: Data) -> None:
         stored.pop(_USER, None)
-        self._notes = {key: stored.pop(key) for key in (MAX_AGE, EXPIRES) if key in stored}
+        self._private = {key: stored.pop(key) for key in (MAX_AGE, EXPIRES) if key in stored}
         for key in list(self.data):  # Avoid `clear`, which logs out an ASGI session.
             del self.data[key]
         self.data.update(stored)
-        self._named = self._sessions._user_in(stored)
+        self._stored_user_in_data = self._sessions._user_in(stored)
 
     def _users_data(self) -> Data | None:
         return self.data if self.user == self._core.user else None
 
     def _logs_in_by_data(self) -> bool:
-        return bool(self._named)
+        return bool(self._stored_user_in_data)
 
     def _drop(self) -> None:
         self._core.drop()
@@ -334,7 +334,7 @@ class Session(_Session, Devices):
 class AsyncSession(_Session, Awaits):
     """The async version of `Session`. Concurrent calls run one at a time."""
 
-    _room: AsyncCloakroom
+    _client: AsyncCloakroom
 
     def __init__(self, sessions: "AsyncSessions") -> None:
         super().__init__(sessions)
@@ -344,7 +344,7 @@ class AsyncSession(_Session, Awaits):
         async with self._turn:
             # Let a cancelled call clean up before the next one runs.
             with contextlib.closing(plan):
-                return await self._room._run(plan)
+                return await self._client._run(plan)
 
 
 class Sessions(_Sessions):

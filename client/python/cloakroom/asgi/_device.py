@@ -12,8 +12,8 @@ from ._cookie import cookies_of, decoded, encoded, header
 from ._sockets import Message, Scope, Send
 
 
-async def _run(room: Sender, plan: Plan[T]) -> T:
-    return await Awaiting(room.client, room.namespace)._run(plan)
+async def _run(sender: Sender, plan: Plan[T]) -> T:
+    return await Awaiting(sender.client, sender.namespace)._run(plan)
 
 
 def header_finder(scope: Scope) -> Callable[[str], str]:
@@ -38,16 +38,16 @@ async def respond(answer: Answer, send: Send) -> None:
     await send({"type": "http.response.body", "body": body})
 
 
-async def answer_proof(device: DeviceCheck, room: Sender, scope: Scope, send: Send) -> bool:
+async def answer_proof(device: DeviceCheck, sender: Sender, scope: Scope, send: Send) -> bool:
     """Answers a device proof. Returns False for any other request."""
     if not device.is_proof(scope.get("method"), scope["path"], header_finder(scope)):
         return False
     query = scope.get("query_string", b"").decode("latin-1")
-    await respond(await _run(room, device.answer(header_finder(scope), query)), send)
+    await respond(await _run(sender, device.answer(header_finder(scope), query)), send)
     return True
 
 
-async def with_device_headers(device: DeviceCheck | None, room: Sender, start: Message) -> Message:
-    if device and (added := await _run(room, device.headers())):
+async def with_device_headers(device: DeviceCheck | None, sender: Sender, start: Message) -> Message:
+    if device and (added := await _run(sender, device.headers())):
         return {**start, "headers": encoded(made_private([*decoded(start), *added]))}
     return start

@@ -10,7 +10,7 @@ from .._binding import DeviceCheck, device_options, unavailable
 from .._cookies import is_shared, made_private
 from .._devices import device_meta
 from .._errors import RefreshPending
-from .._hold import Hold
+from .._socket_access import SocketAccess
 from .._presented import PresentedTokens
 from .._store import FindUser
 from .._wire import Client
@@ -60,7 +60,7 @@ class SessionMiddleware:
         self._cookie = CookieFormat(session_cookie, path, domain, same_site, https_only,
                                     partitioned)
         options = device_options(bind_to_device, record_addresses)
-        self._device_options = options and options.beside(session_cookie, {
+        self._device_options = options and options.for_session_cookie(session_cookie, {
             "path": path, "domain": domain, "samesite": same_site.title(),
             "partitioned": partitioned})
         self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer,
@@ -80,7 +80,7 @@ class SessionMiddleware:
 
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
         session, before_headers = self._new_session(scope), scope["type"] == "http"
-        if session._device and await answer_proof(session._device, session._room, scope, send):
+        if session._device and await answer_proof(session._device, session._client, scope, send):
             return
         try:
             await self._open(scope, session)
@@ -114,7 +114,7 @@ class SessionMiddleware:
             if before_headers and (session._core.new_bearer or (
                     session.cookie and session.cookie.value)):
                 headers = self._with_id(scope, session, [("content-type", "text/plain")])
-                await send(await with_device_headers(session._device, session._room, {
+                await send(await with_device_headers(session._device, session._client, {
                     "type": "http.response.start", "status": 500, "headers": encoded(headers)}))
                 await send({"type": "http.response.body", "body": b"Internal Server Error"})
             if session._cleared:
@@ -128,7 +128,7 @@ class SessionMiddleware:
         session = Session(self._sessions)
         session._core.meta = self._meta(scope) or {}
         if self._sessions._accepts_bearer:
-            session._core.take_bearer(header_finder(scope), *self._cookie.presented(scope))
+            session._core.detect_bearer(header_finder(scope), *self._cookie.presented(scope))
         if self._device_options:
             session._device = DeviceCheck(self._device_options, session._core, cookies_of(scope),
                                           header_finder(scope), scope.get("root_path", ""))
@@ -139,7 +139,7 @@ class SessionMiddleware:
         if self._skip and self._skip(scope):
             cookie, session._core.is_skipped = None, True
         elif _is_automatic(scope):
-            session._core.hold = Hold(session._core.store)
+            session._core.socket_access = SocketAccess(session._core.store)
         await session._run(session._open(cookie, session._core.meta, scope["type"] == "http",
                                          form_of(scope)))
         scope["session"] = session
@@ -155,13 +155,13 @@ class SessionMiddleware:
 
     async def _commit(self, scope: Scope, session: Session, start: Message) -> Message:
         headers, inner = decoded(start), scope.get("session")
-        if not isinstance(inner, Session) or inner._room.namespace != session._room.namespace:
+        if not isinstance(inner, Session) or inner._client.namespace != session._client.namespace:
             headers = self._cookie.rename_inner(headers)
         elif inner is session and self._cookie.is_deleted_by(headers):
             session.clear()  # Deleting the cookie is a logout, as with Starlette's signed cookies.
-        cookie = await session._finish(not session._core.hold and not is_shared(headers))
+        cookie = await session._finish(not session._core.socket_access and not is_shared(headers))
         headers = self._with_id(scope, session, headers)
         if cookie or session.accessed:
             headers.append(("vary", "Cookie" + ", Authorization" * self._sessions._accepts_bearer))
-        return await with_device_headers(session._device, session._room,
+        return await with_device_headers(session._device, session._client,
                                          {**start, "headers": encoded(headers)})

@@ -53,11 +53,11 @@ def _settle(session: SessionBase, valid: set[str]) -> Reason:
     """Ends the session after a password change, unless it already has the new password hash or a
     new token. Returns the reason for closing the socket."""
     core, current = session._core, session._new_core()
-    current.hold = core.hold
-    data = session._room._run(current.open(core.token)) if core.token else {}
-    if data.get(auth.HASH_SESSION_KEY) in valid or (core.hold and core.hold.is_replaced):
+    current.socket_access = core.socket_access
+    data = session._client._run(current.open(core.token)) if core.token else {}
+    if data.get(auth.HASH_SESSION_KEY) in valid or (core.socket_access and core.socket_access.is_replaced):
         return "reauth"
-    session._room._run(current.logout())
+    session._client._run(current.log_out())
     return "ended"
 
 

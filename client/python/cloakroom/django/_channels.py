@@ -16,7 +16,7 @@ from .._bearer import NO_ID, with_token
 from .._binding import GUEST, unavailable
 from .._context import Context
 from .._errors import RefreshPending
-from .._hold import Hold
+from .._socket_access import SocketAccess
 from .._presented import PresentedTokens
 from ..asgi._cookie import cookies_of, decoded, encoded, form_of
 from ..asgi._device import answer_proof, contents, respond, with_device_headers
@@ -107,13 +107,13 @@ async def _resolve_session(self: Any) -> None:
         await send(message)
 
     if self.scope["type"] == "websocket":
-        session._core.can_send_cookie, session._core.hold = False, Hold(session._core.store)
+        session._core.can_send_cookie, session._core.socket_access = False, SocketAccess(session._core.store)
     self.real_send = note_headers
     _check_device(session, self.scope)
     if self.scope["type"] == "http" and self.activated:
-        session._core.sent_cookie, session._core.form = session._cookie, form_of(self.scope)
+        session._core.request_cookie, session._core.form = session._cookie, form_of(self.scope)
     # Load a socket's session now rather than lazily, because its device cookie expires.
-    if SOCKET in self.scope or (session._device and session._core.hold):
+    if SOCKET in self.scope or (session._device and session._core.socket_access):
         # Load in a thread, because a migration may query the database.
         await database_sync_to_async(session._opened)()
         await watch_session(self.scope)

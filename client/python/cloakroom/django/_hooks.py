@@ -42,7 +42,7 @@ def _store_login(request: Any = None, **_: Any) -> None:
         return
     session._describe(request)
     if not getattr(request, "resolver_match", None):  # A middleware's login is an automatic one.
-        session._core.forgo_twins()
+        session._core.mark_login_automatic()
     try:
         session._login()
     except Exception:
@@ -92,12 +92,12 @@ def _process_request(self: Any, request: Any) -> Any:
     session._check_device(request)
     if session.is_bearer:  # No other site can make a browser send such a request.
         request._dont_enforce_csrf_checks = True
-    session._core.sent_cookie, session._core.form = session._cookie, (request.method, request.path)
+    session._core.request_cookie, session._core.form = session._cookie, (request.method, request.path)
     if not session._device or not session._device.is_proof(
             request.method, request.path_info, header_finder(request)):
         return None
     session._session_key, session._core.is_skipped = None, True
-    response = response_with(session._room._run(
+    response = response_with(session._client._run(
         session._device.answer(request.headers.get, request.META.get("QUERY_STRING", ""))))
     # Keep Django from logging 403 and 503, which are normal in the binding protocol.
     response._has_been_logged = True
@@ -132,16 +132,16 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
         with contextlib.suppress(Error, *CLIENT_ERRORS):
             session._undo_login()
     if session._core.has_two_ids:
-        session._room._run(session._core.settle_cookie())
+        session._client._run(session._core.settle_cookie())
     if session.is_bearer:
         _send_bearer_token(request, response)
     elif cookie := session._core.new_cookie:
         _send_new_cookie(session, response, cookie)
     if session.accessed and option("BEARER"):
         patch_vary_headers(response, ["Authorization"])
-    if session._core.is_guest or session._core.refused:
+    if session._core.is_guest or session._core.refused_token:
         _move_to_guest_cookie(request, response)
-    if session._device and (added := session._room._run(session._device.headers())):
+    if session._device and (added := session._client._run(session._device.headers())):
         add_headers(response, added)
         patch_cache_control(response, private=True)
     if response.streaming:

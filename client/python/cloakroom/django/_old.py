@@ -48,8 +48,8 @@ class OldEngines:
     because the site's cache may be per-process. Cookies must be alphanumeric, or they could name
     other cache keys."""
 
-    def __init__(self, room: Callable[[], Cloakroom]) -> None:
-        self._room = room
+    def __init__(self, client: Callable[[], Cloakroom]) -> None:
+        self._client = client
 
     @property
     def _cache(self) -> Any:
@@ -86,12 +86,12 @@ class OldEngines:
         if not cookie.isalnum():
             return False
         key = MARK + cookie
-        return bool(self._room().send("EXISTS", key) if self._row(cookie) else self._cache.get(key))
+        return bool(self._client().send("EXISTS", key) if self._row(cookie) else self._cache.get(key))
 
     @_also_in_async_views
     def mark(self, cookie: str, seconds: int) -> None:
         if self._row(cookie):
-            self._room().send("SETEX", MARK + cookie, seconds, 1)
+            self._client().send("SETEX", MARK + cookie, seconds, 1)
         else:
             self._cache.set(MARK + cookie, 1, seconds)
 

@@ -12,7 +12,7 @@ from .._redis_py import CLIENT_ERRORS
 from .._updates import request_sessions
 from ._session import NewPassword, SessionStore
 from ._settings import cloakroom, is_engine, option
-from ._visit import auth_id, note_proof
+from ._visit import auth_id, record_password_check
 
 _STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
 
@@ -40,7 +40,7 @@ def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **
     if not (isinstance(instance, auth.get_user_model())
             and (update_fields is None or "password" in update_fields) and is_engine()):
         return
-    note_proof(instance, monotonic())
+    record_password_check(instance, monotonic())
     if created:
         return
     user = auth_id(instance)

@@ -12,7 +12,7 @@ from .._binding import Answer, Headers, unavailable
 from .._errors import RefreshPending
 from .._presented import Contents, PresentedTokens
 from ._settings import device_settings, option
-from ._visit import Visit, watch_passwords
+from ._visit import RequestState, watch_passwords
 
 
 def header_finder(request: Any) -> Callable[[str], Any]:
@@ -48,9 +48,9 @@ def _contents(request: Any) -> Contents:
     return Contents(headers, values, b"" if is_known else cached.get("_body"))
 
 
-def _begin(request: Any) -> tuple[Visit, PresentedTokens | None]:
+def _begin(request: Any) -> tuple[RequestState, PresentedTokens | None]:
     watch_passwords()
-    context, options = Visit(), device_settings()
+    context, options = RequestState(), device_settings()
     context.request = request
     if not options or not options.binds:
         return context, None
@@ -58,7 +58,7 @@ def _begin(request: Any) -> tuple[Visit, PresentedTokens | None]:
                                     lambda: _contents(request))
 
 
-def _end(context: Visit, presented: PresentedTokens | None, response: Any) -> None:
+def _end(context: RequestState, presented: PresentedTokens | None, response: Any) -> None:
     context.is_shared, context.request = False, None
     if presented and response is not None and response.streaming:
         response._resource_closers.append(presented.close)

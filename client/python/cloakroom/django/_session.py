@@ -26,13 +26,13 @@ from .._devices import Devices, device_meta
 from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
 from .._lifetimes import Lifetime
 from .._state import SUPERSEDED
-from .._updates import note_session
+from .._updates import register_session
 from .._wire import P, Plan, T
 from ._audit import audit
 from ._old import EXPIRY, storable
 from ._requests import header_finder
 from ._settings import configured, device_settings, option
-from ._visit import Visit
+from ._visit import RequestState
 
 _ENDED = "The session has ended during the request."
 
@@ -103,14 +103,14 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._deleted: str | None = None  # The session's former key, once `delete` has been called.
         # The data to fall back to if a server error follows a login or `create`.
         self._fallback: Data | None = None
-        note_session(self)
+        register_session(self)
 
     @functools.cached_property
     def serializer(self) -> Any:
         return import_string(settings.SESSION_SERIALIZER)
 
     @property
-    def _room(self) -> Cloakroom:  # type: ignore[override]
+    def _client(self) -> Cloakroom:  # type: ignore[override]
         """Looks up the client on each use, because storing it would break copying and pickling."""
         return configured()[0]
 
@@ -120,7 +120,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         changes gets a key that is never stored, because applications expect one after a save."""
         core, data = self._core, getattr(self, "_session_cache", {})
         if (data and core.names_new_user(data) if core.token
-                else core.is_late or (core.refused and not core.can_send_cookie)):
+                else core.is_known_late or (core.refused_token and not core.can_send_cookie)):
             return core.next_token(core.store.user_of(data))
         return self._session_key
 
@@ -129,8 +129,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         if key is None:
             return {}
         before = _native(core.stored()) if user else {}
-        seen, kept = core.seen, core.kept
-        data = _native(self._room._run(core.open(key)))
+        seen, kept = core.seen_version, core.updated_keys
+        data = _native(self._client._run(core.open(key)))
         if core.token != key:
             self._session_key = core.token
         if user not in ("", core.user):
@@ -139,13 +139,13 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         elif user and (cache := self._users_data()):
             has_conflict = _refresh(cache, before, data)
             if has_conflict:  # The unsaved change is older than this read, and may undo an update.
-                core.seen, core.kept = seen, kept
+                core.seen_version, core.updated_keys = seen, kept
         return data
 
     def exists(self, session_key: str | None) -> bool:
         other = self._new_core()
         if session_key:
-            self._room._run(other.open(session_key, touch=False))
+            self._client._run(other.open(session_key, touch=False))
         return other.token is not None
 
     def create(self) -> None:
@@ -180,10 +180,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self._admit()
         key, core = self._session_key if session_key is None else session_key, self._core
         if key == core.token:
-            self._room._run(core.logout())
+            self._client._run(core.log_out())
             self._deleted = key
         elif key:
-            self._room._run(core.destroy(key))
+            self._client._run(core.destroy(key))
 
     def flush(self) -> None:
         self.delete()
@@ -213,9 +213,9 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._reauth(may_revive=False)
 
     def _reauth(self, may_revive: bool) -> None:
-        visit = self._core.context
-        if isinstance(visit, Visit) and getattr(visit.request, "session", None) is self:
-            self._describe(visit.request)
+        state = self._core.context
+        if isinstance(state, RequestState) and getattr(state.request, "session", None) is self:
+            self._describe(state.request)
         self._replace_key(functools.partial(self._core.reauth, may_revive=may_revive))
 
     def _replace_key(self, operation: Callable[[Data], Plan[None]]) -> None:
@@ -239,7 +239,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         try:
             self._write(self._core.commit)
-            self[key] = value = self._room._run(self._core.increment(key, by))
+            self[key] = value = self._client._run(self._core.increment(key, by))
         except NoSession as error:
             raise SessionInterrupted(_ENDED) from error
         return value
@@ -278,7 +278,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         """Applies the options that depend on the client: BEARER, and those for devices."""
         if option("BEARER") and not self.is_bearer:
             name = settings.SESSION_COOKIE_NAME
-            self._core.take_bearer(header_finder(request),
+            self._core.detect_bearer(header_finder(request),
                                    *map(request.COOKIES.get, (name, name + GUEST)))
             if self.is_bearer:
                 self._session_key = self._cookie = self._core.bearer or None
@@ -313,7 +313,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _undo_login(self) -> None:
         """In Django, a request that ends with a server error logs nobody in."""
         if self._fallback is not None:
-            self._room._run(self._core.undo_login(self._fallback or None))
+            self._client._run(self._core.undo_login(self._fallback or None))
             self._session_key, self._session_cache = self._core.token, _native(self._fallback)
 
     def _write(self, operation: Callable[[Data], Plan[None]], revert: bool = False) -> None:
@@ -322,11 +322,11 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         core, data = self._opened(), storable(self._session)
         token, user = core.token, core.user
         anonymous = core.stored() if not user and core.names_new_user(data) else {}
-        visit = core.context
-        if isinstance(visit, Visit) and visit.proven:
-            visit.apply_proof(data.get(auth.SESSION_KEY), core.store.user_of(data))
+        state = core.context
+        if isinstance(state, RequestState) and state.valid_passwords:
+            state.apply_password_check(data.get(auth.SESSION_KEY), core.store.user_of(data))
         try:
-            self._room._run(operation(data))
+            self._client._run(operation(data))
         except Exception as error:
             if revert or isinstance(error, (SessionLimit, Blocked, Revoked, CookieNotSendable)):
                 self._session_cache = _native(core.stored())

@@ -24,7 +24,7 @@ from .._calls import Cloakroom
 from .._codec import Codec, plain_json
 from .._devices import Devices
 from .._errors import log
-from .._migration import Switch, switch_options
+from .._migration import TakeOver, take_over_options
 from .._store import Store
 from .._tokens import TokenForm
 from .._updates import Rules
@@ -48,7 +48,7 @@ def is_engine() -> bool:
     return issubclass(import_module(settings.SESSION_ENGINE).SessionStore, Devices)
 
 
-def _client() -> Any:
+def _redis_client() -> Any:
     client = option("CLIENT")
     if client is None:
         cache = caches[settings.SESSION_CACHE_ALIAS]
@@ -72,7 +72,7 @@ def _check_namespace(**_: Any) -> list[Any]:
     """Finds settings that separate sites in Redis, but do not separate Cloakroom sessions."""
     if "NAMESPACE" in getattr(settings, "CLOAKROOM", {}) or not is_engine():
         return []
-    pool = getattr(_client(), "connection_pool", None)
+    pool = getattr(_redis_client(), "connection_pool", None)
     if database := int(getattr(pool, "connection_kwargs", {}).get("db") or 0):
         setting = f"The database number {database}"
     elif settings.CACHES.get(settings.SESSION_CACHE_ALIAS, {}).get("KEY_PREFIX"):
@@ -87,11 +87,11 @@ def _check_namespace(**_: Any) -> list[Any]:
 
 
 @functools.cache
-def configured() -> tuple[Cloakroom, Store, Switch | None]:
+def configured() -> tuple[Cloakroom, Store, TakeOver | None]:
     if unknown := getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys():
         raise ImproperlyConfigured(f"CLOAKROOM has no option {min(unknown)}: {list(_DEFAULTS)}")
     try:
-        at, keep = switch_options(option("TAKE_OVER"), option("SWITCHED_AT"), option("KEEP_OLD"))
+        at, keep = take_over_options(option("TAKE_OVER"), option("SWITCHED_AT"), option("KEEP_OLD"))
     except ValueError as error:
         raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
     if not isinstance(at, datetime | None):
@@ -107,12 +107,12 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
         for warning in _check_namespace():
             if not warning.is_silenced():
                 log().warning("%s %s", warning.msg, warning.hint)
-    room = Cloakroom(_client(), option("NAMESPACE"))
-    store = Store(room.namespace, option("USER"), codec, _secret_key, tokens=_KEYS)
+    client = Cloakroom(_redis_client(), option("NAMESPACE"))
+    store = Store(client.namespace, option("USER"), codec, _secret_key, tokens=_KEYS)
     reserved = auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY, EXPIRY
-    room._rules = Rules(store, reserved,
+    client._rules = Rules(store, reserved,
                         reads_prolong=lambda: bool(settings.SESSION_SAVE_EVERY_REQUEST))
-    return room, store, Switch(OldEngines(cloakroom), at, keep) if at else None
+    return client, store, TakeOver(OldEngines(cloakroom), at, keep) if at else None
 
 
 @functools.cache
@@ -120,7 +120,7 @@ def device_settings() -> DeviceOptions | None:
     try:
         checked(option("BEARER"), "BEARER")
         options = device_options(option("BIND_TO_DEVICE"), option("RECORD_ADDRESSES"), str.upper)
-        return options and options.beside(settings.SESSION_COOKIE_NAME, {
+        return options and options.for_session_cookie(settings.SESSION_COOKIE_NAME, {
             "path": settings.SESSION_COOKIE_PATH, "domain": settings.SESSION_COOKIE_DOMAIN,
             "samesite": settings.SESSION_COOKIE_SAMESITE})
     except ValueError as error:

@@ -19,14 +19,14 @@ from .._context import Context, shared
 _HASHES_MAX = 32  # Limits what a request remembers if it lists many users.
 
 
-class Visit(Context):
+class RequestState(Context):
     """The context of a request that Django is handling. All times are on the monotonic clock."""
 
     is_shared = True
     request: Any = None
     query_began = 0.0  # When the latest query for password hashes was about to run.
     hashes: tuple[tuple[object, float], ...] = ()  # Each fetched hash, with its `query_began`.
-    proven: Mapping[str, float] = {}  # When each user's password is known to have been valid.
+    valid_passwords: Mapping[str, float] = {}  # When each user's password is known to have been valid.
 
     def __getstate__(self) -> dict[str, Any]:
         """Copies and pickles of a session contain neither the request nor a hash."""
@@ -36,14 +36,14 @@ class Visit(Context):
         """Compares by identity, because a later query for the same hash does not make it newer."""
         return next((at for each, at in self.hashes if each is encoded), 0.0)
 
-    def apply_proof(self, auth_id: object, user: str) -> None:
+    def apply_password_check(self, auth_id: object, user: str) -> None:
         """Restarts the age of a login. The option USER may give the user another name."""
-        if at := self.proven.get(str(auth_id)):
+        if at := self.valid_passwords.get(str(auth_id)):
             self.restart(user, at)
 
 
-def _current() -> Visit | None:
-    return context if isinstance(context := shared(), Visit) else None
+def _current() -> RequestState | None:
+    return context if isinstance(context := shared(), RequestState) else None
 
 
 def auth_id(user: Any) -> str:
@@ -51,16 +51,16 @@ def auth_id(user: Any) -> str:
     return str(user._meta.pk.value_to_string(user))
 
 
-def note_proof(user: Any, at: float) -> None:
+def record_password_check(user: Any, at: float) -> None:
     """Records that the request knows the password that the user had at that time."""
-    if at and (visit := _current()):
+    if at and (state := _current()):
         id = auth_id(user)
-        visit.proven = {**visit.proven, id: max(at, visit.proven.get(id, 0.0))}
+        state.valid_passwords = {**state.valid_passwords, id: max(at, state.valid_passwords.get(id, 0.0))}
 
 
 def _fetched_at(user: Any) -> float:
-    visit = _current()
-    return visit.fetched_at(user.password) if visit else 0.0
+    state = _current()
+    return state.fetched_at(user.password) if state else 0.0
 
 
 def _watch_queries(field: Any) -> None:
@@ -69,21 +69,21 @@ def _watch_queries(field: Any) -> None:
     select_format, get_db_converters = field.select_format, field.get_db_converters
 
     def note_query(*args: Any) -> Any:
-        if visit := _current():
-            visit.query_began = monotonic()
+        if state := _current():
+            state.query_began = monotonic()
         return select_format(*args)
 
     def with_note(connection: Any) -> list[Callable[..., Any]]:
-        converters, visit = list(get_db_converters(connection)), _current()
-        if visit:
-            converters.append(functools.partial(_note_hash, visit, visit.query_began))
+        converters, state = list(get_db_converters(connection)), _current()
+        if state:
+            converters.append(functools.partial(_note_hash, state, state.query_began))
         return converters
 
     field.select_format, field.get_db_converters = note_query, with_note
 
 
-def _note_hash(visit: Visit, query_began: float, encoded: object, *_: Any) -> object:
-    visit.hashes = *visit.hashes[-_HASHES_MAX:], (encoded, query_began)
+def _note_hash(state: RequestState, query_began: float, encoded: object, *_: Any) -> object:
+    state.hashes = *state.hashes[-_HASHES_MAX:], (encoded, query_began)
     return encoded
 
 
@@ -94,7 +94,7 @@ def _watch_checks(model: Any) -> None:
     def check_password(user: Any, raw_password: Any) -> Any:
         at, is_correct = _fetched_at(user), check(user, raw_password)
         if is_correct:
-            note_proof(user, at)
+            record_password_check(user, at)
         return is_correct
 
     model.check_password = functools.wraps(check)(check_password)
@@ -105,7 +105,7 @@ def _watch_checks(model: Any) -> None:
     async def acheck_password(user: Any, raw_password: Any) -> Any:
         at, is_correct = _fetched_at(user), await acheck(user, raw_password)
         if is_correct:
-            note_proof(user, at)
+            record_password_check(user, at)
         return is_correct
 
     model.acheck_password = functools.wraps(acheck)(acheck_password)

@@ -17,8 +17,8 @@ from .._core import RequestSession
 from .._devices import device_meta
 from .._errors import NoSession, RefreshPending, warn_of_dropped_save
 from .._format import EXPIRES
-from .._hold import Hold
-from .._migration import Switch, switch_options
+from .._socket_access import SocketAccess
+from .._migration import TakeOver, take_over_options
 from .._presented import PresentedTokens
 from .._state import ENDED, SUPERSEDED, UNKNOWN
 from .._store import FindUser, Store
@@ -31,7 +31,7 @@ from ._old import FlaskSessionKeys
 from ._session import REMEMBER, CloakroomSession, lifetime
 
 # Flask-SocketIO opens the session for each event, always with the environ of the handshake.
-_HOLD = "cloakroom.hold"
+_SOCKET_ACCESS = "cloakroom.socket_access"
 _RESERVED = "_user_id", "_id", "_permanent", "_remember", REMEMBER
 
 
@@ -86,7 +86,7 @@ class CloakroomInterface(SessionInterface):
         self._remember_cookie, self._skip = remember_cookie, skip
         self._accepts_bearer = checked(bearer)
         self._id_headers = ["Cookie", "Authorization"] if bearer else ["Cookie"]
-        self._switched_at, self._keep_old = switch_options(take_over, switched_at, keep_old)
+        self._switched_at, self._keep_old = take_over_options(take_over, switched_at, keep_old)
         self._store = Store(namespace, user, codec(serializer), _secret_key, [EXPIRES])
         self.cloakroom._rules = Rules(self._store, _RESERVED, reads_prolong=_reads_prolong)
         self._device_options = device_options(bind_to_device, record_addresses)
@@ -97,26 +97,26 @@ class CloakroomInterface(SessionInterface):
         name, switch = self.get_cookie_name(app), None
         if self._switched_at:
             old = FlaskSessionKeys(self.cloakroom.client, app.config)
-            switch = Switch(old, self._switched_at, self._keep_old)
+            switch = TakeOver(old, self._switched_at, self._keep_old)
         core = RequestSession(self._store, functools.partial(lifetime, app), switch=switch,
                               reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
         core.meta = self._meta(request)
         if name.startswith("__"):
             self._flags(app)  # Validate the cookie's flags before a login can replace the id.
         if self._accepts_bearer:
-            core.take_bearer(request.headers.get, *map(request.cookies.get, (name, name + GUEST)))
+            core.detect_bearer(request.headers.get, *map(request.cookies.get, (name, name + GUEST)))
         options = self._device_options
         device = self._check_device(app, request, core, options) if options else None
         cookie = core.presented_id(request.cookies.get(name))
         if ANSWER in request.environ or (self._skip and self._skip(request)):
             cookie, core.is_skipped, core.can_send_cookie = None, True, False
         elif is_socket(request):
-            core.hold = request.environ.setdefault(_HOLD, Hold(self._store))
+            core.socket_access = request.environ.setdefault(_SOCKET_ACCESS, SocketAccess(self._store))
             core.can_send_cookie = False
         elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
             # Treat an EventSource like a socket, because its reconnects are not user activity.
-            core.hold = Hold(self._store)
-        core.sent_cookie, core.form = cookie, (request.method, request.path)
+            core.socket_access = SocketAccess(self._store)
+        core.request_cookie, core.form = cookie, (request.method, request.path)
         try:
             session = CloakroomSession(app, request, self.cloakroom, core, cookie)
         except RefreshPending as error:
@@ -125,7 +125,7 @@ class CloakroomInterface(SessionInterface):
             request.environ[PENDING], core.is_skipped = error, True
             session = CloakroomSession(app, request, self.cloakroom, core, None)
         session._device = device
-        if core.hold:
+        if core.socket_access:
             setattr(request, SOCKET_SESSION, session)
         if hasattr(app, "login_manager") and has_request_context():
             session._remember_me = RememberMe(session, f"{name}_fresh", self._remember_cookie,
@@ -159,7 +159,7 @@ class CloakroomInterface(SessionInterface):
             if core.has_two_ids:
                 self.cloakroom._run(core.settle_cookie())
         except NoSession:  # A concurrent logout or login has ended the session.
-            if core.hold and self.cloakroom._run(core.hold.may_live_on()):
+            if core.socket_access and self.cloakroom._run(core.socket_access.may_live_on()):
                 raise
             warn_of_dropped_save()
         finally:  # Set the cookie even after an error, because the session id may have changed.
@@ -171,7 +171,7 @@ class CloakroomInterface(SessionInterface):
 
     def _check_device(self, app: Flask, request: Request,
                       core: RequestSession, options: DeviceOptions) -> DeviceCheck:
-        options = options.beside(self.get_cookie_name(app), self._flags(app))
+        options = options.for_session_cookie(self.get_cookie_name(app), self._flags(app))
         device = DeviceCheck(options, core, request.cookies, request.headers.get,
                              request.script_root)
         if options.binds:

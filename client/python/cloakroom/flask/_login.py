@@ -91,7 +91,7 @@ class RememberMe:
     def before_response(self, response: Any) -> Any:
         """Runs before Flask-Login sets or deletes its "remember me" cookie."""
         session = self._session
-        self._take_wish()
+        self._apply_remember_flag()
         if REMEMBER in session and "_user_id" not in session:
             del session[REMEMBER]
         if not self._own_cookie and (self._old_cookie or self._refreshes()
@@ -103,7 +103,7 @@ class RememberMe:
         session, reopened = self._session, self._reopened
         if session._core.names_new_user(session) and session.get("_remember") != "set":
             session.pop(REMEMBER, None)
-        self._take_wish()
+        self._apply_remember_flag()
         self._reopened = False
         try:
             session._login()
@@ -129,7 +129,7 @@ class RememberMe:
             identify = getattr(session._app, "login_manager")._session_identifier_generator
             session.update(_user_id=user, _fresh=False, _id=identify())
             self._remember()
-            session._core.forgo_twins()
+            session._core.mark_login_automatic()
             auth_at, session.auth_at = session.auth_at, round(self._claim_at.timestamp() * 1000)
             try:
                 with contextlib.suppress(Blocked, Revoked, SessionLimit):
@@ -146,7 +146,7 @@ class RememberMe:
         if not self._may_resume():
             return None
         before, user = dict(session), load_user()
-        session._core.forgo_twins()
+        session._core.mark_login_automatic()
         try:
             session._store_login()
         except (Blocked, Revoked, SessionLimit) as refusal:
@@ -160,7 +160,7 @@ class RememberMe:
         """An automatic login must not overwrite the cookie of a login that has just happened."""
         session, core = self._session, self._session._opened()
         return (core.can_send_cookie and not session.wrong_device
-                and not session._room._run(core.check_late()))
+                and not session._client._run(core.cookie_was_replaced()))
 
     def _old_user(self) -> str | None:
         cookie = self._old_cookie
@@ -169,37 +169,37 @@ class RememberMe:
 
     def _devices_key(self) -> str:
         """Returns the key of the set of devices that had the pre-migration remember cookie."""
-        name = f"{self._session._room.namespace} {self._old_cookie}"
+        name = f"{self._session._client.namespace} {self._old_cookie}"
         return _markers.MARK + hashlib.sha256(name.encode()).hexdigest()
 
     def _note_device(self) -> None:
         session = self._session
         if (user := self._old_user()) and user == str(session.get("_user_id")):
             for own in (each for each in session.devices() if each.current):
-                session._room.send("SADD", self._devices_key(), own.handle)
-                session._room.send("EXPIRE", self._devices_key(), self._duration())
+                session._client.send("SADD", self._devices_key(), own.handle)
+                session._client.send("EXPIRE", self._devices_key(), self._duration())
                 self._noted_devices(own.handle)
 
     def _noted_devices(self, *new: str) -> set[str]:
         """Returns the handles of the devices that had the pre-migration "remember me" cookie, and
         records them in its migration marker."""
-        room, key = self._session._room, self._devices_key()
-        handles = {*new, *(want_bytes(each).decode() for each in room.send("SMEMBERS", key))}
-        marked = room._run(_markers.read(room.namespace, key))
+        client, key = self._session._client, self._devices_key()
+        handles = {*new, *(want_bytes(each).decode() for each in client.send("SMEMBERS", key))}
+        marked = client._run(_markers.read(client.namespace, key))
         if missing := handles - marked:
-            room._run(_markers.add(room.namespace, key, self._duration(), missing))
+            client._run(_markers.add(client.namespace, key, self._duration(), missing))
         return handles | marked
 
     def _has_ended_device(self, user_id: str) -> bool:
-        room, store = self._session._room, self._session._core.store
+        client, store = self._session._client, self._session._core.store
         noted = self._noted_devices()
         user = store.user_of({**self._session, "_user_id": user_id}) or user_id
-        return bool(noted and noted - {each.handle for each in room.devices(user)})
+        return bool(noted and noted - {each.handle for each in client.devices(user)})
 
     def _refreshes(self) -> bool:
         return bool(self._config.get("REMEMBER_COOKIE_REFRESH_EACH_REQUEST"))
 
-    def _take_wish(self) -> None:
+    def _apply_remember_flag(self) -> None:
         """Makes the session long-lived whenever Flask-Login would set its "remember me" cookie."""
         session = self._session
         if not self._own_cookie and "_user_id" in session and (
@@ -239,7 +239,7 @@ def _connect(signal: Any, method: Callable[[RememberMe], None]) -> None:
 def _log_out_socket(app: flask.Flask, **_: Any) -> None:
     session = getattr(flask.request, SOCKET_SESSION, None)
     if session is not None and not isinstance(flask.session, CloakroomSession):
-        session._room._run(session._core.logout())
+        session._client._run(session._core.log_out())
 
 
 def _load_remembered_user(manager: Any, cookie: str) -> object:

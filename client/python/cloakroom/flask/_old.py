@@ -11,7 +11,7 @@ from .._calls import Cloakroom
 from .._codec import Data
 from .._markers import MARK
 from .._redis_py import ERROR_REPLIES
-from .._wire import Client, Word
+from .._wire import Client, Arg
 
 
 class FlaskSessionKeys:
@@ -20,7 +20,7 @@ class FlaskSessionKeys:
     def __init__(self, client: Client, config: Mapping[str, Any]) -> None:
         self._client, self._config = client, config
 
-    def _send(self, command: str, cookie: str, *words: Word, mark: bool = False) -> Any:
+    def _send(self, command: str, cookie: str, *args: Arg, mark: bool = False) -> Any:
         config = self._config
         if config.get("SESSION_USE_SIGNER"):
             signer = Signer(config["SECRET_KEY"], salt="flask-session", key_derivation="hmac")
@@ -30,7 +30,7 @@ class FlaskSessionKeys:
                 return None
         prefix = MARK if mark else config.get("SESSION_KEY_PREFIX", "session:")
         server = Cloakroom(config.get("SESSION_REDIS") or self._client, "")
-        return server.send(command, prefix + cookie, *words)
+        return server.send(command, prefix + cookie, *args)
 
     def read(self, cookie: str) -> Data | None:
         try:

@@ -16,7 +16,7 @@ from .._devices import Devices
 from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
 from .._format import EXPIRES
 from .._state import ENDED, NEW
-from .._updates import note_session
+from .._updates import register_session
 from .._wire import Plan
 
 REMEMBER = "_remember_seconds"  # Flask-Login's key for the "remember me" duration.
@@ -47,18 +47,18 @@ class CloakroomSession(Devices, SecureCookieSession):
     _remember_me: LoginState | None = None  # Set if the application uses Flask-Login.
     _response: Response | None = None  # The response, once the view has returned it.
 
-    def __init__(self, app: Flask, request: Request, room: Cloakroom, core: RequestSession,
+    def __init__(self, app: Flask, request: Request, client: Cloakroom, core: RequestSession,
                  cookie: str | None) -> None:
-        self._app, self._request, self._room, self._core = app, request, room, core
+        self._app, self._request, self._client, self._core = app, request, client, core
         self._cookie = cookie
-        data = room._run(core.open(cookie)) if cookie else {}
+        data = client._run(core.open(cookie)) if cookie else {}
         self._expires: int | None = data.pop(EXPIRES, None)
         self._sent_expires = self._expires
         self._logging_in = False
         self._loaded = data  # The loaded data, minus the keys that have been assigned since.
         super().__init__(data)
         self.new = core.token is None
-        note_session(self)
+        register_session(self)
 
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
@@ -68,16 +68,16 @@ class CloakroomSession(Devices, SecureCookieSession):
         if key == "_id" and self._remember_me:
             self._logging_in = True
             if not self.get("_fresh"):
-                self._core.forgo_twins()
+                self._core.mark_login_automatic()
 
     def pop(self, key: str, *default: Any) -> Any:
         """Removes a key. Removing the user's key logs out, even if the session looks empty because
         of a socket's outdated token or a failed device check. The exception is `_user_id` after a
         failed device check, because Flask-Login also removes that key from suspicious sessions."""
         core = self._core
-        if key == core.store.user and (core.hold and core.hold.token and not core.token
-                                       or core.refused and key != "_user_id"):
-            self._room._run(core.logout())
+        if key == core.store.user and (core.socket_access and core.socket_access.token and not core.token
+                                       or core.refused_token and key != "_user_id"):
+            self._client._run(core.log_out())
         return super().pop(key, *default)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -108,15 +108,15 @@ class CloakroomSession(Devices, SecureCookieSession):
     def clear(self) -> None:
         """Ends the session. If no cookie can be set, empties it instead and keeps its id."""
         core = self._opened()
-        if core.can_send_cookie or core.token is None or core.refused:
-            self._room._run(core.logout())
+        if core.can_send_cookie or core.token is None or core.refused_token:
+            self._client._run(core.log_out())
             self._drop()
         else:
             self._replace({})
             try:
                 self.save()
             except NoSession:  # The save was rejected, but the session may exist under a newer id.
-                self._room._run(core.logout())
+                self._client._run(core.log_out())
                 self._drop()
 
     def save(self) -> None:
@@ -127,7 +127,7 @@ class CloakroomSession(Devices, SecureCookieSession):
     def increment(self, key: str, by: int = 1) -> int:
         """Atomically adds to an integer on the server, so that no concurrent increment is lost."""
         self._commit()
-        self[key] = value = self._room._run(self._core.increment(key, by))
+        self[key] = value = self._client._run(self._core.increment(key, by))
         return value
 
     def _is_unassigned(self, key: str) -> bool:
@@ -143,18 +143,18 @@ class CloakroomSession(Devices, SecureCookieSession):
         """Saves a login. Replaces the id even if the option `user` finds no user."""
         core, self._logging_in = self._core, False
         if not (user := core.store.user_of(self)):
-            core.take_cookie()
+            core.ignore_request_cookie()
             return self.renew()
         self._write(lambda data: core.login(user, data), new_cookie=True, revert_on=(Exception,))
 
     def _logout(self) -> None:
         try:
             if not self._core.store.user_of(self):
-                self._write(self._core.logout)
+                self._write(self._core.log_out)
             if self._core.token:
                 self._commit()
         except NoSession:
-            if self._core.hold and self._core.hold.is_out_of_reach:
+            if self._core.socket_access and self._core.socket_access.is_out_of_reach:
                 raise
             self._drop()
 
@@ -186,7 +186,7 @@ class CloakroomSession(Devices, SecureCookieSession):
                     expires = int(due)
         core.auth_at = self.auth_at
         try:
-            self._room._run(operation(self._data() | ({EXPIRES: expires} if expires else {})))
+            self._client._run(operation(self._data() | ({EXPIRES: expires} if expires else {})))
         except revert_on:
             data = self._core.stored()
             self._expires = data.pop(EXPIRES, None)
@@ -198,7 +198,7 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _needs_extension(self, gain_s: float) -> bool:
         app, response = self._app, self._response
-        return (not self._core.hold and app.session_interface.should_set_cookie(app, self)
+        return (not self._core.socket_access and app.session_interface.should_set_cookie(app, self)
                 and abs(gain_s) > 1 + min(lifetime(app, self), BROWSER_AGE_MAX_S) / 100
                 and not (response and is_shared(response.headers.items())))
 

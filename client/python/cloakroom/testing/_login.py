@@ -74,11 +74,11 @@ def _asgi(client: Any, app: Any, user: str | int, data: Mapping[str, Any]) -> No
     if not (middleware := next(_middlewares(app), None)):
         raise TypeError("The application has no cloakroom.asgi.SessionMiddleware")
     store = middleware._sessions._store
-    data = _naming(store.naming, user, data) if store.naming else data
+    data = _naming(store.user_finder, user, data) if store.user_finder else data
     if not client.base_url.host:
         raise ValueError("The client needs a base_url, for which the cookie is set")
     session = Session(middleware._sessions)  # A blocking session needs no event loop.
-    session._room = Cloakroom(server().client, store.namespace)
+    session._client = Cloakroom(server().client, store.namespace)
     scope = {"type": "http", "scheme": client.base_url.scheme, "method": "GET", "path": "/",
              "query_string": b"", "client": ("127.0.0.1", 0),
              "headers": [(name.lower(), value) for name, value in client.headers.raw]}

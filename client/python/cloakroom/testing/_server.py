@@ -21,10 +21,10 @@ _active: list["Server"] = []  # The stack of active servers. Stores use the last
 class _Client(redis.Redis):  # type: ignore[misc]
     on_reply: Callable[[Command, Any], None]
 
-    def execute_command(self, name: Any, *words: Any, **options: Any) -> Any:
-        reply = super().execute_command(name, *words, **options)
-        first, *rest = name.split()  # Split multi-word command names, as redis-py does.
-        self.on_reply([first.upper(), *rest, *words], reply)
+    def execute_command(self, name: Any, *args: Any, **options: Any) -> Any:
+        reply = super().execute_command(name, *args, **options)
+        first, *rest = name.split()  # Split multi-arg command names, as redis-py does.
+        self.on_reply([first.upper(), *rest, *args], reply)
         return reply
 
 

@@ -25,8 +25,8 @@ class _Step:
     at_ms: int
 
 
-def _text(word: Any) -> str:
-    return text(word) if isinstance(word, bytes) else str(word)
+def _text(arg: Any) -> str:
+    return text(arg) if isinstance(arg, bytes) else str(arg)
 
 
 def _issued(command: Command, reply: Any, send: Send) -> list[str]:
@@ -39,8 +39,8 @@ def _issued(command: Command, reply: Any, send: Send) -> list[str]:
     return tokens + [_text(value) for name, value in pairs if _text(name) in ("token", "handle")]
 
 
-def _renamed(words: Command, names: dict[str, str]) -> list[Any]:
-    return [names.get(_text(word), word) for word in words]
+def _renamed(args: Command, names: dict[str, str]) -> list[Any]:
+    return [names.get(_text(arg), arg) for arg in args]
 
 
 def _now_ms(send: Send) -> int:

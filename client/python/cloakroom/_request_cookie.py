@@ -14,7 +14,7 @@ import enum
 from ._errors import Exists, Replaced
 from ._format import MARKS, is_superseded
 from ._replies import named
-from ._state import EITHER
+from ._state import ID_SEPARATOR
 from ._store import RECENT_S, Store, send
 from ._tokens import SERVER_TOKENS
 from ._wire import Plan
@@ -33,7 +33,7 @@ class Claim(enum.Enum):
 UNCLAIMED, OPENED, RENEWED, CLOSED = Claim.NONE, Claim.OPENED, Claim.RENEWED, Claim.CLOSED
 
 
-class Arrival:
+class RequestCookie:
     """The session cookie with which a request has arrived.
 
     form  the request's method and path, or () if its login can have no twin
@@ -41,7 +41,7 @@ class Arrival:
 
     def __init__(self, store: Store, cookie: str, form: tuple[str, ...]) -> None:
         self._store, self._form = store, form
-        self.ids = cookie.split(EITHER)[:2]  # Once the request has a claim, there is only one.
+        self.ids = cookie.split(ID_SEPARATOR)[:2]  # Once the request has a claim, there is only one.
 
     def first_token(self, user: str) -> str | None:
         """Returns the id that twins share, for a request that has a claim."""
@@ -89,4 +89,4 @@ class Arrival:
     def _stand_in(self, old: str) -> str:
         """The id contains the cookie separator, so no cookie can open or end its session."""
         return SERVER_TOKENS.derived(old, self._store.secret() or b"", self._store.namespace, old,
-                                     prefix=EITHER)
+                                     prefix=ID_SEPARATOR)

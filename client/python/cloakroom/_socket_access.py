@@ -6,12 +6,12 @@ from typing import Any
 from ._errors import NoSession, Replaced
 from ._replies import Stored, named, stored, text
 from ._store import SINCE_0_4, Store, send
-from ._wire import Plan, Word
+from ._wire import Plan, Arg
 
 _COOKIE_IN_TRANSIT_S = 30
 
 
-class Hold:
+class SocketAccess:
     def __init__(self, store: Store, token: str | None = None) -> None:
         self._store = store
         self.token = token  # The socket's token, set once it has opened the session.
@@ -19,7 +19,7 @@ class Hold:
         self.user = self.handle = ""
         # Whether the session data identifies a user although the server considers the session
         # anonymous.
-        self.is_unnamed_login = False
+        self.has_login_in_data = False
         self.is_replaced = False  # Whether the last read found the token replaced.
         self.awaits_cookie = False  # Whether the handshake was sent before a new cookie arrived.
 
@@ -31,18 +31,18 @@ class Hold:
     def follows(self, token: str) -> bool:
         return token == self.token
 
-    def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
+    def on(self, command: str, token: str, *args: Arg, resend: bool = True) -> Plan[Any]:
         """Sends a session command with FOLLOW, so that a replaced token still works. ROTATE is sent
         without FOLLOW, because a stream may rotate its token before sending its headers."""
         if command == "ROTATE":
-            return self._store.on(command, token, *words, resend=resend)
-        return self._store.without_reuse("FOLLOW", command, token, *words, resend=resend)
+            return self._store.on(command, token, *args, resend=resend)
+        return self._store.without_reuse("FOLLOW", command, token, *args, resend=resend)
 
-    def read(self, token: str, *words: Word) -> Plan[Stored | None]:
+    def read(self, token: str, *args: Arg) -> Plan[Stored | None]:
         """Reads the session without extending it."""
         option, self.is_replaced = "FOLLOW" if self.follows(token) else "NOREUSE", False
         try:
-            reply = yield from self._store.without_reuse(option, "GET", token, "NOTOUCH", *words,
+            reply = yield from self._store.without_reuse(option, "GET", token, "NOTOUCH", *args,
                                                          resend=False)
         except Replaced as replaced:
             self.is_replaced = True
@@ -61,23 +61,23 @@ class Hold:
         count: int = yield from self.on("DESTROY", token)
         if not count:
             yield from self.revoke()
-        self.is_unnamed_login = False
+        self.has_login_in_data = False
         return count
 
     def revoke(self) -> Plan[None]:
         """Ends the session by its handle, which requires the user id. Raises NoSession if the user
         is unknown but the session may still exist."""
         if self.user:
-            words: list[Word] = ["SESSION.REVOKE", self._store.namespace, self.user,
+            args: list[Arg] = ["SESSION.REVOKE", self._store.namespace, self.user,
                                  "HANDLE", 1, self.handle]
-            yield from self._store.or_on_older_server(SINCE_0_4, send(*words, "NOSYNC"),
-                                                      send(*words))
+            yield from self._store.or_on_older_server(SINCE_0_4, send(*args, "NOSYNC"),
+                                                      send(*args))
         elif (yield from self.may_live_on()):
             raise NoSession("NOSESSION the socket's id no longer reaches the session")
 
     def may_live_on(self) -> Plan[bool]:
         """Whether the session may still exist, in which case a failed write has lost data."""
-        if self.is_unnamed_login or self.is_replaced or (yield from self.is_live()):
+        if self.has_login_in_data or self.is_replaced or (yield from self.is_live()):
             return True
         try:
             if self.token:

@@ -33,7 +33,7 @@ def read_latest(store: Store, get: Command, user: str, seen: int) -> Plan[Latest
 
 
 @dataclass
-class Origin:
+class PreviousSession:
     """A session as a request knew it when it left that session. `seen` and `kept` are as in
     Record."""
 
@@ -41,18 +41,18 @@ class Origin:
     user: str
     handle: str
     fields: Fields
-    seen: int
-    kept: frozenset[str]
+    seen_version: int
+    updated_keys: frozenset[str]
     final: Latest | None = None  # The session just before this request ended it.
 
     def latest(self, store: Store) -> Plan[Latest | None]:
         if self.final:
             return self.final
         get = functools.partial(store.peek, self.token)
-        return (yield from read_latest(store, get, self.user, self.seen))
+        return (yield from read_latest(store, get, self.user, self.seen_version))
 
     def updated(self, latest: Latest) -> frozenset[str]:
-        return self.kept.union(latest.updated or ())
+        return self.updated_keys.union(latest.updated or ())
 
     def outdated(self, copy: Fields, latest: Latest) -> set[str]:
         """Returns the keys in which the copy must follow `latest`. A superseded token gets only the
