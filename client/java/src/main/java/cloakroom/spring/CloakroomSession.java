@@ -75,6 +75,11 @@ final class CloakroomSession implements Session {
     return session;
   }
 
+  /** Creates a session only to look at the attributes of a stored one. */
+  static CloakroomSession unnamed(Backend backend, Stored stored) {
+    return new CloakroomSession(backend, RequestState.current(), stored);
+  }
+
   @Override
   public String getId() {
     return id;
@@ -184,22 +189,7 @@ final class CloakroomSession implements Session {
   }
 
   void resumeDevice() {
-    final Stored previous = stored;
-    Stored opened;
-    try {
-      opened = requestState.rememberedLogin.open(this);
-    } catch (LoginRefusedException refusal) {
-      discardChanges();
-      throw Security.failLogin(refusal, requestState);
-    }
-    if (opened == null) {
-      continueAs(requestState.rememberedLogin.placeholder());
-      markEndedElsewhere();
-      return;
-    }
-    continueAs(opened);
-    backend.replace(previous, this);
-    requestState.rememberedLogin.finish();
+    requestState.rememberedLogin.resumeDevice(this);
   }
 
   // The user.
@@ -233,8 +223,8 @@ final class CloakroomSession implements Session {
     if (hasNewPrincipal) {
       return false;
     }
-    String firstReading = new CloakroomSession(backend, requestState, stored).userInAttributes();
-    String secondReading = new CloakroomSession(backend, requestState, stored).userInAttributes();
+    String firstReading = unnamed(backend, stored).userInAttributes();
+    String secondReading = unnamed(backend, stored).userInAttributes();
     return !firstReading.equals(secondReading);
   }
 

@@ -142,7 +142,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     String user = userOf(name);
     RequestState.current().listedUsers.add(user);
     boolean isForLimit =
-        (hasStableIds.getAsBoolean() || backend.remembered().isUsed()) && isCalledBy(SESSION_LIMIT);
+        (hasStableIds.getAsBoolean() || backend.rememberedDevices().isUsed()) && isCalledBy(SESSION_LIMIT);
     Map<String, Device> devices = new LinkedHashMap<>();
     for (Device device : devices(name)) {
       var listed = new ListedId(user, device.handle());
@@ -159,8 +159,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
 
   /** Spring's limit counts neither a timed-out remembered device nor the one that is logging in. */
   private boolean countsTowardLimit(ListedId device) {
-    return !backend.remembered().isUsed() || (!(RequestState.current().hasDeviceToResume()
-        && device.equals(RequestState.current().rememberedLogin.device))
+    return !backend.rememberedDevices().isUsed() || (!RequestState.current().isAboutToResume(device)
         && !records.marks(List.of(List.of(device.user(), device.handle()))).get(0).isNil());
   }
 
@@ -273,7 +272,7 @@ public class CloakroomSessionRepository implements FindByIndexNameSessionReposit
     }
     long count = records.revoke(userOf(user), "ALL", "EXCEPTHANDLE", ownHandle);
     finishRevocation(user);
-    backend.remembered().spareCookies(requestState);
+    backend.rememberedDevices().renewUnlinkedCookies(requestState);
     return count;
   }
 

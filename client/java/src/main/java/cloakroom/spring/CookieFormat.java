@@ -23,10 +23,12 @@ import org.springframework.util.ReflectionUtils;
  * still accept that cookie, and so do workers with older versions of this package.
  */
 abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
-  /** The server's secret is Base64 of a handle, random bytes and the user, and then a suffix. */
+  // The server's secret is Base64 of a head and the user, followed by a suffix. The head consists
+  // of the device's handle and random bytes.
   private static final int HEAD_BYTES = 28;
-
   private static final int SUFFIX_CHARS = 3;
+
+  private static final int UNTIL_BROWSER_CLOSES = -1;
 
   /** The protected methods of Spring's classes, by name. Of overloads, the longest counts. */
   private static final Map<String, Method> METHODS = new HashMap<>();
@@ -47,27 +49,29 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
 
   /** Returns null unless the services issue one of Spring's two kinds of cookie. */
   static CookieFormat of(RememberMeServices services) {
-    CookieFormat format = null;
+    CookieFormat format;
     if (services instanceof TokenBasedRememberMeServices signed) {
       format = new SignedCookies(signed);
     } else if (services instanceof PersistentTokenBasedRememberMeServices persistent) {
       format = new PersistentCookies(persistent);
+    } else {
+      return null;
     }
-    return format == null || format.overrides("onLoginSuccess") || format.overrides("setCookie")
-        ? null : format;
+    boolean writesOwnCookies = format.overrides("onLoginSuccess") || format.overrides("setCookie");
+    return writesOwnCookies ? null : format;
   }
 
   /** Returns null if Spring rejects these tokens. */
   abstract RememberCookie parse(String[] tokens);
 
-  /** Returns tokens that carry the cookie's secret, if it has one. */
-  abstract String[] tokensOf(RememberCookie cookie);
+  /** Returns tokens that Spring will accept, and that carry the cookie's secret if it has one. */
+  abstract String[] issueTokens(RememberCookie cookie);
 
   /** Lets Spring verify the request's cookie, and set a new one if it is valid. */
   abstract void renew(HttpServletRequest request, HttpServletResponse response);
 
-  /** Whether the cookie has room for the secret of a session with this user. */
-  boolean hasRoom(RememberCookie cookie, String user) {
+  /** Whether the secret of a session with this user fits into the cookie. */
+  boolean canCarrySecretOf(String user, RememberCookie cookie) {
     return true;
   }
 
@@ -80,6 +84,7 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
     return value == null ? null : decode(value);
   }
 
+  /** Returns null if the value is empty or malformed. */
   final RememberCookie decode(String value) {
     try {
       return parse(call("decodeCookie", value));
@@ -88,19 +93,20 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
     }
   }
 
-  /** Makes {@code written} carry the cookie's secret, and returns the cookie with those tokens. */
-  final RememberCookie rewrite(Cookie written, RememberCookie cookie) {
-    String[] tokens = tokensOf(cookie);
-    written.setValue(call("encodeCookie", (Object) tokens));
-    return new RememberCookie(
-        tokens, cookie.username(), cookie.secret(), cookie.issuedMs(), cookie.seconds());
+  /** Makes {@code outgoing} carry the cookie's secret, and returns the cookie with its tokens. */
+  final RememberCookie rewrite(Cookie outgoing, RememberCookie cookie) {
+    String[] tokens = issueTokens(cookie);
+    outgoing.setValue(call("encodeCookie", (Object) tokens));
+    return cookie.withTokens(tokens);
   }
 
   /** Lets Spring set the cookie with its usual attributes. */
   final void send(RememberCookie cookie, HttpServletRequest request, HttpServletResponse response) {
-    call("setCookie", cookie.tokens(), validity() < 0 ? -1 : cookie.seconds(), request, response);
+    int maxAge = validity() < 0 ? UNTIL_BROWSER_CLOSES : cookie.seconds();
+    call("setCookie", cookie.tokens(), maxAge, request, response);
   }
 
+  /** Lets Spring delete the browser's cookie. */
   final void cancel(HttpServletRequest request, HttpServletResponse response) {
     call("cancelCookie", request, response);
   }
@@ -110,6 +116,7 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
     return call("getTokenValiditySeconds");
   }
 
+  /** Calls a protected method of the services. */
   @SuppressWarnings("unchecked")
   final <T> T call(String name, Object... args) {
     return (T) ReflectionUtils.invokeMethod(METHODS.get(name), services, args);
@@ -117,26 +124,32 @@ abstract sealed class CookieFormat permits SignedCookies, PersistentCookies {
 
   /** Whether a class of the application overrides this method of Spring's classes. */
   final boolean overrides(String name) {
-    return !ReflectionUtils.findMethod(services.getClass(), name,
-        METHODS.get(name).getParameterTypes()).getDeclaringClass().getPackageName()
-        .equals(AbstractRememberMeServices.class.getPackageName());
+    Class<?>[] parameters = METHODS.get(name).getParameterTypes();
+    Method method = ReflectionUtils.findMethod(services.getClass(), name, parameters);
+    String springsPackage = AbstractRememberMeServices.class.getPackageName();
+    return !method.getDeclaringClass().getPackageName().equals(springsPackage);
   }
 
-  /** Returns the secret as bytes. Room is scarce, so they omit a user that the cookie names. */
-  static byte[] pack(RememberCookie cookie) {
-    int end = cookie.secret().length() - SUFFIX_CHARS;
-    byte[] body = Base64.getUrlDecoder().decode(cookie.secret().substring(0, end));
+  /** Returns the secret as bytes. To save space, they omit its user if the cookie has that name. */
+  static byte[] packSecret(RememberCookie cookie) {
+    assert cookie.isLinked() : "there is a secret to pack";
+    int suffixAt = cookie.secret().length() - SUFFIX_CHARS;
+    String suffix = cookie.secret().substring(suffixAt);
+    byte[] body = Base64.getUrlDecoder().decode(cookie.secret().substring(0, suffixAt));
     byte[] head = Arrays.copyOf(body, HEAD_BYTES);
-    boolean namesUser = Arrays.equals(body, join(head, Records.userOf(cookie.username())));
-    return join(namesUser ? head : body, cookie.secret().substring(end));
+    boolean hasCookiesUser = Arrays.equals(body, join(head, Records.userOf(cookie.username())));
+    return join(hasCookiesUser ? head : body, suffix);
   }
 
-  static String unpack(byte[] packed, String username) {
-    int end = Math.max(packed.length - SUFFIX_CHARS, 0);
-    byte[] body = Arrays.copyOf(packed, end);
-    return Base64.getUrlEncoder().withoutPadding()
-        .encodeToString(end == HEAD_BYTES ? join(body, Records.userOf(username)) : body)
-        + new String(packed, end, packed.length - end, UTF_8);
+  static String unpackSecret(byte[] packed, String username) {
+    int suffixAt = Math.max(packed.length - SUFFIX_CHARS, 0);
+    String suffix = new String(packed, suffixAt, packed.length - suffixAt, UTF_8);
+    byte[] body = Arrays.copyOf(packed, suffixAt);
+    boolean omitsUser = body.length == HEAD_BYTES;
+    if (omitsUser) {
+      body = join(body, Records.userOf(username));
+    }
+    return Base64.getUrlEncoder().withoutPadding().encodeToString(body) + suffix;
   }
 
   private static byte[] join(byte[] bytes, String text) {

@@ -64,8 +64,7 @@ record Logouts(Backend backend) {
   long revokeDevice(ListedId device) {
     LongSupplier command =
         () -> backend.records().revoke(device.user(), "HANDLE", 1, device.handle());
-    boolean isOwn = device.handle().equals(RequestState.current().ownHandleOf(device.user()));
-    if (isOwn) {
+    if (RequestState.current().isOwnDevice(device)) {
       return revokeOwnSession(command);
     }
     return command.getAsLong();

@@ -19,7 +19,12 @@ import org.springframework.security.web.authentication.rememberme.PersistentToke
  * the secret can be neither removed nor replaced.
  */
 final class PersistentCookies extends CookieFormat {
-  private static final Pattern TIED = Pattern.compile("(?<secret>[\\w-]{42})\\.(?<random>.*)");
+  // The positions of the cookie's parts.
+  private static final int SERIES = 0;
+  private static final int TOKEN = 1;
+
+  private static final Pattern LINKED_TOKEN =
+      Pattern.compile("(?<secret>[\\w-]{42})\\.(?<random>.*)");
 
   /** The width of the column in Spring's schema. The random token is cut to fit. */
   private static final int TOKEN_CHARS_MAX = 64;
@@ -34,35 +39,50 @@ final class PersistentCookies extends CookieFormat {
 
   @Override
   RememberCookie parse(String[] tokens) {
-    PersistentRememberMeToken row =
-        tokens.length == 2 ? repository.getTokenForSeries(tokens[0]) : null;
+    if (tokens.length != 2) {
+      return null;
+    }
+    PersistentRememberMeToken row = repository.getTokenForSeries(tokens[SERIES]);
     if (row == null) {
       return null;
     }
-    Matcher tied = TIED.matcher(tokens[1]);
-    String secret = tied.matches()
-        ? unpack(Base64.getUrlDecoder().decode(tied.group("secret")), row.getUsername()) : null;
-    return new RememberCookie(
-        tokens, row.getUsername(), secret, row.getDate().getTime(), validity());
+    String username = row.getUsername();
+    String secret = secretIn(tokens[TOKEN], username);
+    return new RememberCookie(tokens, username, secret, row.getDate().getTime(), validity());
+  }
+
+  /** Returns null if the token is that of an unlinked cookie. */
+  private static String secretIn(String token, String username) {
+    Matcher linked = LINKED_TOKEN.matcher(token);
+    if (!linked.matches()) {
+      return null;
+    }
+    return unpackSecret(Base64.getUrlDecoder().decode(linked.group("secret")), username);
+  }
+
+  private static String randomPartOf(String token) {
+    Matcher linked = LINKED_TOKEN.matcher(token);
+    return linked.matches() ? linked.group("random") : token;
   }
 
   /** Also writes the token and its time to Spring's database. */
   @Override
-  String[] tokensOf(RememberCookie cookie) {
-    Matcher tied = TIED.matcher(cookie.tokens()[1]);
-    String token = tied.matches() ? tied.group("random") : cookie.tokens()[1];
-    if (cookie.secret() != null) {
-      token = Base64.getUrlEncoder().withoutPadding().encodeToString(pack(cookie)) + "." + token;
+  String[] issueTokens(RememberCookie cookie) {
+    String series = cookie.tokens()[SERIES];
+    String token = randomPartOf(cookie.tokens()[TOKEN]);
+    if (cookie.isLinked()) {
+      String secret = Base64.getUrlEncoder().withoutPadding().encodeToString(packSecret(cookie));
+      token = secret + "." + token;
       token = token.substring(0, Math.min(token.length(), TOKEN_CHARS_MAX));
     }
-    repository.updateToken(cookie.tokens()[0], token, new Date(cookie.issuedMs()));
-    return new String[] {cookie.tokens()[0], token};
+    repository.updateToken(series, token, new Date(cookie.issuedMs()));
+    return new String[] {series, token};
   }
 
   @Override
   void renew(HttpServletRequest request, HttpServletResponse response) {
     try {
-      services.autoLogin(request, response);
+      services.autoLogin(request, response); // Spring replaces the cookie at each use.
     } catch (CookieTheftException theft) {
       RememberMe.LOG.warn(theft.getMessage()); // Spring has deleted the user's tokens.
     }
@@ -70,11 +90,12 @@ final class PersistentCookies extends CookieFormat {
 
   @Override
   void withdraw(RememberCookie cookie) {
-    repository.updateToken(cookie.tokens()[0], UUID.randomUUID().toString(), new Date(0));
+    repository.updateToken(cookie.tokens()[SERIES], UUID.randomUUID().toString(), new Date(0));
   }
 
+  /** The column is wide enough only for a secret from which the user can be omitted. */
   @Override
-  boolean hasRoom(RememberCookie cookie, String user) {
+  boolean canCarrySecretOf(String user, RememberCookie cookie) {
     return user.equals(Records.userOf(cookie.username()));
   }
 }

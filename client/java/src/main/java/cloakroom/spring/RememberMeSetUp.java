@@ -2,9 +2,11 @@ package cloakroom.spring;
 
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.Cookie;
+import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.springframework.beans.DirectFieldAccessor;
@@ -25,7 +27,9 @@ final class RememberMeSetUp {
   private final ApplicationContext context;
   private final Backend backend;
 
-  /** The wrapper of each services object that was seen, or null if it has none. */
+  /** The services that have got either a wrapper or a warning. */
+  private final Set<RememberMeServices> seen = Collections.newSetFromMap(new IdentityHashMap<>());
+
   private final Map<RememberMeServices, RememberMe> wrappers = new IdentityHashMap<>();
 
   RememberMeSetUp(ApplicationContext context, Backend backend) {
@@ -33,21 +37,14 @@ final class RememberMeSetUp {
     this.backend = backend;
   }
 
+  /** Connects the filters that check a remember cookie, that issue one, and that delete one. */
   void connect(List<Filter> filters) {
     all(filters, RememberMeAuthenticationFilter.class).forEach(this::connectAutoLogin);
-    for (var filter : all(filters, AbstractAuthenticationProcessingFilter.class).toList()) {
-      warnIfUnseen(filter.getRememberMeServices());
-      RememberMe wrapper = wrappers.get(filter.getRememberMeServices());
-      if (wrapper != null) {
-        filter.setRememberMeServices(wrapper);
-      }
-    }
+    all(filters, AbstractAuthenticationProcessingFilter.class).forEach(this::connectLogin);
     context.getBeanProvider(RememberMeServices.class).forEach(this::warnIfUnseen);
     for (RememberMe wrapper : wrappers.values()) {
-      if (wrapper != null) {
-        all(filters, LogoutFilter.class).forEach(filter -> connectLogout(filter, wrapper));
-        checkServer();
-      }
+      all(filters, LogoutFilter.class).forEach(filter -> connectLogout(filter, wrapper));
+      checkServer();
     }
   }
 
@@ -60,20 +57,36 @@ final class RememberMeSetUp {
     if (!hasCookie(services)) {
       return;
     }
-    var fields = new DirectFieldAccessor(filter);
-    Object contexts = fields.getPropertyValue("securityContextRepository");
+    seen.add(services);
     CookieFormat format = CookieFormat.of(services);
-    wrappers.putIfAbsent(services, null);
     if (format == null) {
-      RememberMe.warnOfUntiedCookies(services.getClass().getName() + " has its own cookie format");
-    } else if (contexts instanceof RequestAttributeSecurityContextRepository
-        || contexts instanceof NullSecurityContextRepository) {
-      RememberMe.warnOfUntiedCookies("a filter chain with \"remember me\" is stateless");
-    } else if (context.getBeanNamesForType(ServletConfiguration.Sessions.class).length == 0) {
-      RememberMe.warnOfUntiedCookies("the application has its own SessionRepositoryFilter");
-    } else {
-      RememberMe wrapper = wrappers.computeIfAbsent(services, same -> wrap(format));
-      fields.setPropertyValue("rememberMeServices", wrapper);
+      RememberMe.warnOfUnlinkedCookies(
+          services.getClass().getName() + " has its own cookie format");
+      return;
+    }
+    if (isStateless(filter)) {
+      RememberMe.warnOfUnlinkedCookies("a filter chain with \"remember me\" is stateless");
+      return;
+    }
+    if (context.getBeanNamesForType(ServletConfiguration.Sessions.class).length == 0) {
+      RememberMe.warnOfUnlinkedCookies("the application has its own SessionRepositoryFilter");
+      return;
+    }
+    RememberMe wrapper = wrappers.computeIfAbsent(services, same -> wrap(format));
+    new DirectFieldAccessor(filter).setPropertyValue("rememberMeServices", wrapper);
+  }
+
+  private static boolean isStateless(RememberMeAuthenticationFilter filter) {
+    Object contexts = new DirectFieldAccessor(filter).getPropertyValue("securityContextRepository");
+    return contexts instanceof RequestAttributeSecurityContextRepository
+        || contexts instanceof NullSecurityContextRepository;
+  }
+
+  private void connectLogin(AbstractAuthenticationProcessingFilter filter) {
+    warnIfUnseen(filter.getRememberMeServices());
+    RememberMe wrapper = wrappers.get(filter.getRememberMeServices());
+    if (wrapper != null) {
+      filter.setRememberMeServices(wrapper);
     }
   }
 
@@ -85,38 +98,39 @@ final class RememberMeSetUp {
   @SuppressWarnings("unchecked")
   private RememberMe wrap(CookieFormat format) {
     var wrapper = new RememberMe(backend, format);
-    Consumer<Cookie> ours = wrapper::customize;
+    Consumer<Cookie> ours = wrapper.linker()::beforeCookieIsSet;
     Object theirs = new DirectFieldAccessor(format.services).getPropertyValue("cookieCustomizer");
     format.services.setCookieCustomizer(ours.andThen((Consumer<Cookie>) theirs));
-    backend.remembered().addCookie(wrapper);
+    backend.rememberedDevices().addSource(wrapper.linker());
     return wrapper;
   }
 
   private void warnIfUnseen(RememberMeServices services) {
-    if (hasCookie(services) && !wrappers.containsKey(services)) {
-      wrappers.put(services, null);
-      RememberMe.warnOfUntiedCookies(
+    if (hasCookie(services) && !seen.contains(services)) {
+      seen.add(services);
+      RememberMe.warnOfUnlinkedCookies(
           "no RememberMeAuthenticationFilter uses " + services.getClass().getName());
     }
   }
 
   /**
-   * Spring logs out before it looks at the cookie, so a timed-out device needs a handler. That
-   * precedes the services' own, which may delete the cookie's row.
+   * Makes a logout unlink the cookie. Spring's logout filter runs before the cookie has logged in,
+   * so if the session has timed out, nothing else ends the device. The handler must precede that of
+   * the services, which deletes the database row that a persistent cookie needs to be read.
    */
   @SuppressWarnings("unchecked")
   private static void connectLogout(LogoutFilter filter, RememberMe wrapper) {
     var handlers = (List<LogoutHandler>)
         new DirectFieldAccessor(filter).getPropertyValue("handler.logoutHandlers");
-    LogoutHandler release = (request, response, login) -> wrapper.release(request);
+    LogoutHandler unlink = (request, response, login) -> wrapper.linker().unlinkCookie(request);
     int at = Math.max(handlers.indexOf(wrapper.services()), 0);
-    handlers.set(at, new CompositeLogoutHandler(release, handlers.get(at)));
+    handlers.set(at, new CompositeLogoutHandler(unlink, handlers.get(at)));
   }
 
   private void checkServer() {
-    boolean lacksCommands = Compat.lacksRememberCommands(backend.remembered());
+    boolean lacksCommands = Compat.lacksRememberCommands(backend.rememberedDevices());
     if (lacksCommands) {
-      RememberMe.warnOfUntiedCookies(Compat.NEEDS_REMEMBER);
+      RememberMe.warnOfUnlinkedCookies(Compat.NEEDS_REMEMBER);
     }
   }
 }

@@ -1,5 +1,8 @@
 package cloakroom.spring;
 
+import jakarta.servlet.http.Cookie;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashMap;
@@ -8,119 +11,252 @@ import java.util.UUID;
 import org.springframework.dao.DataAccessException;
 
 /**
- * A login by a "remember me" cookie. Spring Security creates the session or changes its id only
- * after it has checked the cookie and its session limit, and the device is opened then. So a
- * rejected cookie leaves its device as it is.
+ * One request's login by a remember cookie.
+ *
+ * <p>Spring Security first verifies the cookie and checks its session limit. Only then does it
+ * create the session, change its id or save it, and the first of these calls {@link #resumeDevice}.
+ * So a cookie that Spring rejects leaves its device as it is.
  */
 final class RememberedLogin {
-  /** CHECKING lasts while Spring verifies the cookie, and ACCEPTED until the session is opened. */
-  enum Stage { CHECKING, ACCEPTED, OVER }
+  /** The surroundings of a login, with the request and response that Spring Security has passed. */
+  record Context(
+      Backend backend, CookieFormat format, HttpServletRequest request,
+      HttpServletResponse response) {}
 
-  /** For how long the tabs of a browser share the session that an untied cookie has begun. */
+  private enum Stage {
+    /** Spring is verifying the cookie. */
+    VERIFYING,
+
+    /** Spring has accepted the cookie, and its device has no session yet. */
+    ACCEPTED,
+
+    /** The login has succeeded or failed, and there is no device to resume. */
+    CLOSED
+  }
+
+  /** For how long the tabs of a browser share the session that an unlinked cookie has begun. */
   private static final Duration TABS_WITHIN = Duration.ofSeconds(10);
 
   /** How often the id that those tabs share changes, so that no later session has it again. */
   private static final Duration SHARED_ID_FOR = Duration.ofMinutes(10);
 
+  private final Context context;
   private final Backend backend;
-  private final CookieFormat format;
-  private final RememberCookie presented;
 
-  /** The cookie as the browser will have it. Spring replaces a persistent one at each use. */
-  RememberCookie cookie;
+  /** The device of a linked cookie. It is null for an unlinked one. */
+  private final ListedId device;
 
-  /** The cookie's device. For an untied cookie, it has only the user, once that is verified. */
-  ListedId device;
+  /** The cookie as the browser will have it. */
+  private RememberCookie cookie;
 
-  Runnable sendCookie;
-  Stage stage = Stage.CHECKING;
+  /** Whether Spring has replaced the request's cookie, as it does with a persistent one. */
+  private boolean hasNewCookie;
 
-  RememberedLogin(Backend backend, CookieFormat format, RememberCookie cookie, ListedId device) {
-    this.backend = backend;
-    this.format = format;
+  /** The user who logs in. It is null until the cookie is accepted. */
+  private String user;
+
+  private Stage stage = Stage.VERIFYING;
+
+  private RememberedLogin(Context context, RememberCookie cookie, ListedId device) {
+    assert cookie.isLinked() == (device != null) : "only a linked cookie has a device";
+    this.context = context;
     this.cookie = cookie;
     this.device = device;
-    presented = cookie;
+    backend = context.backend();
+  }
+
+  static RememberedLogin linked(Context context, RememberCookie cookie, ListedId device) {
+    return new RememberedLogin(context, cookie, device);
+  }
+
+  /** Begins a login that ignores the cookie's secret, if it has one. */
+  static RememberedLogin unlinked(Context context, RememberCookie cookie) {
+    return new RememberedLogin(context, cookie.withoutSecret(), null);
+  }
+
+  boolean isLinked() {
+    return device != null;
+  }
+
+  ListedId device() {
+    return device;
+  }
+
+  String username() {
+    return cookie.username();
+  }
+
+  /** Whether the request already has the session of the cookie's device. */
+  boolean isInOwnSession() {
+    return isLinked() && RequestState.current().isOwnDevice(device);
+  }
+
+  boolean isBeingVerified() {
+    return stage == Stage.VERIFYING;
+  }
+
+  boolean isAccepted() {
+    return stage == Stage.ACCEPTED;
+  }
+
+  void accept(String user) {
+    this.user = user;
+    stage = Stage.ACCEPTED;
+  }
+
+  void close() {
+    stage = Stage.CLOSED;
   }
 
   /**
-   * Gives the device a session with the visitor's stored attributes, and returns it. Returns null
-   * if the device has just ended, or another request has just replaced this request's id.
-   *
-   * @throws LoginRefusedException if the server rejects the login of an untied cookie
+   * Takes over the cookie that Spring issues while it verifies a persistent one. The new cookie
+   * keeps the old one's secret. It also keeps the old issue time until the login is stored, or a
+   * cookie from before a "log out everywhere" could be exchanged for one from after it.
    */
-  Stored open(CloakroomSession visitor) {
-    String id = backend.settings().ids().generate();
-    Stored opened = null;
-    if (cookie.secret() == null) {
-      opened = logIn(id, visitor.getMaxInactiveInterval());
-    } else if (!RequestState.current().cookieWasReplaced()) {
-      opened = backend.remembered().resume(cookie.secret(), id, visitor.getMaxInactiveInterval());
-    }
-    if (opened != null) {
-      opened = fill(opened, visitor);
-    }
-    stage = Stage.OVER;
-    return opened;
+  void replaceCookie(Cookie outgoing, RememberCookie issued) {
+    assert isBeingVerified() : "later cookies are linked to the stored login";
+    RememberCookie successor = issued.withSecret(cookie.secret()).issuedAt(cookie.issuedMs());
+    cookie = context.format().rewrite(outgoing, successor);
+    hasNewCookie = true;
   }
 
-  /** Ties the cookie to the opened device, or extends the device along with a new cookie. */
-  void finish() {
-    if (cookie.secret() == null || cookie != presented) {
-      sendCookie.run();
+  /** Lets Spring set the cookie, which {@link CookieLinker} then links to the stored login. */
+  void sendCookie() {
+    context.format().send(cookie, context.request(), context.response());
+  }
+
+  /**
+   * Turns the request's session into that of the cookie's device, under a new id. The session keeps
+   * its attributes. If the device cannot be resumed, the session counts as ended.
+   */
+  void resumeDevice(CloakroomSession session) {
+    assert isAccepted() && session.isOwn() : "only an accepted cookie resumes a device";
+    final Stored previous = session.stored();
+    Stored opened = openSession(session);
+    Stored resumed = opened == null ? null : copyAttributes(session, opened);
+    close();
+    if (resumed == null) {
+      session.continueAs(unopenedSession());
+      session.markEndedElsewhere();
+      return;
+    }
+    session.continueAs(resumed);
+    endPreviousSession(previous);
+    RequestState.current().cookieId = RequestState.CookieId.USABLE;
+    backend.events().publishResumed(session, previous);
+    if (!isLinked() || hasNewCookie) {
+      sendCookie(); // This links the cookie, or extends the device to the new cookie's lifetime.
     }
   }
 
-  /** Stands for the device's session in a request that cannot open it. */
-  Stored placeholder() {
-    return new Stored(backend.settings().ids().generate(), device.handle(), device.user(), 0,
-        Instant.now(), Map.of());
+  /** Gives the device a session. Returns null if it has just ended, or the request is late. */
+  private Stored openSession(CloakroomSession session) {
+    String newId = backend.settings().ids().generate();
+    if (!isLinked()) {
+      return logInAsNewDevice(session, newId);
+    }
+    if (RequestState.current().cookieWasReplaced()) {
+      // Another request has just given this browser a new id. Resuming the device would replace
+      // that id too, and delete the data that the other request has stored.
+      return null;
+    }
+    return backend.rememberedDevices()
+        .resume(cookie.secret(), newId, session.getMaxInactiveInterval());
   }
 
-  private Stored logIn(String id, Duration interval) {
+  /**
+   * Logs in with an unlinked cookie. A browser that restores its tabs sends the same cookie in
+   * several requests at once. They try the same id first, so that they become one device.
+   */
+  private Stored logInAsNewDevice(CloakroomSession session, String newId) {
+    Duration interval = session.getMaxInactiveInterval();
     try {
-      Stored shared = cookie == presented ? createOrJoin(sharedId(), interval) : null;
-      return shared == null ? createOrJoin(id, interval) : shared;
+      // A cookie that Spring has replaced works only once, so no other tab can log in with it.
+      if (!hasNewCookie) {
+        Stored shared = createOrJoin(idSharedByTabs(), interval);
+        if (shared != null) {
+          return shared;
+        }
+      }
+      return createOrJoin(newId, interval);
     } catch (DataAccessException error) {
       LoginRefusedException refusal = LoginRefusedException.of(error);
       if (refusal == null) {
         throw error;
       }
-      stage = Stage.OVER;
-      format.withdraw(cookie);
-      RememberMe.LOG.warn("A \"remember me\" cookie is refused: " + refusal.getMessage());
-      throw refusal;
+      throw refuseLogin(session, refusal);
     }
   }
 
-  /** Only the application can derive this id from the cookie. */
-  private String sharedId() {
+  /** Undoes a login that the server has refused, and returns the exception to throw. */
+  private RuntimeException refuseLogin(CloakroomSession session, LoginRefusedException refusal) {
+    close();
+    context.format().withdraw(cookie);
+    RememberMe.LOG.warn("A \"remember me\" cookie is refused: " + refusal.getMessage());
+    session.discardChanges();
+    return Security.failLogin(refusal, session.requestState());
+  }
+
+  /** Only the application can compute this id from the cookie, because it takes Spring's key. */
+  private String idSharedByTabs() {
     long period = System.currentTimeMillis() / SHARED_ID_FOR.toMillis();
-    String seed = String.join(":", cookie.tokens()) + ":" + period + ":" + format.services.getKey();
+    String key = context.format().services.getKey();
+    String seed = String.join(":", cookie.tokens()) + ":" + period + ":" + key;
     return UUID.nameUUIDFromBytes(Records.sha256(seed)).toString();
   }
 
-  /** The server refuses a cookie that is older than its user's last "log out everywhere". */
+  /**
+   * Returns the user's session under this id, which this request or another tab has just created.
+   * Returns null if the id's session is older, or has ended. With AUTHAT, the server refuses a
+   * cookie that was issued before the user's last "log out everywhere".
+   */
   private Stored createOrJoin(String id, Duration interval) {
     long nowMs = System.currentTimeMillis();
-    backend.records().save(id, "NX", "USER", device.user(), "AUTHAT", cookie.issuedMs(),
+    backend.records().save(id, "NX", "USER", user, "AUTHAT", cookie.issuedMs(),
         "IDLE", Records.secondsOf(interval), RequestState.current().metaOption(),
         Records.changing(Map.of(Stored.CREATED, Stored.digits(nowMs))));
     Stored found = backend.records().peek(id);
-    boolean isNew = found != null && found.user().equals(device.user())
-        && nowMs - found.number(Stored.CREATED, 0) < TABS_WITHIN.toMillis();
-    return isNew ? found : null;
+    if (found == null || !found.user().equals(user)) {
+      return null;
+    }
+    long ageMs = nowMs - found.number(Stored.CREATED, 0);
+    return ageMs < TABS_WITHIN.toMillis() ? found : null;
   }
 
-  private Stored fill(Stored opened, CloakroomSession visitor) {
-    Map<String, byte[]> added = new HashMap<>(visitor.stored().fields());
+  /**
+   * Adds the stored attributes of the request's session, such as a cart, to the opened one. Returns
+   * the result, or null if the opened session has ended meanwhile.
+   */
+  private Stored copyAttributes(CloakroomSession session, Stored opened) {
+    Map<String, byte[]> added = new HashMap<>(session.stored().fields());
     added.keySet().removeAll(Stored.PRIVATE_FIELDS);
-    added.put(Stored.CREATED, Stored.digits(visitor.getCreationTime().toEpochMilli()));
-    added.put(Stored.INTERVAL, Stored.digits(visitor.getMaxInactiveInterval().getSeconds()));
+    added.put(Stored.CREATED, Stored.digits(session.getCreationTime().toEpochMilli()));
+    added.put(Stored.INTERVAL, Stored.digits(session.getMaxInactiveInterval().getSeconds()));
     added.putAll(backend.expired().fieldsFor(opened.id()));
-    added.keySet().removeAll(opened.fields().keySet());
+    added.keySet().removeAll(opened.fields().keySet()); // What another tab has stored stays.
     String handle =
         backend.records().save(opened.id(), "IFHANDLE", opened.handle(), Records.changing(added));
     return handle == null ? null : opened.withChanges(added);
+  }
+
+  /**
+   * Describes the device's session for a request that could not open it. The id opens nothing, but
+   * the user and the handle still let a logout in this request end the device.
+   */
+  private Stored unopenedSession() {
+    String handle = isLinked() ? device.handle() : null;
+    String unusedId = backend.settings().ids().generate();
+    return new Stored(unusedId, handle, user, 0, Instant.now(), Map.of());
+  }
+
+  private void endPreviousSession(Stored previous) {
+    if (!previous.isSaved()) {
+      return;
+    }
+    // Publish no end event: to Spring, this is still the same session.
+    backend.events().known().end(previous.handle());
+    backend.oldKeys().delete(previous.id());
+    backend.records().destroy(previous.id());
+    RequestState.current().idsWithoutSession.add(previous.id());
   }
 }

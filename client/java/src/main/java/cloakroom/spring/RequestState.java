@@ -174,6 +174,10 @@ final class RequestState {
     return ownSession.stored().handle();
   }
 
+  boolean isOwnDevice(ListedId device) {
+    return device.handle().equals(ownHandleOf(device.user()));
+  }
+
   /** Saves the request's own session now if its user has changed. */
   void saveIfUserChanged() {
     if (ownSession != null) {
@@ -198,7 +202,12 @@ final class RequestState {
 
   /** Whether Spring has accepted a remember cookie, whose device has no session yet. */
   boolean hasDeviceToResume() {
-    return rememberedLogin != null && rememberedLogin.stage == RememberedLogin.Stage.ACCEPTED;
+    return rememberedLogin != null && rememberedLogin.isAccepted();
+  }
+
+  /** Whether this is the device that the request's remember cookie is about to resume. */
+  boolean isAboutToResume(ListedId device) {
+    return hasDeviceToResume() && device.equals(rememberedLogin.device());
   }
 
   /** Returns the META option that describes the device. */

@@ -43,8 +43,14 @@ final class Security {
     return login == null ? null : login.getPrincipal();
   }
 
-  static Authentication loginOf(Object value) {
+  private static Authentication loginOf(Object value) {
     return value instanceof SecurityContext context ? context.getAuthentication() : null;
+  }
+
+  /** Whether the session's security context, saved or not, has a login with this name. */
+  static boolean isLoggedInAs(CloakroomSession session, String name) {
+    Authentication login = loginOf(session.getAttribute(CONTEXT));
+    return login != null && name.equals(login.getName());
   }
 
   static boolean hasAuthorizationServer(ApplicationContext context) {

@@ -138,7 +138,7 @@ public class SessionWatcher implements SmartLifecycle {
   }
 
   /** Tells listeners that a remembered device has a new session in place of its earlier one. */
-  void resumed(CloakroomSession session, boolean isNew) {
+  void publishResumed(CloakroomSession session, Stored previous) {
     KnownSessions.Known last = known.get(session.stored().handle());
     boolean isKnown = last != null && last.stored().id().equals(session.getId());
     if (last != null && !isKnown) {
@@ -148,7 +148,7 @@ public class SessionWatcher implements SmartLifecycle {
       }
     }
     known.remember(session.stored());
-    if (isNew && !isKnown) {
+    if (!previous.isSaved() && !isKnown) {
       publish(new SessionCreatedEvent(this, session));
     }
   }

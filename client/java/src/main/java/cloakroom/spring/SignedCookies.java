@@ -18,22 +18,35 @@ import org.springframework.security.web.authentication.rememberme.TokenBasedReme
  * Spring rejects a fifth part, and ignores only the expiry's leading zeros. It accepts the zero of
  * any script there, so sixteen different zeros serve as the hexadecimal digits of the secret.
  *
- * <p>Two things bind the secret to the signature. The expiry's last digits mark the cookie as tied,
- * so it does not pass for an older one if the zeros are removed. And the zeros end with a second
- * signature, so they cannot be moved to another cookie.
+ * <p>Two things bind the secret to the signature. The expiry's last digits mark the cookie as
+ * linked, so it does not pass for an unlinked one if the zeros are removed. And the zeros end with
+ * a second signature, so they cannot be moved to another cookie.
  */
 final class SignedCookies extends CookieFormat {
   private static final String ZEROS = new String(new int[] {0x30, 0x660, 0x6f0, 0x7c0, 0x966, 0x9e6,
       0xa66, 0xae6, 0xb66, 0xbe6, 0xc66, 0xce6, 0xd66, 0xe50, 0xed0, 0xf20}, 0, 16);
 
-  /** The expiry is rounded up to end in the mark. One older cookie in a million has it too. */
-  private static final long MARK = 602_214;
+  // The positions of the cookie's parts. The algorithm is optional, and the signature comes last.
+  private static final int USERNAME = 0;
+  private static final int EXPIRY = 1;
+  private static final int ALGORITHM = 2;
+
+  /**
+   * The expiry of a linked cookie is rounded up to end in these digits. One unlinked cookie in a
+   * million has them by chance.
+   */
+  private static final long LINKED_MARK = 602_214;
 
   private static final long MARK_EVERY_MS = 1_000_000;
+
+  /** The length of the second signature, in hexadecimal digits. */
   private static final int CHECK_DIGITS = 8;
 
-  /** Stands for the missing or forged secret of a tied cookie. No device has it. */
+  /** The secret of a linked cookie whose own is missing or forged. No device has it. */
   private static final String INVALID_SECRET = "invalid";
+
+  /** The issue time of a cookie whose age is unknown, so that any revocation refuses it. */
+  private static final long EARLIEST_MS = 1;
 
   SignedCookies(TokenBasedRememberMeServices services) {
     super(services);
@@ -44,53 +57,64 @@ final class SignedCookies extends CookieFormat {
     if (tokens.length != 3 && tokens.length != 4) {
       return null;
     }
-    long expiry = Long.parseLong(tokens[1]);
+    String username = tokens[USERNAME];
+    long expiry = Long.parseLong(tokens[EXPIRY]);
     long nowMs = System.currentTimeMillis();
     int seconds = (int) Math.min((expiry - nowMs) / 1000 + 1, Integer.MAX_VALUE);
-    if (expiry % MARK_EVERY_MS == MARK) {
-      long issuedMs = issueTime(expiry - MARK_EVERY_MS, nowMs);
-      return new RememberCookie(tokens, tokens[0], secretOf(tokens, expiry), issuedMs, seconds);
+    boolean isLinked = expiry % MARK_EVERY_MS == LINKED_MARK;
+    if (!isLinked) {
+      return new RememberCookie(tokens, username, null, issueTime(expiry, nowMs), seconds);
     }
-    return new RememberCookie(tokens, tokens[0], null, issueTime(expiry, nowMs), seconds);
+    long issuedMs = issueTime(expiry - MARK_EVERY_MS, nowMs); // The expiry was rounded up.
+    return new RememberCookie(tokens, username, secretIn(tokens, expiry), issuedMs, seconds);
   }
 
-  /** Returns the earliest possible time if the cookie's lifetime is not the configured one. */
+  /** Works out when a cookie was issued, which is possible only if it has the usual lifetime. */
   private long issueTime(long expiry, long nowMs) {
     long seconds = validity() < 0 ? TokenBasedRememberMeServices.TWO_WEEKS_S : validity();
     long issuedMs = expiry - 1000 * seconds;
-    return issuedMs > nowMs || overrides("calculateLoginLifetime") ? 1 : Math.max(issuedMs, 1);
+    boolean hasOtherLifetime = issuedMs > nowMs || overrides("calculateLoginLifetime");
+    return hasOtherLifetime ? EARLIEST_MS : Math.max(issuedMs, EARLIEST_MS);
   }
 
-  private String secretOf(String[] tokens, long expiry) {
-    String zeros = tokens[1].substring(0, tokens[1].length() - Long.toString(expiry).length());
-    StringBuilder digits = new StringBuilder();
-    zeros.chars().forEach(zero -> digits.append(Character.forDigit(ZEROS.indexOf(zero), 16)));
-    String hex = digits.substring(0, Math.max(digits.length() - CHECK_DIGITS, 0));
-    return isEqual(digits.toString(), hex + checkDigits(tokens, expiry, hex))
-        ? unpack(HexFormat.of().parseHex(hex), tokens[0]) : INVALID_SECRET;
+  private String secretIn(String[] tokens, long expiry) {
+    int zeroCount = tokens[EXPIRY].length() - Long.toString(expiry).length();
+    String digits = hexOfZeros(tokens[EXPIRY].substring(0, zeroCount));
+    String secretHex = digits.substring(0, Math.max(digits.length() - CHECK_DIGITS, 0));
+    if (!isEqual(digits, secretHex + checkDigits(tokens, expiry, secretHex))) {
+      return INVALID_SECRET;
+    }
+    return unpackSecret(HexFormat.of().parseHex(secretHex), tokens[USERNAME]);
   }
 
   @Override
-  String[] tokensOf(RememberCookie cookie) {
-    if (cookie.secret() == null) {
+  String[] issueTokens(RememberCookie cookie) {
+    if (!cookie.isLinked()) {
       return cookie.tokens();
     }
     String[] tokens = cookie.tokens().clone();
-    int last = tokens.length - 1;
-    long expiry = Long.parseLong(tokens[1]);
-    long marked = expiry + Math.floorMod(MARK - expiry, MARK_EVERY_MS);
-    UserDetails user =
-        this.<UserDetailsService>call("getUserDetailsService").loadUserByUsername(tokens[0]);
-    // If the password has changed meanwhile, the cookie must not become valid for the new one.
-    if (isEqual(tokens[last], sign(tokens, expiry, user.getUsername(), user.getPassword()))) {
-      tokens[last] = sign(tokens, marked, user.getUsername(), user.getPassword());
-    }
-    String hex = HexFormat.of().formatHex(pack(cookie));
-    StringBuilder zeros = new StringBuilder();
-    (hex + checkDigits(tokens, marked, hex)).chars()
-        .forEach(digit -> zeros.append(ZEROS.charAt(Character.digit(digit, 16))));
-    tokens[1] = zeros.append(marked).toString();
+    long expiry = Long.parseLong(tokens[EXPIRY]);
+    long markedExpiry = expiry + Math.floorMod(LINKED_MARK - expiry, MARK_EVERY_MS);
+    tokens[tokens.length - 1] = signAgain(tokens, expiry, markedExpiry);
+    String secretHex = HexFormat.of().formatHex(packSecret(cookie));
+    String digits = secretHex + checkDigits(tokens, markedExpiry, secretHex);
+    tokens[EXPIRY] = zerosOfHex(digits) + markedExpiry;
     return tokens;
+  }
+
+  /**
+   * Returns Spring's signature for another expiry. It covers the user's password, which another
+   * request may have changed since Spring signed or verified this cookie. A new signature would
+   * then make the cookie outlive that change, so it keeps the old one, which no longer matches.
+   */
+  private String signAgain(String[] tokens, long oldExpiry, long newExpiry) {
+    UserDetailsService users = call("getUserDetailsService");
+    UserDetails user = users.loadUserByUsername(tokens[USERNAME]);
+    String signature = signatureIn(tokens);
+    if (!isEqual(signature, sign(tokens, oldExpiry, user.getUsername(), user.getPassword()))) {
+      return signature;
+    }
+    return sign(tokens, newExpiry, user.getUsername(), user.getPassword());
   }
 
   @Override
@@ -101,17 +125,45 @@ final class SignedCookies extends CookieFormat {
     }
   }
 
-  private String checkDigits(String[] tokens, long expiry, String hex) {
-    String signature = sign(tokens, expiry, tokens[0], tokens[tokens.length - 1] + ":" + hex);
+  /** Returns the second signature, which covers the first one and the secret. */
+  private String checkDigits(String[] tokens, long expiry, String secretHex) {
+    String covered = signatureIn(tokens) + ":" + secretHex;
+    String signature = sign(tokens, expiry, tokens[USERNAME], covered);
     return HexFormat.of().formatHex(Records.sha256(signature)).substring(0, CHECK_DIGITS);
   }
 
   private String sign(String[] tokens, long expiry, String username, String password) {
-    Object algorithm = tokens.length == 4 ? RememberMeTokenAlgorithm.valueOf(tokens[2])
-        : new DirectFieldAccessor(services).getPropertyValue("matchingAlgorithm");
-    return call("makeTokenSignature", expiry, username, password, algorithm);
+    return call("makeTokenSignature", expiry, username, password, algorithmOf(tokens));
   }
 
+  private Object algorithmOf(String[] tokens) {
+    if (tokens.length == 4) {
+      return RememberMeTokenAlgorithm.valueOf(tokens[ALGORITHM]);
+    }
+    return new DirectFieldAccessor(services).getPropertyValue("matchingAlgorithm");
+  }
+
+  private static String signatureIn(String[] tokens) {
+    return tokens[tokens.length - 1];
+  }
+
+  private static String zerosOfHex(String hex) {
+    StringBuilder zeros = new StringBuilder();
+    for (char digit : hex.toCharArray()) {
+      zeros.append(ZEROS.charAt(Character.digit(digit, 16)));
+    }
+    return zeros.toString();
+  }
+
+  private static String hexOfZeros(String zeros) {
+    StringBuilder hex = new StringBuilder();
+    for (char zero : zeros.toCharArray()) {
+      hex.append(Character.forDigit(ZEROS.indexOf(zero), 16));
+    }
+    return hex.toString();
+  }
+
+  /** Compares in constant time. */
   private static boolean isEqual(String one, String other) {
     return MessageDigest.isEqual(one.getBytes(UTF_8), other.getBytes(UTF_8));
   }

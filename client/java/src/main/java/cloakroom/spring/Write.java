@@ -309,7 +309,7 @@ final class Write {
   /** Ends the browser's earlier device first, so that it does not count toward a session limit. */
   private void endDevicesOfRememberCookies() {
     if (session.isOwn()) {
-      backend.remembered().forgetCookies(requestState);
+      backend.rememberedDevices().endDevicesOfCookies(requestState);
     }
   }
 
